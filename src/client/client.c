@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/lock_limit.h"
 #include "base/text.h"
+#include "client/raw.h"
 #include "crypto/random.h"
 
 #ifndef NOVA_KMS_VERSION
@@ -27,19 +28,25 @@ struct novakms_span novakms_text(const char *text) {
 
 /* ---- Credential ---- */
 
+RC client_make_credential(const struct novakms *client, uint32_t left_s,
+                          struct identity_credential **out, struct status *why) {
+    const struct identity_credential_cfg cfg = {
+        .signer = &client->identity.signer,
+        .chain_id = client->chain_id,
+        .not_before_unix_s = clock_unix_ms() / 1000 - CLIENT_CREDENTIAL_BACKDATE_S,
+        .lifetime_s = CLIENT_CREDENTIAL_BACKDATE_S + left_s,
+    };
+    struct rc rc = identity_credential_make(out, &cfg, why);
+    why->code = rc.err == E_OK ? STATUS_OK : STATUS_UNAUTHENTICATED;
+    return rc;
+}
+
 /* Makes a credential (or none, without an identity) and what TLS needs beside it. */
 static RC make_tls(struct novakms *client, struct identity_credential **credential,
                    struct tls_config **tls, struct status *why) {
     if (client->identity.exists) {
-        const struct identity_credential_cfg cfg = {
-            .signer = &client->identity.signer,
-            .chain_id = client->chain_id,
-            .not_before_unix_s = clock_unix_ms() / 1000 - CLIENT_CREDENTIAL_BACKDATE_S,
-            .lifetime_s = CLIENT_CREDENTIAL_S,
-        };
-        struct rc rc = identity_credential_make(credential, &cfg, why);
-        why->code = rc.err == E_OK ? STATUS_OK : STATUS_UNAUTHENTICATED;
-        TRY(rc);
+        const uint32_t left_s = CLIENT_CREDENTIAL_S - CLIENT_CREDENTIAL_BACKDATE_S;
+        TRY(client_make_credential(client, left_s, credential, why));
     }
     const struct tls_client_cfg tls_cfg = {
         .credential = *credential,

@@ -38,3 +38,20 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
 uint64_t client_chain_id(const struct novakms *client) {
     return client->chain_id;
 }
+
+RC client_last_server(const struct novakms *client, const char **target, const struct tls **tls,
+                      struct status *why) {
+    const struct client_server *server = &client->servers[client->preferred_idx];
+    if (server->channel == NULL || !rpc_channel_is_connected(server->channel)) {
+        return FAIL(why, UNAVAILABLE, "the node has ended the connection; try again");
+    }
+    *target = server->target;
+    *tls = rpc_channel_direct_tls(server->channel);
+    if (*tls == NULL) {
+        return FAIL(why, INVALID,
+                    "a web server ends TLS at %s, and stock tools cannot pass it: name the node's "
+                    "own TLS port, or use novakms-agent",
+                    server->target);
+    }
+    return OK;
+}

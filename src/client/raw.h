@@ -6,6 +6,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "client/novakms.h"
+#include "net/tls.h"
 
 struct client_raw {
     const ProtobufCServiceDescriptor *service;
@@ -21,3 +22,12 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
 
 /* The chain whose wallets it means. */
 uint64_t client_chain_id(const struct novakms *client);
+
+/* Gives a new TLS key and its certificate, bound to the wallet of a client that has one, which hold for
+ * left_s from now. Errors as identity_credential_make. */
+RC client_make_credential(const struct novakms *client, uint32_t left_s,
+                          struct identity_credential **out, struct status *why);
+/* Lends address and TLS session of the server that has just answered, until the next call. UNAVAILABLE when
+ * it has hung up since; INVALID when a web server ends TLS in front of it. */
+RC client_last_server(const struct novakms *client, const char **target, const struct tls **tls,
+                      struct status *why);

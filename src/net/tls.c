@@ -278,6 +278,10 @@ bool tls_peer_has_certificate(const struct tls *tls) {
     return tls->has_certificate;
 }
 
+const mbedtls_x509_crt *tls_peer_certificate(const struct tls *tls) {
+    return mbedtls_ssl_get_peer_cert(&tls->ssl);
+}
+
 bool tls_peer_is_node(const struct tls *tls) {
     const mbedtls_x509_crt *crt = mbedtls_ssl_get_peer_cert(&tls->ssl);
     return crt != NULL && identity_has_binding(crt);

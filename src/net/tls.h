@@ -115,6 +115,8 @@ const struct identity_peer *tls_peer(const struct tls *tls);
 int64_t tls_peer_left_ms(const struct tls *tls);
 /* Whether the peer showed a certificate at all. */
 bool tls_peer_has_certificate(const struct tls *tls);
+/* After the handshake: the peer's certificate, NULL without one. Lent until tls_close. */
+const mbedtls_x509_crt *tls_peer_certificate(const struct tls *tls);
 /* A carrier's, after its handshake: whether the peer's certificate is a node's, good or not. */
 bool tls_peer_is_node(const struct tls *tls);
 /* Why tls_peer is NULL, or why a client refused the server: UNAUTHENTICATED and a sentence, or what

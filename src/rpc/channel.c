@@ -372,6 +372,11 @@ bool rpc_channel_is_connected(const struct rpc_channel *c) {
     return c->current != NULL && c->current->is_open && !net_conn_is_closing(c->current->conn);
 }
 
+const struct tls *rpc_channel_direct_tls(const struct rpc_channel *c) {
+    bool is_direct = rpc_channel_is_connected(c) && !c->current->is_carried;
+    return is_direct ? net_conn_tls(c->current->conn) : NULL;
+}
+
 static struct channel_call *find(struct rpc_channel *c, uint64_t call_id) {
     struct channel_call *call = NULL;
     DL_SEARCH_SCALAR(c->queue, call, id, call_id);

@@ -92,6 +92,9 @@ size_t rpc_channel_call_count(const struct rpc_channel *channel);
 void rpc_channel_set_tls(struct rpc_channel *channel, struct tls_config *tls);
 /* Whether a connection is up, handshake included. */
 bool rpc_channel_is_connected(const struct rpc_channel *channel);
+/* Lends the TLS session of that connection until the loop turns. NULL without one, and where a web
+ * server's session carries it. */
+const struct tls *rpc_channel_direct_tls(const struct rpc_channel *channel);
 
 /* What a failed call can have done. */
 enum rpc_executed {

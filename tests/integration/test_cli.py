@@ -6,7 +6,9 @@ import os
 import re
 import resource
 import socket
+import ssl
 import subprocess
+import time
 
 import pytest
 
@@ -15,7 +17,7 @@ from harness import ROOT, program
 
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "whoami", "status", "nodes", "identity",
-            "backup", "restore", "permit", "recovery"]
+            "certificate", "backup", "restore", "permit", "recovery"]
 RECOVERY = ["status", "fetch", "give", "resume"]
 BINARY = bytes(range(256)) + b"\n\0\n"
 
@@ -559,6 +561,33 @@ def test_a_path_that_is_not_utf8(tmp_path):
     made = as_json(run("identity", "new", path, "--json").stdout)
     assert made["file"].endswith("/a?.key")
     assert as_json(run("identity", "show", path, "--json").stdout) == made
+
+
+def test_certificates_serve_a_stock_tls_stack(ctl, node, tmp_path):
+    out = tmp_path / "new"
+    assert b"server name    127.0.0.1\n" in ctl("certificate", "--out", out)
+    (out / "client.key").chmod(0o644)
+    began = int(time.time())
+    told = as_json(ctl("certificate", "--out", out, "--lifetime", "23h", "--json"))
+    assert began <= told["expires_unix_ms"] / 1000 - 23 * 3600 <= time.time()
+    assert told["server_wallet"] == node.wallet
+    assert [path.stat().st_mode & 0o777 for path in (out, out / "client.key")] == [0o700, 0o600]
+    context = harness.tls_context()
+    context.load_cert_chain(out / "client.crt", out / "client.key")
+    context.load_verify_locations(out / "server.crt")
+    context.verify_mode = ssl.CERT_REQUIRED
+    with harness.Conn(harness.parse_address(told["server"]), context=context) as conn:
+        assert conn.call("WhoAmI").app_id == 1001
+        assert conn.tls.getpeercert()["subjectAltName"] == (("IP Address", told["server_name"]),)
+
+
+def test_no_certificates_where_something_is_wrong(ctl, tmp_path):
+    ctl("certificate", code=USAGE)
+    for lifetime in "999ms", "1381m":
+        ctl("certificate", "--out", tmp_path, "--lifetime", lifetime, code=USAGE)
+    ctl("certificate", "--out", tmp_path, "--server-wallet", "0x" + "11" * 20, code=PERMISSION)
+    ctl("certificate", "--out", tmp_path / "no" / "where", code=OTHER)
+    assert not list(tmp_path.iterdir())
 
 
 def test_help_and_version():

@@ -12,6 +12,7 @@
 #include "backup.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "certificate.h"
 #include "output.h"
 #include "recovery.h"
 
@@ -446,6 +447,7 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_WHOAMI] = { run_whoami, IDENTITY_CALLS },
     [CTL_STATUS] = { run_status, IDENTITY_MAY_CALL },
     [CTL_NODES] = { run_nodes, IDENTITY_MAY_CALL },
+    [CTL_CERTIFICATE] = { ctl_certificate, IDENTITY_CALLS },
     [CTL_BACKUP] = { ctl_backup, IDENTITY_SIGNS },
     [CTL_RESTORE] = { ctl_restore, IDENTITY_SIGNS },
     [CTL_PERMIT] = { ctl_permit, IDENTITY_SIGNS },

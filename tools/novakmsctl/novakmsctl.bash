@@ -61,7 +61,7 @@ _novakmsctl() {
         return
         ;;
     --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
-        --prefix | --limit | --app-id | --signature | --recipient | --chain-rpc | permit)
+        --prefix | --limit | --lifetime | --app-id | --signature | --recipient | --chain-rpc | permit)
         return
         ;;
     esac
@@ -69,7 +69,7 @@ _novakmsctl() {
         # shellcheck disable=SC2086 # Empty is no word.
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
-        local commands="derive put get delete list whoami status nodes identity backup restore permit recovery"
+        local commands="derive put get delete list whoami status nodes identity certificate backup restore permit recovery"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

@@ -14,7 +14,8 @@
 #define BIT(command) BIT_OF(CTL_##command)
 #define KEYED (BIT(PUT) | BIT(GET) | BIT(DELETE) | BIT(LIST))
 #define BACKUPS (BIT(BACKUP) | BIT(RESTORE) | BIT(PERMIT))
-#define REMOTE (BIT(DERIVE) | KEYED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BACKUPS)
+#define REMOTE \
+    (BIT(DERIVE) | KEYED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | BACKUPS)
 /* Giving a share away has rules of its own about who is asked, and who says who that is. */
 #define ASKING (REMOTE | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
@@ -49,6 +50,8 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
     [CTL_IDENTITY] = { "identity", "(new | show) FILE", 2, 2,
                        "Make a new key file (never over an old one), or show a key file's "
                        "wallet." },
+    [CTL_CERTIFICATE] = { "certificate", "--out DIR", 0, 0,
+                          "Write client.key, client.crt and server.crt for stock gRPC tools." },
     [CTL_BACKUP] = { "backup", "FILE", 1, 1,
                      "Write what the cluster holds to FILE, sealed; an interrupted one goes on." },
     [CTL_RESTORE] = { "restore", "FILE [KEY]...", 1, CTL_OPERAND_COUNT_MAX,
@@ -167,6 +170,11 @@ static bool parse_ttl(const char *text, void *field) {
     return parse_duration(text, CTL_TTL_MS_MAX, ttl_ms) && *ttl_ms > 0;
 }
 
+static bool parse_lifetime(const char *text, void *field) {
+    uint64_t *lifetime_ms = field;
+    return parse_duration(text, CTL_LIFETIME_MS_MAX, lifetime_ms) && *lifetime_ms >= 1000;
+}
+
 /* The index of text among count names; count when it is none of them. */
 static size_t name_index(const char *text, const char *const names[], size_t count) {
     size_t i = 0;
@@ -252,10 +260,12 @@ static const struct option options[] = {
     { "durability", "local|one-peer|quorum", NULL, BIT(PUT) | BIT(DELETE), parse_durability,
       FIELD(durability), "local, one-peer or quorum",
       "Who must hold the write before it is answered. Default local." },
-    { "out", "FILE|DIR", NULL, BIT(GET) | BIT(PERMIT) | BIT(RECOVERY_FETCH), parse_out, FIELD(out),
-      "a file",
-      "Write the value to FILE (mode 0600 when new; - is standard output), or the share into a "
-      "directory." },
+    { "out", "FILE|DIR", NULL, BIT(GET) | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH),
+      parse_out, FIELD(out), "a file",
+      "Write the value to FILE (mode 0600 when new; - is standard output), or a share or "
+      "certificates into DIR." },
+    { "lifetime", "TIME", NULL, BIT(CERTIFICATE), parse_lifetime, FIELD(lifetime_ms),
+      "a time from 1s to 23h", "How long client.key stands for the wallet. Default 1h." },
     { "prefix", "TEXT", NULL, BIT(LIST) | BIT(RESTORE), parse_any_text, FIELD(prefix), "a text",
       "Only keys that start with TEXT." },
     { "limit", "N", NULL, BIT(LIST), parse_u64, FIELD(limit), "a number, 1 or more",
@@ -515,7 +525,8 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
             return false;
         }
     }
-    if (out->operand_count < c->operand_min) {
+    if (out->operand_count < c->operand_min ||
+        (out->command == CTL_CERTIFICATE && out->out == NULL)) {
         ctl_complain("%s needs %s.", c->name, c->operands);
         return false;
     }

@@ -28,6 +28,7 @@ enum ctl_command {
     CTL_STATUS,
     CTL_NODES,
     CTL_IDENTITY,
+    CTL_CERTIFICATE,
     CTL_BACKUP,
     CTL_RESTORE,
     CTL_PERMIT,
@@ -49,6 +50,8 @@ enum ctl_format { CTL_FORMAT_DEFAULT, CTL_FORMAT_HEX, CTL_FORMAT_BASE64, CTL_FOR
 /* What the service allows. */
 #define CTL_TTL_MS_MAX (10ull * 365 * 24 * 3600 * 1000)
 #define CTL_LENGTH_MAX 1024u
+/* A certificate may span a day, and begins some minutes ago. */
+#define CTL_LIFETIME_MS_MAX (23ull * 3600 * 1000)
 
 /* What the command line and the environment said. Texts are lent by them. */
 struct ctl_options {
@@ -76,6 +79,7 @@ struct ctl_options {
     const char *file;
     const char *out;
     uint64_t ttl_ms;
+    uint64_t lifetime_ms; /* 0: not given. */
     enum novakms_durability durability;
     const char *prefix;
     uint64_t limit;  /* 0: all. */
