@@ -22,7 +22,7 @@ import urllib.request
 from harness import (CHAIN_ID, DEADLINE_S, ROOT, CallError, Closed, Conn, Wallet, check_end,
                      eventually, keccak256, parse_address, plain_environment, preload, program)
 
-sys.path.append(str(ROOT / "tools"))
+sys.path.append(str(ROOT / "tools/testbed"))
 import devnet_caddy  # noqa: E402
 
 CONTRACTS = pathlib.Path(os.environ.get("NOVA_CONTRACTS_DIR", ROOT / "contracts"))
@@ -553,7 +553,7 @@ class Host:
         self.processes = []
         with open(self.dir / "caddy.log", "wb") as log:
             self._start(devnet_caddy.prepare(self.dir, listen), stdout=log, stderr=log)
-        wire = self._start([str(ROOT / "tools/devnet-wire"), "--names",
+        wire = self._start([str(ROOT / "tools/testbed/devnet-wire"), "--names",
                             "%s=%s" % (devnet_caddy.DOMAIN, listen)], stdout=subprocess.PIPE, text=True)
         ports = dict(re.findall(r"(\w+)=(\S+)", wire.stdout.readline()))
         self.control = parse_address(ports["control"])

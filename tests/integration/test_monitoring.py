@@ -7,7 +7,7 @@ import pytest
 
 import harness
 
-sys.path.insert(0, str(harness.ROOT / "tools"))
+sys.path.insert(0, str(harness.ROOT / "tools/checks"))
 
 import monitoring_lib as monitoring  # noqa: E402
 

@@ -4,7 +4,7 @@ import json
 import pathlib
 import re
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "docs/monitoring"
 RULES = FOLDER / "alerts.yml"
 TESTS = FOLDER / "alerts.test.yml"

@@ -2,7 +2,7 @@
 """Nova KMS as it is deployed, on this machine: an EVM chain (anvil) with the contracts, a proxy that
 ends TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with what
 its enclave has: Odyn, and Helios before the chain (stand-ins). Each has a cable that can be cut
-(tools/devnet-wire). Everything listens on loopback, on free ports, and lives in one directory.
+(tools/testbed/devnet-wire). Everything listens on loopback, on free ports, and lives in one directory.
 
 With --direct nodes are run as somebody does who runs the image himself: their TLS port is published,
 they know their URL, SIGTERM ends them, and they come back with the same wallet.

@@ -18,7 +18,7 @@ import urllib.request
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeVar
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 STOP_S = 5  # How long a process may take to end, unless it has more to do.
 
 Thing = TypeVar("Thing")

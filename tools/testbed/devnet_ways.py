@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 Node = dict[str, Any]  # As devnet.json has it.
 
-WIRE = str(ROOT / "tools/devnet-wire")
+WIRE = str(ROOT / "tools/testbed/devnet-wire")
 DEPLOYMENT = 384  # The number of the first one.
 START_S = 120     # How long Caddy, or a node, may take until it listens.
 
