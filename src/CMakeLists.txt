@@ -20,6 +20,7 @@ add_subdirectory(http)
 add_subdirectory(nova)
 add_subdirectory(takeover)
 add_subdirectory(node)
+add_subdirectory(cli)
 
 add_executable(nova-kms main.c)
 target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")

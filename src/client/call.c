@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "client/client.h"
+#include "client/raw.h"
 
 /* ---- The end of a call ---- */
 
@@ -100,9 +101,28 @@ static void forget_shown(const struct client_call *call) {
     forget(&call->client->wrote, &call->wrote);
 }
 
+static Novakms__V1__Stamp **stamp_field(const struct client_call *call, size_t offset) {
+    return (Novakms__V1__Stamp **)(void *)((char *)call->request + offset);
+}
+
+/* One that is not well formed goes to the node too, which says what is wrong with it. */
+static bool goes_before(const Novakms__V1__Stamp *given, const struct novakms_stamp *own) {
+    if (given->writer.len != NOVAKMS_WRITER_BYTES) {
+        return given->hlc != 0;
+    }
+    struct novakms_stamp stamp = { .hlc = given->hlc };
+    memcpy(stamp.writer, given->writer.data, NOVAKMS_WRITER_BYTES);
+    return client_stamp_compare(&stamp, own) > 0;
+}
+
 static void show(struct client_call *call, size_t offset, struct client_shown *shown,
                  const struct novakms_stamp *stamp) {
-    Novakms__V1__Stamp **field = (Novakms__V1__Stamp **)(void *)((char *)call->request + offset);
+    Novakms__V1__Stamp **field = stamp_field(call, offset);
+    if (shown->given != NULL && goes_before(shown->given, stamp)) {
+        shown->stamp = (struct novakms_stamp){ 0 };
+        *field = shown->given;
+        return;
+    }
     shown->stamp = *stamp;
     novakms__v1__stamp__init(&shown->message);
     shown->message.hlc = stamp->hlc;
@@ -141,6 +161,7 @@ static struct novakms_result *read_answer(struct client_call *call,
     struct client_result *r = take_result(call);
     struct novakms_result *result = &r->public;
     struct novakms_stamp highest = { 0 };
+    r->answer = message;
     bool ok = call->op->read(r, message, &highest);
     if (result->may_miss) {
         forget_shown(call);
@@ -486,7 +507,9 @@ static RC begin(struct client_call *call, const void *args, struct status *why) 
         return ERR(DENIED);
     }
     const char *problem = NULL;
-    call->request = call->op->build(&call->arena, args, &problem);
+    if (call->request == NULL) {
+        call->request = call->op->build(&call->arena, args, &problem);
+    }
     if (problem != NULL) {
         status_set(why, STATUS_INVALID_ARGUMENT, "%s", problem);
         return ERR(INVALID);
@@ -500,44 +523,71 @@ static RC begin(struct client_call *call, const void *args, struct status *why) 
     return try_when_listed(call, why);
 }
 
-static uint32_t timeout_of(const struct novakms *client, const struct client_op *op,
-                           const void *args) {
-    uint32_t timeout_ms = 0;
-    memcpy(&timeout_ms, (const char *)args + op->timeout_offset, sizeof(timeout_ms));
-    timeout_ms = timeout_ms == 0 ? client->timeout_ms : timeout_ms;
-    return timeout_ms > NOVAKMS_TIMEOUT_MAX_MS ? NOVAKMS_TIMEOUT_MAX_MS : timeout_ms;
-}
-
-uint64_t client_start(struct novakms *client, const struct client_op *op, const void *args,
-                      void *data, novakms_result_cb result_cb) {
-    static const struct novakms_plain_args plain = { 0 };
+/* NULL when memory is out, or the client closes. */
+static struct client_call *add_call(struct novakms *client, const struct client_op *op,
+                                    uint32_t timeout_ms, void *data, novakms_result_cb result_cb) {
     if (client->is_closing) {
-        return 0;
+        return NULL;
     }
     struct client_call *call = calloc(1, sizeof(*call));
     struct client_result *result = client_result_make();
     if (call == NULL || result == NULL) {
         free(call);
         free(result);
-        return 0;
+        return NULL;
     }
     call->result = result;
-    args = args == NULL ? &plain : args;
     uv_update_time(client->loop);
     arena_init(&call->arena, CLIENT_REQUEST_BYTES_MAX);
-    uint64_t id = ++client->last_id;
-    call->id = id;
+    call->id = ++client->last_id;
     call->client = client;
     call->op = op;
     call->data = data;
     call->result_cb = result_cb;
-    call->deadline_at_ms = clock_mono_ms() + timeout_of(client, op, args);
+    timeout_ms = timeout_ms == 0 ? client->timeout_ms : timeout_ms;
+    timeout_ms = timeout_ms > NOVAKMS_TIMEOUT_MAX_MS ? NOVAKMS_TIMEOUT_MAX_MS : timeout_ms;
+    call->deadline_at_ms = clock_mono_ms() + timeout_ms;
     DL_APPEND(client->calls, call);
+    return call;
+}
+
+/* The call may be gone after it. */
+static void launch(struct client_call *call, const void *args) {
     struct status why = { 0 };
     if (begin(call, args, &why).err != E_OK) {
         tell_later(call, &why);
     }
+}
+
+uint64_t client_start(struct novakms *client, const struct client_op *op, const void *args,
+                      void *data, novakms_result_cb result_cb) {
+    static const struct novakms_plain_args plain = { 0 };
+    args = args == NULL ? &plain : args;
+    uint32_t timeout_ms = 0;
+    memcpy(&timeout_ms, (const char *)args + op->timeout_offset, sizeof(timeout_ms));
+    struct client_call *call = add_call(client, op, timeout_ms, data, result_cb);
+    if (call == NULL) {
+        return 0;
+    }
+    uint64_t id = call->id;
+    launch(call, args);
     return id;
+}
+
+RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
+                  novakms_result_cb result_cb) {
+    const struct client_op *op = client_op_find(raw->service, raw->method);
+    ENSURE(op != NULL, NOT_FOUND);
+    struct client_call *call = add_call(client, op, raw->timeout_ms, data, result_cb);
+    ENSURE(call != NULL, NOMEM);
+    call->request = (ProtobufCMessage *)(uintptr_t)raw->request;
+    if (op->seen_offset != 0) {
+        call->seen.given = *stamp_field(call, op->seen_offset);
+        call->wrote.given = *stamp_field(call, op->wrote_offset);
+    }
+    *id = call->id;
+    launch(call, NULL);
+    return OK;
 }
 
 void novakms_cancel(struct novakms *client, uint64_t id) {

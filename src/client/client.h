@@ -104,8 +104,9 @@ RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, struct stat
 /* ---- Results (result.c) ---- */
 
 struct client_result {
-    struct novakms_result public; /* First: the caller's pointer. */
-    struct arena arena;           /* Everything it points to. */
+    struct novakms_result public;   /* First: the caller's pointer. */
+    struct arena arena;             /* Everything it points to. */
+    const ProtobufCMessage *answer; /* The channel's, while the result is told. */
 };
 
 /* Gives a zeroed result, NULL when memory is out. */
@@ -154,6 +155,9 @@ extern const struct client_op client_op_batch_put;
 extern const struct client_op client_op_whoami;
 extern const struct client_op client_op_status;
 extern const struct client_op client_op_nodes;
+/* The one of a method; NULL when there is none. */
+const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
+                                       const char *method);
 
 /* ---- A client (client.c) and its calls in progress (call.c) ---- */
 
@@ -161,6 +165,7 @@ extern const struct client_op client_op_nodes;
 struct client_shown {
     struct novakms_stamp stamp;
     Novakms__V1__Stamp message;
+    Novakms__V1__Stamp *given; /* What a forwarded request came with; NULL: nothing. */
 };
 
 struct client_call {

@@ -451,3 +451,18 @@ const struct client_op client_op_status = {
 };
 const struct client_op client_op_nodes = { "ListNodes",       NODE,      true,        false,
                                            TIMEOUT_OF(plain), NO_STAMPS, build_nodes, read_nodes };
+
+const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
+                                       const char *method) {
+    static const struct client_op *const ops[] = {
+        &client_op_derive, &client_op_put,          &client_op_get,       &client_op_delete,
+        &client_op_list,   &client_op_batch_derive, &client_op_batch_get, &client_op_batch_put,
+        &client_op_whoami, &client_op_status,       &client_op_nodes,
+    };
+    for (size_t i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
+        if (ops[i]->service == service && strcmp(ops[i]->method, method) == 0) {
+            return ops[i];
+        }
+    }
+    return NULL;
+}

@@ -35,6 +35,19 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
     return client_wait(client, &op, raw, out);
 }
 
+const ProtobufCMessage *client_answer(const struct novakms_result *result) {
+    return result->code == NOVAKMS_OK ? ((const struct client_result *)result)->answer : NULL;
+}
+
+struct client_order client_order(const struct novakms *client) {
+    return (struct client_order){ client->seen, client->wrote };
+}
+
+void client_set_order(struct novakms *client, const struct client_order *order) {
+    client->seen = order->seen;
+    client->wrote = order->wrote;
+}
+
 uint64_t client_chain_id(const struct novakms *client) {
     return client->chain_id;
 }

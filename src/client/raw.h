@@ -20,6 +20,23 @@ struct client_raw {
 enum novakms_code client_raw_call(struct novakms *client, const struct client_raw *raw,
                                   struct novakms_result **out);
 
+/* Starts one of the calls of novakms.h from its generated request, whatever fields that has. Of the request's
+ * stamps and the client's the greater ones are shown; the client keeps only what nodes answer. The request
+ * is lent until the result or novakms_cancel, and its stamps are overwritten. Sets *id first: when memory is
+ * out, result_cb may run inside this. NOT_FOUND for another method, NOMEM: then it never runs. */
+RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
+                  novakms_result_cb result_cb);
+/* Inside the callback of a result: lends the generated answer, NULL after a failure. */
+const ProtobufCMessage *client_answer(const struct novakms_result *result);
+
+/* What puts a client's calls after its earlier ones, for another client that takes its place. */
+struct client_order {
+    struct novakms_stamp seen;
+    struct novakms_stamp wrote;
+};
+struct client_order client_order(const struct novakms *client);
+void client_set_order(struct novakms *client, const struct client_order *order);
+
 /* The chain whose wallets it means. */
 uint64_t client_chain_id(const struct novakms *client);
 

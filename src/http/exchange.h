@@ -83,6 +83,7 @@ struct http_site {
     /* Whether a request takes a turn although its route is cheap, for whom it comes from. NULL: none. */
     bool (*is_doubted)(void *ctx, const struct http_request *request);
     void *doubt_ctx;
+    bool has_no_upgrade; /* Its port is no rpc_server's: there is no TLS to go on with. */
 };
 /* Copies route; its strings and ctx are lent for good. */
 void http_site_add(struct http_site *site, const struct http_route *route);

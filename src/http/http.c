@@ -359,8 +359,8 @@ bool http_is_upgrade(const struct http *http, struct span *address) {
     const struct http_reading *reading = &http->reading;
     struct span protocol = SPAN_EMPTY;
     *address = reading->head.address;
-    return http->cfg.is_plain && reading->is_upgrade && !reading->is_in_body &&
-           !reading->head.is_1_0 && reading->parser.method == HTTP_GET &&
+    return http->cfg.is_plain && !http->cfg.site->has_no_upgrade && reading->is_upgrade &&
+           !reading->is_in_body && !reading->head.is_1_0 && reading->parser.method == HTTP_GET &&
            span_equal(reading->head.path, SPAN_LIT(HTTP_UPGRADE_PATH)) &&
            http_exchange_field(&http->exchange, "upgrade", &protocol).err == E_OK &&
            http_text_is(protocol, HTTP_UPGRADE_PROTOCOL);

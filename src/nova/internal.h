@@ -10,6 +10,7 @@
 #include "nova/fields.h"
 #include "nova/nova.h"
 #include "nova/proof.h"
+#include "nova/request.h"
 #include "nova/seen.h"
 #include "service/kms_methods.h"
 
@@ -104,13 +105,7 @@ struct nova_call {
     /* Of work.c and list.c. */
     bool is_working; /* KmsService has its request, and the memory must stay. */
     nova_take_fn take;
-    union {
-        Novakms__V1__DeriveRequest derive;
-        Novakms__V1__PutRequest put;
-        Novakms__V1__GetRequest get;
-        Novakms__V1__DeleteRequest delete;
-        Novakms__V1__ListRequest list;
-    } request;
+    union nova_request request;
     struct nova_list *list;
 };
 
@@ -133,8 +128,6 @@ void nova_work(struct nova_call *call);
  * an error. */
 void nova_work_ask(struct nova_call *call, const char *method, const ProtobufCMessage *request,
                    nova_take_fn take);
-/* Lends s to a request. */
-ProtobufCBinaryData nova_work_data(struct span s);
 void nova_work_answer(struct nova_call *call, const struct nova_result *result);
 void nova_list(struct nova_call *call);
 /* It does not wait for a page any more. */

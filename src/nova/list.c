@@ -63,7 +63,7 @@ static void page_cb(uv_timer_t *timer) {
     Novakms__V1__ListRequest *request = &call->request.list;
     novakms__v1__list_request__init(request);
     request->limit = PAGE_COUNT;
-    request->page_token = nova_work_data(call->list->token);
+    request->page_token = nova_request_data(call->list->token);
     nova_work_ask(call, "List", &request->base, take_page);
 }
 
@@ -171,7 +171,7 @@ void nova_list(struct nova_call *call) {
     }
     *call->list = (struct nova_list){ 0 };
     novakms__v1__get_request__init(request);
-    request->key = nova_work_data(SPAN_LIT(NOBODYS_KEY));
+    request->key = nova_request_data(SPAN_LIT(NOBODYS_KEY));
     request->proven_absence = true;
     nova_work_ask(call, "Get", &request->base, take_proof);
 }

@@ -5,8 +5,6 @@
 
 #include "nova/internal.h"
 
-/* Wallets that applications have made: nobody can make them again. */
-#define WALLET_PREFIX "wallet/eth/app/"
 /* Answers of KmsService: a value, or a page of keys. */
 #define ANSWER_BYTES_MAX ((size_t)8 * 1024 * 1024)
 /* A value takes so many times its size until its answer has left: in base64, in hex and again in the
@@ -116,21 +114,17 @@ void nova_work_ask(struct nova_call *call, const char *method, const ProtobufCMe
 
 /* ---- Requests ---- */
 
-ProtobufCBinaryData nova_work_data(struct span s) {
-    return (ProtobufCBinaryData){ s.len, (uint8_t *)(uintptr_t)s.ptr }; /* It is only read. */
-}
-
-static void ask_derive(struct nova_call *call) {
-    Novakms__V1__DeriveRequest *request = &call->request.derive;
-    novakms__v1__derive_request__init(request);
-    request->path = nova_work_data(call->fields.path);
-    request->context = nova_work_data(call->fields.context);
-    request->length = call->fields.length;
-    request->kdf = NOVAKMS__V1__KDF__KDF_NOVA_V1;
-    nova_work_ask(call, "Derive", &request->base, take_derive);
-}
-
-static void ask_put(struct nova_call *call) {
+void nova_work(struct nova_call *call) {
+    static const nova_take_fn takes[] = {
+        [NOVA_DERIVE] = take_derive,
+        [NOVA_PUT] = take_put,
+        [NOVA_GET] = take_get,
+        [NOVA_DELETE] = take_delete,
+    };
+    if (call->kind == NOVA_LIST) {
+        nova_list(call);
+        return;
+    }
     uint64_t value_bytes_max = call->nova->cfg.shared->value_bytes_max;
     if (call->fields.value.len > value_bytes_max) { /* KmsService has another sentence for it. */
         char detail[64];
@@ -139,50 +133,6 @@ static void ask_put(struct nova_call *call) {
         nova_call_fail(call, NOVA_FAULT_REFUSED, detail);
         return;
     }
-    Novakms__V1__PutRequest *request = &call->request.put;
-    novakms__v1__put_request__init(request);
-    request->key = nova_work_data(call->fields.key);
-    request->value = nova_work_data(call->fields.value);
-    request->ttl_ms = call->fields.ttl_ms;
-    request->durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
-    request->only_new = span_has_prefix(call->fields.key, SPAN_LIT(WALLET_PREFIX));
-    request->or_same = request->only_new; /* Clients send it again when the answer was lost. */
-    nova_work_ask(call, "Put", &request->base, take_put);
-}
-
-static void ask_get(struct nova_call *call) {
-    Novakms__V1__GetRequest *request = &call->request.get;
-    novakms__v1__get_request__init(request);
-    request->key = nova_work_data(call->fields.key);
-    request->proven_absence = true;
-    nova_work_ask(call, "Get", &request->base, take_get);
-}
-
-static void ask_delete(struct nova_call *call) {
-    Novakms__V1__DeleteRequest *request = &call->request.delete;
-    novakms__v1__delete_request__init(request);
-    request->key = nova_work_data(call->fields.key);
-    request->durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
-    request->proven_absence = true;
-    nova_work_ask(call, "Delete", &request->base, take_delete);
-}
-
-void nova_work(struct nova_call *call) {
-    switch (call->kind) {
-    case NOVA_DERIVE:
-        ask_derive(call);
-        break;
-    case NOVA_PUT:
-        ask_put(call);
-        break;
-    case NOVA_GET:
-        ask_get(call);
-        break;
-    case NOVA_DELETE:
-        ask_delete(call);
-        break;
-    case NOVA_LIST:
-        nova_list(call);
-        break;
-    }
+    const char *method = nova_request_make(call->kind, &call->fields, &call->request);
+    nova_work_ask(call, method, &call->request.base, takes[call->kind]);
 }

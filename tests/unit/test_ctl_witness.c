@@ -64,7 +64,9 @@ static struct fake_chain *start_server(const struct said *said) {
 static void test_who_gets_a_share(void **state) {
     const struct witness_row *row = *state;
     struct fake_chain *servers[CTL_CHAIN_RPC_COUNT];
-    struct ctl_options o = { .registry = REGISTRY, .kms_app_id = FAKE_KMS_APP, .timeout_ms = 1 };
+    struct ctl_options o = {
+        .where = { .registry = REGISTRY, .kms_app_id = FAKE_KMS_APP, .timeout_ms = 1 }
+    };
     for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
         servers[i] = start_server(&row->said[i]);
         o.chain_rpc[i] = servers[i]->server->url;

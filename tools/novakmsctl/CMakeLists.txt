@@ -3,7 +3,7 @@ add_library(ctl STATIC
   backup.c backup_call.c certificate.c commands.c fetch.c give.c key.c nodes.c options.c output.c recovery.c restore.c witness.c)
 target_include_directories(ctl PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(ctl
-  PUBLIC client backup registry auth crypto base gen_protobuf_c Jansson::Jansson Uv::Uv
+  PUBLIC cli client backup registry auth crypto base gen_protobuf_c Jansson::Jansson Uv::Uv
   PRIVATE nova_warnings)
 add_executable(novakmsctl main.c)
 target_link_libraries(novakmsctl PRIVATE ctl nova_warnings)

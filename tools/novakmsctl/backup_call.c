@@ -83,7 +83,7 @@ enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim
 }
 
 bool ctl_can_sign(const struct ctl_options *o) {
-    return o->identity != NULL || o->dev_dir != NULL;
+    return o->where.identity != NULL || o->where.dev_dir != NULL;
 }
 
 enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
@@ -92,8 +92,9 @@ enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_cl
     char text[BACKUP_CLAIM_BYTES];
     struct identity_keyfile keyfile = { 0 };
     struct status why = { 0 };
-    int len = o->identity != NULL ? snprintf(path, sizeof(path), "%s", o->identity)
-                                  : snprintf(path, sizeof(path), "%s/node.key", o->dev_dir);
+    int len = o->where.identity != NULL
+                  ? snprintf(path, sizeof(path), "%s", o->where.identity)
+                  : snprintf(path, sizeof(path), "%s/node.key", o->where.dev_dir);
     if (len < 0 || (size_t)len >= sizeof(path)) {
         ctl_complain("the path of the key file is too long.");
         return CTL_USAGE;

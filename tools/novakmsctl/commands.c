@@ -453,49 +453,14 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_PERMIT] = { ctl_permit, IDENTITY_SIGNS },
 };
 
-static bool is_address(const char *text) {
-    struct wallet address;
-    return text_read_wallet(text_setting(text), &address).err == E_OK;
-}
-
-/* --registry means a file, or with --rpc-url an address: both or neither. */
-static bool check_registry(const struct ctl_options *o) {
-    if (o->rpc_url == NULL) {
-        if (o->registry != NULL && is_address(o->registry)) {
-            ctl_complain("--registry is an address on chain: it needs --rpc-url URL to read it "
-                         "(a file of that name is ./%.42s).",
-                         o->registry);
-            return false;
-        }
-        return true;
-    }
-    if (o->registry == NULL || !is_address(o->registry)) {
-        ctl_complain("--rpc-url needs --registry 0x..., the address of NovaAppRegistry: 0x and 40 "
-                     "hex digits.");
-        return false;
-    }
-    if (o->kms_app_id == 0) {
-        ctl_complain("--rpc-url needs --kms-app-id N, the app whose instances are the nodes.");
-        return false;
-    }
-    return true;
-}
-
-/* Says what of "where and who" is missing, in terms of options. */
+/* Says what of "where and who" is missing. */
 static bool check_where(const struct ctl_options *o, bool needs_identity) {
-    if (o->dev_dir == NULL && o->server == NULL && o->registry == NULL && o->rpc_url == NULL) {
-        ctl_complain("no node given: --server URL, or --rpc-url URL to find one on chain, or "
-                     "--dev-dir DIR.");
+    struct status why;
+    if (cli_where_check(&o->where, &why).err != E_OK) {
+        ctl_complain("%s", why.text);
         return false;
     }
-    if (!check_registry(o)) {
-        return false;
-    }
-    if (o->dev_dir == NULL && o->server_wallet == NULL && o->registry == NULL) {
-        ctl_complain("nothing to check the node by: --server-wallet 0x..., or --registry.");
-        return false;
-    }
-    if (o->dev_dir == NULL && needs_identity && o->identity == NULL) {
+    if (o->where.dev_dir == NULL && needs_identity && o->where.identity == NULL) {
         ctl_complain("%s needs the caller's key: --identity FILE.", ctl_command_name(o->command));
         return false;
     }
@@ -506,18 +471,10 @@ static enum ctl_exit run_remote(const struct ctl_options *o, const struct remote
     if (!check_where(o, remote->identity == IDENTITY_CALLS)) {
         return CTL_USAGE;
     }
-    const struct novakms_cfg cfg = {
-        .servers = o->server,
-        .server_wallets = o->server_wallet,
-        .registry_path = o->rpc_url == NULL ? o->registry : NULL,
-        .rpc_url = o->rpc_url,
-        .registry_address = o->rpc_url == NULL ? NULL : o->registry,
-        .kms_app_id = o->kms_app_id,
-        .identity_path = remote->identity == IDENTITY_SIGNS ? NULL : o->identity,
-        .dev_dir = o->dev_dir,
-        .chain_id = o->chain_id,
-        .timeout_ms = o->timeout_ms,
-    };
+    struct novakms_cfg cfg = cli_where_cfg(&o->where);
+    if (remote->identity == IDENTITY_SIGNS) {
+        cfg.identity_path = NULL;
+    }
     char error[NOVAKMS_TEXT_BYTES] = "";
     __attribute__((cleanup(client_close))) struct novakms *client = NULL;
     enum novakms_code code = novakms_open(&cfg, &client, error);

@@ -134,8 +134,8 @@ static void describe(FILE *out, const struct ctl_options *o, const struct ctl_no
     }
     (void)fprintf(
         out, "cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\nsecret   0x%s\n",
-        o->chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : o->chain_id, o->kms_app_id, o->registry,
-        hash);
+        o->where.chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : o->where.chain_id, o->where.kms_app_id,
+        o->where.registry, hash);
     (void)fprintf(out, "node     ");
     ctl_print_text(out, node->server);
     (void)fprintf(out, ", wallet %s\ncode     version %" PRIu64 ", measurement 0x%s\n",
@@ -252,8 +252,9 @@ static bool check_options(const struct ctl_options *o) {
             "must agree: --chain-rpc URL --chain-rpc URL.");
         return false;
     }
-    if (o->registry == NULL || text_read_wallet(text_setting(o->registry), &registry).err != E_OK ||
-        o->kms_app_id == 0) {
+    if (o->where.registry == NULL ||
+        text_read_wallet(text_setting(o->where.registry), &registry).err != E_OK ||
+        o->where.kms_app_id == 0) {
         ctl_complain("recovery give needs --registry 0x..., the address of NovaAppRegistry, and "
                      "--kms-app-id N.");
         return false;

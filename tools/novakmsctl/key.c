@@ -154,8 +154,8 @@ static bool read_recipient(struct ctl_key *key, const char *text) {
 enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
     AUTO(secret_close) struct secret room = { 0 };
     struct span text = SPAN_EMPTY;
-    *key = (struct ctl_key){ .path = o->identity };
-    if (o->identity == NULL) {
+    *key = (struct ctl_key){ .path = o->where.identity };
+    if (o->where.identity == NULL) {
         ctl_complain("%s needs the custodian's key: --identity FILE, as age-keygen makes it.",
                      ctl_command_name(o->command));
         return CTL_USAGE;

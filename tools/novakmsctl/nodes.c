@@ -129,11 +129,11 @@ static enum ctl_exit report(struct status *why, struct rc rc) {
 }
 
 static struct novakms_cfg registry_cfg(const struct ctl_options *o, const char *rpc_url) {
-    return (struct novakms_cfg){ .registry_path = rpc_url == NULL ? o->registry : NULL,
+    return (struct novakms_cfg){ .registry_path = rpc_url == NULL ? o->where.registry : NULL,
                                  .rpc_url = rpc_url,
-                                 .registry_address = rpc_url == NULL ? NULL : o->registry,
-                                 .kms_app_id = o->kms_app_id,
-                                 .chain_id = o->chain_id };
+                                 .registry_address = rpc_url == NULL ? NULL : o->where.registry,
+                                 .kms_app_id = o->where.kms_app_id,
+                                 .chain_id = o->where.chain_id };
 }
 
 /* A chain with many entries gives some with each read. */
@@ -174,8 +174,8 @@ static bool take(struct ctl_nodes *nodes, size_t count) {
 static struct ctl_node *add(struct ctl_nodes *nodes, const struct ctl_options *o,
                             struct novakms_cfg cfg) {
     struct ctl_node *node = &nodes->at[nodes->count++];
-    cfg.chain_id = o->chain_id;
-    cfg.timeout_ms = o->timeout_ms;
+    cfg.chain_id = o->where.chain_id;
+    cfg.timeout_ms = o->where.timeout_ms;
     node->status.code = novakms_open_on(&nodes->loop, &cfg, &node->client, node->status.text);
     return node;
 }
@@ -208,7 +208,7 @@ enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_o
 
 /* Gives the wallets that --server may have (free): --server-wallet's, and the members'. */
 static char *list_wallets(const struct ctl_options *o, const struct registry_members *members) {
-    const char *given = o->server_wallet == NULL ? "" : o->server_wallet;
+    const char *given = o->where.server_wallet == NULL ? "" : o->where.server_wallet;
     size_t room = strlen(given) + members->count * WALLET_TEXT_BYTES + 1;
     char *list = malloc(room);
     if (list == NULL) {
@@ -228,19 +228,20 @@ static void add_named(struct ctl_nodes *nodes, const struct ctl_options *o, cons
                       const char *wallets) {
     const struct novakms_cfg cfg = { .servers = server,
                                      .server_wallets = wallets,
-                                     .dev_dir = o->dev_dir };
+                                     .dev_dir = o->where.dev_dir };
     struct ctl_node *node = add(nodes, o, cfg);
-    (void)snprintf(node->server, sizeof(node->server), "%s", server == NULL ? o->dev_dir : server);
+    (void)snprintf(node->server, sizeof(node->server), "%s",
+                   server == NULL ? o->where.dev_dir : server);
 }
 
 static enum ctl_exit open_named(struct ctl_nodes *nodes, const struct ctl_options *o,
                                 const char *wallets) {
-    struct span left = text_setting(o->server == NULL ? "" : o->server);
+    struct span left = text_setting(o->where.server == NULL ? "" : o->where.server);
     struct span one = SPAN_EMPTY;
     if (!take(nodes, left.len + 1)) {
         return CTL_OTHER;
     }
-    if (o->server == NULL) {
+    if (o->where.server == NULL) {
         add_named(nodes, o, NULL, wallets);
     }
     while (text_next(&left, &one)) {
@@ -254,9 +255,9 @@ static enum ctl_exit open_named(struct ctl_nodes *nodes, const struct ctl_option
 }
 
 enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *o) {
-    bool is_named = o->server != NULL || o->dev_dir != NULL;
-    if (is_named && o->registry == NULL) {
-        return open_named(nodes, o, o->server_wallet);
+    bool is_named = o->where.server != NULL || o->where.dev_dir != NULL;
+    if (is_named && o->where.registry == NULL) {
+        return open_named(nodes, o, o->where.server_wallet);
     }
     struct registry_members *members = calloc(1, sizeof(*members));
     if (members == NULL) {
@@ -264,7 +265,7 @@ enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *
         return CTL_OTHER;
     }
     struct client_members registry = { 0 };
-    enum ctl_exit code = ctl_members_read(o, o->rpc_url, members, &registry);
+    enum ctl_exit code = ctl_members_read(o, o->where.rpc_url, members, &registry);
     client_members_close(&registry);
     if (code == CTL_DONE && is_named) {
         char *wallets = list_wallets(o, members);

@@ -71,30 +71,6 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
                               "nothing." },
 };
 
-/* An option's value goes to *field; false when it is not allowed. */
-typedef bool (*parse_fn)(const char *text, void *field);
-
-struct option {
-    const char *name;
-    const char *operand; /* NULL: takes none. */
-    const char *env;     /* Read before the command line. */
-    unsigned commands;
-    parse_fn parse;
-    size_t field;
-    const char *allowed; /* Completes "must be ...". */
-    const char *help;
-};
-
-/* Paths, URLs and addresses. Texts are argv's or the environment's, which are ours to cut. */
-static bool parse_text(const char *text, void *field) {
-    size_t len = text_path(text).len;
-    if (len < strlen(text)) {
-        ((char *)(uintptr_t)text)[len] = '\0';
-    }
-    memcpy(field, &text, sizeof(text));
-    return text[0] != '\0';
-}
-
 /* The next of the servers that the chain is read through. */
 static bool parse_chain_rpc(const char *text, void *field) {
     const char **servers = field;
@@ -102,7 +78,7 @@ static bool parse_chain_rpc(const char *text, void *field) {
     while (i < CTL_CHAIN_RPC_COUNT && servers[i] != NULL) {
         i++;
     }
-    return i < CTL_CHAIN_RPC_COUNT && parse_text(text, &servers[i]);
+    return i < CTL_CHAIN_RPC_COUNT && cli_parse_text(text, &servers[i]);
 }
 
 /* A prefix or a context may be empty. */
@@ -117,62 +93,21 @@ static bool parse_flag(const char *text, void *field) {
     return true;
 }
 
-static bool parse_count(const char *text, uint64_t max, uint64_t *out) {
-    return bytes_parse_decimal(text_setting(text), max, out).err == E_OK && *out > 0;
-}
-
-static bool parse_u64(const char *text, void *field) {
-    return parse_count(text, UINT64_MAX, field);
-}
-
 static bool parse_length(const char *text, void *field) {
     uint64_t value = 0;
-    bool ok = parse_count(text, CTL_LENGTH_MAX, &value);
-    *(uint32_t *)field = (uint32_t)value;
-    return ok;
-}
-
-/* Reads "10m": a decimal number and one of ms, s, m, h, d; at most max_ms. False when it is not. */
-static bool parse_duration(const char *text, uint64_t max_ms, uint64_t *out_ms) {
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = { { "ms", 1 }, { "s", 1000 }, { "m", 60000 }, { "h", 3600000 }, { "d", 86400000 } };
-    const struct span value = text_setting(text);
-    struct span digits = { value.ptr, 0 };
-    while (digits.len < value.len && value.ptr[digits.len] >= '0' && value.ptr[digits.len] <= '9') {
-        digits.len++;
-    }
-    const struct span unit = { value.ptr + digits.len, value.len - digits.len };
-    uint64_t number = 0;
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (!span_equal(unit, span_str(units[i].name))) {
-            continue;
-        }
-        if (bytes_parse_decimal(digits, max_ms / units[i].ms, &number).err != E_OK) {
-            return false;
-        }
-        *out_ms = number * units[i].ms;
-        return true;
-    }
-    return false;
-}
-
-static bool parse_timeout(const char *text, void *field) {
-    uint64_t value = 0;
-    bool ok = parse_duration(text, CTL_TIMEOUT_MS_MAX, &value) && value > 0;
+    bool ok = cli_parse_count(text, CTL_LENGTH_MAX, &value);
     *(uint32_t *)field = (uint32_t)value;
     return ok;
 }
 
 static bool parse_ttl(const char *text, void *field) {
     uint64_t *ttl_ms = field;
-    return parse_duration(text, CTL_TTL_MS_MAX, ttl_ms) && *ttl_ms > 0;
+    return cli_parse_duration(text, CTL_TTL_MS_MAX, ttl_ms) && *ttl_ms > 0;
 }
 
 static bool parse_lifetime(const char *text, void *field) {
     uint64_t *lifetime_ms = field;
-    return parse_duration(text, CTL_LIFETIME_MS_MAX, lifetime_ms) && *lifetime_ms >= 1000;
+    return cli_parse_duration(text, CTL_LIFETIME_MS_MAX, lifetime_ms) && *lifetime_ms >= 1000;
 }
 
 /* The index of text among count names; count when it is none of them. */
@@ -217,29 +152,9 @@ static bool parse_durability(const char *text, void *field) {
 
 #define FIELD(name) offsetof(struct ctl_options, name)
 
-static const struct option options[] = {
-    { "server", "URL|HOST:PORT", "NOVAKMS_SERVER", ASKING, parse_text, FIELD(server),
-      "a URL or HOST:PORT",
-      "The node, or several by commas. Without it, --registry's nodes are tried." },
-    { "server-wallet", "0x...", "NOVAKMS_SERVER_WALLET", ASKING, parse_text, FIELD(server_wallet),
-      "0x and 40 hex digits", "The only wallet (or wallets, by commas) to accept as the node's." },
-    { "rpc-url", "URL", "NOVAKMS_RPC_URL", ASKING, parse_text, FIELD(rpc_url), "a URL",
-      "Read the registry on chain, through this JSON-RPC server." },
-    { "registry", "0x...|FILE", "NOVAKMS_REGISTRY", GIVING, parse_text, FIELD(registry),
-      "an address or a file",
-      "Who is a node: NovaAppRegistry's address on chain, or a registry file." },
-    { "kms-app-id", "N", "NOVAKMS_KMS_APP_ID", GIVING, parse_u64, FIELD(kms_app_id),
-      "a number from 1 to 18446744073709551615",
-      "The app whose instances on chain are the nodes." },
-    { "identity", "FILE", "NOVAKMS_IDENTITY", REMOTE | OWNED, parse_text, FIELD(identity), "a file",
-      "The caller's key file; of a custodian his age identity." },
-    { "dev-dir", "DIR", "NOVAKMS_DEV_DIR", ASKING, parse_text, FIELD(dev_dir), "a directory",
-      "Node, registry, identity and chain of the `nova-kms --dev` in DIR." },
-    { "chain-id", "N", "NOVAKMS_CHAIN_ID", GIVING, parse_u64, FIELD(chain_id),
-      "a number from 1 to 18446744073709551615",
-      "The chain of the registry. Default 84532 (Base Sepolia)." },
-    { "timeout", "TIME", "NOVAKMS_TIMEOUT", GIVING, parse_timeout, FIELD(timeout_ms),
-      "a time such as 500ms, 10s or 2m, at most 5m", "Limit for a call. Default 10s." },
+static const struct cli_option options[] = {
+    CLI_WHERE_OPTIONS(ASKING, GIVING),
+    CLI_IDENTITY_OPTION(REMOTE | OWNED, "The caller's key file; of a custodian his age identity."),
     { "format", "hex|base64|raw", NULL, BIT(DERIVE) | BIT(PUT) | BIT(GET), parse_format,
       FIELD(format), "hex, base64 or raw",
       "How keys and values are written, and VALUE is read. Default hex for derive, else raw." },
@@ -252,7 +167,7 @@ static const struct option options[] = {
       "Bytes of key. Default 32." },
     { "kdf", "nova-v1|nova-v2", NULL, BIT(DERIVE), parse_kdf, FIELD(kdf), "nova-v1 or nova-v2",
       "How the key is made. Default nova-v1." },
-    { "file", "FILE", NULL, BIT(PUT), parse_text, FIELD(file), "a file",
+    { "file", "FILE", NULL, BIT(PUT), cli_parse_text, FIELD(file), "a file",
       "Take the value from FILE." },
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT), parse_ttl, FIELD(ttl_ms),
       "a time with a unit of ms, s, m, h or d, at most 3650d",
@@ -268,40 +183,30 @@ static const struct option options[] = {
       "a time from 1s to 23h", "How long client.key stands for the wallet. Default 1h." },
     { "prefix", "TEXT", NULL, BIT(LIST) | BIT(RESTORE), parse_any_text, FIELD(prefix), "a text",
       "Only keys that start with TEXT." },
-    { "limit", "N", NULL, BIT(LIST), parse_u64, FIELD(limit), "a number, 1 or more",
+    { "limit", "N", NULL, BIT(LIST), cli_parse_u64, FIELD(limit), "a number, 1 or more",
       "At most N keys. Default all." },
-    { "permission", "FILE", NULL, BIT(BACKUP), parse_text, FIELD(permission), "a file",
+    { "permission", "FILE", NULL, BIT(BACKUP), cli_parse_text, FIELD(permission), "a file",
       "What permit has written for --identity's wallet." },
-    { "app-id", "N", NULL, BIT(RESTORE), parse_u64, FIELD(app_id),
+    { "app-id", "N", NULL, BIT(RESTORE), cli_parse_u64, FIELD(app_id),
       "a number from 1 to 18446744073709551615", "Whose keys are restored while data is served." },
-    { "recipient", "age1...", NULL, OWNED, parse_text, FIELD(recipient), "an age recipient",
+    { "recipient", "age1...", NULL, OWNED, cli_parse_text, FIELD(recipient), "an age recipient",
       "Which custodian it is, where the file of --identity does not say so." },
     { "chain-rpc", "URL", NULL, BIT(RECOVERY_GIVE), parse_chain_rpc, FIELD(chain_rpc),
       "a URL, and be given twice",
       "A JSON-RPC server of the chain. Two that do not know each other, because both must agree." },
     { "yes", NULL, NULL, BIT(RESTORE) | BIT(RECOVERY_GIVE), parse_flag, FIELD(yes), "",
       "Do it without asking." },
-    { "signature", "0x...", NULL, BIT(RESTORE) | BIT(RECOVERY_RESUME), parse_text, FIELD(signature),
-      "0x and 130 hex digits", "Of KMSRegistry's owner. Without it, the text to sign is shown." },
+    { "signature", "0x...", NULL, BIT(RESTORE) | BIT(RECOVERY_RESUME), cli_parse_text,
+      FIELD(signature), "0x and 130 hex digits",
+      "Of KMSRegistry's owner. Without it, the text to sign is shown." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
-
-static void print_option(const struct option *o) {
-    char left[48];
-    (void)snprintf(left, sizeof(left), "--%s%s%s", o->name, o->operand == NULL ? "" : " ",
-                   o->operand == NULL ? "" : o->operand);
-    printf("  %-36s %s", left, o->help);
-    if (o->env != NULL) {
-        printf(" [%s]", o->env);
-    }
-    printf("\n");
-}
 
 static void print_options(unsigned mask, bool shared) {
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         bool is_shared = (options[i].commands & REMOTE) == REMOTE;
         if ((options[i].commands & mask) != 0 && is_shared == shared) {
-            print_option(&options[i]);
+            cli_print_option(&options[i]);
         }
     }
 }
@@ -351,75 +256,23 @@ const char *ctl_command_name(enum ctl_command command) {
     return commands[command].name;
 }
 
-static const struct option *option_find(const char *name, size_t len) {
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (strlen(options[i].name) == len && strncmp(options[i].name, name, len) == 0) {
-            return &options[i];
-        }
-    }
-    return NULL;
-}
-
-/* Sets the option's field; says what is wrong and returns false when the value is not allowed. */
-static bool option_apply(struct ctl_options *out, const struct option *o, const char *value,
-                         const char *called) {
-    if (o->parse(value, (char *)out + o->field)) {
-        return true;
-    }
-    ctl_complain("%s must be %s.", called, o->allowed);
-    return false;
-}
-
-/* Whether the command line has decided what this variable is about: --dev-dir everything that its directory
- * holds, --server-wallet who the server is, and a registry who may be one. Otherwise a test with --dev-dir
- * would write to the node that the environment names. */
-static bool is_decided(const struct ctl_options *line, size_t field) {
-    if (line->dev_dir != NULL) {
-        return field != FIELD(timeout_ms);
-    }
-    if (field == FIELD(identity) && (BIT_OF(line->command) & OWNED) != 0) {
-        return true; /* The environment's is an application's. */
-    }
-    if (field == FIELD(registry) || field == FIELD(rpc_url)) {
-        bool has_server = line->server != NULL || text_variable("NOVAKMS_SERVER") != NULL;
-        return line->server_wallet != NULL && has_server;
-    }
-    return field == FIELD(server_wallet) && (line->registry != NULL || line->rpc_url != NULL);
-}
-
-/* For what the command line does not say. */
-static bool read_environment(struct ctl_options *out, const unsigned used[static OPTION_COUNT]) {
-    const struct ctl_options line = *out;
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const char *value = options[i].env == NULL ? NULL : text_variable(options[i].env);
-        if (value != NULL && used[i] == 0 && !is_decided(&line, options[i].field) &&
-            !option_apply(out, &options[i], value, options[i].env)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* The state of one walk over argv. */
 struct walk {
-    int argc;
-    char *const *argv;
-    int at;
+    struct cli_line line;
     bool options_ended;
     bool help;
     bool has_command;
-    bool is_recovery;            /* The first word of its command was there. */
-    unsigned used[OPTION_COUNT]; /* Which options the command line had. */
+    bool is_recovery; /* The first word of its command was there. */
 };
 
 /* Says that an argument is no option. Behind put it may be the value, and is not repeated. */
 static void refuse_option(const struct walk *w, const struct ctl_options *out) {
-    const char *text = w->argv[w->at];
+    const char *text = w->line.argv[w->line.at];
     size_t len = text[1] == '-' ? strcspn(text, "=") : 2;
     if (w->has_command && out->command == CTL_PUT) {
         ctl_complain(
             "argument %d begins with - and is not an option; write -- before a value that does.",
-            w->at);
+            w->line.at);
         return;
     }
     ctl_complain(
@@ -427,40 +280,20 @@ static void refuse_option(const struct walk *w, const struct ctl_options *out) {
         len > SHOWN_MAX ? SHOWN_MAX : (int)len, text);
 }
 
-/* Reads the option at w->at, and its value from the next argument or after "=". */
-static bool read_option(struct walk *w, struct ctl_options *out) {
-    const char *name = w->argv[w->at] + 2;
-    size_t len = strcspn(name, "=");
-    const struct option *o = option_find(name, len);
-    if (o == NULL) {
+static bool read_option(struct walk *w, const struct ctl_options *out) {
+    struct status why;
+    struct rc rc = cli_read_option(&w->line, &why);
+    if (rc.err == E_NOT_FOUND) {
         refuse_option(w, out);
-        return false;
+    } else if (rc.err != E_OK) {
+        ctl_complain("%s", why.text);
     }
-    char called[32];
-    (void)snprintf(called, sizeof(called), "--%s", o->name);
-    w->used[o - options] = 1;
-    const char *value = name[len] == '=' ? name + len + 1 : NULL;
-    if (o->operand == NULL) {
-        if (value != NULL) {
-            ctl_complain("%s takes no value.", called);
-            return false;
-        }
-        return option_apply(out, o, "", called);
-    }
-    if (value == NULL && w->at + 1 < w->argc) {
-        w->at++;
-        value = w->argv[w->at];
-    }
-    if (value == NULL) {
-        ctl_complain("%s needs a value: %s.", called, o->operand);
-        return false;
-    }
-    return option_apply(out, o, value, called);
+    return rc.err == E_OK;
 }
 
 /* Reads a command, or the second word of one. */
 static bool read_command(struct walk *w, struct ctl_options *out) {
-    const char *text = w->argv[w->at];
+    const char *text = w->line.argv[w->line.at];
     char name[SHOWN_MAX];
     (void)snprintf(name, sizeof(name), "%s%s", w->is_recovery ? RECOVERY " " : "", text);
     for (int i = 0; i < CTL_COMMAND_COUNT; i++) {
@@ -479,7 +312,7 @@ static bool read_command(struct walk *w, struct ctl_options *out) {
 }
 
 static bool read_operand(struct walk *w, struct ctl_options *out) {
-    const char *text = w->argv[w->at];
+    const char *text = w->line.argv[w->line.at];
     if (!w->has_command) {
         return read_command(w, out);
     }
@@ -495,8 +328,8 @@ static bool read_operand(struct walk *w, struct ctl_options *out) {
 
 /* False when something was wrong, or --version printed all there is to print. */
 static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exit *exit_code) {
-    for (; w->at < w->argc; w->at++) {
-        const char *text = w->argv[w->at];
+    for (; w->line.at < w->line.argc; w->line.at++) {
+        const char *text = w->line.argv[w->line.at];
         bool is_option = !w->options_ended && text[0] == '-' && text[1] != '\0';
         if (is_option && strcmp(text, "--") == 0) {
             w->options_ended = true;
@@ -505,9 +338,6 @@ static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exi
         } else if (is_option && strcmp(text, "--version") == 0) {
             printf("novakmsctl %s\n", novakms_version());
             *exit_code = CTL_DONE;
-            return false;
-        } else if (is_option && text[1] != '-') {
-            refuse_option(w, out);
             return false;
         } else if (!(is_option ? read_option(w, out) : read_operand(w, out))) {
             return false;
@@ -520,7 +350,7 @@ static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exi
 static bool check(const struct walk *w, const struct ctl_options *out) {
     const struct command *c = &commands[out->command];
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (w->used[i] != 0 && (options[i].commands & BIT_OF(out->command)) == 0) {
+        if (w->line.is_given[i] && (options[i].commands & BIT_OF(out->command)) == 0) {
             ctl_complain("--%s is not an option of %s.", options[i].name, c->name);
             return false;
         }
@@ -566,7 +396,12 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
     }
     *out = (struct ctl_options){ 0 };
     *exit_code = CTL_USAGE;
-    struct walk w = { .argc = argc, .argv = argv, .at = 1 };
+    struct walk w = { .line = { .options = options,
+                                .option_count = OPTION_COUNT,
+                                .out = out,
+                                .argc = argc,
+                                .argv = argv,
+                                .at = 1 } };
     if (!walk_arguments(&w, out, exit_code)) {
         return false;
     }
@@ -586,5 +421,11 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
                                    : "a command is missing; --help lists them.");
         return false;
     }
-    return read_environment(out, w.used) && check(&w, out);
+    /* The environment's identity is an application's, never a custodian's. */
+    struct status why;
+    if (cli_read_environment(&w.line, (BIT_OF(out->command) & OWNED) == 0, &why).err != E_OK) {
+        ctl_complain("%s", why.text);
+        return false;
+    }
+    return check(&w, out);
 }

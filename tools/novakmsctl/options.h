@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cli/where.h"
 #include "client/novakms.h"
 
 /* Exit codes; part of the interface (novakmsctl.1). */
@@ -46,7 +47,6 @@ enum ctl_format { CTL_FORMAT_DEFAULT, CTL_FORMAT_HEX, CTL_FORMAT_BASE64, CTL_FOR
 #define CTL_OPERAND_COUNT_MAX 65
 /* Whoever gives a share away has the chain read through so many servers. */
 #define CTL_CHAIN_RPC_COUNT 2
-#define CTL_TIMEOUT_MS_MAX NOVAKMS_TIMEOUT_MAX_MS
 /* What the service allows. */
 #define CTL_TTL_MS_MAX (10ull * 365 * 24 * 3600 * 1000)
 #define CTL_LENGTH_MAX 1024u
@@ -55,19 +55,10 @@ enum ctl_format { CTL_FORMAT_DEFAULT, CTL_FORMAT_HEX, CTL_FORMAT_BASE64, CTL_FOR
 
 /* What the command line and the environment said. Texts are lent by them. */
 struct ctl_options {
+    struct cli_where where; /* First. */
     enum ctl_command command;
     const char *operands[CTL_OPERAND_COUNT_MAX];
     unsigned operand_count;
-
-    const char *server;
-    const char *server_wallet;
-    const char *registry; /* A file, or with rpc_url an address. */
-    const char *rpc_url;
-    uint64_t kms_app_id; /* 0: not given. */
-    const char *identity;
-    const char *dev_dir;
-    uint64_t chain_id; /* 0: not given. */
-    uint32_t timeout_ms;
 
     enum ctl_format format;
     enum ctl_format key_format;

@@ -231,7 +231,7 @@ static void write_text(const struct ctl_options *o, const recovery_state *state,
     memcpy(registry.bytes, state->kms_registry.data, WALLET_BYTES);
     hex_encode((struct span){ state->hold_id.data, HOLD_BYTES }, hold);
     (void)snprintf(text, TEXT_BYTES, NOVAKMS_SIGN_PREFIX "Resume:v1:%" PRIu64 ":%s:%s",
-                   o->chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : o->chain_id,
+                   o->where.chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : o->where.chain_id,
                    wallet_format(&registry, wallet), hold);
 }
 

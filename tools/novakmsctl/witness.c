@@ -49,7 +49,7 @@ static enum ctl_exit read_once(struct ctl_witnesses *w, const struct ctl_options
 
 static enum ctl_exit read_until_equal(struct ctl_witnesses *w, const struct ctl_options *o,
                                       struct registry_members *others) {
-    uint32_t limit_ms = o->timeout_ms == 0 ? NOVAKMS_TIMEOUT_DEFAULT_MS : o->timeout_ms;
+    uint32_t limit_ms = o->where.timeout_ms == 0 ? NOVAKMS_TIMEOUT_DEFAULT_MS : o->where.timeout_ms;
     uint64_t end_ms = clock_mono_ms() + limit_ms;
     for (;;) {
         enum ctl_exit code = read_once(w, o, others);

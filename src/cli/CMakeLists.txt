@@ -1,0 +1,3 @@
+nova_room(cli
+  SOURCES option.c where.c
+  ROOMS client base)

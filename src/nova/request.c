@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "nova/request.h"
+
+ProtobufCBinaryData nova_request_data(struct span s) {
+    return (ProtobufCBinaryData){ s.len, (uint8_t *)(uintptr_t)s.ptr }; /* It is only read. */
+}
+
+const char *nova_request_make(enum nova_call_kind kind, const struct nova_fields *fields,
+                              union nova_request *out) {
+    switch (kind) {
+    case NOVA_DERIVE:
+        novakms__v1__derive_request__init(&out->derive);
+        out->derive.path = nova_request_data(fields->path);
+        out->derive.context = nova_request_data(fields->context);
+        out->derive.length = fields->length;
+        out->derive.kdf = NOVAKMS__V1__KDF__KDF_NOVA_V1;
+        return "Derive";
+    case NOVA_PUT:
+        novakms__v1__put_request__init(&out->put);
+        out->put.key = nova_request_data(fields->key);
+        out->put.value = nova_request_data(fields->value);
+        out->put.ttl_ms = fields->ttl_ms;
+        out->put.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
+        out->put.only_new = span_has_prefix(fields->key, SPAN_LIT(NOVA_WALLET_PREFIX));
+        out->put.or_same = out->put.only_new; /* Clients send it again when the answer was lost. */
+        return "Put";
+    case NOVA_GET:
+        novakms__v1__get_request__init(&out->get);
+        out->get.key = nova_request_data(fields->key);
+        out->get.proven_absence = true;
+        return "Get";
+    case NOVA_DELETE:
+        novakms__v1__delete_request__init(&out->delete);
+        out->delete.key = nova_request_data(fields->key);
+        out->delete.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
+        out->delete.proven_absence = true;
+        return "Delete";
+    case NOVA_LIST:
+        break;
+    }
+    panic(__FILE_NAME__, __LINE__, "a list is several requests");
+}
