@@ -64,12 +64,9 @@ static RC grow(struct net_buffer *b, size_t need, struct net_budget *budget) {
     return OK;
 }
 
-RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *budget) {
-    if (s.len == 0) {
-        return OK;
-    }
-    ENSURE(s.len <= SIZE_MAX - b->len, NOMEM);
-    size_t need = b->len + s.len;
+RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget, uint8_t **room) {
+    ENSURE(len <= SIZE_MAX - b->len, NOMEM);
+    size_t need = b->len + len;
     if (need > b->bytes) {
         TRY(grow(b, need, budget));
     } else if (need > b->bytes - b->start) {
@@ -77,8 +74,17 @@ RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *bud
         secret_wipe(b->ptr + b->len, b->start); /* Where the end was. */
         b->start = 0;
     }
-    memcpy(b->ptr + b->start + b->len, s.ptr, s.len);
-    b->len += s.len;
+    *room = b->ptr + b->start + b->len;
+    b->len += len;
+    return OK;
+}
+
+RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *budget) {
+    if (s.len > 0) {
+        uint8_t *room = NULL;
+        TRY(net_buffer_extend(b, s.len, budget, &room));
+        memcpy(room, s.ptr, s.len);
+    }
     return OK;
 }
 

@@ -285,6 +285,9 @@ void net_conn_run_ready(struct net_conn *conn) {
         feed(conn, SPAN_EMPTY); /* A client's first flight. */
     }
     feed_unread(conn);
+    if (conn->state == CONN_OPEN && conn->ops->ready != NULL) {
+        conn->ops->ready(conn);
+    }
     if (conn->state == CONN_OPEN && !conn->is_detached) {
         present_kept(conn);
         tell_eof(conn);

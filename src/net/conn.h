@@ -58,6 +58,9 @@ struct net_conn_ops {
      * consumed; the rest is kept and comes again in front of the next bytes. Not called while the
      * connection is paused or backlogged, so a consumer that must wait pauses and returns. */
     size_t (*data)(struct net_conn *conn, struct span input);
+    /* For a protocol that holds output back: before the loop sleeps, when a backlog has ended or something
+     * else has happened to the open connection. May be NULL. */
+    void (*ready)(struct net_conn *conn);
     /* The peer will send no more (half-close or close_notify); output still leaves. NULL:
      * finish. */
     void (*eof)(struct net_conn *conn);

@@ -15,6 +15,7 @@
 /* What ALPN offers (docs/protocol.md, section 2). */
 #define TLS_ALPN_NOVAKMS "novakms/1"
 #define TLS_ALPN_HTTP "http/1.1"
+#define TLS_ALPN_GRPC "h2"
 
 /* One record's payload, and room for one record on the wire. */
 #define TLS_PLAIN_BYTES_MAX ((size_t)16384)

@@ -355,6 +355,11 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
     return false;
 }
 
+static bool is_serving_cb(void *ctx) {
+    const struct authority *authority = ctx;
+    return service_readiness_admits(authority->cfg.readiness);
+}
+
 /* ---- The timer ---- */
 
 /* An answer that is late must not hold a session: a known wallet is judged by what is held, an
@@ -450,6 +455,7 @@ struct rpc_authority authority_ops(struct authority *authority) {
         .admit = admit_cb,
         .check = check_cb,
         .closed = closed_cb,
+        .is_serving = is_serving_cb,
     };
 }
 

@@ -1,5 +1,5 @@
 nova_room(rpc
-  SOURCES call.c caller.c channel.c channel_calls.c channel_link.c deadline.c frames.c link.c placement.c plain.c pool.c
-    server.c session.c shared.c stats.c stream.c visitors.c worker.c
+  SOURCES call.c caller.c channel.c channel_calls.c channel_link.c deadline.c frames.c grpc.c h2.c
+    link.c placement.c plain.c pool.c server.c session.c shared.c stats.c stream.c visitors.c worker.c
   ROOMS base crypto wire net
-  LIBRARIES ProtobufC::ProtobufC Threads::Threads Uv::Uv)
+  LIBRARIES Nghttp2::Nghttp2 ProtobufC::ProtobufC Threads::Threads Uv::Uv)

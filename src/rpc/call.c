@@ -109,6 +109,20 @@ void rpc_call_fail(struct rpc_call *call, const struct status *why,
     recycle(w, call, code);
 }
 
+bool call_pack_details(const struct rpc_error_details *details, novakms_v1_ErrorDetails *out) {
+    if (details == NULL) {
+        return false;
+    }
+    *out = (novakms_v1_ErrorDetails){ .retry_after_ms = details->retry_after_ms,
+                                      .may_miss = details->may_miss,
+                                      .has_stamp = details->has_stamp };
+    if (details->has_stamp) {
+        out->stamp.hlc = details->stamp_hlc;
+        memcpy(out->stamp.writer, details->stamp_writer, sizeof(out->stamp.writer));
+    }
+    return true;
+}
+
 /* With these a client makes the call again. */
 static bool invites_again(enum status_code code) {
     return code == STATUS_UNAVAILABLE || code == STATUS_RESOURCE_EXHAUSTED ||

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* novakms/1 on a connection: admission, frames, goodbye. */
+#include <stdio.h>
+
 #include "base/clock.h"
-#include "base/log.h"
 #include "rpc/shared.h"
 #include "wire/frame.h"
 
 #define PING_WINDOW_MS 60000u
-#define ANONYMOUS_WINDOW_MS 1000u
 
 enum frames_state {
     FRAMES_ADMITTING,
@@ -23,8 +23,6 @@ struct frames {
     uint64_t last_call_id;
     uint64_t ping_minute_at_ms;
     uint32_t ping_count;
-    uint32_t anonymous_call_count; /* Since anonymous_second_at_ms. */
-    uint64_t anonymous_second_at_ms;
     size_t frame_bytes_max;
 };
 
@@ -57,26 +55,11 @@ static void write_goaway(struct link *link, const struct status *why) {
     write_header(link->session.conn, header);
 }
 
-static void set_details(novakms_v1_Response *response, const struct rpc_error_details *details) {
-    if (details == NULL) {
-        return;
-    }
-    novakms_v1_ErrorDetails *out = &response->details;
-    response->has_details = true;
-    *out = (novakms_v1_ErrorDetails){ .retry_after_ms = details->retry_after_ms,
-                                      .may_miss = details->may_miss,
-                                      .has_stamp = details->has_stamp };
-    if (details->has_stamp) {
-        out->stamp.hlc = details->stamp_hlc;
-        memcpy(out->stamp.writer, details->stamp_writer, sizeof(out->stamp.writer));
-    }
-}
-
 static void write_error(struct link *link, uint64_t call_id, const struct status *why,
                         const struct rpc_error_details *details) {
     novakms_v1_FrameHeader *header = &link->session.worker->header;
     frame_set_response(header, call_id, why);
-    set_details(&header->kind.response, details);
+    header->kind.response.has_details = call_pack_details(details, &header->kind.response.details);
     write_header(link->session.conn, header);
 }
 
@@ -158,8 +141,7 @@ static void on_admit(struct rpc_session *s) {
         return;
     }
     activate(link, s->worker->server->cfg.frame_bytes_max);
-    net_conn_set_budget(s->conn, link->placed.budget);
-    net_conn_resume(s->conn);
+    link_admit(link);
 }
 
 static void on_refuse(struct rpc_session *s, const struct status *why) {
@@ -194,12 +176,7 @@ static const struct wire wire = {
 /* ---- Frames in ---- */
 
 static void refuse_frame(struct link *link, const char *why) {
-    char wallet[WALLET_TEXT_BYTES] = "none";
-    if (link->session.has_wallet) {
-        (void)wallet_format(&link->session.wallet, wallet);
-    }
-    LOG_LIMITED(WARN, "rpc.bad_frame", "wallet=%s why=\"%s\"", wallet, why);
-    count_up(&link->session.worker->counters.bad_frame, 1);
+    link_note_bad_frame(link, why);
     dismiss(link, STATUS_INVALID_ARGUMENT, why);
 }
 
@@ -214,36 +191,12 @@ static void refuse_input(struct link *link, enum err err, const char *why) {
     refuse_frame(link, text);
 }
 
-/* Nobody else limits callers without a wallet. */
-static bool pass_anonymous(struct link *link, uint64_t call_id) {
-    struct rpc_worker *w = link->session.worker;
-    struct frames *frames = frames_of(link);
-    uint64_t now_ms = uv_now(&w->thread.loop);
-    if (now_ms - frames->anonymous_second_at_ms >= ANONYMOUS_WINDOW_MS) {
-        frames->anonymous_second_at_ms = now_ms;
-        frames->anonymous_call_count = 0;
-    }
-    frames->anonymous_call_count++;
-    if (frames->anonymous_call_count <= w->server->cfg.anonymous_calls_per_second_max) {
-        return true;
-    }
-    const struct rpc_error_details details = { .retry_after_ms = ANONYMOUS_WINDOW_MS };
-    status_set(&w->why, STATUS_RESOURCE_EXHAUSTED,
-               "at most %u calls a second without a certificate",
-               w->server->cfg.anonymous_calls_per_second_max);
-    write_error(link, call_id, &w->why, &details);
-    return false;
-}
-
 static void start_call(struct link *link, const novakms_v1_Request *request, struct span payload) {
     struct rpc_worker *w = link->session.worker;
     struct span name = { request->method.bytes, request->method.size };
     const struct method *method = method_table_find(&w->server->methods, name);
     if (method == NULL) {
-        char text[LOG_PEER_TEXT_BYTES];
-        count_up(&w->counters.unknown_method, 1);
-        status_set(&w->why, STATUS_UNIMPLEMENTED, "no method \"%s\" here",
-                   log_peer_text(name, text));
+        link_no_method(link, name, &w->why);
         write_error(link, request->call_id, &w->why, NULL);
         return;
     }
@@ -271,7 +224,10 @@ static void take_request(struct link *link, const struct frame *frame) {
         return;
     }
     frames_of(link)->last_call_id = request->call_id;
-    if (!s->has_wallet && !frames_of(link)->is_trusted && !pass_anonymous(link, request->call_id)) {
+    struct rpc_error_details details = { 0 };
+    if (!s->has_wallet && !frames_of(link)->is_trusted &&
+        !link_pass_anonymous(link, &s->worker->why, &details)) {
+        write_error(link, request->call_id, &s->worker->why, &details);
         return;
     }
     start_call(link, request, frame->payload);
@@ -392,18 +348,6 @@ static const struct net_conn_ops ops = {
     .closed = on_closed,
 };
 
-/* Until its wallet was looked up it is anybody, and all of them share a part of the buffers. */
-static void wait_as_newcomer(struct link *link) {
-    struct rpc_worker *w = link->session.worker;
-    struct net_budget *newcomers = &w->server->newcomers;
-    net_conn_set_budget(link->session.conn, newcomers);
-    if (atomic_load_explicit(&newcomers->used_bytes, memory_order_relaxed) > newcomers->bytes_max) {
-        status_set(&w->why, STATUS_RESOURCE_EXHAUSTED, "%s",
-                   "too many unknown wallets at once; try again");
-        rpc_session_refuse(&link->session, &w->why);
-    }
-}
-
 static void begin(struct link *link) {
     struct rpc_session *s = &link->session;
     s->wire = &wire;
@@ -413,11 +357,7 @@ static void begin(struct link *link) {
         return;
     }
     frames_of(link)->state = FRAMES_ADMITTING;
-    net_conn_pause(s->conn);
-    session_offer(s);
-    if (frames_of(link)->state == FRAMES_ADMITTING) {
-        wait_as_newcomer(link);
-    }
+    link_offer(link);
 }
 
 static void decline(struct net_conn *conn, const struct status *why) {
@@ -426,14 +366,10 @@ static void decline(struct net_conn *conn, const struct status *why) {
     write_header(conn, &header);
 }
 
-static bool is_served(const struct rpc_worker_cfg *cfg) {
-    return cfg->service_count > 0;
-}
-
 const struct protocol frames_protocol = {
     .link_bytes = sizeof(struct frames),
     .has_callers = true,
-    .is_served = is_served,
+    .is_served = link_has_services,
     .decline = decline,
     .begin = begin,
 };

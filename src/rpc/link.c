@@ -2,10 +2,15 @@
 /* Connections of the TLS port on their workers. */
 #include "rpc/link.h"
 
+#include <stdlib.h>
+#include <unistd.h>
+
 #include <utlist.h>
 
 #include "base/log.h"
 #include "rpc/shared.h"
+
+#define ANONYMOUS_WINDOW_MS 1000u
 
 void links_check_drained(struct rpc_worker *w) {
     if (!w->is_draining || w->is_drained || w->links != NULL) {
@@ -17,6 +22,11 @@ void links_check_drained(struct rpc_worker *w) {
 }
 
 static void go_home(struct link *link) {
+    if (link->door != LINK_TLS) { /* No pool has made it. */
+        atomic_fetch_sub(&link->session.worker->server->conn_count, 1);
+        free(link);
+        return;
+    }
     bool is_taken = mailbox_put(link->home, &link->home_mail);
     ASSERT(is_taken); /* The pools close last. */
 }
@@ -41,9 +51,11 @@ static void on_owner_closed(struct net_conn *conn) {
     links_check_drained(w);
 }
 
-static struct net_conn_limits limits_of(const struct rpc_server_cfg *cfg, bool has_wallet) {
+static struct net_conn_limits limits_of(const struct link *link) {
+    const struct rpc_server_cfg *cfg = &link->session.worker->server->cfg;
+    bool is_known = link->session.has_wallet || link->door != LINK_TLS;
     struct net_conn_limits limits = NET_CONN_LIMITS_DEFAULT;
-    limits.idle_timeout_ms = has_wallet ? cfg->idle_timeout_ms : cfg->anonymous_idle_timeout_ms;
+    limits.idle_timeout_ms = is_known ? cfg->idle_timeout_ms : cfg->anonymous_idle_timeout_ms;
     limits.input_timeout_ms = cfg->frame_timeout_ms;
     limits.stall_timeout_ms = cfg->frame_timeout_ms;
     limits.output_bytes_max = 4 * cfg->frame_bytes_max;
@@ -68,7 +80,7 @@ static RC start_conn(struct link *link) {
         .ops = &no_ops,
         .user = link,
         .budget = link->placed.budget,
-        .limits = limits_of(&w->server->cfg, link->session.has_wallet),
+        .limits = limits_of(link),
     };
     link->parts.fd = -1;
     link->parts.tls = NULL;
@@ -96,6 +108,32 @@ void link_arrive(void *arg) {
     }
 }
 
+static RC post_adopted(struct rpc_server *server, int fd, enum link_door door) {
+    struct link *link = calloc(1, grpc_protocol.link_bytes);
+    ENSURE(link != NULL, NOMEM);
+    link->session.worker = server->workers[0];
+    link->protocol = &grpc_protocol;
+    link->door = door;
+    link->parts.fd = fd;
+    link->mail = (struct mail){ .fn = link_arrive, .arg = link };
+    if (!mailbox_put(&server->workers[0]->thread.mailbox, &link->mail)) {
+        free(link);
+        return ERR(CLOSED);
+    }
+    return OK;
+}
+
+RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp) {
+    bool has_place = atomic_fetch_add(&server->conn_count, 1) < server->cfg.conn_count_max;
+    struct rc rc =
+        has_place ? post_adopted(server, fd, is_tcp ? LINK_LOOPBACK : LINK_SOCKET) : ERR(QUOTA);
+    if (rc.err != E_OK) {
+        atomic_fetch_sub(&server->conn_count, 1);
+        (void)close(fd);
+    }
+    return rc;
+}
+
 void link_drain(struct link *link) {
     struct rpc_session *s = &link->session;
     status_set(&s->worker->why, STATUS_OK, "%s", "the node is stopping");
@@ -104,10 +142,71 @@ void link_drain(struct link *link) {
 
 void link_check_time(struct link *link, uint64_t now_ms) {
     struct rpc_session *s = &link->session;
+    if (link->protocol->tick != NULL) {
+        link->protocol->tick(link, now_ms);
+    }
     if (link->identity_until_ms == 0 || now_ms < link->identity_until_ms) {
         return;
     }
     status_set(&s->worker->why, STATUS_UNAUTHENTICATED, "%s",
                "the certificate's binding has ended; connect with a new one");
     s->wire->leave(s, &s->worker->why);
+}
+
+/* ---- What the protocols with callers share ---- */
+
+bool link_has_services(const struct rpc_worker_cfg *cfg) {
+    return cfg->service_count > 0;
+}
+
+/* Until it is admitted it is anybody, and all of them share a part of the buffers. */
+void link_offer(struct link *link) {
+    struct rpc_session *s = &link->session;
+    struct net_budget *newcomers = &s->worker->server->newcomers;
+    net_conn_pause(s->conn);
+    net_conn_set_budget(s->conn, newcomers);
+    session_offer(s);
+    size_t used_bytes = atomic_load_explicit(&newcomers->used_bytes, memory_order_relaxed);
+    if (s->conn->is_paused && used_bytes > newcomers->bytes_max) {
+        status_set(&s->worker->why, STATUS_RESOURCE_EXHAUSTED, "%s",
+                   "too many unknown wallets at once; try again");
+        rpc_session_refuse(s, &s->worker->why);
+    }
+}
+
+void link_admit(struct link *link) {
+    net_conn_set_budget(link->session.conn, link->placed.budget);
+    net_conn_resume(link->session.conn);
+}
+
+bool link_pass_anonymous(struct link *link, struct status *why, struct rpc_error_details *details) {
+    const struct rpc_worker *w = link->session.worker;
+    uint64_t now_ms = uv_now(&w->thread.loop);
+    if (now_ms - link->anonymous_second_at_ms >= ANONYMOUS_WINDOW_MS) {
+        link->anonymous_second_at_ms = now_ms;
+        link->anonymous_call_count = 0;
+    }
+    link->anonymous_call_count++;
+    if (link->anonymous_call_count <= w->server->cfg.anonymous_calls_per_second_max) {
+        return true;
+    }
+    *details = (struct rpc_error_details){ .retry_after_ms = ANONYMOUS_WINDOW_MS };
+    status_set(why, STATUS_RESOURCE_EXHAUSTED, "at most %u calls a second without a certificate",
+               w->server->cfg.anonymous_calls_per_second_max);
+    return false;
+}
+
+void link_no_method(const struct link *link, struct span name, struct status *why) {
+    char text[LOG_PEER_TEXT_BYTES];
+    count_up(&link->session.worker->counters.unknown_method, 1);
+    status_set(why, STATUS_UNIMPLEMENTED, "no method \"%s\" here", log_peer_text(name, text));
+}
+
+void link_note_bad_frame(const struct link *link, const char *why) {
+    char wallet[WALLET_TEXT_BYTES] = "none";
+    if (link->session.has_wallet) {
+        (void)wallet_format(&link->session.wallet, wallet);
+    }
+    LOG_LIMITED(WARN, "rpc.bad_frame", "wallet=%s why=\"%s\"", wallet, why);
+    count_up(&link->session.worker->counters.bad_frame, 1);
 }

@@ -37,10 +37,11 @@ struct verdict {
 static const struct verdict too_many = { RPC_HANDSHAKE_LIMIT, STATUS_RESOURCE_EXHAUSTED,
                                          "too many connections; close some, or try later" };
 
-/* What the port speaks, best first. The last is spoken without ALPN, too. */
+/* What the port speaks, best first: browsers and curl offer the last two, and want pages. */
 #define PROTOCOLS(X)                     \
     X(TLS_ALPN_NOVAKMS, frames_protocol) \
-    X(TLS_ALPN_HTTP, stream_protocol)
+    X(TLS_ALPN_HTTP, stream_protocol)    \
+    X(TLS_ALPN_GRPC, grpc_protocol)
 
 #define ALPN(alpn, protocol) alpn,
 #define PROTOCOL(alpn, protocol) &(protocol),
@@ -49,12 +50,16 @@ static const struct protocol *const protocols[] = { PROTOCOLS(PROTOCOL) };
 
 static const struct protocol *protocol_of(const struct tls *tls) {
     const char *alpn = tls_alpn(tls);
-    size_t last = sizeof(protocols) / sizeof(protocols[0]) - 1;
-    size_t i = alpn == NULL ? last : 0;
-    while (i < last && !span_equal(span_str(alpn), span_str(rpc_server_alpn[i]))) {
-        i++;
+    for (size_t i = 0; alpn != NULL && i < sizeof(protocols) / sizeof(protocols[0]); i++) {
+        if (span_equal(span_str(alpn), span_str(rpc_server_alpn[i]))) {
+            return protocols[i];
+        }
     }
-    return protocols[i];
+    return &stream_protocol;
+}
+
+static bool has_bad_identity(const struct tls *tls) {
+    return protocol_of(tls)->has_callers && tls_peer(tls) == NULL && tls_peer_has_certificate(tls);
 }
 
 static struct verdict judge(struct rpc_pool *pool, const struct tls *tls) {
@@ -67,7 +72,7 @@ static struct verdict judge(struct rpc_pool *pool, const struct tls *tls) {
         return (struct verdict){ RPC_HANDSHAKE_PROTOCOL, STATUS_UNIMPLEMENTED,
                                  "this protocol is not served here" };
     }
-    if (protocol->has_callers && tls_peer(tls) == NULL && tls_peer_has_certificate(tls)) {
+    if (has_bad_identity(tls) && !protocol->refuses_by_calls) {
         const struct status *why = tls_peer_why(tls);
         return (struct verdict){ RPC_HANDSHAKE_IDENTITY, why->code, why->text };
     }
@@ -180,7 +185,9 @@ static void hand_over(struct rpc_pool *pool, struct net_conn *conn) {
         visitor_go_home(link->visitor);
         link->visitor = NULL;
     }
-    count_handshake(pool, RPC_HANDSHAKE_OK); /* Before anybody can see it served. */
+    /* Before anybody can see it served. */
+    count_handshake(pool,
+                    has_bad_identity(link->parts.tls) ? RPC_HANDSHAKE_IDENTITY : RPC_HANDSHAKE_OK);
     atomic_fetch_add_explicit(&pool->server->conn_total, 1, memory_order_relaxed);
     link->mail = (struct mail){ .fn = link_arrive, .arg = link };
     if (!mailbox_put(&link->session.worker->thread.mailbox, &link->mail)) {

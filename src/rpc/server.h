@@ -61,6 +61,8 @@ struct rpc_authority {
     /* The session is gone: once for each that was given to admit. An admission still open is
      * forgotten. */
     void (*closed)(void *ctx, struct rpc_session *session);
+    /* Whether keys can be had now: what grpc.health.v1 says. NULL: always. */
+    bool (*is_serving)(void *ctx);
 };
 
 /* Another protocol on the TLS port, or a plain port's: a factory of connection handlers. Its
@@ -142,6 +144,12 @@ uint32_t rpc_server_plain_worker(const struct rpc_server *server);
 /* Every handshake from now on uses this one (adds a reference); connections keep theirs. Any
  * thread. */
 void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls);
+
+/* Takes fd, also on error: a connected socket whose peer the caller has judged. It speaks plain gRPC on worker
+ * 0, reaches the public services, and has an admitted caller's limits. is_tcp: calls with an Origin, or for a
+ * host that is not loopback, are refused. Any thread, after rpc_server_start; nothing has to listen. QUOTA over
+ * conn_count_max, CLOSED, NOMEM. */
+RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp);
 
 /* Runs fn(arg) on a worker's loop, in the order posted. False when the worker has stopped; then fn
  * does not run. Any thread. */

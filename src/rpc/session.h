@@ -58,6 +58,7 @@ struct rpc_call {
     const struct method *method;
     union { /* The wire's own. */
         uint64_t wire_id;
+        void *wire_stream;
         struct rpc_caller_call asked;
     };
     size_t answer_bytes_max;
@@ -97,4 +98,6 @@ struct rpc_call *call_begin(struct rpc_session *s, const struct method *method,
 void call_run(struct rpc_call *call, const ProtobufCMessage *request, struct span payload);
 /* Ends one in flight without an answer. */
 void call_drop(struct rpc_call *call);
+/* Fills *out for the wire. False, and nothing is filled, when details is NULL. */
+bool call_pack_details(const struct rpc_error_details *details, novakms_v1_ErrorDetails *out);
 void call_free_pool(struct rpc_worker *w);

@@ -242,7 +242,7 @@ static RC fixture_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     *out = (struct rpc_worker_cfg){
         .services = { { &fixture_kms_service.base, false }, { &fixture_node_service.base, true } },
         .service_count = 2,
-        .authority = { f, fixture_admit, fixture_check, fixture_closed },
+        .authority = { f, fixture_admit, fixture_check, fixture_closed, NULL },
         .http = { f, fixture_stream_accept },
     };
     return OK;

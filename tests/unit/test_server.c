@@ -339,7 +339,7 @@ static void test_half_close(void **state) {
 
 static void test_wrong_alpn(void **state) {
     struct fixture *f = *state;
-    struct client c = client_open(f, test_credential(1, TEST_CHAIN_ID, -1), "h2");
+    struct client c = client_open(f, test_credential(1, TEST_CHAIN_ID, -1), "h3");
     assert_int_not_equal(c.rc.err, E_OK);
     client_close(&c);
 }

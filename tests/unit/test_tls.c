@@ -201,7 +201,7 @@ static void test_anonymous(void **state) {
 static void test_wrong_alpn(void **state) {
     (void)state;
     struct pair *p = &the_pair;
-    open_pair(p, (struct how){ good(1), good(2), "h2", NULL, NULL });
+    open_pair(p, (struct how){ good(1), good(2), "h3", NULL, NULL });
     shake(p, SIZE_MAX);
     assert_int_not_equal(p->server.rc.err, E_OK);
     assert_int_not_equal(p->client.rc.err, E_OK);

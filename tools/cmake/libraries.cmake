@@ -15,6 +15,7 @@ nova_pkg(Jansson::Jansson jansson)
 nova_pkg(Uv::Uv libuv)
 nova_pkg(Curl::Curl libcurl)
 nova_pkg(Nettle::Nettle nettle)
+nova_pkg(Nghttp2::Nghttp2 libnghttp2)
 nova_pkg(ProtobufC::ProtobufC libprotobuf-c)
 nova_pkg(Secp256k1::Secp256k1 libsecp256k1)
 

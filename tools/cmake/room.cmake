@@ -11,3 +11,15 @@ function(nova_room name)
   target_include_directories(${name} PUBLIC ${view})
   target_link_libraries(${name} PUBLIC ${ROOM_ROOMS} ${ROOM_LIBRARIES} PRIVATE nova_warnings)
 endfunction()
+
+# A file's bytes as a struct span that <header> declares; <name>.c is then among the room's SOURCES.
+#
+#   nova_embed(<name> <header> <file>)
+function(nova_embed name header file)
+  set(script ${CMAKE_SOURCE_DIR}/tools/cmake/embed.cmake)
+  add_custom_command(OUTPUT ${name}.c
+    COMMAND ${CMAKE_COMMAND} -DIN=${file} -DOUT=${CMAKE_CURRENT_BINARY_DIR}/${name}.c
+      -DHEADER=${header} -DNAME=${name} -P ${script}
+    DEPENDS ${file} ${script}
+    VERBATIM)
+endfunction()
