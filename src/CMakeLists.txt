@@ -21,6 +21,7 @@ add_subdirectory(nova)
 add_subdirectory(takeover)
 add_subdirectory(node)
 add_subdirectory(cli)
+add_subdirectory(agent)
 
 add_executable(nova-kms main.c)
 target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")

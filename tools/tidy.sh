@@ -28,7 +28,7 @@ ban "${word}(strncpy|strtod|strtof|scanf|sscanf|fscanf|system|popen|mktemp|tmpna
 ban "$word(localtime|gmtime|asctime|ctime|inet_ntoa|gethostbyname|getservbyname|getpw(nam|uid)|ttyname|setenv|putenv)\(" \
     'not safe with threads' src tools
 ban "$word(memcmp|bcmp)\(" 'secret_equal for secrets, span_equal for public bytes' \
-    src/{auth,bootstrap,client,cluster,crypto,http,identity,keys,net,node,recovery,registry,replica,rpc,service,store,wire}
+    src/{agent,auth,bootstrap,cli,client,cluster,crypto,http,identity,keys,net,node,recovery,registry,replica,rpc,service,store,wire}
 ban '^ {16,}(if|for|while|switch|do) ' 'nesting: at most 3 levels in a function' src tools
 ban 'goto ' 'AUTO and early returns replace goto' src
 

@@ -70,7 +70,7 @@ static bool is_protobuf(struct span type) {
            span_has_prefix(type, SPAN_LIT("application/grpc;"));
 }
 
-static bool is_loopback(struct span host) {
+bool grpc_is_loopback(struct span host) {
     size_t len = host.len;
     while (len > 0 && host.ptr[len - 1] >= '0' && host.ptr[len - 1] <= '9') {
         len--;
@@ -96,7 +96,7 @@ void grpc_read_field(struct grpc_request *request, const struct method_table *me
     } else if (IS(name, "grpc-timeout")) {
         request->is_timeout_bad = read_timeout(value, &request->timeout_ms).err != E_OK;
     } else if (IS(name, ":authority") || IS(name, "host")) {
-        request->is_foreign = request->is_foreign || !is_loopback(value);
+        request->is_foreign = request->is_foreign || !grpc_is_loopback(value);
     } else if (IS(name, "origin")) {
         request->is_foreign = true;
     }

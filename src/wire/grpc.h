@@ -46,3 +46,6 @@ struct grpc_failure {
 /* details may be NULL. */
 void grpc_write_failure(const struct status *why, const novakms_v1_ErrorDetails *details,
                         struct grpc_failure *out);
+
+/* Whether the value of :authority or Host, with or without a port, names this machine. */
+bool grpc_is_loopback(struct span host);

@@ -1,0 +1,10 @@
+nova_room(agent
+  SOURCES application.c doors.c options.c parent.c platform.c platform_port.c relay.c serve.c upstream.c
+  ROOMS cli client nova http service rpc net identity wire base
+  LIBRARIES gen_protobuf_c Uv::Uv)
+
+add_executable(novakms-agent main.c)
+target_link_libraries(novakms-agent PRIVATE agent nova_warnings)
+target_link_options(novakms-agent PRIVATE -pie)
+install(TARGETS novakms-agent DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT agent)
+install(FILES novakms-agent.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT agent)

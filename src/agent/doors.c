@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE /* accept4, struct ucred */
+#include "agent/doors.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "net/listen.h"
+
+#define ELSEWHERE "name another place with --socket."
+
+static RC cannot_make(const char *path, struct status *why) {
+    return FAIL(why, IO, "%s cannot be made (%s): " ELSEWHERE, path, strerror(errno));
+}
+
+/* An application gets a directory of its own, so that several can run, each with its identity. */
+static RC choose_path(struct agent_doors *doors, const struct agent_options *o,
+                      struct status *why) {
+    (void)snprintf(doors->dir, sizeof(doors->dir), "/tmp/novakms-%u%s", geteuid(),
+                   o->command == NULL ? "" : "-XXXXXX");
+    if (o->command != NULL && mkdtemp(doors->dir) == NULL) {
+        return cannot_make(doors->dir, why);
+    }
+    doors->is_temporary = o->command != NULL;
+    (void)snprintf(doors->path, sizeof(doors->path), "%.64s/agent.sock", doors->dir);
+    return OK;
+}
+
+/* Absolute, because the application may change its directory. */
+static RC take_path(struct agent_doors *doors, const char *path, struct status *why) {
+    char cwd[PATH_MAX] = "";
+    if (path[0] != '/' && getcwd(cwd, sizeof(cwd)) == NULL) {
+        return cannot_make(path, why);
+    }
+    int len =
+        snprintf(doors->path, sizeof(doors->path), "%s%s%s", cwd, path[0] == '/' ? "" : "/", path);
+    if (len < 0 || (size_t)len >= sizeof(doors->path)) {
+        return FAIL(why, INVALID,
+                    "the socket's whole path has %d bytes, and Linux allows %zu: " ELSEWHERE, len,
+                    sizeof(doors->path) - 1);
+    }
+    size_t dir_len = (size_t)(strrchr(doors->path, '/') - doors->path);
+    memcpy(doors->dir, doors->path, dir_len == 0 ? 1 : dir_len);
+    return OK;
+}
+
+static RC make_dir(const char *dir, struct status *why) {
+    struct stat found;
+    if ((mkdir(dir, 0700) != 0 && errno != EEXIST) || lstat(dir, &found) != 0) {
+        return cannot_make(dir, why);
+    }
+    if (!S_ISDIR(found.st_mode) || found.st_uid != geteuid() || (found.st_mode & 077) != 0) {
+        return FAIL(why, DENIED,
+                    "%s must be a directory of user %u with mode 0700, and no link: make it so, "
+                    "or " ELSEWHERE,
+                    dir, geteuid());
+    }
+    return OK;
+}
+
+/* A lock file that nobody holds shows that the socket beside it is of an agent that was killed. Nothing else
+ * is ever removed. */
+static RC claim_path(struct agent_doors *doors, struct status *why) {
+    struct stat found;
+    (void)snprintf(doors->lock_path, sizeof(doors->lock_path), "%s.lock", doors->path);
+    bool was_agents = lstat(doors->lock_path, &found) == 0;
+    int fd = open(doors->lock_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0) {
+        return cannot_make(doors->lock_path, why);
+    }
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &found) != 0 || found.st_nlink == 0) {
+        (void)close(fd);
+        return FAIL(why, EXISTS, "another agent serves %s: stop it, or " ELSEWHERE, doors->path);
+    }
+    doors->lock_fd = fd;
+    if (was_agents && lstat(doors->path, &found) == 0 && S_ISSOCK(found.st_mode)) {
+        (void)unlink(doors->path);
+    }
+    return OK;
+}
+
+static RC open_socket(struct agent_doors *doors, struct status *why) {
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    memcpy(address.sun_path, doors->path, sizeof(address.sun_path));
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    doors->fds[AGENT_DOOR_SOCKET] = fd;
+    doors->is_bound = fd >= 0 && bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
+    if (!doors->is_bound || listen(fd, SOMAXCONN) != 0 || chmod(doors->path, 0600) != 0) {
+        return cannot_make(doors->path, why);
+    }
+    return OK;
+}
+
+static RC open_port(const struct agent_port *port, const char *name, int *fd, struct status *why) {
+    if (port->is_wanted) {
+        uint16_t bound = 0;
+        TRY(listen_open("127.0.0.1", port->number, fd, &bound, why));
+        LOG(WARN, "agent.listen",
+            "%s=127.0.0.1:%u: every user of this machine gets the application's keys there", name,
+            (unsigned)bound);
+    }
+    return OK;
+}
+
+RC agent_doors_init(struct agent_doors *doors, const struct agent_options *o, struct status *why) {
+    *doors = (struct agent_doors){ .fds = { -1, -1, -1 }, .lock_fd = -1 };
+    TRY(o->socket == NULL ? choose_path(doors, o, why) : take_path(doors, o->socket, why));
+    TRY(make_dir(doors->dir, why));
+    TRY(claim_path(doors, why));
+    TRY(open_socket(doors, why));
+    TRY(open_port(&o->grpc_port, "grpc", &doors->fds[AGENT_DOOR_GRPC], why));
+    TRY(open_port(&o->platform_port, "platform", &doors->fds[AGENT_DOOR_PLATFORM], why));
+    LOG(INFO, "agent.listen", "socket=%s", doors->path);
+    return OK;
+}
+
+void agent_doors_close(struct agent_doors *doors) {
+    for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
+        if (doors->fds[i] >= 0) {
+            (void)close(doors->fds[i]);
+        }
+    }
+    if (doors->is_bound) {
+        (void)unlink(doors->path);
+    }
+    if (doors->lock_fd >= 0) {
+        (void)unlink(doors->lock_path);
+        (void)close(doors->lock_fd);
+    }
+    if (doors->is_temporary) {
+        (void)rmdir(doors->dir);
+    }
+}
+
+/* Modes can be changed, and a socket mounted elsewhere: the kernel says who has connected. */
+static bool is_our_user(int fd) {
+    struct ucred peer = { 0 };
+    socklen_t len = sizeof(peer);
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 &&
+        (peer.uid == geteuid() || peer.uid == 0)) {
+        return true;
+    }
+    LOG_LIMITED(WARN, "agent.refuse", "uid=%u pid=%d: only user %u and root may call", peer.uid,
+                peer.pid, geteuid());
+    return false;
+}
+
+RC agent_doors_accept(const struct agent_doors *doors, enum agent_door door, int *fd) {
+    *fd = accept4(doors->fds[door], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (*fd < 0) {
+        return errno == EAGAIN || listen_goes_on(errno) ? ERR(AGAIN) : ERR(IO);
+    }
+    if (door == AGENT_DOOR_SOCKET && !is_our_user(*fd)) {
+        (void)close(*fd);
+        return ERR(DENIED);
+    }
+    return OK;
+}

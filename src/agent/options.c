@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/options.h"
+
+#include <stdio.h>
+
+#include "base/text.h"
+
+#define WAIT_MS_MAX (24ull * 3600 * 1000)
+#define PORT_ALLOWED "a port from 1 to 65535, or 0 for any free one"
+#define FIELD(name) offsetof(struct agent_options, name)
+
+static bool parse_wait(const char *text, void *field) {
+    return cli_parse_duration(text, WAIT_MS_MAX, field);
+}
+
+static bool parse_port(const char *text, void *field) {
+    uint64_t number = 0;
+    bool ok = bytes_parse_decimal(text_setting(text), UINT16_MAX, &number).err == E_OK;
+    *(struct agent_port *)field = (struct agent_port){ ok, (uint16_t)number };
+    return ok;
+}
+
+static const struct cli_option options[] = {
+    CLI_WHERE_OPTIONS(0, 0),
+    CLI_IDENTITY_OPTION(0, "The application's key file."),
+    { "odyn", "URL", NULL, 0, cli_parse_text, FIELD(odyn_url), "a URL",
+      "Call as the enclave, whose API at this loopback URL signs." },
+    { "socket", "PATH", AGENT_SOCKET_VARIABLE, 0, cli_parse_text, FIELD(socket), "a path",
+      "Where gRPC is served, in a directory of mode 0700." },
+    { "wait", "TIME", NULL, 0, parse_wait, FIELD(wait_ms), "a time such as 30s or 5m, at most 1d",
+      "Hold COMMAND back until keys can be had, for so long at most." },
+    { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
+      "Serve gRPC on 127.0.0.1 too. Every local user gets keys." },
+    { "platform-port", "PORT", NULL, 0, parse_port, FIELD(platform_port), PORT_ALLOWED,
+      "Serve the platform's /v1/kms/ routes on 127.0.0.1. Every local user gets keys." },
+};
+#define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
+
+static void print_help(void) {
+    printf("novakms-agent: Nova KMS as plain gRPC on a Unix socket, beside an application.\n\n"
+           "usage: novakms-agent [OPTION]... [-- COMMAND [ARGUMENT]...]\n\n"
+           "options [environment]:\n");
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        cli_print_option(&options[i]);
+    }
+    cli_print_option(&(struct cli_option){ .name = "help", .help = "This text." });
+    cli_print_option(&(struct cli_option){ .name = "version", .help = "The version." });
+    printf("\nCOMMAND finds the socket in " AGENT_SOCKET_VARIABLE
+           ", and its exit status is the agent's.\n");
+}
+
+static RC read_argument(struct cli_line *line, struct agent_options *out, struct status *why) {
+    const char *text = line->argv[line->at];
+    if (strcmp(text, "--") == 0) {
+        out->command = &line->argv[line->at + 1];
+        return out->command[0] != NULL ? OK : FAIL(why, INVALID, "-- needs a COMMAND after it.");
+    }
+    if (strcmp(text, "--help") == 0 || strcmp(text, "-h") == 0) {
+        print_help();
+        out->is_answered = true;
+        return OK;
+    }
+    if (strcmp(text, "--version") == 0) {
+        printf("novakms-agent %s\n", novakms_version());
+        out->is_answered = true;
+        return OK;
+    }
+    struct rc rc = cli_read_option(line, why);
+    if (rc.err == E_NOT_FOUND) { /* Without its value, which may be a URL with a key in it. */
+        return FAIL(why, INVALID,
+                    "%.*s is not an option; --help lists them. Write -- before a COMMAND.",
+                    (int)strcspn(text, "=\n"), text);
+    }
+    return rc;
+}
+
+static RC check_identity(const struct agent_options *o, struct status *why) {
+    if (o->odyn_url != NULL && o->where.identity != NULL) {
+        return FAIL(why, INVALID, "one identity may be given: --odyn or --identity.");
+    }
+    if (o->odyn_url == NULL && o->where.identity == NULL && o->where.dev_dir == NULL) {
+        return FAIL(why, INVALID,
+                    "no identity given: --odyn URL in an enclave, or --identity FILE.");
+    }
+    return OK;
+}
+
+RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
+                       struct status *why) {
+    *out = (struct agent_options){ 0 };
+    struct cli_line line = {
+        .options = options, .option_count = OPTION_COUNT, .out = out, .argc = argc, .argv = argv
+    };
+    for (line.at = 1; line.at < argc && out->command == NULL; line.at++) {
+        TRY(read_argument(&line, out, why));
+        if (out->is_answered) {
+            return OK;
+        }
+    }
+    TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
+    TRY(cli_where_check(&out->where, why));
+    return check_identity(out, why);
+}
+
+bool agent_is_setting(const char *entry) {
+    /* text_variable also finds a name behind a byte-order mark. */
+    const struct span name =
+        text_trim((struct span){ (const uint8_t *)entry, strcspn(entry, "=") });
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (options[i].env != NULL && span_equal(name, span_str(options[i].env))) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/parent.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent/application.h"
+#include "agent/serve.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+/* Before the agent is started again. It doubles until one has lived for STEADY_MS. */
+#define PAUSE_MS_MIN 20u
+#define PAUSE_MS_MAX 2000u
+#define STEADY_MS 10000u
+/* An agent that is told to stop may hang in the lookup of a name. */
+#define STOP_MS (AGENT_DRAIN_MS + 2000u)
+#define EXIT_SIGNAL_BASE 128
+#define NEVER UINT64_MAX
+
+struct parent {
+    const struct agent_options *options;
+    struct agent_doors doors;
+    struct agent_memory *memory;
+    sigset_t signals;    /* Blocked, and waited for. */
+    sigset_t first_mask; /* The application's, */
+    int first_stdout;    /* and so is this; -1 when it has it. */
+
+    pid_t agent;          /* 0: none runs. */
+    uint64_t agent_at_ms; /* When it was started, or is to be. */
+    uint32_t pause_ms;
+    pid_t application;
+    uint64_t application_at_ms; /* When it is to be started at the latest, or NEVER. */
+    bool is_held;               /* It waits for keys. */
+    bool is_over;
+    int exit_code;
+};
+
+/* ---- Children ---- */
+
+/* As fork, for a child that gets the signal when its parent is killed. */
+static pid_t fork_bound(int signal_number) {
+    const pid_t parent = getpid();
+    const pid_t child = fork();
+    if (child < 0) {
+        LOG(ERROR, "agent.fork", "trying again: %s", strerror(errno));
+    }
+    if (child == 0 &&
+        (prctl(PR_SET_PDEATHSIG, signal_number, 0, 0, 0) != 0 || getppid() != parent)) {
+        _exit(EXIT_FAILURE);
+    }
+    return child;
+}
+
+static void plan_agent(struct parent *p) {
+    const uint64_t now_ms = clock_mono_ms();
+    p->pause_ms = now_ms - p->agent_at_ms >= STEADY_MS ? PAUSE_MS_MIN : p->pause_ms;
+    p->agent = 0;
+    p->agent_at_ms = now_ms + p->pause_ms;
+    p->pause_ms = 2 * p->pause_ms < PAUSE_MS_MAX ? 2 * p->pause_ms : PAUSE_MS_MAX;
+}
+
+static void drop_stdout(struct parent *p) {
+    if (p->first_stdout >= 0) {
+        (void)close(p->first_stdout);
+        p->first_stdout = -1;
+    }
+}
+
+static void start_agent(struct parent *p) {
+    p->agent_at_ms = clock_mono_ms();
+    p->agent = fork_bound(SIGKILL);
+    if (p->agent == 0) {
+        drop_stdout(p);
+        (void)close(p->doors.lock_fd);
+        exit(agent_serve(p->options, &p->doors, p->memory));
+    }
+    if (p->agent < 0) {
+        plan_agent(p);
+    }
+}
+
+static void start_application(struct parent *p) {
+    if (p->is_held) {
+        LOG(WARN, "agent.wait", "no keys within --wait: %s starts without", p->options->command[0]);
+        p->is_held = false;
+    }
+    const pid_t child = fork_bound(SIGTERM);
+    if (child == 0) {
+        (void)dup2(p->first_stdout, STDOUT_FILENO);
+        (void)pthread_sigmask(SIG_SETMASK, &p->first_mask, NULL);
+        agent_application_exec(p->options->command, p->doors.path);
+    }
+    if (child < 0) {
+        p->application_at_ms = clock_mono_ms() + PAUSE_MS_MAX;
+        return;
+    }
+    p->application = child;
+    p->application_at_ms = NEVER;
+    drop_stdout(p);
+}
+
+static void reap(struct parent *p) {
+    int status = 0;
+    pid_t child = 0;
+    while ((child = waitpid(-1, &status, WNOHANG)) > 0) {
+        int code = WIFSIGNALED(status) ? EXIT_SIGNAL_BASE + WTERMSIG(status) : WEXITSTATUS(status);
+        if (child == p->application) {
+            p->application = 0;
+            p->is_over = true;
+            p->exit_code = code;
+        } else if (child == p->agent) {
+            log_line(code == 0 ? LOG_DEBUG : LOG_ERROR, "agent.end", "pid=%d status=%d", child,
+                     code);
+            plan_agent(p);
+        }
+    }
+}
+
+/* ---- Signals ---- */
+
+static void block_signals(struct parent *p) {
+    /* Our own faults, and a shell's job control, which stops the whole group. */
+    static const int left[] = { SIGSEGV, SIGBUS,  SIGFPE,  SIGILL, SIGTRAP,
+                                SIGSYS,  SIGTSTP, SIGTTIN, SIGTTOU };
+    (void)sigfillset(&p->signals);
+    for (size_t i = 0; i < sizeof(left) / sizeof(left[0]); i++) {
+        (void)sigdelset(&p->signals, left[i]);
+    }
+    (void)signal(SIGCHLD, SIG_DFL); /* Ignored, it would take the children's statuses with it. */
+    (void)pthread_sigmask(SIG_BLOCK, &p->signals, &p->first_mask);
+}
+
+/* A terminal signals the whole group, and to many programs a second ^C means "at once". */
+static bool has_reached(pid_t application, const siginfo_t *info) {
+    return info->si_code == SI_KERNEL && info->si_signo != SIGHUP &&
+           getpgid(application) == getpgrp();
+}
+
+static bool asks_to_stop(int number) {
+    struct sigaction action = { 0 };
+    (void)sigaction(number, NULL, &action);
+    bool is_hangup = number == SIGHUP && action.sa_handler != SIG_IGN; /* Not under nohup. */
+    return number == SIGTERM || number == SIGINT || number == SIGQUIT || is_hangup;
+}
+
+static void take_signal(struct parent *p, const siginfo_t *info) {
+    const int number = info->si_signo;
+    if (number == SIGCHLD) {
+        reap(p);
+    } else if (number == AGENT_SIGNAL) {
+        p->application_at_ms = p->is_held ? 0 : p->application_at_ms;
+        p->is_held = false;
+    } else if (p->application != 0) {
+        /* Our own is the SIGPIPE of a log that nobody reads. */
+        if (info->si_pid != getpid() && !has_reached(p->application, info)) {
+            (void)kill(p->application, number);
+        }
+    } else if (!p->is_over && asks_to_stop(number)) {
+        p->is_over = true;
+        p->exit_code = p->options->command == NULL ? 0 : EXIT_SIGNAL_BASE + number;
+    }
+}
+
+static void await_signal(struct parent *p, uint64_t until_ms) {
+    const uint64_t now_ms = clock_mono_ms();
+    const uint64_t left_ms = until_ms > now_ms ? until_ms - now_ms : 0;
+    const struct timespec left = { (time_t)(left_ms / 1000), (long)(left_ms % 1000) * 1000000 };
+    siginfo_t info;
+    if (sigtimedwait(&p->signals, &info, until_ms == NEVER ? NULL : &left) > 0) {
+        take_signal(p, &info);
+    }
+}
+
+/* ---- Its life ---- */
+
+static void supervise(struct parent *p) {
+    p->is_held = p->options->command != NULL && p->options->wait_ms > 0;
+    p->application_at_ms =
+        p->options->command == NULL ? NEVER : clock_mono_ms() + p->options->wait_ms;
+    while (!p->is_over) {
+        if (p->agent == 0 && clock_mono_ms() >= p->agent_at_ms) {
+            start_agent(p);
+        }
+        if (p->options->command != NULL && clock_mono_ms() >= p->application_at_ms) {
+            start_application(p);
+        }
+        bool is_agent_next = p->agent == 0 && p->agent_at_ms < p->application_at_ms;
+        await_signal(p, is_agent_next ? p->agent_at_ms : p->application_at_ms);
+    }
+}
+
+static void stop_agent(struct parent *p, int signal_number) {
+    const uint64_t until_ms = clock_mono_ms() + STOP_MS;
+    if (p->agent != 0) {
+        (void)kill(p->agent, signal_number);
+    }
+    while (p->agent != 0 && clock_mono_ms() < until_ms) {
+        await_signal(p, until_ms);
+    }
+}
+
+/* What it takes is the process's until its end. */
+static RC prepare(struct parent *p) {
+    block_signals(p);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* Closes /proc/PID/environ, with the settings. */
+    /* Standard output is the application's alone: the log goes to standard error. */
+    p->first_stdout = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    ENSURE(p->first_stdout >= 0 && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0, IO);
+    p->memory =
+        mmap(NULL, sizeof(*p->memory), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    ENSURE(p->memory != MAP_FAILED, NOMEM);
+    return OK;
+}
+
+RC agent_parent_run(const struct agent_options *o, int *exit_code, struct status *why) {
+    struct parent p = { .options = o, .pause_ms = PAUSE_MS_MIN };
+    TRY(prepare(&p));
+    struct rc rc = agent_doors_init(&p.doors, o, why);
+    if (rc.err == E_OK) {
+        supervise(&p);
+        stop_agent(&p, AGENT_SIGNAL);
+        stop_agent(&p, SIGKILL);
+        *exit_code = p.exit_code;
+    }
+    agent_doors_close(&p.doors);
+    return rc;
+}

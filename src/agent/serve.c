@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/serve.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "agent/platform_port.h"
+#include "agent/relay.h"
+#include "base/log.h"
+#include "base/secret.h"
+#include "novakms/v1/kms.pb-c.h"
+#include "novakms/v1/node.pb-c.h"
+
+#define CONN_COUNT_MAX 1024u
+/* Without descriptors a door stays readable. */
+#define ACCEPT_PAUSE_MS 100
+
+struct agent {
+    struct rpc_server *server;
+    uv_sem_t done; /* The worker has done what the main thread waits for. */
+    int passed_fd; /* On its way to the platform's port. */
+    /* The worker's. */
+    struct agent_upstream upstream;
+    struct agent_relay kms;
+    struct agent_relay node;
+    struct agent_platform_port platform;
+};
+
+/* ---- On the worker ---- */
+
+static void tell_parent(void) {
+    (void)kill(getppid(), AGENT_SIGNAL);
+}
+
+static void tell_done(void *ctx) {
+    uv_sem_post(&((struct agent *)ctx)->done);
+}
+
+static bool is_serving(void *ctx) {
+    return agent_upstream_is_serving(ctx);
+}
+
+static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rpc_worker_cfg *out) {
+    (void)worker_idx;
+    struct agent *a = ctx;
+    agent_relay_init(&a->kms, &novakms__v1__kms_service__descriptor, &a->upstream);
+    agent_relay_init(&a->node, &novakms__v1__node_service__descriptor, &a->upstream);
+    /* Public: callers have no wallet, and were judged at the door. */
+    *out = (struct rpc_worker_cfg){
+        .services = { { .service = &a->kms.service, .is_public = true },
+                      { .service = &a->node.service, .is_public = true } },
+        .service_count = 2,
+        .authority = { .ctx = &a->upstream, .is_serving = is_serving },
+    };
+    return agent_platform_port_init(&a->platform, loop, &a->upstream);
+}
+
+static void start_upstream(void *ctx) {
+    struct agent *a = ctx;
+    agent_upstream_start(&a->upstream, net_io_loop(a->platform.io));
+    tell_done(a);
+}
+
+static void take_passed(void *ctx) {
+    struct agent *a = ctx;
+    agent_platform_port_take(&a->platform, a->passed_fd);
+    tell_done(a);
+}
+
+static void close_platform(void *ctx) {
+    agent_platform_port_close(&((struct agent *)ctx)->platform, ctx, tell_done);
+}
+
+static void close_upstream(void *ctx) {
+    agent_upstream_close(&((struct agent *)ctx)->upstream, ctx, tell_done);
+}
+
+/* ---- On the main thread ---- */
+
+/* Waits until the worker has done it. */
+static RC have_done(struct agent *a, void (*work)(void *ctx)) {
+    ENSURE(rpc_server_post(a->server, 0, work, a), NOMEM);
+    uv_sem_wait(&a->done);
+    return OK;
+}
+
+static RC take_connection(struct agent *a, const struct agent_doors *doors, enum agent_door door) {
+    int fd = -1;
+    TRY(agent_doors_accept(doors, door, &fd));
+    if (door != AGENT_DOOR_PLATFORM) {
+        return rpc_server_adopt(a->server, fd, door == AGENT_DOOR_GRPC);
+    }
+    a->passed_fd = fd;
+    struct rc rc = have_done(a, take_passed);
+    if (rc.err != E_OK) {
+        (void)close(fd);
+    }
+    return rc;
+}
+
+static RC accept_until_stopped(struct agent *a, const struct agent_doors *doors) {
+    sigset_t signals;
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, AGENT_SIGNAL);
+    struct pollfd polled[AGENT_DOOR_COUNT + 1];
+    struct pollfd *stop = &polled[AGENT_DOOR_COUNT];
+    *stop = (struct pollfd){ .fd = signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN };
+    ENSURE(stop->fd >= 0, IO);
+    for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
+        polled[i] = (struct pollfd){ .fd = doors->fds[i], .events = POLLIN };
+    }
+    while (stop->revents == 0) {
+        (void)poll(polled, AGENT_DOOR_COUNT + 1, -1);
+        for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
+            struct rc rc =
+                polled[i].revents == 0 ? OK : take_connection(a, doors, (enum agent_door)i);
+            if (rc.err != E_OK && rc.err != E_AGAIN && rc.err != E_DENIED) {
+                LOG_LIMITED(WARN, "agent.accept", "err=%s", err_name(rc.err));
+                (void)poll(stop, 1, ACCEPT_PAUSE_MS);
+            }
+        }
+    }
+    (void)close(stop->fd);
+    return OK;
+}
+
+static RC run(struct agent *a, const struct agent_doors *doors) {
+    const struct rpc_server_cfg cfg = {
+        .host = "localhost", /* It never listens itself. */
+        .worker_count = 1,
+        .conn_count_max = CONN_COUNT_MAX,
+        .worker_init = init_worker,
+        .ctx = a,
+    };
+    ENSURE(uv_sem_init(&a->done, 0) == 0, NOMEM);
+    TRY(rpc_server_init(&a->server, &cfg));
+    TRY(rpc_server_start(a->server));
+    TRY(have_done(a, start_upstream));
+    TRY(accept_until_stopped(a, doors));
+    rpc_server_drain(a->server, AGENT_DRAIN_MS, tell_done, a);
+    uv_sem_wait(&a->done);
+    TRY(have_done(a, close_platform));
+    TRY(have_done(a, close_upstream));
+    rpc_server_close(&a->server);
+    uv_sem_destroy(&a->done);
+    return OK;
+}
+
+int agent_serve(const struct agent_options *o, const struct agent_doors *doors,
+                struct agent_memory *memory) {
+    LOG(INFO, "agent.start", "pid=%d version=%s", getpid(), novakms_version());
+    /* A development node's secrets are in files anyway. */
+    if (secret_harden_process().err != E_OK && o->where.dev_dir == NULL) {
+        LOG(WARN, "agent.harden",
+            "keys on their way could reach the swap; raise the limit (ulimit -l unlimited)");
+    }
+    struct agent a = { .upstream = { .options = o, .memory = memory, .serving_cb = tell_parent } };
+    struct rc rc = run(&a, doors);
+    if (rc.err != E_OK) {
+        LOG(ERROR, "agent.fail", "err=%s at=%s:%d", err_name(rc.err), rc.file, rc.line);
+        _exit(EXIT_FAILURE); /* The worker may still run. */
+    }
+    return EXIT_SUCCESS;
+}

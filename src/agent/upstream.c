@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/upstream.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+
+/* Between probes that succeed: so often that no call has to wait for the member list or a connection. */
+#define PROBE_MS 15000u
+/* Between those that fail; it doubles. */
+#define PAUSE_MS_MIN 100u
+#define PAUSE_MS_MAX 2000u
+/* Calls stand still while Odyn is asked, which is at the start and every nine hours. */
+#define ODYN_TIMEOUT_MS 2000u
+#define BUSY_RETRY_MS 100u
+
+struct agent_call {
+    struct agent_upstream *upstream;
+    struct agent_ask ask; /* Without ended_cb when it is abandoned. */
+    uint64_t id;
+};
+
+/* ---- The client ---- */
+
+static int sign_by_odyn(void *data, struct novakms_span text,
+                        uint8_t signature[NOVAKMS_SIGNATURE_BYTES]) {
+    struct eth_signature made;
+    struct status why = { 0 };
+    if (identity_odyn_sign(data, (struct span){ text.ptr, text.len }, &made, &why).err != E_OK) {
+        LOG_LIMITED(WARN, "agent.sign", "%s", why.text);
+        return 1;
+    }
+    memcpy(signature, made.bytes, NOVAKMS_SIGNATURE_BYTES);
+    return 0;
+}
+
+static RC ask_wallet(struct agent_upstream *u, struct wallet *out, struct status *why) {
+    const struct identity_odyn_cfg cfg = { .base_url = u->options->odyn_url,
+                                           .attempt_timeout_ms = ODYN_TIMEOUT_MS,
+                                           .attempt_count_max = 1 };
+    identity_odyn_close(&u->odyn);
+    TRY(identity_odyn_init(&u->odyn, &cfg, why));
+    return identity_odyn_address(u->odyn, out, why);
+}
+
+static RC open_client(struct agent_upstream *u, struct status *why) {
+    struct novakms_cfg cfg = cli_where_cfg(&u->options->where);
+    struct wallet wallet;
+    if (u->options->odyn_url != NULL) {
+        TRY(ask_wallet(u, &wallet, why));
+        cfg.sign_wallet = wallet.bytes;
+        cfg.sign_data = u->odyn;
+        cfg.sign_cb = sign_by_odyn;
+    }
+    ENSURE(novakms_open_on(u->timer.loop, &cfg, &u->client, why->text) == NOVAKMS_OK, UNAVAILABLE);
+    if (why->text[0] != '\0') {
+        LOG(WARN, "agent.identity", "%s", why->text);
+    }
+    client_set_order(u->client, &u->memory->orders[atomic_load(&u->memory->is_second) ? 1 : 0]);
+    return OK;
+}
+
+static void remember_order(const struct agent_upstream *u) {
+    const bool is_second = !atomic_load(&u->memory->is_second);
+    u->memory->orders[is_second ? 1 : 0] = client_order(u->client);
+    atomic_store(&u->memory->is_second, is_second);
+}
+
+/* ---- Whether keys can be had ---- */
+
+static void probe(uv_timer_t *timer);
+
+static void probe_in(struct agent_upstream *u, uint64_t pause_ms) {
+    uv_update_time(u->timer.loop); /* Odyn may have taken long. */
+    (void)uv_timer_start(&u->timer, probe, pause_ms, 0);
+}
+
+static void note_failure(struct agent_upstream *u, const char *text) {
+    if (strcmp(text, u->state.text) != 0) {
+        char line[STATUS_TEXT_BYTES];
+        text_copy(text, line, sizeof(line));
+        for (char *at = line; *at != '\0'; at++) { /* A server may have chosen it. */
+            *at = (char)((uint8_t)*at < ' ' ? ' ' : *at);
+        }
+        LOG(WARN, "agent.unready", "%s", line);
+    }
+    status_set(&u->state, STATUS_UNAVAILABLE, "%s", text);
+    probe_in(u, u->pause_ms);
+    u->pause_ms = 2 * u->pause_ms < PAUSE_MS_MAX ? 2 * u->pause_ms : PAUSE_MS_MAX;
+}
+
+static void note_success(struct agent_upstream *u, const struct novakms_caller *caller) {
+    if (!agent_upstream_is_serving(u)) {
+        LOG(INFO, "agent.ready", "app=%" PRIu64 " instance=%" PRIu64, caller->app_id,
+            caller->instance_id);
+        u->state = (struct status){ .code = STATUS_OK };
+        u->serving_cb();
+    }
+    u->pause_ms = PAUSE_MS_MIN;
+    probe_in(u, PROBE_MS);
+}
+
+static void on_probed(void *data, struct novakms_result *result) {
+    struct agent_upstream *u = data;
+    /* An application that has used up its rate is served all the same. */
+    bool is_only_busy = result->retry_after_ms != 0 && agent_upstream_is_serving(u);
+    if (result->code == NOVAKMS_OK || is_only_busy) {
+        note_success(u, &result->caller);
+    } else if (u->client != NULL) { /* Otherwise it closes. */
+        note_failure(u, result->text);
+    }
+    novakms_free(&result);
+}
+
+static void probe(uv_timer_t *timer) {
+    struct agent_upstream *u = timer->data;
+    struct status why = { 0 };
+    struct rc rc = u->client == NULL ? open_client(u, &why) : OK;
+    if (rc.err == E_OK && novakms_whoami_start(u->client, NULL, u, on_probed) == 0) {
+        rc = ERR(NOMEM);
+    }
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        note_failure(u, why.text);
+    }
+}
+
+/* A call's failure may be its own: a probe decides. */
+static void doubt(struct agent_upstream *u, enum novakms_code code) {
+    bool may_be_general = code == NOVAKMS_UNAVAILABLE || code == NOVAKMS_DEADLINE_EXCEEDED ||
+                          code == NOVAKMS_PERMISSION_DENIED || code == NOVAKMS_UNAUTHENTICATED;
+    if (may_be_general && uv_timer_get_due_in(&u->timer) > PAUSE_MS_MAX) {
+        probe_in(u, PAUSE_MS_MIN);
+    }
+}
+
+bool agent_upstream_is_serving(const struct agent_upstream *u) {
+    return u->state.code == STATUS_OK;
+}
+
+void agent_upstream_start(struct agent_upstream *u, uv_loop_t *loop) {
+    (void)uv_timer_init(loop, &u->timer);
+    u->timer.data = u;
+    u->pause_ms = PAUSE_MS_MIN;
+    u->state.code = STATUS_UNAVAILABLE;
+    probe(&u->timer);
+}
+
+void agent_upstream_close(struct agent_upstream *u, void *ctx, void (*closed_cb)(void *ctx)) {
+    const bool is_open = u->client != NULL;
+    novakms_close_notify(&u->client, ctx, closed_cb);
+    identity_odyn_close(&u->odyn);
+    uv_close((uv_handle_t *)&u->timer, NULL);
+    if (!is_open) {
+        closed_cb(ctx);
+    }
+}
+
+/* ---- Calls ---- */
+
+static void read_failure(const struct novakms_result *result, struct agent_outcome *out) {
+    status_set(&out->why, (enum status_code)result->code, "%s", result->text);
+    out->maybe_executed = result->maybe_executed;
+    out->details = (struct rpc_error_details){ .retry_after_ms = result->retry_after_ms,
+                                               .has_stamp = result->stamp.hlc != 0,
+                                               .stamp_hlc = result->stamp.hlc,
+                                               .may_miss = result->may_miss };
+    memcpy(out->details.stamp_writer, result->stamp.writer, NOVAKMS_WRITER_BYTES);
+    /* gRPC has no maybe_executed: the code must say it, or the stamp of what was written. */
+    bool is_said = out->why.code == STATUS_UNKNOWN || out->why.code == STATUS_DEADLINE_EXCEEDED ||
+                   (out->details.has_stamp && out->why.code != STATUS_RESOURCE_EXHAUSTED);
+    if (result->maybe_executed && !is_said) {
+        out->why.code = STATUS_UNKNOWN;
+        status_lead(&out->why, "the write may have been made; read before writing again: ");
+    }
+}
+
+static void free_call(struct agent_call *call) {
+    call->upstream->call_count--;
+    call->upstream->held_bytes -= call->ask.held_bytes;
+    free(call);
+}
+
+static void on_result(void *data, struct novakms_result *result) {
+    struct agent_call *call = data;
+    if (call->upstream->client != NULL) {
+        remember_order(call->upstream); /* Before the application can know of it. */
+        doubt(call->upstream, result->code);
+    }
+    if (call->ask.ended_cb != NULL) {
+        struct agent_outcome outcome = { .answer = client_answer(result) };
+        if (outcome.answer == NULL) {
+            read_failure(result, &outcome);
+        }
+        call->ask.ended_cb(call->ask.ctx, &outcome);
+    }
+    free_call(call);
+    novakms_free(&result);
+}
+
+static RC forward(struct agent_upstream *u, const struct agent_ask *ask, struct agent_call **out) {
+    ENSURE(u->client != NULL, UNAVAILABLE);
+    ENSURE(u->call_count < AGENT_CALL_COUNT_MAX, QUOTA);
+    ENSURE(ask->held_bytes <= AGENT_HELD_BYTES_MAX - u->held_bytes, QUOTA);
+    struct agent_call *call = malloc(sizeof(*call));
+    ENSURE(call != NULL, NOMEM);
+    *call = (struct agent_call){ .upstream = u, .ask = *ask };
+    const size_t count = ++u->call_count;
+    u->held_bytes += ask->held_bytes;
+    struct rc rc = client_forward(u->client, &ask->raw, &call->id, call, on_result);
+    if (rc.err != E_OK) {
+        free_call(call);
+        return rc;
+    }
+    *out = u->call_count == count ? call : NULL; /* It ends at once when memory is out. */
+    return OK;
+}
+
+struct agent_call *agent_call_start(struct agent_upstream *u, const struct agent_ask *ask) {
+    struct agent_call *call = NULL;
+    struct rc rc = forward(u, ask, &call);
+    if (rc.err == E_OK) {
+        return call;
+    }
+    struct agent_outcome refusal = { 0 };
+    if (rc.err == E_UNAVAILABLE) {
+        status_set(&refusal.why, STATUS_UNAVAILABLE, "the agent cannot call yet: %s",
+                   u->state.text);
+    } else if (rc.err == E_NOT_FOUND) {
+        status_set(&refusal.why, STATUS_UNIMPLEMENTED, "the agent does not pass %s on",
+                   ask->raw.method);
+    } else {
+        refusal.details.retry_after_ms = BUSY_RETRY_MS;
+        status_set(&refusal.why, STATUS_RESOURCE_EXHAUSTED,
+                   "the agent has no room for this call: at most %u may be under way, with %zu MiB "
+                   "together",
+                   AGENT_CALL_COUNT_MAX, AGENT_HELD_BYTES_MAX >> 20);
+    }
+    ask->ended_cb(ask->ctx, &refusal);
+    return NULL;
+}
+
+void agent_call_abandon(void *ctx) {
+    struct agent_call *call = ctx;
+    call->ask.ended_cb = NULL;
+    if (call->upstream->client != NULL) {
+        novakms_cancel(call->upstream->client, call->id);
+    }
+}

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""novakms-agent as tests start it, with a stock gRPC client."""
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+import grpc
+
+import harness
+from harness import DEADLINE_S, eventually
+
+
+def method(channel: Any, name: str) -> Any:
+    name = name if "/" in name else "KmsService/" + name
+    request, response = harness.messages(name)
+    return channel.unary_unary("/novakms.v1." + name, lambda f: request(**f).SerializeToString(),
+                               response.FromString)
+
+
+@contextlib.contextmanager
+def fails(code: str, text: str = "") -> Iterator[None]:
+    try:
+        yield
+    except grpc.RpcError as error:
+        assert error.code().name == code and text in error.details(), error
+    else:
+        raise AssertionError("the call succeeded, and should have been " + code)
+
+
+class Agent:
+    """Its application's standard input and output are pipes. Unless a test has waited for its end, it
+    must end well."""
+
+    def __init__(self, *arguments: object, **env: str) -> None:
+        self.dir = tempfile.TemporaryDirectory(prefix="nova-agent-")
+        self.log = pathlib.Path(self.dir.name, "log")
+        self.has_command = "--" in arguments
+        if not self.has_command:
+            env.setdefault("NOVAKMS_SOCKET", self.dir.name + "/run/agent.sock")
+        with self.log.open("wb") as log:
+            self.process: Any = subprocess.Popen(
+                [harness.program("novakms-agent"), *map(str, arguments)], stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE, stderr=log, text=True, env=harness.plain_environment(env),
+                start_new_session=True)
+        self.socket = pathlib.Path(self.logged(r"socket=(\S+)"))
+        self.channel = grpc.insecure_channel(f"unix:{self.socket}")
+
+    def __enter__(self) -> "Agent":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.channel.close()
+        self.process.stdin.close()
+        with self.dir, self.process.stdout:
+            if self.process.returncode is None:
+                if not self.has_command:
+                    self.process.terminate()
+                harness.check_end(self.process, self.log.read_text)
+                assert not self.socket.exists()
+            killed = re.findall(r"agent.end pid=\d+ status=(\d+)", self.log.read_text())
+            assert killed == ["137"] * self.kill_count, self.log.read_text()
+
+    kill_count = 0
+
+    def logged(self, pattern: str, index: int = 0) -> str:
+        """Waits for a line of the log."""
+        return str(eventually(pattern, lambda: re.findall(pattern, self.log.read_text())[index:])[0])
+
+    def pid(self) -> int:
+        """Of the process that serves."""
+        return int(self.logged(r"agent.start pid=(\d+)", self.kill_count))
+
+    def kill(self) -> None:
+        os.kill(self.pid(), signal.SIGKILL)
+        self.kill_count += 1
+        self.pid()
+
+    def begin(self, name: str, **fields: Any) -> Any:
+        return method(self.channel, name).future(fields, timeout=DEADLINE_S)
+
+    def call(self, name: str, **fields: Any) -> Any:
+        return method(self.channel, name)(fields, timeout=DEADLINE_S)
+
+    def is_serving(self) -> bool:
+        answer = self.channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=DEADLINE_S)
+        return {b"\x08\x01": True, b"\x08\x02": False}[answer]

@@ -1,0 +1,351 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an application gets from novakms-agent: calls, who may make them, and what a death does."""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import select
+import shutil
+import socket
+import socketserver
+import struct
+import subprocess
+import sys
+import threading
+import types
+from collections.abc import Iterator
+from typing import Any
+
+import grpc
+import pytest
+
+import chain
+import harness
+from agent_process import Agent, fails, method
+from harness import DEADLINE_S, Node, eventually
+
+LARGE = b"x" * 100000
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can see this")
+
+
+@pytest.fixture(scope="module")
+def agent(node: Node) -> Iterator[Agent]:
+    with Agent("--dev-dir", node.dir, "--grpc-port", 0, "--platform-port", 0) as started:
+        yield started
+
+
+def ctl(node: Node, *arguments: str) -> bytes:
+    command = [harness.program("novakmsctl"), "--dev-dir", node.dir, *arguments, "--format", "raw"]
+    return subprocess.run(command, env=harness.plain_environment(), capture_output=True).stdout
+
+
+def test_every_method_is_passed_on(agent: Agent, node: Node) -> None:
+    key = ctl(node, "derive", "p")
+    assert agent.call("Derive", path=b"p").key == key
+    assert agent.call("BatchDerive", items=[{"path": b"p"}]).items[0].key == key
+    value = os.urandom(1 << 20)
+    stamp = agent.call("Put", key=b"m/1", value=value).stamp
+    assert agent.call("Get", key=b"m/1").value == value
+    assert agent.call("BatchGet", keys=[b"m/1"]).items[0].stamp == stamp
+    agent.call("BatchPut", entries=[{"key": b"m/2", "value": b"v"}])
+    assert agent.call("Delete", key=b"m/1").existed
+    assert [entry.key for entry in agent.call("List", prefix=b"m/").entries] == [b"m/2"]
+    assert agent.call("WhoAmI").app_id == 1001
+    assert agent.call("NodeService/GetStatus").wallet.hex() == node.wallet[2:]
+    assert agent.call("NodeService/ListNodes").nodes[0].is_self
+    with fails("ALREADY_EXISTS"):  # A field that the C library's own calls do not have.
+        agent.call("Put", key=b"m/2", value=b"w", only_new=True)
+    ask = agent.channel.stream_stream("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo")
+    services, = ask(iter([b"\x3a\x00"]), timeout=DEADLINE_S)
+    assert b"novakms.v1.KmsService" in services and b"PeerService" not in services
+
+
+def test_errors_keep_their_details(agent: Agent) -> None:
+    stamp = agent.call("Delete", key=b"gone").stamp
+    error = agent.begin("Get", key=b"gone").exception()
+    assert error.code().name == "NOT_FOUND"
+    assert stamp.SerializeToString() in dict(error.trailing_metadata())["grpc-status-details-bin"]
+
+
+@pytest.mark.parametrize("stamp", [{"hlc": 2 ** 63, "writer": bytes(16)}, {"hlc": 1, "writer": b"x"}])
+def test_a_wrong_stamp_spoils_only_its_call(agent: Agent, stamp: dict[str, Any]) -> None:
+    assert "seen" in agent.begin("Put", key=b"s", value=b"v", seen=stamp).exception().details()
+    assert not agent.call("Put", key=b"s", value=b"v").may_miss
+
+
+# --- who may call ------------------------------------------------------------------------------------
+
+@as_root
+def test_another_user_is_refused_whatever_the_modes(node: Node) -> None:
+    greet = ("import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]);"
+             "s.send(b'PRI * HTTP/2.0\\r\\n\\r\\nSM\\r\\n\\r\\n'); assert s.recv(9)")
+    with Agent("--dev-dir", node.dir) as agent:
+        assert agent.socket.parent.stat().st_mode & 0o777 == 0o700
+        assert "127.0.0.1" not in agent.log.read_text()
+        for path in agent.socket, *agent.socket.parents[:2]:
+            path.chmod(0o777)
+        for user, code in (0, 0), (65534, 1):
+            assert subprocess.call([sys.executable, "-c", greet, agent.socket], user=user) == code
+        agent.logged("agent.refuse uid=65534")
+
+
+def test_the_grpc_port_refuses_web_pages(agent: Agent) -> None:
+    address = agent.logged(r"WARNING.* grpc=(\S+): every user")
+    direct = [("grpc.enable_http_proxy", 0)]
+    with grpc.insecure_channel(address, direct) as channel:
+        assert method(channel, "WhoAmI")({}).app_id == 1001
+        with fails("PERMISSION_DENIED"):
+            method(channel, "WhoAmI")({}, metadata=[("origin", "http://localhost")])
+    with grpc.insecure_channel(address, [*direct, ("grpc.default_authority", "page.test")]) as channel:
+        with fails("PERMISSION_DENIED"):
+            method(channel, "WhoAmI")({})
+
+
+# --- the platform's routes ---------------------------------------------------------------------------
+
+def platform(agent: Agent) -> "contextlib.closing[http.client.HTTPConnection]":
+    address = agent.logged(r"WARNING.* platform=(\S+): every user")
+    return contextlib.closing(http.client.HTTPConnection(address, timeout=DEADLINE_S))
+
+
+def post(agent: Agent, route: str, body: object, **headers: str) -> tuple[int, Any]:
+    with platform(agent) as conn:
+        conn.request("POST", "/v1/kms/" + route, json.dumps(body), headers)
+        answer = conn.getresponse()
+        return answer.status, json.load(answer) if answer.status == 200 else answer.read().decode()
+
+
+def b64(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def test_the_platforms_routes(agent: Agent, node: Node) -> None:
+    key = b64(ctl(node, "derive", "p", "--context", "c", "--length", "16"))
+    assert post(agent, "derive", {"path": "p", "context": "c", "length": 16}) == (200, {"key": key})
+    value, done = b64(os.urandom(1 << 20)), (200, {"success": True})
+    assert post(agent, "kv/put", {"key": "é", "value": value, "ttl_ms": 10 ** 8}) == done
+    assert agent.call("Get", key="é".encode()).expires_unix_ms
+    assert post(agent, "kv/get", {"key": "é"}) == (200, {"found": True, "value": value})
+    assert post(agent, "kv/delete", {"key": "é"}, Host="localhost") == done
+    assert post(agent, "kv/get", {"key": "é"}) == (200, {"found": False, "value": None})
+
+
+@pytest.mark.parametrize("route, body, text", [
+    ("derive", [], "JSON object"), ("derive", {"path": "wallet/eth/app/main"}, "reserved"),
+    ("derive", {"path": "p", "length": 1025}, "1024"), ("kv/get", {"key": " "}, "blank"),
+    ("kv/get", {"key": "k" * 1025}, "1024"), ("kv/put", {"key": "k", "value": "?"}, "base64"),
+    ("kv/put", {"key": "k", "value": ""}, "empty"), ("kv/delete", {"key": "never"}, "not found")])
+def test_they_refuse_what_the_platform_does(agent: Agent, route: str, body: object, text: str) -> None:
+    status, sentence = post(agent, route, body)
+    assert status == 400 and text in sentence
+
+
+def test_they_refuse_web_pages_and_upgrades(agent: Agent) -> None:
+    for header in {"Origin": "null"}, {"Host": "page.test"}, {"Host": "127.0.0.1.page.test:80"}:
+        assert post(agent, "derive", {"path": "p"}, **header)[0] == 403
+    with platform(agent) as conn:
+        conn.request("GET", "/novakms", headers={"Connection": "Upgrade", "Upgrade": "novakms"})
+        assert conn.getresponse().status == 404
+
+
+def test_their_connections_are_bounded_and_do_not_keep_the_agent(node: Node) -> None:
+    with contextlib.ExitStack() as stack, Agent("--dev-dir", node.dir, "--platform-port", 0) as agent:
+        conns = [stack.enter_context(platform(agent)) for _ in range(129)]
+        for conn in conns:
+            conn.connect()
+        assert conns[128].sock.recv(1) == b""
+        conns[127].request("POST", "/v1/kms/derive", '{"path": "p"}')
+        assert conns[127].getresponse().status == 200
+
+
+def memory_of(pid: int) -> bytes:
+    parts = []
+    with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
+        for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
+            start, end = (int(number, 16) for number in line.split()[0].split("-"))
+            if " rw" in line:
+                parts.append(os.pread(memory.fileno(), end - start, start))
+    return b"".join(parts)
+
+
+if not harness.sanitized():  # Their shadow memory has terabytes.
+    def test_no_key_outlasts_its_call(node: Node) -> None:
+        env = harness.preload("dumpable.so")
+        with Agent("--dev-dir", node.dir, "--platform-port", 0, **env) as agent:
+            value = os.urandom(32)
+            for count in 10000, 1:
+                agent.call("Put", key=b"wiped", value=value * count)
+                agent.call("Get", key=b"wiped")
+            text = post(agent, "derive", {"path": "wiped"})[1]["key"].encode()
+            key = agent.call("Derive", path=b"wiped").key
+            agent.is_serving()  # The worker is past those calls.
+            identity = bytes.fromhex((node.dir / "app.key").read_text())
+            for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
+                memory = memory_of(pid)
+                assert [s for s in (identity, value, text, key) if s in memory] == expected
+
+
+# --- identity ----------------------------------------------------------------------------------------
+
+def test_the_enclave_signs_once_it_is_there_and_again_in_time(make_node: Any) -> None:
+    node = make_node(REGISTRY_REFRESH_SECONDS=1)
+    clock = node.dir / "clock"
+    clock.write_bytes(struct.pack("q", -13 * 3600))
+    with contextlib.closing(chain.Odyn()) as odyn:
+        app_id = node.enrol(types.SimpleNamespace(text=odyn.wallet))
+        odyn.stop()
+        with Agent("--dev-dir", node.dir, "--odyn", odyn.url, "--platform-port", 0,
+                   NOVA_WALLCLOCK=str(clock), **harness.preload("wallclock.so")) as agent:
+            with fails("UNAVAILABLE", "Odyn"):
+                agent.call("WhoAmI")
+            assert not agent.is_serving() and post(agent, "derive", {"path": "p"})[0] == 503
+            odyn.start()
+            agent.logged("agent.unready .* is refused")  # It has a certificate, of 13 hours ago.
+            with clock.open("r+b") as file:
+                file.write(bytes(8))
+            eventually("the agent serves", agent.is_serving)
+            assert agent.call("WhoAmI").app_id == app_id
+
+
+# --- deaths ------------------------------------------------------------------------------------------
+
+class Tap(socketserver.ThreadingTCPServer):
+    """The way to a node. It holds back the answers of a connection that has carried a LARGE request."""
+
+    daemon_threads = True
+
+    def __init__(self, node: Any, holds: bool = True) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.node, self.holds, self.is_holding = node, holds, threading.Event()
+        self.address = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
+
+    def finish_request(self, request: Any, client_address: object) -> None:
+        if self.node is None or self.node.process is None:
+            return
+        with contextlib.suppress(OSError), socket.create_connection(self.node.rpc) as far:
+            sent = 0
+            while data := (source := select.select([request, far], [], [])[0][0]).recv(65536):
+                if source is request:
+                    sent += len(data)
+                    far.sendall(data)
+                elif sent < len(LARGE) or not self.holds:
+                    request.sendall(data)
+                else:
+                    self.is_holding.set()
+
+
+@pytest.fixture
+def tap(node: Node, tmp_path: pathlib.Path) -> Iterator[Tap]:
+    """To a second node with the same wallet and secret, which shares no data."""
+    shutil.copytree(node.dir, tmp_path / "twin", ignore=lambda _, names: [
+        name for name in names if name not in ("node.key", "app.key", "registry.json")])
+    twin = Node(tmp_path / "twin")
+    with Tap(twin) as started:
+        yield started
+    twin.stop()
+
+
+@pytest.fixture
+def pair(node: Node, tap: Tap) -> Iterator[Agent]:
+    """An agent that calls the tap's node, and can reach the other."""
+    with Tap(None, holds=False) as second:
+        with Agent("--dev-dir", node.dir, "--server", f"{tap.address},{second.address}") as started:
+            started.logged("agent.ready")
+            second.node = node
+            yield started
+
+
+def test_a_node_is_killed_during_a_read(pair: Agent, tap: Tap) -> None:
+    call = pair.begin("BatchDerive", items=[{"path": LARGE[:1000]}] * 100)
+    assert tap.is_holding.wait(DEADLINE_S)
+    tap.node.kill()
+    assert len(call.result().items[99].key) == 32
+
+
+def test_a_node_is_killed_during_a_write(pair: Agent, tap: Tap) -> None:
+    call = pair.begin("Put", key=b"once", value=LARGE)
+    assert tap.is_holding.wait(DEADLINE_S)
+    tap.node.kill()
+    with fails("UNKNOWN", "may have been made"):
+        call.result()
+    with fails("NOT_FOUND"):  # The other node answers, and the write was not repeated there.
+        pair.call("Get", key=b"once")
+
+
+def test_the_only_node_is_killed_and_comes_back(node: Node, tap: Tap) -> None:
+    with Agent("--dev-dir", node.dir, "--server", tap.address) as agent:
+        eventually("the agent serves", agent.is_serving)
+        tap.node.kill()
+        for name in "Get", "Put":
+            with fails("UNAVAILABLE", tap.address):
+                agent.call(name, key=b"k")
+        eventually("health says so", lambda: not agent.is_serving())
+        tap.node = node
+        eventually("the agent serves again", agent.is_serving)
+        agent.call("Put", key=b"k")
+
+
+def test_the_agent_is_killed_during_a_write(node: Node, tap: Tap) -> None:
+    with Agent("--dev-dir", node.dir, "--server", tap.address, "--", "cat") as agent:
+        call = agent.begin("Put", key=b"made", value=LARGE)
+        assert tap.is_holding.wait(DEADLINE_S)
+        agent.kill()
+        assert call.code().name == "UNAVAILABLE" and not call.trailing_metadata()
+        assert agent.call("Get", key=b"made").value == LARGE
+        print("alive", file=agent.process.stdin, flush=True)
+        assert agent.process.stdout.readline() == "alive\n"
+
+
+def test_the_next_agent_knows_of_earlier_writes(pair: Agent, tap: Tap) -> None:
+    pair.call("Put", key=b"lost", value=b"v")
+    tap.node.kill()
+    pair.kill()
+    eventually("the client has noticed", lambda: not pair.begin("WhoAmI").exception())
+    assert [pair.call("List", prefix=b"lost").may_miss for _ in range(2)] == [True, False]
+
+
+WRITER = """
+import grpc, os, sys
+print(os.getpid(), flush=True)
+channel = grpc.insecure_channel("unix:" + os.environ["NOVAKMS_SOCKET"])
+channel.unary_unary("/novakms.v1.KmsService/Put")(open(sys.argv[1], "rb").read(), timeout=300)
+"""
+
+
+def test_the_application_is_killed_during_a_write(node: Node, tap: Tap, tmp_path: pathlib.Path) -> None:
+    request = tmp_path / "request"
+    request.write_bytes(harness.kms_pb.PutRequest(key=b"last", value=LARGE).SerializeToString())
+    with Agent("--dev-dir", node.dir, "--server", tap.address, "--", sys.executable, "-c", WRITER,
+               request) as agent:
+        assert tap.is_holding.wait(DEADLINE_S)
+        os.kill(int(agent.process.stdout.readline()), 9)
+        assert agent.process.wait(DEADLINE_S) == 137
+        assert not agent.socket.parent.exists() and not os.path.exists(f"/proc/{agent.pid()}")
+    assert ctl(tap.node, "get", "last") == LARGE
+
+
+def test_calls_that_wait_are_bounded_and_can_be_cancelled(node: Node) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as mute, contextlib.ExitStack() as stack:
+        url = "http://127.0.0.1:%d" % mute.getsockname()[1]
+        agent = stack.enter_context(Agent("--identity", node.dir / "app.key", "--rpc-url", url,
+                                          "--registry", node.wallet, "--kms-app-id", 49))
+        channels = [stack.enter_context(grpc.insecure_channel(f"unix:{agent.socket}", [("own", i)]))
+                    for i in range(5)]
+
+        def is_refused() -> bool:
+            calls = [method(channels[i % 5], "WhoAmI").future({}, DEADLINE_S) for i in range(1025)]
+            first = eventually("an answer", lambda: [call for call in calls if call.done()])[0]
+            for call in calls:
+                call.cancel()
+            return first.code().name == "RESOURCE_EXHAUSTED" and "1024" in first.details()
+
+        eventually("one call too many is refused", is_refused)
+        eventually("there is room again", lambda: method(agent.channel, "WhoAmI").future(
+            {}, 0.2).code().name != "RESOURCE_EXHAUSTED")
