@@ -3,7 +3,6 @@
 #include "rpc/link.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #include <utlist.h>
 
@@ -106,32 +105,6 @@ void link_arrive(void *arg) {
     if (w->is_draining) {
         link_drain(link);
     }
-}
-
-static RC post_adopted(struct rpc_server *server, int fd, enum link_door door) {
-    struct link *link = calloc(1, grpc_protocol.link_bytes);
-    ENSURE(link != NULL, NOMEM);
-    link->session.worker = server->workers[0];
-    link->protocol = &grpc_protocol;
-    link->door = door;
-    link->parts.fd = fd;
-    link->mail = (struct mail){ .fn = link_arrive, .arg = link };
-    if (!mailbox_put(&server->workers[0]->thread.mailbox, &link->mail)) {
-        free(link);
-        return ERR(CLOSED);
-    }
-    return OK;
-}
-
-RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp) {
-    bool has_place = atomic_fetch_add(&server->conn_count, 1) < server->cfg.conn_count_max;
-    struct rc rc =
-        has_place ? post_adopted(server, fd, is_tcp ? LINK_LOOPBACK : LINK_SOCKET) : ERR(QUOTA);
-    if (rc.err != E_OK) {
-        atomic_fetch_sub(&server->conn_count, 1);
-        (void)close(fd);
-    }
-    return rc;
 }
 
 void link_drain(struct link *link) {

@@ -147,7 +147,7 @@ def connect(address: tuple[str, int], pem: bytes | None = None, window: int = 1 
     return Client(harness.Conn(address, context=harness.tls_context(pem, alpn=("h2",))).tls, window)
 
 
-# --- floods: what begins each, and what it repeats ------------------- -----------------------------------
+# --- floods: what begins each, and what it repeats -------------- -----------------------------------
 
 def _open_block(client: Client) -> bytes:
     block = client.block(STATUS)

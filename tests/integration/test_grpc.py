@@ -3,16 +3,18 @@
 import base64
 import contextlib
 import os
+import pathlib
 import re
 import signal
 import socket
 import struct
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from google.protobuf import any_pb2, descriptor_pb2
+from google.protobuf import any_pb2, descriptor_pb2  # type: ignore[import]
 
 import h2_client as h2
 import harness
@@ -144,9 +146,10 @@ def test_a_rate_limit_says_when_to_try_again(connect: Connect, make_node: Callab
 # --- who calls ---------------------------------------------------------------------------------------
 
 def test_refusals_answer_calls(connect: Connect, app: Wallet) -> None:
-    for wallet, changes, code, text in [(Wallet(), {}, harness.PERMISSION_DENIED, "not registered"),
-                                        (app, {"chain_id": 1}, harness.UNAUTHENTICATED, "not sign")]:
-        client = connect(wallet, **changes)
+    for wallet, chain_id, code, text in [
+            (Wallet(), harness.CHAIN_ID, harness.PERMISSION_DENIED, "not registered"),
+            (app, 1, harness.UNAUTHENTICATED, "not sign")]:
+        client = connect(wallet, chain_id=chain_id)
         status = client.call(KMS + "WhoAmI").status
         assert status[0] == code and text in status[1]
         assert client.end() == (0, status[1])
@@ -157,7 +160,7 @@ def test_what_strangers_get(connect: Connect) -> None:
     assert client.call(STATUS).status == (0, "")
     assert client.call(KMS + "WhoAmI").status[0] == harness.UNAUTHENTICATED
     assert "may have 16384" in client.call(STATUS, struct.pack(">BI", 0, 16385)).status[1]
-    answer = client.call(REFLECTION, message(string(7, b"")) * 30)
+    answer = client.call(REFLECTION, message(string(7, b"")) * 200)
     assert answer.status == (RESOURCE_EXHAUSTED, "at most 20 calls a second without a certificate")
 
 
@@ -172,6 +175,7 @@ def test_a_stop_finishes_what_has_begun(connect: Connect, make_node: Callable[..
     client.send(client.request(KMS + "WhoAmI") + client.head(KMS + "Put")
                 + client.request(HEALTH + "Watch"))
     client.settle()
+    assert node.process
     node.process.send_signal(signal.SIGTERM)
     client.until(lambda: client.goaway)
     client.send(h2.number(h2.WINDOW_UPDATE, 1, 999) + h2.number(h2.WINDOW_UPDATE, 5, 999))
@@ -186,12 +190,12 @@ def test_a_stop_finishes_what_has_begun(connect: Connect, make_node: Callable[..
 # --- health and reflection ---------------------------------------------------------------------------
 
 def test_health_follows_the_node(connect: Connect, make_node: Callable[..., Node]) -> None:
-    node = make_node(REGISTRY_REFRESH_SECONDS=1, REGISTRY_CACHE_TTL_SECONDS=3)
+    node = make_node()
     client = connect(to=node)
     client.send(client.request(HEALTH + "Watch")
                 + client.request(HEALTH + "Watch", message(string(1, b"other"))))
     assert client.call(HEALTH + "Check").body == SERVING
-    node.write_registry("no registry")
+    node.change_instance(Wallet((node.dir / "node.key").read_text()), status="STOPPED")
     client.until(lambda: client.answers[1].body == SERVING + NOT_SERVING)
     assert client.answers[3].body == SERVICE_UNKNOWN
     for name, health in [(b"novakms.v1.KmsService", NOT_SERVING), (b"novakms.v1.NodeService", SERVING)]:
@@ -296,3 +300,38 @@ def test_what_is_no_http2(node: Node, connect: Connect) -> None:
     with node.connect(context=harness.tls_context(alpn=("h2",))) as conn:
         conn.send(b"GET /health HTTP/1.1\r\nHost: n\r\n\r\n")
         assert "no HTTP/2" in str(Client(conn.tls).end())
+
+
+def test_hostile_clients_for_a_while() -> None:
+    done = subprocess.run([harness.ROOT / "tools/bench/hostile-h2", "--rounds", "1", "--window-ms",
+                           "1000"], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+# --- secrets -----------------------------------------------------------------------------------------
+
+def memory_has(node: Node, text: bytes) -> bool:
+    assert node.process
+    at = pathlib.Path("/proc/%d" % node.process.pid)
+    with open(at / "mem", "rb", buffering=0) as memory:
+        for bounds in re.findall(r"^(\w+)-(\w+) rw", (at / "maps").read_text(), re.M):
+            start, end = (int(bound, 16) for bound in bounds)
+            with contextlib.suppress(OSError):  # It has gone meanwhile.
+                # What is larger is a sanitizer's shadow.
+                if end - start <= 128 * MIB and text in os.pread(memory.fileno(), end - start, start):
+                    return True
+    return False
+
+
+def test_no_copy_of_a_value_stays(connect: Connect, make_node: Callable[..., Node]) -> None:
+    node = make_node(**harness.preload("readable.so"))
+    client = connect(node.apps[0], node)
+    mark = os.urandom(100)  # Longer than a register.
+    client.send(client.head(KMS + "Put") + frame(h2.DATA, 0, 1, message(mark * 50)[:-1]))
+    client.settle()
+    assert memory_has(node, mark)
+    client.send(h2.number(h2.RST_STREAM, 1, h2.CANCEL))
+    assert client.call(KMS + "Put", body("Put", key=b"k", value=mark * 50)).status == (0, "")
+    assert mark in client.call(KMS + "Get", body("Get", key=b"k")).body
+    client.settle()
+    assert not memory_has(node, mark)

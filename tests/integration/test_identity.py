@@ -281,7 +281,7 @@ def test_curves(node, curve, good):
         Conn(node.rpc, context=context)
 
 
-@pytest.mark.parametrize("alpn", [("h2c",), ("novakms/2",), ("http/1.0", "h3"), ("novakms/1x",)], ids=str)
+@pytest.mark.parametrize("alpn", [("h3",), ("novakms/2",), ("http/1.0", "h3"), ("novakms/1x",)], ids=str)
 def test_wrong_alpn(node, alpn):
     with pytest.raises((ssl.SSLError, ConnectionResetError)):
         Conn(node.rpc, context=harness.tls_context(alpn=alpn))
