@@ -65,6 +65,19 @@ def preload(name):
             "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
 
+def memory_has(pid: int, text: bytes) -> bool:
+    """Of a child that has preload("dumpable.so")."""
+    at = pathlib.Path("/proc/%d" % pid)
+    with open(at / "mem", "rb", buffering=0) as memory:
+        for bounds in re.findall(r"^(\w+)-(\w+) rw", (at / "maps").read_text(), re.M):
+            start, end = (int(bound, 16) for bound in bounds)
+            with contextlib.suppress(OSError):  # It has gone meanwhile.
+                # What is larger is a sanitizer's shadow.
+                if end - start <= 1 << 27 and text in os.pread(memory.fileno(), end - start, start):
+                    return True
+    return False
+
+
 def sanitized():
     """Whether the programs are built with a sanitizer: memory figures mean nothing then."""
     cache = BUILD / "CMakeCache.txt"

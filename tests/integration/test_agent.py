@@ -160,16 +160,6 @@ def test_their_connections_are_bounded_and_do_not_keep_the_agent(node: Node) -> 
         assert conns[127].getresponse().status == 200
 
 
-def memory_of(pid: int) -> bytes:
-    parts = []
-    with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
-        for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
-            start, end = (int(number, 16) for number in line.split()[0].split("-"))
-            if " rw" in line:
-                parts.append(os.pread(memory.fileno(), end - start, start))
-    return b"".join(parts)
-
-
 if not harness.sanitized():  # Their shadow memory has terabytes.
     def test_no_key_outlasts_its_call(node: Node) -> None:
         env = harness.preload("dumpable.so")
@@ -183,8 +173,8 @@ if not harness.sanitized():  # Their shadow memory has terabytes.
             agent.is_serving()  # The worker is past those calls.
             identity = bytes.fromhex((node.dir / "app.key").read_text())
             for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
-                memory = memory_of(pid)
-                assert [s for s in (identity, value, text, key) if s in memory] == expected
+                secrets = identity, value, text, key
+                assert [s for s in secrets if harness.memory_has(pid, s)] == expected
 
 
 # --- identity ----------------------------------------------------------------------------------------

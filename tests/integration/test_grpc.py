@@ -3,7 +3,6 @@
 import base64
 import contextlib
 import os
-import pathlib
 import re
 import signal
 import socket
@@ -310,28 +309,16 @@ def test_hostile_clients_for_a_while() -> None:
 
 # --- secrets -----------------------------------------------------------------------------------------
 
-def memory_has(node: Node, text: bytes) -> bool:
-    assert node.process
-    at = pathlib.Path("/proc/%d" % node.process.pid)
-    with open(at / "mem", "rb", buffering=0) as memory:
-        for bounds in re.findall(r"^(\w+)-(\w+) rw", (at / "maps").read_text(), re.M):
-            start, end = (int(bound, 16) for bound in bounds)
-            with contextlib.suppress(OSError):  # It has gone meanwhile.
-                # What is larger is a sanitizer's shadow.
-                if end - start <= 128 * MIB and text in os.pread(memory.fileno(), end - start, start):
-                    return True
-    return False
-
-
 def test_no_copy_of_a_value_stays(connect: Connect, make_node: Callable[..., Node]) -> None:
-    node = make_node(**harness.preload("readable.so"))
+    node = make_node(**harness.preload("dumpable.so"))
+    assert node.process
     client = connect(node.apps[0], node)
     mark = os.urandom(100)  # Longer than a register.
     client.send(client.head(KMS + "Put") + frame(h2.DATA, 0, 1, message(mark * 50)[:-1]))
     client.settle()
-    assert memory_has(node, mark)
+    assert harness.memory_has(node.process.pid, mark)
     client.send(h2.number(h2.RST_STREAM, 1, h2.CANCEL))
     assert client.call(KMS + "Put", body("Put", key=b"k", value=mark * 50)).status == (0, "")
     assert mark in client.call(KMS + "Get", body("Get", key=b"k")).body
     client.settle()
-    assert not memory_has(node, mark)
+    assert not harness.memory_has(node.process.pid, mark)
