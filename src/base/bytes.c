@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/bytes.h"
 
+#include <endian.h>
+
 bool span_equal(struct span a, struct span b) {
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0); /* TIDY-OK: public */
 }
@@ -123,14 +125,7 @@ RC span_copy(struct span s, uint8_t *dst, size_t dst_bytes) {
     return OK;
 }
 
-RC read_span(struct reader *r, size_t n, struct span *out) {
-    ENSURE(n <= r->len, TRUNCATED); /* Compare lengths, never pointers: ptr + n can wrap. */
-    *out = (struct span){ r->ptr, n };
-    *r = (struct reader){ n == 0 ? r->ptr : r->ptr + n, r->len - n };
-    return OK;
-}
-
-static RC read_integer(struct reader *r, size_t width, uint64_t *out) {
+static inline RC read_integer(struct reader *r, size_t width, uint64_t *out) {
     struct span s = SPAN_EMPTY;
     TRY(read_span(r, width, &s));
     uint64_t value = 0;
@@ -138,13 +133,6 @@ static RC read_integer(struct reader *r, size_t width, uint64_t *out) {
         value = (value << 8) | s.ptr[i];
     }
     *out = value;
-    return OK;
-}
-
-RC read_u8(struct reader *r, uint8_t *out) {
-    uint64_t value = 0;
-    TRY(read_integer(r, sizeof(*out), &value));
-    *out = (uint8_t)value;
     return OK;
 }
 
@@ -175,11 +163,10 @@ RC write_span(struct writer *w, struct span s) {
     return OK;
 }
 
-static RC write_integer(struct writer *w, size_t width, uint64_t value) {
+static inline RC write_integer(struct writer *w, size_t width, uint64_t value) {
     ENSURE(width <= w->bytes - w->len, TOO_BIG);
-    for (size_t i = 0; i < width; i++) {
-        w->ptr[w->len + i] = (uint8_t)(value >> (8 * (width - 1 - i)));
-    }
+    const uint64_t big = htobe64(value << (64 - 8 * width));
+    memcpy(w->ptr + w->len, &big, width);
     w->len += width;
     return OK;
 }

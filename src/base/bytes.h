@@ -49,9 +49,19 @@ struct reader {
 };
 
 /* Lends the next n bytes. TRUNCATED when fewer are left. */
-RC read_span(struct reader *r, size_t n, struct span *out);
+static inline RC read_span(struct reader *r, size_t n, struct span *out) {
+    ENSURE(n <= r->len, TRUNCATED); /* Compare lengths, never pointers: ptr + n can wrap. */
+    *out = (struct span){ r->ptr, n };
+    *r = (struct reader){ n == 0 ? r->ptr : r->ptr + n, r->len - n };
+    return OK;
+}
 /* Unsigned integers, big-endian, as all on our wire. TRUNCATED. */
-RC read_u8(struct reader *r, uint8_t *out);
+static inline RC read_u8(struct reader *r, uint8_t *out) {
+    struct span s = SPAN_EMPTY;
+    TRY(read_span(r, 1, &s));
+    *out = s.ptr[0];
+    return OK;
+}
 RC read_u16(struct reader *r, uint16_t *out);
 RC read_u32(struct reader *r, uint32_t *out);
 RC read_u64(struct reader *r, uint64_t *out);

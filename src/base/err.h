@@ -72,3 +72,7 @@ enum err_class err_class(enum err err);
 
 /* Prints one line to stderr and aborts. Any thread. */
 _Noreturn void panic(const char *file, int line, const char *expr);
+
+/* For a large local on a call's path that is written before it is read: the release build fills all
+ * others first. */
+#define UNFILLED __attribute__((uninitialized))

@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/siphash.h"
 
-static uint64_t load_le64(const uint8_t *p, size_t len) {
+#include <endian.h>
+
+static inline uint64_t load_le64(const uint8_t *p, size_t len) {
     uint64_t value = 0;
+    if (len == sizeof(value)) {
+        memcpy(&value, p, sizeof(value));
+        return le64toh(value);
+    }
     for (size_t i = 0; i < len; i++) {
         value |= (uint64_t)p[i] << (8 * i);
     }
@@ -17,7 +23,8 @@ static uint64_t rotate(uint64_t x, unsigned bits) {
     return x << bits | x >> (64 - bits);
 }
 
-static void rounds(uint64_t v[static 4], int count) {
+static inline void rounds(uint64_t v[static 4], int count) {
+#pragma GCC unroll 4
     for (int i = 0; i < count; i++) {
         v[0] += v[1];
         v[1] = rotate(v[1], 13) ^ v[0];
@@ -32,7 +39,7 @@ static void rounds(uint64_t v[static 4], int count) {
     }
 }
 
-static void absorb(uint64_t v[static 4], uint64_t word) {
+static inline void absorb(uint64_t v[static 4], uint64_t word) {
     v[3] ^= word;
     rounds(v, 2);
     v[0] ^= word;

@@ -7,68 +7,60 @@
 
 /* "nova-kms:v2:app:", 20 digits, NUL. */
 #define SALT_BYTES 37
+#define STACK_WIPE_BYTES 1024
 
 _Static_assert(SALT_BYTES <= SHA256_BLOCK_BYTES, "HMAC keys here need no hashing first");
 
-static void expander_init(struct kdf_expander *e) {
-    mbedtls_sha256_init(&e->inner);
-    mbedtls_sha256_init(&e->outer);
-}
-
-static void expander_close(struct kdf_expander *e) {
-    mbedtls_sha256_free(&e->inner);
-    mbedtls_sha256_free(&e->outer);
+/* nettle leaves a block's schedule and state in its frames, which lay where this one does. */
+__attribute__((noinline)) static void wipe_stack(void) {
+    UNFILLED uint8_t frames[STACK_WIPE_BYTES];
+    secret_wipe(frames, sizeof(frames));
 }
 
 /* Starts one of HMAC's two hashes (RFC 2104): the key, padded and xored, is its first block. */
-static RC absorb_pad(mbedtls_sha256_context *hash, struct span key, uint8_t pad_byte) {
+static void absorb_pad(struct sha256_ctx *hash, struct span key, uint8_t pad_byte) {
     uint8_t pad[SHA256_BLOCK_BYTES];
     memset(pad, pad_byte, sizeof(pad));
     for (size_t i = 0; i < key.len; i++) {
         pad[i] ^= key.ptr[i];
     }
-    bool ok = sha256_starts(hash) == 0 && sha256_update(hash, pad, sizeof(pad)) == 0;
+    sha256_init(hash);
+    sha256_update(hash, sizeof(pad), pad);
     secret_wipe(pad, sizeof(pad));
-    ENSURE(ok, CRYPTO);
-    return OK;
 }
 
 /* key is at most one block. */
-static RC expander_start(struct kdf_expander *e, struct span key) {
+static void expander_start(struct kdf_expander *e, struct span key) {
     ASSERT(key.len <= SHA256_BLOCK_BYTES);
-    TRY(absorb_pad(&e->inner, key, 0x36));
-    return absorb_pad(&e->outer, key, 0x5c);
+    absorb_pad(&e->inner, key, 0x36);
+    absorb_pad(&e->outer, key, 0x5c);
 }
 
 /* HMAC of the parts, one after the other, from the states in e. */
-static RC hmac(const struct kdf_expander *e, const struct span *parts, size_t part_count,
-               uint8_t out[static SHA256_BYTES]) {
-    AUTO(mbedtls_sha256_free) mbedtls_sha256_context hash;
-    mbedtls_sha256_init(&hash);
-    mbedtls_sha256_clone(&hash, &e->inner);
+static void hmac(const struct kdf_expander *e, const struct span *parts, size_t part_count,
+                 uint8_t out[static SHA256_BYTES]) {
+    struct sha256_ctx hash = e->inner;
     for (size_t i = 0; i < part_count; i++) {
-        ENSURE(sha256_update(&hash, parts[i].ptr, parts[i].len) == 0, CRYPTO);
+        if (parts[i].len > 0) {
+            sha256_update(&hash, parts[i].len, parts[i].ptr);
+        }
     }
-    ENSURE(sha256_finish(&hash, out) == 0, CRYPTO);
-    mbedtls_sha256_clone(&hash, &e->outer);
-    ENSURE(sha256_update(&hash, out, SHA256_BYTES) == 0, CRYPTO);
-    ENSURE(sha256_finish(&hash, out) == 0, CRYPTO);
-    return OK;
+    sha256_digest(&hash, SHA256_BYTES, out);
+    hash = e->outer;
+    sha256_update(&hash, SHA256_BYTES, out);
+    sha256_digest(&hash, SHA256_BYTES, out);
+    secret_wipe(&hash, sizeof(hash));
 }
 
 /* HKDF-Extract: the key to expand is HMAC(salt, master). */
-static RC extract(struct kdf_expander *e, struct span salt, const uint8_t *master) {
-    AUTO(expander_close) struct kdf_expander salted;
-    expander_init(&salted);
-    TRY(expander_start(&salted, salt));
+static void extract(struct kdf_expander *e, struct span salt, const uint8_t *master) {
+    struct kdf_expander salted;
     uint8_t prk[SHA256_BYTES];
     const struct span secret = { master, KDF_MASTER_BYTES };
-    struct rc rc = hmac(&salted, &secret, 1, prk);
-    if (rc.err == E_OK) {
-        rc = expander_start(e, (struct span){ prk, sizeof(prk) });
-    }
+    expander_start(&salted, salt);
+    hmac(&salted, &secret, 1, prk);
+    expander_start(e, (struct span){ prk, sizeof(prk) });
     secret_wipe(prk, sizeof(prk));
-    return rc;
 }
 
 RC kdf_app_init(struct kdf_app *app, const uint8_t master[static KDF_MASTER_BYTES],
@@ -78,25 +70,16 @@ RC kdf_app_init(struct kdf_app *app, const uint8_t master[static KDF_MASTER_BYTE
         [KDF_NOVA_V2] = "nova-kms:v2:app:",
     };
     for (size_t i = 0; i < KDF_VARIANT_COUNT; i++) {
-        expander_init(&app->expanders[i]);
-    }
-    for (size_t i = 0; i < KDF_VARIANT_COUNT; i++) {
         char salt[SALT_BYTES];
         int len = snprintf(salt, sizeof(salt), "%s%llu", salts[i], (unsigned long long)app_id);
         ASSERT(len > 0 && (size_t)len < sizeof(salt));
-        struct rc rc = extract(&app->expanders[i], span_str(salt), master);
-        if (rc.err != E_OK) {
-            kdf_app_close(app);
-            return rc;
-        }
+        extract(&app->expanders[i], span_str(salt), master);
     }
+    wipe_stack();
     return OK;
 }
 
 void kdf_app_close(struct kdf_app *app) {
-    for (size_t i = 0; i < KDF_VARIANT_COUNT; i++) {
-        expander_close(&app->expanders[i]);
-    }
     secret_wipe(app, sizeof(*app));
 }
 
@@ -143,15 +126,15 @@ static void expansion_start(struct expansion *x, enum kdf_variant variant,
     expansion_add(x, (struct span){ &x->number, 1 });
 }
 
-static RC expand(const struct kdf_expander *e, struct expansion *x, uint8_t *key, size_t key_len) {
+static void expand(const struct kdf_expander *e, struct expansion *x, uint8_t *key,
+                   size_t key_len) {
     for (size_t at = 0; at < key_len; at += SHA256_BYTES) {
         x->number++;
-        TRY(hmac(e, x->parts, x->part_count, x->block));
+        hmac(e, x->parts, x->part_count, x->block);
         x->parts[0] = (struct span){ x->block, sizeof(x->block) };
         size_t left = key_len - at;
         memcpy(key + at, x->block, left < sizeof(x->block) ? left : sizeof(x->block));
     }
-    return OK;
 }
 
 RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct kdf_input *input,
@@ -161,12 +144,10 @@ RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct 
     ASSERT(variant < KDF_VARIANT_COUNT);
     struct expansion x = { 0 };
     expansion_start(&x, variant, input);
-    struct rc rc = expand(&app->expanders[variant], &x, key, key_len);
+    expand(&app->expanders[variant], &x, key, key_len);
     secret_wipe(x.block, sizeof(x.block));
-    if (rc.err != E_OK) {
-        secret_wipe(key, key_len);
-    }
-    return rc;
+    wipe_stack();
+    return OK;
 }
 
 RC kdf_data_key(const struct kdf_app *app, uint8_t key[static KDF_DATA_KEY_BYTES]) {

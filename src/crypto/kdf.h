@@ -14,7 +14,7 @@
  * Bytes only: which paths are reserved, blank or too long is the service's to say. */
 #pragma once
 
-#include <mbedtls/sha256.h>
+#include <nettle/sha2.h>
 
 #include "base/bytes.h"
 #include "base/secret.h"
@@ -34,12 +34,12 @@ enum kdf_variant { KDF_NOVA_V1, KDF_NOVA_V2 };
  * it wipes. Does not move after kdf_app_init. */
 struct kdf_app {
     struct kdf_expander {
-        mbedtls_sha256_context inner;
-        mbedtls_sha256_context outer;
+        struct sha256_ctx inner;
+        struct sha256_ctx outer;
     } expanders[KDF_VARIANT_COUNT];
 };
 
-/* Reads master during the call only. Any app_id, 0 included (the sync key's). CRYPTO. */
+/* Reads master during the call only. Any app_id, 0 included (the sync key's). */
 RC kdf_app_init(struct kdf_app *app, const uint8_t master[static KDF_MASTER_BYTES],
                 uint64_t app_id);
 /* Wipes. Accepts a zeroed or closed app. */
@@ -53,7 +53,7 @@ struct kdf_input {
 
 /* Writes key_len bytes of key. Takes no memory; wipes what it leaves on the stack. Any thread, also
  * several at once on one app. INVALID unless key_len is 1 to KDF_KEY_BYTES_MAX; TOO_BIG when path
- * or context is over 2^32 - 1 bytes; CRYPTO. On error key is wiped. */
+ * or context is over 2^32 - 1 bytes. */
 RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct kdf_input *input,
               uint8_t *key, size_t key_len);
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <string.h>
 #include <sys/random.h>
 
 #include <mbedtls/entropy.h>
@@ -21,6 +22,17 @@ RC random_bytes(uint8_t *out, size_t len) {
         out += got;
         len -= (size_t)got;
     }
+    return OK;
+}
+
+RC random_nonce(struct random_nonces *nonces, uint8_t *out, size_t len) {
+    ASSERT(len <= sizeof(nonces->bytes));
+    if (nonces->len < len) {
+        TRY(random_bytes(nonces->bytes, sizeof(nonces->bytes)));
+        nonces->len = sizeof(nonces->bytes);
+    }
+    nonces->len -= len;
+    memcpy(out, nonces->bytes + nonces->len, len);
     return OK;
 }
 

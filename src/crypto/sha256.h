@@ -11,14 +11,8 @@
 #define SHA256_BLOCK_BYTES 64
 
 #if MBEDTLS_VERSION_MAJOR >= 3
-#define sha256_starts(ctx) mbedtls_sha256_starts(ctx, 0)
-#define sha256_update mbedtls_sha256_update
-#define sha256_finish mbedtls_sha256_finish
 #define sha256_once(in, out) mbedtls_sha256((in).ptr, (in).len, out, 0)
 #else
-#define sha256_starts(ctx) mbedtls_sha256_starts_ret(ctx, 0)
-#define sha256_update mbedtls_sha256_update_ret
-#define sha256_finish mbedtls_sha256_finish_ret
 #define sha256_once(in, out) mbedtls_sha256_ret((in).ptr, (in).len, out, 0)
 #endif
 

@@ -213,6 +213,10 @@ RC tls_handshake(struct tls *tls, struct tls_io *io) {
 }
 
 RC tls_read(struct tls *tls, struct tls_io *io, uint8_t *buf, size_t bytes, size_t *len) {
+    /* Each wake-up ends so, and mbedTLS would go a long way to find it out. */
+    if (io->in.len == 0 && tls_is_up(tls) && mbedtls_ssl_check_pending(&tls->ssl) == 0) {
+        return ERR(AGAIN);
+    }
     tls->io = io;
     int ret = mbedtls_ssl_read(&tls->ssl, buf, bytes);
 #if MBEDTLS_VERSION_MAJOR >= 3

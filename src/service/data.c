@@ -93,14 +93,14 @@ static void explain_refusal(const struct service_worker *worker, const struct se
 /* Gives *out in the arena: nonce, ciphertext, tag. */
 static RC seal_value(struct service_worker *worker, struct service_call *call, struct span key,
                      struct span value, struct span *out) {
-    uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
+    UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     const struct keys_app *keys = NULL;
     TRY(service_app_keys_of(worker, call, &keys));
     TRY(service_seal_aad(call->caller->app_id, key, &aad));
     uint8_t *sealed = arena_take(call->arena, SERVICE_SEAL_BYTES + value.len);
     ENSURE(sealed != NULL, NOMEM);
-    TRY(random_bytes(sealed, XAES_NONCE_BYTES));
+    TRY(random_nonce(&worker->nonces, sealed, XAES_NONCE_BYTES));
     xaes_seal(&keys->seal, sealed, writer_span(&aad), value, sealed + XAES_NONCE_BYTES);
     *out = (struct span){ sealed, SERVICE_SEAL_BYTES + value.len };
     return OK;
@@ -397,7 +397,7 @@ enum service_outcome service_delete(struct service_worker *worker, struct servic
 /* Opens in place. */
 static RC open_value(struct service_worker *worker, struct service_call *call, struct span key,
                      const struct service_kv_value *value) {
-    uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
+    UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     const struct keys_app *keys = NULL;
     TRY(service_app_keys_of(worker, call, &keys));

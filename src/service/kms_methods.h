@@ -10,6 +10,7 @@
 #include "base/arena.h"
 #include "base/status.h"
 #include "base/wallet.h"
+#include "crypto/random.h"
 #include "keys/apps.h"
 #include "replica/replica.h"
 #include "service/clock.h"
@@ -51,6 +52,7 @@ struct service_worker {
     const struct service_shared *shared;
     struct keys_apps *keys;
     bool takes_old_paths; /* See struct service_kms_cfg. */
+    struct random_nonces nonces;
 };
 
 /* Who calls, as the registry has it now. */

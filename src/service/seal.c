@@ -8,7 +8,7 @@ RC service_seal_aad(uint64_t app_id, struct span key, struct writer *aad) {
 
 bool service_seal_is_good(const struct xaes_key *key, const struct store_remote *record,
                           uint8_t *scratch) {
-    uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
+    UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     struct span sealed = record->sealed;
     if (sealed.len < SERVICE_SEAL_BYTES ||

@@ -49,6 +49,41 @@ static bool read_kind_length(struct reader *r) {
     return len == r->len;
 }
 
+/* A field's key, and after it a number of at most 63 bits. */
+static bool read_field(struct reader *r, uint32_t key, uint64_t *number) {
+    uint8_t byte = 0;
+    if (read_u8(r, &byte).err != E_OK || byte != key) {
+        return false;
+    }
+    *number = 0;
+    for (uint32_t i = 0; i + 1 < VARINT_BYTES_MAX && read_u8(r, &byte).err == E_OK; i++) {
+        *number |= (uint64_t)(byte & 0x7FU) << (7 * i);
+        if ((byte & VARINT_MORE) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A request as every encoder writes it, its fields once and in order, which is quickly read.
+ * False: nanopb has to judge it. */
+static bool decode_usual_request(struct reader r, novakms_v1_FrameHeader *header) {
+    uint64_t call_id = 0;
+    uint64_t len = 0;
+    uint64_t timeout_ms = 0;
+    struct span method = SPAN_EMPTY;
+    bool is_usual =
+        read_field(&r, novakms_v1_Request_call_id_tag << 3U, &call_id) &&
+        read_field(&r, novakms_v1_Request_method_tag << 3U | WIRE_TYPE_DELIMITED, &len) &&
+        len <= FRAME_METHOD_BYTES_MAX && read_span(&r, len, &method).err == E_OK &&
+        (r.len == 0 || read_field(&r, novakms_v1_Request_timeout_ms_tag << 3U, &timeout_ms)) &&
+        r.len == 0 && timeout_ms <= UINT32_MAX;
+    if (is_usual) {
+        frame_set_request(header, call_id, method, (uint32_t)timeout_ms);
+    }
+    return is_usual;
+}
+
 /* Unknown fields inside a kind are skipped, so that fields can be added; beside it there is
  * nothing. nanopb would let the last of several kinds win. */
 static bool decode_header(struct span bytes, novakms_v1_FrameHeader *header) {
@@ -60,6 +95,9 @@ static bool decode_header(struct span bytes, novakms_v1_FrameHeader *header) {
     const pb_msgdesc_t *fields = kind_fields(key >> 3U);
     if (fields == NULL || !read_kind_length(&r)) {
         return false;
+    }
+    if (fields == novakms_v1_Request_fields && decode_usual_request(r, header)) {
+        return true;
     }
     pb_istream_t stream = pb_istream_from_buffer(r.ptr, r.len);
     header->which_kind = (pb_size_t)(key >> 3U);

@@ -3,11 +3,13 @@
 
 #include <string.h>
 
-/* FNV-1a. Not keyed: the table is fixed, so a caller who chooses names finds no chain longer than
- * the table's own. */
+#define HASHED_BYTES 4
+
+/* FNV-1a of the length and the end, as names begin alike. Not keyed: the table is fixed, so a caller who
+ * chooses names finds no chain longer than the table's own. */
 static uint32_t hash_name(struct span name) {
-    uint32_t hash = 2166136261U;
-    for (size_t i = 0; i < name.len; i++) {
+    uint32_t hash = 2166136261U ^ (uint32_t)name.len;
+    for (size_t i = name.len > HASHED_BYTES ? name.len - HASHED_BYTES : 0; i < name.len; i++) {
         hash = (hash ^ name.ptr[i]) * 16777619U;
     }
     return hash;

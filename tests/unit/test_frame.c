@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <pb_decode.h>
+
 #include "base/hex.h"
 #include "test.h"
 #include "wire/frame.h"
@@ -441,17 +443,67 @@ static void test_every_cut(void **state) {
     }
 }
 
+static void check_as_nanopb(const uint8_t *bytes, size_t len) {
+    const size_t at = FRAME_PREFIX_BYTES + 2;
+    novakms_v1_Request want;
+    pb_istream_t stream = pb_istream_from_buffer(bytes + at, len - at);
+    bool is_good = pb_decode(&stream, novakms_v1_Request_fields, &want) && want.call_id != 0;
+    struct reader r = { bytes, len };
+    struct frame frame;
+    const char *why = NULL;
+    assert_int_equal(frame_read(&r, len, &frame, &why).err == E_OK, is_good);
+    if (is_good) {
+        const novakms_v1_Request *got = &frame.header.kind.request;
+        assert_int_equal(got->call_id, want.call_id);
+        assert_int_equal(got->timeout_ms, want.timeout_ms);
+        assert_int_equal(got->method.size, want.method.size);
+        assert_memory_equal(got->method.bytes, want.method.bytes, want.method.size);
+    }
+}
+
+/* Usual requests are read without nanopb: with any byte changed to any other, both read the same. */
+static void test_requests_are_read_as_by_nanopb(void **state) {
+    (void)state;
+    static const uint8_t name[FRAME_METHOD_BYTES_MAX];
+    static const struct {
+        uint64_t call_id;
+        size_t name_len;
+        uint32_t timeout_ms;
+    } requests[] = { { 1, 5, 0 },
+                     { 300, sizeof(name), 1 },
+                     { INT64_MAX, 1, UINT32_MAX },
+                     { UINT64_MAX, 9, 30000 } };
+    for (size_t i = 0; i < TEST_ROWS(requests); i++) {
+        uint8_t buf[128];
+        struct writer w = { buf, 0, sizeof(buf) };
+        novakms_v1_FrameHeader header;
+        frame_set_request(&header, requests[i].call_id, (struct span){ name, requests[i].name_len },
+                          requests[i].timeout_ms);
+        assert_ok(frame_write(&w, &header, SPAN_EMPTY, sizeof(buf)));
+        for (size_t step = (size_t)(FRAME_PREFIX_BYTES + 2) * 256; step < w.len * 256; step++) {
+            buf[step / 256]++;
+            check_as_nanopb(buf, w.len);
+        }
+    }
+}
+
 int main(void) {
     struct CMUnitTest tests[TEST_ROWS(rows) + 16];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_read, rows);
     const struct CMUnitTest more[] = {
-        cmocka_unit_test(test_request_round_trip),  cmocka_unit_test(test_method_too_long),
-        cmocka_unit_test(test_response_round_trip), cmocka_unit_test(test_write_ok),
-        cmocka_unit_test(test_goaway_longest),      cmocka_unit_test(test_text_cut),
-        cmocka_unit_test(test_cancel_and_ping),     cmocka_unit_test(test_limits),
-        cmocka_unit_test(test_header_limit),        cmocka_unit_test(test_missing),
+        cmocka_unit_test(test_request_round_trip),
+        cmocka_unit_test(test_method_too_long),
+        cmocka_unit_test(test_response_round_trip),
+        cmocka_unit_test(test_write_ok),
+        cmocka_unit_test(test_goaway_longest),
+        cmocka_unit_test(test_text_cut),
+        cmocka_unit_test(test_cancel_and_ping),
+        cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_header_limit),
+        cmocka_unit_test(test_missing),
         cmocka_unit_test(test_every_cut),
+        cmocka_unit_test(test_requests_are_read_as_by_nanopb),
     };
     for (size_t i = 0; i < TEST_ROWS(more); i++) {
         tests[count++] = more[i];

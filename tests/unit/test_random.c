@@ -19,6 +19,22 @@ static void test_fills_every_byte(void **state) {
     assert_ok(random_bytes(seen, 0));
 }
 
+/* Of a length that leaves a rest at each filling. */
+static void test_no_nonce_comes_twice(void **state) {
+    (void)state;
+    static struct random_nonces nonces;
+    static uint8_t all[RANDOM_NONCES_BYTES / 8][25];
+    for (size_t i = 0; i < TEST_ROWS(all); i++) {
+        assert_ok(random_nonce(&nonces, all[i], sizeof(all[i])));
+    }
+    const uint8_t *bytes = (const uint8_t *)all;
+    for (size_t i = 0; i < sizeof(all); i += sizeof(all[0])) {
+        for (size_t at = 0; at + 12 <= sizeof(all); at++) {
+            assert_true(at == i || memcmp(bytes + at, bytes + i, 12) != 0);
+        }
+    }
+}
+
 static void test_for_mbedtls(void **state) {
     (void)state;
     uint8_t a[32] = { 0 };
@@ -33,6 +49,7 @@ static void test_for_mbedtls(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fills_every_byte),
+        cmocka_unit_test(test_no_nonce_comes_twice),
         cmocka_unit_test(test_for_mbedtls),
     };
     return cmocka_run_group_tests_name("random", tests, NULL, NULL);
