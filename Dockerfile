@@ -40,7 +40,7 @@ RUN main="${DEBIAN_MIRROR}" security="${SECURITY_MIRROR}" options="" \
 
 FROM base AS build
 RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-    gcc libc6-dev cmake ninja-build pkgconf libmbedtls-dev nettle-dev libuv1-dev libnghttp2-dev \
+    gcc libc6-dev cmake ninja-build pkgconf libmbedtls-dev nettle-dev libuv1-dev libnghttp2-dev libsodium-dev libssl-dev \
     libcurl4-openssl-dev libjansson-dev libprotobuf-c-dev libnanopb-dev libsecp256k1-dev libllhttp-dev uthash-dev
 WORKDIR /nova-kms
 COPY CMakeLists.txt ./
@@ -63,7 +63,7 @@ RUN cmake -S . -B build -G Ninja -DNOVA_KMS_PRODUCTION=ON -DNOVA_TESTS=OFF \
 # and without certificates it gets no block.
 FROM base
 RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-    libmbedtls21 libmbedx509-7 libmbedcrypto16 libnettle8t64 libuv1t64 libcurl4t64 libjansson4 libprotobuf-c1 \
+    libsodium23 libssl3t64 libnettle8t64 libuv1t64 libcurl4t64 libjansson4 libprotobuf-c1 \
     libsecp256k1-2 libllhttp9.2 libnghttp2-14 ca-certificates \
     && rm -rf /var/lib/apt/lists/* /var/cache/* /var/log/* /tmp/*
 COPY --from=build /image/bin/nova-kms /usr/local/bin/nova-kms

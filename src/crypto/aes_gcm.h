@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* AES-256-GCM (NIST SP 800-38D) of whole messages. With nettle: mbedTLS, which does the rest of our
- * cryptography, goes from block to block and takes seven times as long for a value of 1 KiB. */
+/* AES-GCM (NIST SP 800-38D) of whole messages, shorter than 64 GiB. With libsodium, which begins a key and a
+ * message soonest; with nettle for what that lacks: AES-128, and processors without AES instructions.
+ * mbedTLS goes from block to block and takes seven times as long for 1 KiB. */
 #pragma once
 
 #include "base/bytes.h"
@@ -23,3 +24,28 @@ void aes_gcm_seal(const struct aes_gcm *gcm, struct span aad, struct span plain,
  * sealed is shorter than a tag; BAD_AUTH when key, nonce, aad or any byte differs, and then out
  * holds zeros. */
 RC aes_gcm_open(const struct aes_gcm *gcm, struct span aad, struct span sealed, uint8_t *out);
+
+/* A key for many messages, which any threads may use at once. Embedded; it may move. */
+struct aes_gcm_key {
+    const struct nettle_cipher *nettle; /* NULL: the state is libsodium's. */
+    void *state;                        /* NULL: there is no key. */
+    size_t state_bytes;
+};
+
+/* Lends all. */
+struct aes_gcm_message {
+    const uint8_t *nonce; /* AES_GCM_NONCE_BYTES. */
+    struct span aad;
+    struct span in;
+    uint8_t *out; /* Gets in.len bytes. May be in.ptr. */
+};
+
+/* Copies bytes. INVALID unless they are 16 or 32; NOMEM. */
+RC aes_gcm_key_init(struct aes_gcm_key *key, struct span bytes);
+/* Wipes. Accepts a zeroed or closed key. */
+void aes_gcm_key_close(struct aes_gcm_key *key);
+/* As those above, with the tag in a place of its own. */
+void aes_gcm_key_seal(const struct aes_gcm_key *key, const struct aes_gcm_message *m,
+                      uint8_t tag[static AES_GCM_TAG_BYTES]);
+RC aes_gcm_key_open(const struct aes_gcm_key *key, const struct aes_gcm_message *m,
+                    const uint8_t tag[static AES_GCM_TAG_BYTES]);

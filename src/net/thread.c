@@ -43,7 +43,7 @@ static void step_back(void) {
     const struct sched_param none = { 0 };
     id_t thread = (id_t)syscall(SYS_gettid); /* Linux's nice value is each thread's own. */
     (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &none); /* Preempts nobody. */
-    (void)setpriority(PRIO_PROCESS, thread, BACKGROUND_NICE);
+    (void)setpriority(PRIO_PROCESS, thread, getpriority(PRIO_PROCESS, thread) + BACKGROUND_NICE);
 }
 
 void thread_begin(const char *name, uint32_t idx, enum thread_kind kind) {

@@ -2,6 +2,7 @@
 """Who a caller is: bindings that are wrong in every way, borrowed certificates, and TLS that tries
 what is not offered."""
 import datetime
+import pathlib
 import random
 import re
 import socket
@@ -254,11 +255,9 @@ def test_the_newest_version_of_the_library(node):
         conn.call("NodeService/GetStatus")
     with node.connect() as conn:
         newest = conn.tls.version()
-    linked = subprocess.run(["ldd", harness.program("nova-kms")], capture_output=True, text=True,
-                            check=True).stdout
-    found = re.search(r"libmbedtls\.so\.(\d+)", linked)
-    if found:  # 14 is that of 2.28, 21 that of 3.6.
-        assert newest == ("TLSv1.3" if int(found.group(1)) >= 21 else "TLSv1.2")
+    # Version 3 has this file, and the node may be linked statically.
+    is_version_3 = pathlib.Path("/usr/include/mbedtls/build_info.h").exists()
+    assert newest == ("TLSv1.3" if is_version_3 else "TLSv1.2")
 
 
 @pytest.mark.parametrize("ciphers", ["AES128-SHA", "AES256-GCM-SHA384", "ECDHE-ECDSA-AES128-GCM-SHA256",

@@ -120,6 +120,14 @@ static void test_shorter_than_a_tag(void **state) {
     free(sealed);
 }
 
+static bool is_old_processor;
+int really_available(void) __asm__("__real_crypto_aead_aes256gcm_is_available");
+int seems_available(void) __asm__("__wrap_crypto_aead_aes256gcm_is_available");
+
+int seems_available(void) {
+    return !is_old_processor && really_available();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_as_another_implementation),
@@ -128,5 +136,7 @@ int main(void) {
         cmocka_unit_test(test_any_changed_byte),
         cmocka_unit_test(test_shorter_than_a_tag),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("this processor", tests, NULL, NULL);
+    is_old_processor = true;
+    return failed + cmocka_run_group_tests_name("without AES instructions", tests, NULL, NULL);
 }

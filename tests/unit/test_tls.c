@@ -422,8 +422,63 @@ static void test_config(void **state) {
     identity_credential_close(&credential);
 }
 
+#ifdef TEST_ACCELERATED
+#include "accel/curves.h"
+#include "crypto/aes_gcm.h"
+
+#define COUNTED(name)                                         \
+    static unsigned name##_count;                             \
+    __typeof__(name) counted_##name __asm__("__wrap_" #name); \
+    __typeof__(name) real_##name __asm__("__real_" #name)
+COUNTED(accel_x25519_multiply);
+COUNTED(accel_p256_sign);
+COUNTED(accel_p256_verify);
+COUNTED(aes_gcm_key_init);
+
+RC counted_accel_x25519_multiply(const uint8_t *key, const uint8_t *point, uint8_t *out) {
+    accel_x25519_multiply_count++;
+    return real_accel_x25519_multiply(key, point, out);
+}
+
+RC counted_accel_p256_sign(const uint8_t *key, struct span hash, uint8_t *out, size_t *len) {
+    accel_p256_sign_count++;
+    return real_accel_p256_sign(key, hash, out, len);
+}
+
+RC counted_accel_p256_verify(struct span point, struct span hash, struct span signature) {
+    accel_p256_verify_count++;
+    return real_accel_p256_verify(point, hash, signature);
+}
+
+RC counted_aes_gcm_key_init(struct aes_gcm_key *key, struct span bytes) {
+    aes_gcm_key_init_count++;
+    return real_aes_gcm_key_init(key, bytes);
+}
+
+/* An mbedTLS that goes another way inside would still be right, and ten times as slow. */
+static void test_all_arithmetic_is_accelerated(void **state) {
+    (void)state;
+    struct pair *p = &the_pair;
+    open_pair(p, (struct how){ good(1), good(2), TLS_ALPN_NOVAKMS, NULL, NULL });
+    accel_x25519_multiply_count = 0;
+    accel_p256_sign_count = 0;
+    accel_p256_verify_count = 0;
+    aes_gcm_key_init_count = 0;
+    shake(p, SIZE_MAX);
+    assert_ok(p->server.rc);
+    assert_int_equal(accel_x25519_multiply_count, 4);
+    assert_int_equal(accel_p256_sign_count, 2);
+    assert_int_equal(accel_p256_verify_count, 2);
+    assert_int_equal(aes_gcm_key_init_count, tls_version(p->server.tls) == 13 ? 8 : 4);
+    close_pair(p);
+}
+#endif
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+#ifdef TEST_ACCELERATED
+        cmocka_unit_test(test_all_arithmetic_is_accelerated),
+#endif
         cmocka_unit_test(test_mutual),
         cmocka_unit_test(test_byte_by_byte),
         cmocka_unit_test(test_anonymous),

@@ -18,23 +18,23 @@ nova_pkg(Nettle::Nettle nettle)
 nova_pkg(Nghttp2::Nghttp2 libnghttp2)
 nova_pkg(ProtobufC::ProtobufC libprotobuf-c)
 nova_pkg(Secp256k1::Secp256k1 libsecp256k1)
+nova_pkg(Sodium::Sodium libsodium)
 
-# nova_library(<target> <library name> <a header of it>): for those without pkg-config.
-function(nova_library target name header)
-  string(MAKE_C_IDENTIFIER ${name} id)
-  find_library(${id}_LIBRARY ${name} REQUIRED)
-  find_path(${id}_INCLUDE ${header} REQUIRED)
-  add_library(${target} UNKNOWN IMPORTED GLOBAL)
-  set_target_properties(${target} PROPERTIES
-    IMPORTED_LOCATION ${${id}_LIBRARY} INTERFACE_INCLUDE_DIRECTORIES ${${id}_INCLUDE})
-endfunction()
-
-# Debian 12's mbedTLS 2.28 has neither pkg-config nor CMake files.
-nova_library(MbedTLS::mbedcrypto mbedcrypto mbedtls/version.h)
-nova_library(MbedTLS::mbedx509 mbedx509 mbedtls/version.h)
-nova_library(MbedTLS::mbedtls mbedtls mbedtls/version.h)
-target_link_libraries(MbedTLS::mbedx509 INTERFACE MbedTLS::mbedcrypto)
-target_link_libraries(MbedTLS::mbedtls INTERFACE MbedTLS::mbedx509)
+# Debian 12's mbedTLS 2.28 has neither pkg-config nor CMake files. Whether it is the shared or the static
+# library is decided by the program that is linked (src/accel).
+find_path(mbedtls_INCLUDE mbedtls/version.h REQUIRED)
+set(below "")
+foreach(name mbedcrypto mbedx509 mbedtls)
+  find_library(${name}_LIBRARY ${name} REQUIRED)
+  if(NOVA_ACCELERATE)
+    find_library(${name}_ARCHIVE lib${name}.a REQUIRED)
+  endif()
+  list(PREPEND below
+    $<IF:$<BOOL:$<TARGET_PROPERTY:NOVA_STATIC_MBEDTLS>>,${${name}_ARCHIVE},${${name}_LIBRARY}>)
+  add_library(MbedTLS::${name} INTERFACE IMPORTED GLOBAL)
+  target_include_directories(MbedTLS::${name} INTERFACE ${mbedtls_INCLUDE})
+  target_link_libraries(MbedTLS::${name} INTERFACE ${below})
+endforeach()
 find_package(Llhttp REQUIRED)
 
 find_package(nanopb CONFIG REQUIRED)

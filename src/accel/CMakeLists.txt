@@ -1,0 +1,26 @@
+# nova_accelerate(<program>...): their mbedTLS computes with this room (accel.h). All else, libnovakms
+# too, has the distribution's shared libraries.
+function(nova_accelerate)
+  if(NOT NOVA_ACCELERATE)
+    return()
+  endif()
+  foreach(program ${ARGN})
+    set_target_properties(${program} PROPERTIES NOVA_STATIC_MBEDTLS ON)
+    # As objects: mbedTLS, which asks for them, is linked after every room.
+    target_sources(${program} PRIVATE $<TARGET_OBJECTS:accel>)
+    target_link_libraries(${program} PRIVATE accel)
+  endforeach()
+endfunction()
+
+if(NOVA_ACCELERATE)
+  nova_pkg(OpenSSL::Crypto libcrypto)
+  nova_room(accel
+    SOURCES curves.c ecp.c gcm.c
+    ROOMS base crypto
+    LIBRARIES MbedTLS::mbedcrypto OpenSSL::Crypto)
+  file(STRINGS accel.h lines REGEX "^ACCEL_WRAP")
+  string(REGEX MATCHALL "[a-z][a-z0-9_]+" names "${lines}")
+  list(TRANSFORM names PREPEND LINKER:--wrap=mbedtls_)
+  target_link_options(accel INTERFACE ${names})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS accel.h)
+endif()

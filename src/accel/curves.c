@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* EC_KEY, because EVP_PKEY builds the curve anew for each key, which takes as long as signing. */
+#define OPENSSL_API_COMPAT 10101
+#include "accel/curves.h"
+
+#include <stdatomic.h>
+
+#include <openssl/core_names.h>
+#include <openssl/ec.h>
+#include <openssl/err.h>
+#include <openssl/evp.h>
+
+#include "base/secret.h"
+
+/* What one operation has of libcrypto. Keys are wiped as they are freed. */
+struct held {
+    EC_KEY *key;
+    EC_POINT *product;
+    EVP_PKEY_CTX *maker;
+    EVP_PKEY_CTX *exchange;
+    EVP_PKEY *pair;
+};
+
+static void held_close(struct held *h) {
+    EC_KEY_free(h->key);
+    EC_POINT_clear_free(h->product);
+    EVP_PKEY_CTX_free(h->maker);
+    EVP_PKEY_CTX_free(h->exchange);
+    EVP_PKEY_free(h->pair);
+    ERR_clear_error(); /* libcurl would take them for its own. */
+}
+
+/* Our key with the peer's point, in one object that serves as both sides of the exchange. Given a
+ * key alone, libcrypto computes its point first, which doubles the work. */
+static RC import_pair(struct held *h, const uint8_t *key, const uint8_t *point) {
+    uint8_t bytes[2][ACCEL_KEY_BYTES];
+    OSSL_PARAM parts[] = {
+        OSSL_PARAM_octet_string(OSSL_PKEY_PARAM_PRIV_KEY, bytes[0], ACCEL_KEY_BYTES),
+        OSSL_PARAM_octet_string(OSSL_PKEY_PARAM_PUB_KEY, bytes[1], ACCEL_KEY_BYTES),
+        OSSL_PARAM_END,
+    };
+    h->maker = EVP_PKEY_CTX_new_from_name(NULL, "X25519", NULL);
+    ENSURE(h->maker != NULL && EVP_PKEY_fromdata_init(h->maker) == 1, CRYPTO);
+    memcpy(bytes[0], key, ACCEL_KEY_BYTES);
+    memcpy(bytes[1], point, ACCEL_KEY_BYTES);
+    int ret = EVP_PKEY_fromdata(h->maker, &h->pair, EVP_PKEY_KEYPAIR, parts);
+    secret_wipe(bytes, sizeof(bytes));
+    ENSURE(ret == 1, CRYPTO);
+    return OK;
+}
+
+RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
+                         uint8_t out[static ACCEL_KEY_BYTES]) {
+    static const uint8_t base[ACCEL_KEY_BYTES] = { 9 };
+    AUTO(held_close) struct held h = { 0 };
+    size_t len = ACCEL_KEY_BYTES;
+    TRY(import_pair(&h, key, point != NULL ? point : base));
+    h.exchange = EVP_PKEY_CTX_new_from_pkey(NULL, h.pair, NULL);
+    ENSURE(h.exchange != NULL && EVP_PKEY_derive_init(h.exchange) == 1, CRYPTO);
+    ENSURE(EVP_PKEY_derive_set_peer_ex(h.exchange, h.pair, 0) == 1, CRYPTO);
+    ENSURE(EVP_PKEY_derive(h.exchange, out, &len) == 1, CRYPTO);
+    return OK;
+}
+
+/* Made when it is first needed, and kept. NULL without memory; the next call tries again. */
+static const EC_GROUP *p256(void) {
+    static _Atomic(EC_GROUP *) kept;
+    if (atomic_load(&kept) == NULL) {
+        EC_GROUP *none = NULL;
+        EC_GROUP *made = EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1);
+        if (!atomic_compare_exchange_strong(&kept, &none, made)) {
+            EC_GROUP_free(made);
+        }
+    }
+    return atomic_load(&kept);
+}
+
+/* key may be NULL. */
+static RC begin_p256(struct held *h, const uint8_t *key) {
+    h->key = EC_KEY_new();
+    ENSURE(h->key != NULL && p256() != NULL && EC_KEY_set_group(h->key, p256()) == 1, CRYPTO);
+    if (key == NULL) {
+        return OK;
+    }
+    /* Unlike EC_KEY_oct2priv, this marks the number as a secret and gives it a fixed width. */
+    BIGNUM *number = BN_bin2bn(key, ACCEL_KEY_BYTES, NULL);
+    bool is_set = number != NULL && EC_KEY_set_private_key(h->key, number) == 1;
+    BN_clear_free(number);
+    ENSURE(is_set, CRYPTO);
+    return OK;
+}
+
+RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
+                       uint8_t out[static ACCEL_P256_POINT_BYTES]) {
+    AUTO(held_close) struct held h = { 0 };
+    TRY(begin_p256(&h, key));
+    const BIGNUM *factor = EC_KEY_get0_private_key(h.key);
+    h.product = EC_POINT_new(p256());
+    ENSURE(h.product != NULL, CRYPTO);
+    if (point == NULL) {
+        ENSURE(EC_POINT_mul(p256(), h.product, factor, NULL, NULL, NULL) == 1, CRYPTO);
+    } else {
+        ENSURE(EC_KEY_oct2key(h.key, point, ACCEL_P256_POINT_BYTES, NULL) == 1, CRYPTO);
+        const EC_POINT *peer = EC_KEY_get0_public_key(h.key);
+        ENSURE(EC_POINT_mul(p256(), h.product, NULL, peer, factor, NULL) == 1, CRYPTO);
+    }
+    size_t len = EC_POINT_point2oct(p256(), h.product, POINT_CONVERSION_UNCOMPRESSED, out,
+                                    ACCEL_P256_POINT_BYTES, NULL);
+    ENSURE(len == ACCEL_P256_POINT_BYTES, CRYPTO);
+    return OK;
+}
+
+/* Of a longer hash ECDSA takes the beginning. */
+static int used_len(struct span hash) {
+    return hash.len < ACCEL_KEY_BYTES ? (int)hash.len : ACCEL_KEY_BYTES;
+}
+
+RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
+                   uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX], size_t *len) {
+    AUTO(held_close) struct held h = { 0 };
+    unsigned written = 0;
+    TRY(begin_p256(&h, key));
+    ENSURE(ECDSA_sign(0, hash.ptr, used_len(hash), out, &written, h.key) == 1, CRYPTO);
+    *len = written;
+    return OK;
+}
+
+RC accel_p256_verify(struct span point, struct span hash, struct span signature) {
+    AUTO(held_close) struct held h = { 0 };
+    /* One byte would be the point at infinity, for which anybody can sign. */
+    ENSURE(point.len == ACCEL_P256_POINT_BYTES, BAD_AUTH);
+    ENSURE(signature.len <= ACCEL_P256_SIGNATURE_BYTES_MAX, BAD_AUTH);
+    TRY(begin_p256(&h, NULL));
+    ENSURE(EC_KEY_oct2key(h.key, point.ptr, point.len, NULL) == 1, BAD_AUTH);
+    ENSURE(ECDSA_verify(0, hash.ptr, used_len(hash), signature.ptr, (int)signature.len, h.key) == 1,
+           BAD_AUTH);
+    return OK;
+}
