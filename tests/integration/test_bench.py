@@ -16,24 +16,41 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("NOVA_BUILD_DIR", ROOT / "build")).resolve()
 
 
-def test_bench_reports_every_call(tmp_path):
+def bench(tmp_path, sections, *more):
     report = tmp_path / "report.json"
     done = subprocess.run(
-        [BUILD / "tools/bench/novakms-bench", "--node", BUILD / "src/nova-kms", "--only", "calls",
-         "--only", "upgraded", "--only", "soak", "--only", "bulk", "--bytes", "1000000",
-         "--window-ms", "100", "--rounds", "1", "--json", report],
+        [BUILD / "tools/bench/novakms-bench", "--node", BUILD / "src/nova-kms", "--window-ms", "50",
+         "--rounds", "1", "--json", report, *(f"--only={name}" for name in sections.split()), *more],
         capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stderr
-    figures = json.loads(report.read_text())
+    return json.loads(report.read_text())
+
+
+def test_bench_reports_every_call(tmp_path):
+    figures = bench(tmp_path, "peers grpc upgraded soak bulk", "--bytes", "1000000")
     for shape in ("1x1", "50x1", "50x16"):
-        for call in ("Derive", "Get", "Put"):
-            row = figures["calls"][f"{call}_{shape}"]
-            assert row["call"]["requests_per_second"] > 0
-            assert row["echo"]["server_cpu_us"] > 0
-            assert row["cpu_ratio"] > 0
-        assert figures["upgraded"][shape]["cpu_ratio"] > 0
+        for call, peer in (("Derive", "grpc-echo"), ("Get", "redis"), ("Put", "redis")):
+            row = figures["peers"][f"{call}_{shape}"]
+            assert row["node"]["requests_per_second"] > 0
+            for other in (row["echo"], row[peer]):
+                assert other["ratio"] == pytest.approx(row["node"]["server_cpu_us"] / other["server_cpu_us"])
+            assert figures["grpc"][f"{call}_{shape}"]["frames"]["ratio"] > 0
+        assert figures["upgraded"][f"Derive_{shape}"]["direct"]["ratio"] > 0
     assert len(figures["soak"]["resident_mib"]) == 10
     assert figures["bulk"]["seconds"] > 0
+
+
+def test_bench_reports_newcomers_and_another_node(tmp_path):
+    figures = bench(tmp_path, "calls handshakes storm comeback", "--clients", "40", "--loads", "Get_1x1",
+                    "--against", BUILD / "src/nova-kms")
+    assert {name: list(row) for name, row in figures["calls"].items()} == {"Get_1x1": ["node", "other"]}
+    assert figures["handshakes"]["ratio"] > 0
+    assert figures["storm"]["newcomers"] > 0
+    assert figures["comeback"]["newcomers"] == 40
+
+
+def test_the_yardstick_has_the_distributions_mbedtls():
+    assert "libmbedcrypto.so" in subprocess.check_output(["ldd", BUILD / "tools/bench/novakms-bare"], text=True)
 
 
 def test_bench_names_a_wrong_option():

@@ -1,6 +1,21 @@
+add_library(bench_tls STATIC endpoint.c tls_setup.c)
+target_link_libraries(bench_tls PUBLIC base crypto identity MbedTLS::mbedtls nova_warnings)
+
+add_executable(novakms-bare bare.c bulk.c echo.c)
+target_link_libraries(novakms-bare PRIVATE bench_tls)
+
 add_executable(novakms-bench
   main.c sections.c section_bulk.c section_calls.c section_memory.c section_remote.c
   section_soak.c section_strangers.c
-  echo.c endpoint.c histogram.c load.c process.c tls_setup.c workload.c)
-target_link_libraries(novakms-bench PRIVATE
-  base crypto wire identity gen_protobuf_c MbedTLS::mbedtls nova_warnings)
+  contest.c histogram.c load.c process.c talk.c workload.c)
+target_link_libraries(novakms-bench PRIVATE bench_tls wire gen_protobuf_c Nghttp2::Nghttp2)
+nova_accelerate(novakms-bench)
+add_dependencies(novakms-bench novakms-bare)
+
+# Only --only peers needs it; tools/setup --test brings the library.
+find_library(grpc_LIBRARY grpc)
+if(grpc_LIBRARY)
+  add_executable(novakms-grpc-echo grpc_echo.c)
+  target_link_libraries(novakms-grpc-echo PRIVATE base ${grpc_LIBRARY} gpr nova_warnings)
+  add_dependencies(novakms-bench novakms-grpc-echo)
+endif()

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "endpoint.h"
 #include "process.h"
+#include "talk.h"
 
 #define EVENTS_MAX 128
 #define SILENCE_MS_MAX 60000
@@ -26,6 +27,7 @@
 
 struct load_conn {
     struct endpoint end;
+    struct talk talk;
     bool is_open;
     bool was_heard;      /* An answer came, ever. */
     uint32_t try_count;  /* That were lost. */
@@ -43,6 +45,8 @@ struct load {
     int epoll_fd;
     struct load_conn *conns;
     uint32_t open_count;
+    uint32_t heard_count;
+    bool asks_once; /* Each connection, as soon as it is open. */
     uint64_t open_until_us;
     /* Counting runs while started_at_us <= now; a warm-up has not started it yet. */
     bool is_counting;
@@ -118,6 +122,7 @@ static RC open_conn(struct load *load, struct load_conn *conn) {
     }
     conn->is_open = false;
     conn->next_call_id = 1;
+    talk_close(&conn->talk);
     /* Writable means connected: the handshake's first message goes out then. */
     return watch(load, EPOLL_CTL_ADD, conn, EPOLLIN | EPOLLOUT);
 }
@@ -132,7 +137,7 @@ static RC make_requests(struct load *load, struct load_conn *conn, uint32_t coun
     load->sent_count += count;
     uint64_t now_us = clock_mono_us();
     for (uint32_t i = 0; i < count; i++) {
-        TRY(workload_request(load->work, conn->next_call_id, &out));
+        TRY(talk_request(&conn->talk, load->work, conn->next_call_id, &out));
         conn->sent_at_us[conn->next_call_id % SLOT_COUNT] = now_us;
         conn->next_call_id++;
     }
@@ -175,13 +180,14 @@ static RC take_answers(struct load *load, struct load_conn *conn, uint32_t *coun
     *count = 0;
     for (;;) {
         uint64_t call_id = 0;
-        struct rc rc = workload_response(load->work, &in, &call_id);
+        struct rc rc = talk_response(&conn->talk, load->work, &in, &call_id);
         if (rc.err == E_AGAIN) {
             break;
         }
         TRY(rc);
         ENSURE(call_id < conn->next_call_id, MALFORMED);
         (*count)++;
+        load->heard_count += conn->was_heard ? 0 : 1;
         conn->was_heard = true;
         if (load->is_counting) {
             load->counted_count++;
@@ -239,7 +245,7 @@ static RC wake(struct load *load, struct load_conn *conn) {
     }
     uint32_t answered = 0;
     TRY(read_answers(load, conn, &answered));
-    if (load->cfg->rate_per_second == 0 && answered > 0) {
+    if (load->cfg->rate_per_second == 0 && !load->asks_once && answered > 0) {
         TRY(ask(load, conn, answered));
     }
     return OK;
@@ -277,6 +283,9 @@ static RC send_paced(struct load *load, uint64_t began_at_us) {
 static RC start_counting(struct load *load) {
     load->is_counting = true;
     load->started_at_us = clock_mono_us();
+    if (load->cfg->watcher.begin_cb != NULL) {
+        load->cfg->watcher.begin_cb(load->cfg->watcher.ctx);
+    }
     return process_cpu_ns(load->cfg->server_pid, &load->started_cpu_ns);
 }
 
@@ -284,8 +293,10 @@ static bool is_over(const struct load *load) {
     if (!load->is_counting) {
         return false;
     }
+    const struct load_watcher *watcher = &load->cfg->watcher;
     uint64_t limit = load->cfg->request_count;
-    return (limit > 0 && load->out->requests >= limit) ||
+    return (watcher->begin_cb != NULL && watcher->is_over_cb(watcher->ctx)) ||
+           (limit > 0 && load->out->requests >= limit) ||
            clock_mono_us() - load->started_at_us >= load->cfg->duration_ms * 1000;
 }
 
@@ -315,6 +326,7 @@ static RC run_open(struct load *load) {
 static void load_close(struct load *load) {
     for (uint32_t i = 0; load->conns != NULL && i < load->cfg->connection_count; i++) {
         endpoint_close(&load->conns[i].end);
+        talk_close(&load->conns[i].talk);
         free(load->conns[i].plain);
     }
     free(load->conns);
@@ -339,9 +351,11 @@ static RC open_all(struct load *load) {
     for (uint32_t i = 0; i < load->cfg->connection_count; i++) {
         load->conns[i].plain = malloc(PLAIN_BYTES);
         ENSURE(load->conns[i].plain != NULL, NOMEM);
+        load->conns[i].owed_count = load->asks_once ? 1 : 0;
         TRY(open_conn(load, &load->conns[i]));
+        TRY(wait_and_wake(load, 0)); /* A real client says hello as soon as it is connected. */
     }
-    while (load->open_count < load->cfg->connection_count) {
+    while ((load->asks_once ? load->heard_count : load->open_count) < load->cfg->connection_count) {
         TRY(wait_and_wake(load, 100));
     }
     return OK;
@@ -356,9 +370,12 @@ RC load_run(const struct load_cfg *cfg, struct workload *work, struct load_resul
     return run_open(&load);
 }
 
-RC load_idle(const struct load_cfg *cfg, void (*open_cb)(void *ctx), void *ctx) {
+RC load_idle(const struct load_cfg *cfg, struct workload *work, void (*open_cb)(void *ctx),
+             void *ctx) {
     AUTO(load_close) struct load load;
     TRY(load_init(&load, cfg));
+    load.work = work;
+    load.asks_once = true;
     TRY(open_all(&load));
     open_cb(ctx);
     return OK;
@@ -384,7 +401,8 @@ RC load_handshakes(const struct load_cfg *cfg, struct load_result *out) {
         TRY(open_conn(&load, &load.conns[i]));
     }
     TRY(start_counting(&load));
-    while (!is_over(&load)) {
+    while (!is_over(&load) || out->requests == 0) {
+        ENSURE(out->requests > 0 || clock_mono_us() < load.open_until_us, TIMEOUT);
         struct epoll_event events[EVENTS_MAX];
         int count = epoll_wait(load.epoll_fd, events, EVENTS_MAX, 100);
         ENSURE(count >= 0 || errno == EINTR, IO);

@@ -10,9 +10,16 @@
 #include "histogram.h"
 #include "workload.h"
 
-#define LOAD_CONNECTIONS_MAX 1024
+#define LOAD_CONNECTIONS_MAX 16384
 #define LOAD_INFLIGHT_MAX 64
-#define LOAD_WALLETS_MAX 8
+#define LOAD_WALLETS_MAX 10
+
+/* For a load that lasts as long as something else. */
+struct load_watcher {
+    void (*begin_cb)(void *ctx); /* Counting begins. NULL: there is no watcher. */
+    bool (*is_over_cb)(void *ctx);
+    void *ctx;
+};
 
 struct load_cfg {
     uint16_t port; /* On loopback. */
@@ -28,6 +35,7 @@ struct load_cfg {
     uint64_t duration_ms;     /* Counted, unless request_count ends it; one answer at least. */
     uint64_t request_count;   /* 0, or stop after so many. */
     uint32_t rate_per_second; /* 0: closed loop. Otherwise over all connections. */
+    struct load_watcher watcher;
 };
 
 struct load_result {
@@ -42,9 +50,10 @@ struct load_result {
  * that is lost in its handshake is made anew, 16 times and for two minutes at most. */
 RC load_run(const struct load_cfg *cfg, struct workload *work, struct load_result *out);
 
-/* Opens connection_count connections, finishes their handshakes, calls back, closes them. */
-RC load_idle(const struct load_cfg *cfg, void (*open_cb)(void *ctx), void *ctx);
+/* Opens connection_count connections, has one call answered on each, calls back, closes them. */
+RC load_idle(const struct load_cfg *cfg, struct workload *work, void (*open_cb)(void *ctx),
+             void *ctx);
 
 /* Shakes hands and closes, again and again with `inflight` handshakes at a time, for duration_ms or
- * until request_count are done. *out gets requests = handshakes and the server's CPU. */
+ * until request_count are done, one at least. *out gets requests = handshakes and the server's CPU. */
 RC load_handshakes(const struct load_cfg *cfg, struct load_result *out);

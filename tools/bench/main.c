@@ -14,13 +14,16 @@ static const char usage[] =
     "\n"
     "  --node PATH       the nova-kms binary (default: build/src/nova-kms)\n"
     "  --window-ms N     length of each measurement, 50 to 3600000 (default 3000)\n"
-    "  --rounds N        times each pair of echo and service is measured, 1 to 20 (default 3)\n"
+    "  --rounds N        turns that each side of a comparison has, 1 to 20 (default 3)\n"
     "  --workers N       worker threads of the node, and wallets that call it, 1 to 8\n"
     "                    (default 1, as the echo has)\n"
     "  --keys N,N,...    store sizes for Get and Put (default 1000,100000,1000000)\n"
-    "  --only SECTION    echo, calls, upgraded, handshakes, storm, memory, keys, soak,\n"
-    "                    bulk or remote; may be repeated (the last three run only\n"
-    "                    when asked for)\n"
+    "  --only SECTION    echo, calls, upgraded, grpc, handshakes, storm, memory, keys; and, only\n"
+    "                    when asked for, peers (Redis and gRPC's own server), comeback, soak,\n"
+    "                    bulk, remote; may be repeated\n"
+    "  --loads PATTERN   of the calls only those like Get_50x16 or '*_1x1' (default: all)\n"
+    "  --against PATH    another nova-kms, which takes turns with it in calls and handshakes\n"
+    "  --clients N       that come back at once, 2 to 16000 (default 10000)\n"
     "  --connections N   clients of soak and remote, 1 to 512 (default 64)\n"
     "  --bytes N         what bulk sends over bare TLS (default 67108864)\n"
     "  --port N          remote: a node on loopback,\n"
@@ -69,6 +72,9 @@ enum option_id {
     OPT_WORKERS,
     OPT_KEYS,
     OPT_ONLY,
+    OPT_LOADS,
+    OPT_AGAINST,
+    OPT_CLIENTS,
     OPT_CONNECTIONS,
     OPT_BYTES,
     OPT_PORT,
@@ -86,6 +92,9 @@ static const struct option options[] = {
     { "workers", required_argument, NULL, OPT_WORKERS },
     { "keys", required_argument, NULL, OPT_KEYS },
     { "only", required_argument, NULL, OPT_ONLY },
+    { "loads", required_argument, NULL, OPT_LOADS },
+    { "against", required_argument, NULL, OPT_AGAINST },
+    { "clients", required_argument, NULL, OPT_CLIENTS },
     { "connections", required_argument, NULL, OPT_CONNECTIONS },
     { "bytes", required_argument, NULL, OPT_BYTES },
     { "port", required_argument, NULL, OPT_PORT },
@@ -105,13 +114,21 @@ static RC parse_option(enum option_id id, const char *value, struct bench_cfg *c
     case OPT_WINDOW_MS:
         return parse_number(value, 50, 3600000, &cfg->window_ms);
     case OPT_ROUNDS:
-        return parse_number(value, 1, 20, &cfg->rounds);
+        return parse_number(value, 1, BENCH_ROUNDS_MAX, &cfg->rounds);
     case OPT_WORKERS:
         return parse_number(value, 1, 8, &cfg->workers);
     case OPT_KEYS:
         return parse_keys(value, cfg);
     case OPT_ONLY:
         return parse_only(value, cfg);
+    case OPT_LOADS:
+        cfg->loads = value;
+        return OK;
+    case OPT_AGAINST:
+        cfg->other_path = value;
+        return OK;
+    case OPT_CLIENTS:
+        return parse_number(value, 2, 16000, &cfg->clients);
     case OPT_CONNECTIONS:
         return parse_number(value, 1, 512, &cfg->connections);
     case OPT_BYTES:
@@ -155,6 +172,8 @@ static RC parse(int argc, char **argv, struct bench_cfg *cfg) {
 int main(int argc, char **argv) {
     struct bench_cfg cfg = {
         .node_path = "build/src/nova-kms",
+        .loads = "*",
+        .clients = 10000,
         .window_ms = 3000,
         .rounds = 3,
         .workers = 1,

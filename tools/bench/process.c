@@ -5,6 +5,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <libgen.h>
+#include <limits.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,10 +21,9 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/wallet.h"
-#include "echo.h"
 
 #define START_MS_MAX 60000
-#define JSON_BYTES_MAX 8192
+#define JSON_BYTES_MAX 32768
 
 RC process_cpu_ns(pid_t pid, uint64_t *out) {
     clockid_t clock_id = 0;
@@ -51,11 +53,13 @@ RC process_resident_bytes(pid_t pid, uint64_t *out) {
     return OK;
 }
 
-/* In the child: ends with the parent, whatever ends that. */
-static void follow_parent(pid_t parent) {
-    if (prctl(PR_SET_PDEATHSIG, SIGTERM, 0, 0, 0) != 0 || getppid() != parent) {
+pid_t process_fork(void) {
+    pid_t parent = getpid();
+    pid_t pid = fork();
+    if (pid == 0 && (prctl(PR_SET_PDEATHSIG, SIGTERM, 0, 0, 0) != 0 || getppid() != parent)) {
         _exit(1);
     }
+    return pid;
 }
 
 /* Reads len bytes from the pipe, or fails at the deadline or when the writer ends. */
@@ -78,21 +82,33 @@ static RC read_within(int fd, void *buf, size_t len) {
     return OK;
 }
 
-RC process_start_echo(struct server_process *out, const struct identity_signer *signer) {
+_Noreturn static void give_up(const char *program) {
+    (void)fprintf(stderr, "novakms-bench: cannot run %s: %s; tools/setup --test, then build\n",
+                  program, strerror(errno));
+    _exit(127);
+}
+
+_Noreturn static void exec_helper(const char *name, const char *argument, int out_fd) {
+    char own[PATH_MAX] = "";
+    if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0 && chdir(dirname(own)) == 0 &&
+        dup2(out_fd, STDOUT_FILENO) >= 0) {
+        (void)execl(name, name, argument, (char *)NULL);
+    }
+    give_up(name);
+}
+
+RC process_start_helper(struct server_process *out, const char *name, const char *argument,
+                        void *said, size_t len) {
     *out = (struct server_process){ 0 };
     int pipe_fds[2];
     ENSURE(pipe2(pipe_fds, O_CLOEXEC) == 0, IO);
-    pid_t parent = getpid();
-    pid_t pid = fork();
+    pid_t pid = process_fork();
     if (pid == 0) {
-        follow_parent(parent);
-        struct rc rc = echo_serve(signer, pipe_fds[1]);
-        (void)fprintf(stderr, "novakms-bench: echo server: %s\n", err_text(rc.err));
-        _exit(1);
+        exec_helper(name, argument, pipe_fds[1]);
     }
     (void)close(pipe_fds[1]);
     out->pid = pid > 0 ? pid : 0;
-    struct rc rc = pid > 0 ? read_within(pipe_fds[0], &out->port, sizeof(out->port)) : ERR(IO);
+    struct rc rc = pid > 0 ? read_within(pipe_fds[0], said, len) : ERR(IO);
     (void)close(pipe_fds[0]);
     if (rc.err != E_OK) {
         (void)process_stop(out); /* What failed is reported already. */
@@ -120,15 +136,14 @@ _Noreturn static void exec_node(const struct node_cfg *cfg, const char *dir) {
     }
     (void)execl(cfg->path, cfg->path, "--dev", "--dir", dir, "--rpc", "127.0.0.1:0", "--http",
                 "127.0.0.1:0", (char *)NULL);
-    (void)fprintf(stderr, "novakms-bench: cannot run %s: %s\n", cfg->path, strerror(errno));
-    _exit(127);
+    give_up(cfg->path);
 }
 
 /* NOT_FOUND when it is not there (yet). */
 static RC read_json(const char *path, json_t **out) {
     FILE *f = fopen(path, "re");
     ENSURE(f != NULL, NOT_FOUND);
-    uint8_t text[JSON_BYTES_MAX];
+    static uint8_t text[JSON_BYTES_MAX];
     size_t len = fread(text, 1, sizeof(text), f);
     (void)fclose(f);
     char error[JSON_ERROR_BYTES];
@@ -145,6 +160,7 @@ static RC parse_port(const json_t *root, const char *name, uint16_t *port) {
     return OK;
 }
 
+/* node.json appears, whole, when the node serves. */
 static RC read_ports(struct server_process *node) {
     char path[96];
     (void)snprintf(path, sizeof(path), "%s/node.json", node->dir);
@@ -197,17 +213,14 @@ RC process_register(const struct server_process *node, const struct wallet *like
     json_decref(root);
     TRY(rc);
     ENSURE(rename(temporary, path) == 0, IO); /* In one step: the node never meets half of it. */
-    /* The node looks at the file once a second, and nothing tells from outside that it has. */
-    static const struct timespec pause = { .tv_sec = 2 };
-    (void)nanosleep(&pause, NULL);
     return OK;
 }
 
-/* node.json appears, whole, when the node serves. */
-static RC wait_for_node(struct server_process *node) {
+/* Until look says something else than NOT_FOUND. */
+static RC wait_for(struct server_process *node, RC (*look)(struct server_process *node)) {
     static const struct timespec pause = { .tv_nsec = 5000000 };
     uint64_t deadline_at_ms = clock_mono_ms() + START_MS_MAX;
-    struct rc rc = read_ports(node);
+    struct rc rc = look(node);
     while (rc.err == E_NOT_FOUND) {
         ENSURE(clock_mono_ms() < deadline_at_ms, TIMEOUT);
         if (waitpid(node->pid, NULL, WNOHANG) == node->pid) {
@@ -215,7 +228,7 @@ static RC wait_for_node(struct server_process *node) {
             return ERR(CLOSED);
         }
         (void)nanosleep(&pause, NULL);
-        rc = read_ports(node);
+        rc = look(node);
     }
     return rc;
 }
@@ -226,17 +239,61 @@ RC process_start_node(struct server_process *out, const struct node_cfg *cfg) {
         out->dir[0] = '\0';
         return ERR(IO);
     }
-    pid_t parent = getpid();
-    pid_t pid = fork();
+    pid_t pid = process_fork();
     if (pid == 0) {
-        follow_parent(parent);
         exec_node(cfg, out->dir);
     }
     out->pid = pid > 0 ? pid : 0;
-    struct rc rc = pid > 0 ? wait_for_node(out) : ERR(IO);
+    struct rc rc = pid > 0 ? wait_for(out, read_ports) : ERR(IO);
     if (rc.err != E_OK) {
         (void)process_stop(out); /* What failed is reported already. */
     }
+    return rc;
+}
+
+static struct sockaddr_in loopback(uint16_t port) {
+    return (struct sockaddr_in){ .sin_family = AF_INET,
+                                 .sin_port = htons(port),
+                                 .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+}
+
+static RC knock(struct server_process *server) {
+    struct sockaddr_in at = loopback(server->port);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ENSURE(fd >= 0, IO);
+    int ret = connect(fd, (struct sockaddr *)&at, sizeof(at));
+    (void)close(fd);
+    return ret == 0 ? OK : ERR(NOT_FOUND);
+}
+
+/* Debian's redis-tools has the server under this name, and unlike redis-server it starts no service. */
+_Noreturn static void exec_redis(uint16_t port, const char *dir, const char *pem_path) {
+    char text[8];
+    (void)snprintf(text, sizeof(text), "%u", port);
+    (void)execlp("redis-check-rdb", "redis-server", "--port", "0", "--tls-port", text, "--bind",
+                 "127.0.0.1", "--dir", dir, "--logfile", "redis.log", "--save", "",
+                 "--tls-cert-file", pem_path, "--tls-key-file", pem_path, "--tls-auth-clients",
+                 "no", (char *)NULL);
+    give_up("redis-check-rdb");
+}
+
+/* Redis cannot ask the system for a port. This socket does, and holds it until Redis has it too. */
+RC process_start_redis(struct server_process *out, const char *dir, const char *pem_path) {
+    static const int on = 1;
+    struct sockaddr_in at = loopback(0);
+    socklen_t len = sizeof(at);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ENSURE(fd >= 0, IO);
+    bool is_held = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+                   bind(fd, (struct sockaddr *)&at, len) == 0 &&
+                   getsockname(fd, (struct sockaddr *)&at, &len) == 0;
+    pid_t pid = is_held ? process_fork() : -1;
+    *out = (struct server_process){ .pid = pid > 0 ? pid : 0, .port = ntohs(at.sin_port) };
+    if (pid == 0) {
+        exec_redis(out->port, dir, pem_path);
+    }
+    struct rc rc = pid > 0 ? wait_for(out, knock) : ERR(IO);
+    (void)close(fd);
     return rc;
 }
 

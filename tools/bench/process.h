@@ -8,7 +8,7 @@
 #include <sys/types.h>
 
 #include "base/err.h"
-#include "identity/signer.h"
+#include "base/wallet.h"
 
 /* CPU time of all threads of a process so far, in nanoseconds. */
 RC process_cpu_ns(pid_t pid, uint64_t *out);
@@ -22,8 +22,14 @@ struct server_process {
     char dir[64];        /* The node's --dir; empty for the echo. */
 };
 
-/* Forks an echo server. */
-RC process_start_echo(struct server_process *out, const struct identity_signer *signer);
+/* fork(), of a child that ends with this process, whatever ends that. */
+pid_t process_fork(void);
+/* Runs a program that lies beside the bench, and reads the first len bytes of its output into said.
+ * argument may be NULL. */
+RC process_start_helper(struct server_process *out, const char *name, const char *argument,
+                        void *said, size_t len);
+/* Runs Redis in dir, with TLS on a loopback port and nothing saved, and waits until it listens. */
+RC process_start_redis(struct server_process *out, const char *dir, const char *pem_path);
 
 struct node_cfg {
     const char *path; /* The nova-kms binary. */
@@ -33,7 +39,8 @@ struct node_cfg {
 };
 /* Runs `nova-kms --dev` in a new directory, without rate limit, and waits until it serves. */
 RC process_start_node(struct server_process *out, const struct node_cfg *cfg);
-/* Registers another wallet with the node's registry file, as an instance like that of `like`. */
+/* Registers another wallet with the node's registry file, as an instance like that of `like`. The node
+ * looks at the file once a second. */
 RC process_register(const struct server_process *node, const struct wallet *like,
                     const struct wallet *wallet);
 /* SIGTERM, waits, and removes the directory. Whether it ended with exit status 0: a node that a

@@ -6,7 +6,6 @@
 #include "sections.h"
 
 #define IDLE_CONNECTIONS 1000
-#define VALUE_BYTES 128
 
 struct idle_probe {
     pid_t pid;
@@ -26,7 +25,8 @@ static RC run_memory(struct bench *bench, const struct bench_node *node, json_t 
     struct idle_probe idle = { .pid = node->server.pid };
     struct load_cfg cfg = bench_load(bench, node);
     cfg.connection_count = IDLE_CONNECTIONS;
-    TRY(load_idle(&cfg, probe_cb, &idle));
+    struct workload work = { .kind = WORKLOAD_DERIVE };
+    TRY(load_idle(&cfg, &work, probe_cb, &idle));
     TRY(idle.rc);
     double start_mib = (double)start.resident_bytes / (1024 * 1024);
     double idle_kib =
@@ -39,34 +39,7 @@ static RC run_memory(struct bench *bench, const struct bench_node *node, json_t 
 }
 
 RC section_memory(struct bench *bench, json_t *out) {
-    struct bench_node node;
-    struct rc rc = bench_node_start(bench, NULL, &node);
-    if (rc.err == E_OK) {
-        rc = run_memory(bench, &node, out);
-    }
-    if (!bench_node_stop(&node) && rc.err == E_OK) {
-        rc = ERR(IO);
-    }
-    return rc;
-}
-
-static RC fill(const struct bench *bench, const struct bench_node *node, uint64_t from,
-               uint64_t to) {
-    struct load_cfg cfg = bench_load(bench, node);
-    cfg.inflight = 16;
-    cfg.warmup_ms = 0;
-    cfg.duration_ms = 600000;
-    cfg.request_count = to - from;
-    struct workload work = { .kind = WORKLOAD_PUT,
-                             .value_bytes = VALUE_BYTES,
-                             .key_count = to,
-                             .in_order = true,
-                             .sequence = from };
-    struct load_result *ignored = calloc(1, sizeof(*ignored));
-    ENSURE(ignored != NULL, NOMEM);
-    struct rc rc = load_run(&cfg, &work, ignored);
-    free(ignored);
-    return rc;
+    return bench_with_node(bench, NULL, out, run_memory);
 }
 
 static RC measure_keys(const struct bench *bench, const struct bench_node *node, uint64_t key_count,
@@ -76,7 +49,7 @@ static RC measure_keys(const struct bench *bench, const struct bench_node *node,
         struct load_cfg cfg = bench_load(bench, node);
         cfg.duration_ms *= bench->cfg->rounds;
         struct workload work = { .kind = kinds[i],
-                                 .value_bytes = VALUE_BYTES,
+                                 .value_bytes = BENCH_VALUE_BYTES,
                                  .key_count = key_count };
         struct load_result *result = calloc(1, sizeof(*result));
         ENSURE(result != NULL, NOMEM);
@@ -96,7 +69,7 @@ static RC run_keys(struct bench *bench, const struct bench_node *node, json_t *o
     for (size_t i = 0; i < bench->cfg->key_count_count; i++) {
         uint64_t key_count = bench->cfg->key_counts[i];
         if (key_count > filled) {
-            TRY(fill(bench, node, filled, key_count));
+            TRY(bench_fill(bench_load(bench, node), WORKLOAD_FRAMES, filled, key_count));
             filled = key_count;
         }
         double cpu_us[2] = { 0 };
@@ -119,13 +92,6 @@ static RC run_keys(struct bench *bench, const struct bench_node *node, json_t *o
 RC section_keys(struct bench *bench, json_t *out) {
     static const char *const environment[] = { "MAX_APP_STORAGE=8589934592",
                                                "MAX_STORE_BYTES=8589934592", NULL };
-    struct bench_node node;
-    struct rc rc = bench_node_start(bench, environment, &node);
-    if (rc.err == E_OK) {
-        rc = run_keys(bench, &node, out);
-    }
-    if (!bench_node_stop(&node) && rc.err == E_OK) {
-        rc = ERR(IO);
-    }
-    return rc;
+    const struct bench_node_cfg cfg = { .environment = environment };
+    return bench_with_node(bench, &cfg, out, run_keys);
 }

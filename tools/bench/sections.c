@@ -2,20 +2,20 @@
 #include "sections.h"
 
 #include <stdio.h>
-
-#include "crypto/random.h"
-
-#define KEY_BYTES 32
+#include <time.h>
 
 const struct bench_section bench_sections[BENCH_SECTION_COUNT] = {
     { "echo", true, section_echo },         { "calls", true, section_calls },
-    { "upgraded", true, section_upgraded }, { "handshakes", true, section_handshakes },
-    { "storm", true, section_storm },       { "memory", true, section_memory },
-    { "keys", true, section_keys },         { "soak", false, section_soak },
-    { "bulk", false, section_bulk },        { "remote", false, section_remote },
+    { "upgraded", true, section_upgraded }, { "grpc", true, section_grpc },
+    { "peers", false, section_peers },      { "handshakes", true, section_handshakes },
+    { "storm", true, section_storm },       { "comeback", false, section_comeback },
+    { "memory", true, section_memory },     { "keys", true, section_keys },
+    { "soak", false, section_soak },        { "bulk", false, section_bulk },
+    { "remote", false, section_remote },
 };
 
 static const char *rpc_alpn[] = { "novakms/1", NULL };
+static const char *grpc_alpn[] = { "h2", NULL };
 
 double bench_cpu_us(const struct load_result *result) {
     return result->requests == 0 ? 0
@@ -40,9 +40,35 @@ void bench_report(json_t *out, const struct load_result *result) {
     }
 }
 
+double bench_median(const double *values, uint64_t rounds) {
+    double sorted[BENCH_ROUNDS_MAX] = { 0 };
+    for (size_t i = 0; i < rounds; i++) {
+        size_t at = i;
+        for (; at > 0 && sorted[at - 1] > values[i]; at--) {
+            sorted[at] = sorted[at - 1];
+        }
+        sorted[at] = values[i];
+    }
+    return rounds == 0 ? 0 : (sorted[(rounds - 1) / 2] + sorted[rounds / 2]) / 2;
+}
+
+void bench_report_ratios(json_t *out, const double *a, const double *b, uint64_t rounds) {
+    double ratios[BENCH_ROUNDS_MAX] = { 0 };
+    json_t *list = json_array();
+    for (size_t i = 0; i < rounds; i++) {
+        ratios[i] = a[i] / b[i];
+        (void)json_array_append_new(list, json_real(ratios[i]));
+    }
+    (void)json_object_set_new(out, "ratios", list);
+    (void)json_object_set_new(out, "ratio", json_real(bench_median(ratios, rounds)));
+    (void)printf("   %.2f (", bench_median(ratios, rounds));
+    for (size_t i = 0; i < rounds; i++) {
+        (void)printf("%.2f%c", ratios[i], i + 1 < rounds ? ' ' : ')');
+    }
+}
+
 static RC open_wallet(struct bench_node *node, uint32_t idx) {
     struct bench_wallet *wallet = &node->wallets[idx];
-    uint8_t key[KEY_BYTES];
     if (idx == 0) {
         char path[96];
         struct status why = { 0 };
@@ -53,65 +79,110 @@ static RC open_wallet(struct bench_node *node, uint32_t idx) {
             return rc;
         }
     } else {
-        TRY(random_bytes(key, sizeof(key)));
-        TRY(identity_keyfile_from_key(&wallet->key, key));
+        TRY(tls_setup_new_wallet(&wallet->key));
         TRY(process_register(&node->server, &node->wallets[0].key.wallet, &wallet->key.wallet));
     }
     const struct identity_signer signer = identity_keyfile_signer(&wallet->key);
+    TRY(tls_setup_init(&wallet->grpc_tls, MBEDTLS_SSL_IS_CLIENT, &signer, grpc_alpn));
     return tls_setup_init(&wallet->tls, MBEDTLS_SSL_IS_CLIENT, &signer, rpc_alpn);
 }
 
-RC bench_node_start(const struct bench *bench, const char *const *environment,
-                    struct bench_node *out) {
-    *out = (struct bench_node){ 0 };
+static RC start_node(const struct bench *bench, const char *path, const struct bench_node_cfg *how,
+                     struct bench_node *out) {
+    /* Nothing tells from outside that the node has read the new wallets. */
+    static const struct timespec until_read = { .tv_sec = 2 };
     const struct node_cfg cfg = {
-        .path = bench->cfg->node_path,
+        .path = path,
         .workers = (uint32_t)bench->cfg->workers,
-        .environment = environment,
+        .environment = how != NULL ? how->environment : NULL,
     };
+    uint32_t wallet_count = how != NULL && how->wallet_count > 0 ? how->wallet_count : cfg.workers;
+    memset(out, 0, sizeof(*out));
     TRY(process_start_node(&out->server, &cfg));
-    while (out->wallet_count < bench->cfg->workers) {
+    while (out->wallet_count < wallet_count) {
         TRY(open_wallet(out, out->wallet_count));
         out->wallet_count++;
+    }
+    if (wallet_count > 1) {
+        (void)nanosleep(&until_read, NULL);
     }
     return OK;
 }
 
-bool bench_node_stop(struct bench_node *node) {
+static bool stop_node(struct bench_node *node) {
     bool clean = process_stop(&node->server);
     for (size_t i = 0; i < LOAD_WALLETS_MAX; i++) {
         tls_setup_close(&node->wallets[i].tls);
+        tls_setup_close(&node->wallets[i].grpc_tls);
         identity_keyfile_close(&node->wallets[i].key);
     }
     return clean;
 }
 
-struct load_cfg bench_load(const struct bench *bench, const struct bench_node *node) {
-    struct load_cfg cfg = {
-        .port = node->server.port,
-        .server_pid = node->server.pid,
-        .wallet_count = node->wallet_count,
+RC bench_with_node(struct bench *bench, const struct bench_node_cfg *cfg, json_t *out,
+                   RC (*run)(struct bench *bench, const struct bench_node *node, json_t *out)) {
+    struct bench_node node;
+    struct rc rc = start_node(bench, bench->cfg->node_path, cfg, &node);
+    if (rc.err == E_OK) {
+        rc = run(bench, &node, out);
+    }
+    return !stop_node(&node) && rc.err == E_OK ? ERR(IO) : rc;
+}
+
+struct load_cfg bench_load_on(const struct bench *bench, const struct server_process *server) {
+    return (struct load_cfg){
+        .port = server->port,
+        .server_pid = server->pid,
         .connection_count = 50,
         .inflight = 1,
         .warmup_ms = bench->cfg->window_ms / 10,
         .duration_ms = bench->cfg->window_ms,
     };
+}
+
+struct load_cfg bench_load(const struct bench *bench, const struct bench_node *node) {
+    struct load_cfg cfg = bench_load_on(bench, &node->server);
+    cfg.wallet_count = node->wallet_count;
     for (uint32_t i = 0; i < node->wallet_count; i++) {
         cfg.tls[i] = &node->wallets[i].tls.conf;
     }
     return cfg;
 }
 
+RC bench_fill(struct load_cfg cfg, enum workload_wire wire, uint64_t from, uint64_t to) {
+    static struct load_result result;
+    struct workload work = { .kind = WORKLOAD_PUT,
+                             .wire = wire,
+                             .value_bytes = BENCH_VALUE_BYTES,
+                             .key_count = to,
+                             .in_order = true,
+                             .sequence = from };
+    cfg.connection_count = 4;
+    cfg.inflight = 16;
+    cfg.warmup_ms = 0;
+    cfg.duration_ms = 600000; /* The count ends it. */
+    cfg.request_count = to - from;
+    result.requests = 0;
+    return load_run(&cfg, &work, &result);
+}
+
 static RC open_bench(struct bench *bench) {
-    uint8_t key[KEY_BYTES];
-    TRY(random_bytes(key, sizeof(key)));
-    TRY(identity_keyfile_from_key(&bench->stranger, key));
+    static struct bench_node other;
+    struct server_process *echo = &bench->echo;
+    TRY(tls_setup_new_wallet(&bench->stranger));
     const struct identity_signer signer = identity_keyfile_signer(&bench->stranger);
-    TRY(process_start_echo(&bench->echo, &signer));
+    TRY(process_start_helper(echo, "novakms-bare", NULL, &echo->port, sizeof(echo->port)));
+    if (bench->cfg->other_path != NULL) {
+        bench->other = &other;
+        TRY(start_node(bench, bench->cfg->other_path, NULL, &other));
+    }
     return tls_setup_init(&bench->stranger_tls, MBEDTLS_SSL_IS_CLIENT, &signer, NULL);
 }
 
 static void close_bench(struct bench *bench) {
+    if (bench->other != NULL) {
+        (void)stop_node(bench->other); /* Not the one that is judged. */
+    }
     (void)process_stop(&bench->echo); /* Killed: it serves until then. */
     tls_setup_close(&bench->stranger_tls);
     identity_keyfile_close(&bench->stranger);

@@ -10,14 +10,19 @@
 #include "tls_setup.h"
 
 #define BENCH_KEY_COUNTS_MAX 8
+#define BENCH_ROUNDS_MAX 20
+#define BENCH_VALUE_BYTES 128
 
 struct bench_cfg {
     const char *node_path;
-    const char *json_path; /* NULL: no file. */
+    const char *other_path; /* Of a node to hold it against; NULL: none. */
+    const char *loads;      /* A pattern for names like Get_50x16. */
+    const char *json_path;  /* NULL: no file. */
     uint64_t window_ms;
     uint64_t rounds;
     uint64_t workers;
     uint64_t connections;
+    uint64_t clients;          /* That come back. */
     uint64_t bytes;            /* Of the bulk transfer. */
     uint64_t port;             /* Of a remote node; 0: none. */
     const char *identity_path; /* Of the wallet that calls it; NULL: none. */
@@ -31,9 +36,10 @@ struct bench_cfg {
 /* What every section needs. */
 struct bench {
     const struct bench_cfg *cfg;
-    struct identity_keyfile stranger; /* A wallet that no registry knows; the echo's, too. */
+    struct identity_keyfile stranger; /* A wallet that no registry knows. */
     struct tls_setup stranger_tls;
     struct server_process echo; /* Runs throughout. */
+    struct bench_node *other;   /* So does this; NULL: none. */
 };
 
 struct bench_section {
@@ -42,7 +48,7 @@ struct bench_section {
     /* Prints its table and adds its figures to out, an object. */
     RC (*run)(struct bench *bench, json_t *out);
 };
-#define BENCH_SECTION_COUNT 10
+#define BENCH_SECTION_COUNT 13
 extern const struct bench_section bench_sections[BENCH_SECTION_COUNT];
 
 /* Runs the sections asked for and writes the JSON. */
@@ -51,6 +57,9 @@ RC bench_run(const struct bench_cfg *cfg);
 RC section_echo(struct bench *bench, json_t *out);
 RC section_calls(struct bench *bench, json_t *out);
 RC section_upgraded(struct bench *bench, json_t *out);
+RC section_grpc(struct bench *bench, json_t *out);
+RC section_peers(struct bench *bench, json_t *out);
+RC section_comeback(struct bench *bench, json_t *out);
 RC section_handshakes(struct bench *bench, json_t *out);
 RC section_storm(struct bench *bench, json_t *out);
 RC section_memory(struct bench *bench, json_t *out);
@@ -59,25 +68,36 @@ RC section_soak(struct bench *bench, json_t *out);
 RC section_bulk(struct bench *bench, json_t *out);
 RC section_remote(struct bench *bench, json_t *out);
 
-/* A node, and as many registered wallets of its sample application as it has workers. */
+/* A node, and registered wallets of its sample application. */
 struct bench_node {
     struct server_process server;
     uint32_t wallet_count;
     struct bench_wallet {
         struct identity_keyfile key;
         struct tls_setup tls;
+        struct tls_setup grpc_tls;
     } wallets[LOAD_WALLETS_MAX];
 };
-/* environment: "NAME=value", NULL-terminated, or NULL. */
-RC bench_node_start(const struct bench *bench, const char *const *environment,
-                    struct bench_node *out);
-/* As process_stop. */
-bool bench_node_stop(struct bench_node *node);
+struct bench_node_cfg {
+    const char *const *environment; /* "NAME=value", NULL-terminated, or NULL. */
+    uint32_t wallet_count;          /* 0: as many as workers. */
+};
+/* Starts a node, runs, and stops it; IO unless it ends well. cfg may be NULL. */
+RC bench_with_node(struct bench *bench, const struct bench_node_cfg *cfg, json_t *out,
+                   RC (*run)(struct bench *bench, const struct bench_node *node, json_t *out));
 /* A load on it; the caller changes what it needs. */
 struct load_cfg bench_load(const struct bench *bench, const struct bench_node *node);
+/* The same without wallets. */
+struct load_cfg bench_load_on(const struct bench *bench, const struct server_process *server);
+/* Stores the keys from..to-1. */
+RC bench_fill(struct load_cfg cfg, enum workload_wire wire, uint64_t from, uint64_t to);
 
 /* Server CPU of one request, in microseconds. */
 double bench_cpu_us(const struct load_result *result);
 double bench_rate(const struct load_result *result);
 /* Adds rate, CPU and percentiles to an object. */
 void bench_report(json_t *out, const struct load_result *result);
+/* Of one figure a round. */
+double bench_median(const double *values, uint64_t rounds);
+/* Prints a / b of each round and the median, and adds them to an object: ratios, ratio. */
+void bench_report_ratios(json_t *out, const double *a, const double *b, uint64_t rounds);

@@ -3,12 +3,14 @@
 
 #include <stdio.h>
 
+#include <mbedtls/pem.h>
 #include <mbedtls/version.h>
 
 #include "base/clock.h"
 #include "crypto/random.h"
 
 #define CHAIN_ID 84532
+#define PEM_BYTES_MAX 2048
 
 static const int suites[] = {
 #if MBEDTLS_VERSION_NUMBER >= 0x03000000
@@ -70,4 +72,27 @@ RC tls_setup_init(struct tls_setup *t, int endpoint, const struct identity_signe
 void tls_setup_close(struct tls_setup *t) {
     mbedtls_ssl_config_free(&t->conf);
     identity_credential_close(&t->credential);
+}
+
+RC tls_setup_new_wallet(struct identity_keyfile *out) {
+    uint8_t key[ETH_KEY_BYTES];
+    TRY(random_bytes(key, sizeof(key)));
+    return identity_keyfile_from_key(out, key);
+}
+
+RC tls_setup_write_pem(const struct tls_setup *t, const char *path) {
+    const mbedtls_x509_buf *der = &identity_credential_crt(t->credential)->raw;
+    uint8_t key[PEM_BYTES_MAX];
+    uint8_t crt[PEM_BYTES_MAX];
+    size_t len = 0;
+    ENSURE(mbedtls_pk_write_key_pem(identity_credential_key(t->credential), key, sizeof(key)) == 0,
+           CRYPTO);
+    ENSURE(mbedtls_pem_write_buffer("-----BEGIN CERTIFICATE-----\n", "-----END CERTIFICATE-----\n",
+                                    der->p, der->len, crt, sizeof(crt), &len) == 0,
+           CRYPTO);
+    FILE *f = fopen(path, "wxe");
+    ENSURE(f != NULL, IO);
+    bool is_written = fprintf(f, "%s%s", (char *)key, (char *)crt) > 0;
+    ENSURE(fclose(f) == 0 && is_written, IO);
+    return OK;
 }

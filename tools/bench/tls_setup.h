@@ -6,6 +6,7 @@
 #include <mbedtls/ssl.h>
 
 #include "identity/credential.h"
+#include "identity/keyfile.h"
 
 struct tls_setup {
     mbedtls_ssl_config conf;
@@ -18,3 +19,7 @@ struct tls_setup {
 RC tls_setup_init(struct tls_setup *t, int endpoint, const struct identity_signer *signer,
                   const char **alpn);
 void tls_setup_close(struct tls_setup *t);
+/* Gives a wallet that nobody knows. */
+RC tls_setup_new_wallet(struct identity_keyfile *out);
+/* Writes key and certificate into one file, for servers of other makes. */
+RC tls_setup_write_pem(const struct tls_setup *t, const char *path);
