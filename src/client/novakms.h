@@ -338,7 +338,7 @@ struct novakms_plain_args {
  *
  * A call is repeated, on the next server where there are several, only when it was certainly not
  * executed, or only reads; a write that may have been executed is reported (maybe_executed).
- * docs/sdk.md has the table. */
+ * docs/libnovakms.md has the table. */
 NOVAKMS_API enum novakms_code novakms_derive(struct novakms *client,
                                              const struct novakms_derive_args *args,
                                              struct novakms_result **out);

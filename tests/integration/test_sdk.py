@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """libnovakms as a program outside this tree sees it: installed, found through pkg-config, with the
-example of docs/sdk.md as the program."""
+example of docs/libnovakms.md as the program."""
 import json
 import os
 import re
@@ -11,6 +11,7 @@ import pytest
 
 import harness
 from harness import BUILD, ROOT
+from sdk_drivers import blocks, first_key
 
 HEADER = ROOT / "src/client/novakms.h"
 
@@ -52,7 +53,7 @@ def pkg_config(sdk):
 
 
 def page():
-    return (ROOT / "docs/sdk.md").read_text()
+    return (ROOT / "docs/libnovakms.md").read_text()
 
 
 def examples():
@@ -81,6 +82,12 @@ def shared(pkg_config):
 def static(pkg_config):
     return ["-l:libnovakms.a" if f == "-lnovakms" else f
             for f in pkg_config("--cflags", "--libs", "--static")]
+
+
+def test_the_readmes_example_prints_the_key(node, pkg_config, tmp_path):
+    program = compile_with(tmp_path, *blocks("README.md", "c"), static(pkg_config))
+    (tmp_path / "kms").symlink_to(node.dir)
+    assert run("env", "-C", tmp_path, program).stdout == first_key(node)
 
 
 @pytest.mark.parametrize("how", [shared, static], ids=["shared", "static"])

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package novakms gives an enclave application its keys and data, from Nova KMS through novakms-agent.
+//
+// Paths and keys are strings, which may hold any bytes. Options may be nil. A call whose context has
+// no deadline gets 10 seconds.
+package novakms
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+
+	pb "novakms/novakmsv1"
+)
+
+// KDF is how a key is made from the master secret.
+type KDF = pb.Kdf
+
+const (
+	NovaV1 = pb.Kdf_KDF_NOVA_V1 // As every earlier node: ("a:b", "") and ("a", "b") give one key.
+	NovaV2 = pb.Kdf_KDF_NOVA_V2 // No two inputs give the same key.
+)
+
+// Durability is who holds a write when it is answered.
+type Durability = pb.Durability
+
+const (
+	Local   = pb.Durability_DURABILITY_LOCAL    // The node that answers.
+	OnePeer = pb.Durability_DURABILITY_ONE_PEER // And another.
+	Quorum  = pb.Durability_DURABILITY_QUORUM   // A majority of the nodes.
+)
+
+// DeriveOptions are what decides a key beside its path.
+type DeriveOptions struct {
+	Context []byte
+	Length  int // 1 to 1024 bytes; 0 means 32.
+	KDF     KDF
+}
+
+// PutOptions are the options of Put.
+type PutOptions struct {
+	TTL        time.Duration // 0 means that the value stays.
+	Durability Durability
+	OnlyNew    bool // ErrAlreadyExists if the key holds a value.
+}
+
+// WriteOptions are the options of Delete and BatchPut.
+type WriteOptions struct {
+	Durability Durability
+}
+
+// ReadOptions are the options of Read.
+type ReadOptions struct {
+	ProvenAbsence bool // ErrNotFound misses no Quorum write.
+}
+
+// Value is what Read gives.
+type Value struct {
+	Value   []byte
+	Expires time.Time // Zero means never.
+	MayMiss bool      // The node may lack an earlier write of this application.
+}
+
+// Identity is the application as the registry lists it.
+type Identity struct {
+	Wallet                       string // 0x and 40 hex digits.
+	AppID, VersionID, InstanceID uint64
+}
+
+// Client is for any number of goroutines. It connects at the first call, and again when it must.
+type Client struct {
+	channel *grpc.ClientConn
+	stub    pb.KmsServiceClient
+}
+
+// New gives a client of the agent at $NOVAKMS_SOCKET, or else at its usual place.
+func New() (*Client, error) {
+	if path := os.Getenv("NOVAKMS_SOCKET"); path != "" {
+		return NewAt(path)
+	}
+	return NewAt(fmt.Sprintf("/tmp/novakms-%d/agent.sock", os.Geteuid()))
+}
+
+// NewAt gives a client of the agent whose socket is at path.
+func NewAt(path string) (*Client, error) {
+	channel, err := (&agentSocket{path: path}).channel()
+	if err != nil {
+		return nil, err
+	}
+	return &Client{channel, pb.NewKmsServiceClient(channel)}, nil
+}
+
+// Close closes the connection, and cancels the calls under way.
+func (c *Client) Close() error { return c.channel.Close() }
+
+// Derive gives a key. The same arguments give the same key, always; nothing is stored.
+func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions) ([]byte, error) {
+	request, err := deriveRequest(path, orZero(options))
+	if err != nil {
+		return nil, err
+	}
+	answer, err := c.stub.Derive(ctx, request)
+	return answer.GetKey(), err
+}
+
+// Put stores a value, in place of what the key held.
+func (c *Client) Put(ctx context.Context, key string, value []byte, options *PutOptions) error {
+	o := orZero(options)
+	ttl, err := ttlMs(o.TTL)
+	if err != nil {
+		return err
+	}
+	_, err = c.stub.Put(ctx, &pb.PutRequest{
+		Key: []byte(key), Value: value, TtlMs: ttl, Durability: o.Durability, OnlyNew: o.OnlyNew})
+	return err
+}
+
+// Get gives the key's value, or ErrNotFound.
+func (c *Client) Get(ctx context.Context, key string) ([]byte, error) {
+	read, err := c.Read(ctx, key, nil)
+	return read.Value, err
+}
+
+// Read is Get with what else is known.
+func (c *Client) Read(ctx context.Context, key string, options *ReadOptions) (Value, error) {
+	request := &pb.GetRequest{Key: []byte(key), ProvenAbsence: orZero(options).ProvenAbsence}
+	answer, err := c.stub.Get(ctx, request)
+	return Value{answer.GetValue(), moment(answer.GetExpiresUnixMs()), answer.GetMayMiss()}, err
+}
+
+// Delete deletes a value, and says whether the node held one.
+func (c *Client) Delete(ctx context.Context, key string, options *WriteOptions) (bool, error) {
+	request := &pb.DeleteRequest{Key: []byte(key), Durability: orZero(options).Durability}
+	answer, err := c.stub.Delete(ctx, request)
+	return answer.GetExisted(), err
+}
+
+// WhoAmI says who the nodes take this application for.
+func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
+	me, err := c.stub.WhoAmI(ctx, &pb.WhoAmIRequest{})
+	if err != nil {
+		return Identity{}, err
+	}
+	return Identity{fmt.Sprintf("%#x", me.Wallet), me.AppId, me.VersionId, me.InstanceId}, nil
+}
+
+func orZero[T any](options *T) (zero T) {
+	if options == nil {
+		return zero
+	}
+	return *options
+}
+
+func deriveRequest(path string, o DeriveOptions) (*pb.DeriveRequest, error) {
+	if o.Length < 0 || o.Length > math.MaxInt32 {
+		return nil, &Error{Code: codes.InvalidArgument, Message: "length: must be 1 to 1024 bytes"}
+	}
+	return &pb.DeriveRequest{Path: []byte(path), Context: o.Context, Length: uint32(o.Length), Kdf: o.KDF}, nil
+}
+
+// ttlMs rounds up: on the wire 0 means for ever, which a short time must never become.
+func ttlMs(ttl time.Duration) (uint64, error) {
+	if ttl < 0 {
+		return 0, &Error{Code: codes.InvalidArgument, Message: "ttl: must not be negative; with 0 a value stays"}
+	}
+	const unit = uint64(time.Millisecond)
+	return (uint64(ttl) + unit - 1) / unit, nil
+}
+
+func moment(unixMs uint64) time.Time {
+	if unixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(unixMs))
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package novakms
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pb "novakms/novakmsv1"
+)
+
+// Error is a failed call, or item of a batch. Every error of a Client's calls is an *Error.
+type Error struct {
+	Code          codes.Code
+	Message       string        // One sentence for people.
+	RetryAfter    time.Duration // How long to wait before the call is made again.
+	MaybeExecuted bool          // The write may have happened all the same.
+	MayMiss       bool          // The node may lack an earlier write of this application.
+}
+
+// For errors.Is, which also knows context.Canceled and context.DeadlineExceeded.
+var (
+	ErrNotFound      error = &Error{Code: codes.NotFound, Message: "the key holds no value"}
+	ErrAlreadyExists error = &Error{Code: codes.AlreadyExists, Message: "the key holds a value"}
+)
+
+func (e *Error) Error() string { return "novakms: " + e.Message }
+
+// Is says whether target stands for the same code.
+func (e *Error) Is(target error) bool {
+	if other, ok := target.(*Error); ok {
+		return e.Code == other.Code
+	}
+	return target == context.Canceled && e.Code == codes.Canceled ||
+		target == context.DeadlineExceeded && e.Code == codes.DeadlineExceeded
+}
+
+// Retryable says whether making the call again is safe, and may succeed.
+func (e *Error) Retryable() bool {
+	passes := e.Code == codes.Unavailable || e.Code == codes.Aborted || e.Code == codes.DeadlineExceeded
+	return !e.MaybeExecuted && (passes || e.RetryAfter > 0)
+}
+
+// errorOf reads gRPC's error. wrote: a write was sent. answered: trailers came back.
+func errorOf(err error, wrote, answered bool) *Error {
+	s := status.Convert(err)
+	e := &Error{Code: s.Code(), Message: s.Message()}
+	// The agent's Unavailable says that nothing was done. That of gRPC itself does not.
+	if e.Code == codes.Unavailable && !answered {
+		e.Message = "the connection to novakms-agent failed during the call (" + e.Message + ")"
+		if wrote {
+			e.Code = codes.Unknown
+		}
+	}
+	switch e.Code {
+	case codes.Canceled, codes.Unknown, codes.DeadlineExceeded, codes.Internal:
+		e.MaybeExecuted = wrote
+	}
+	for _, detail := range s.Details() {
+		if details, ok := detail.(*pb.ErrorDetails); ok {
+			e.RetryAfter = time.Duration(details.RetryAfterMs) * time.Millisecond
+			e.MaybeExecuted = e.MaybeExecuted || wrote && details.Stamp != nil
+			e.MayMiss = details.MayMiss
+		}
+	}
+	return e
+}
+
+func itemError(s *pb.ItemStatus) error {
+	if s.GetCode() == 0 {
+		return nil
+	}
+	return &Error{Code: codes.Code(s.Code), Message: s.Message}
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package novakms
+
+import (
+	"context"
+	"time"
+
+	pb "novakms/novakmsv1"
+)
+
+const pageKeys = 250
+
+// Entry is a listed key.
+type Entry struct {
+	Key     string
+	Size    int       // Of the value, in bytes.
+	Expires time.Time // Zero means never.
+}
+
+// List iterates over the keys that start with prefix, in byte order, and fetches them page by page.
+// An error is the last thing yielded. From Go 1.23 on:
+//
+//	for entry, err := range kms.List(ctx, "users/") { ... }
+//
+// Before that, call it with a function that returns whether to go on.
+func (c *Client) List(ctx context.Context, prefix string) func(yield func(Entry, error) bool) {
+	return func(yield func(Entry, error) bool) {
+		var token []byte
+		for more := true; more; more = len(token) > 0 {
+			page, err := c.stub.List(ctx, &pb.ListRequest{Prefix: []byte(prefix), Limit: pageKeys, PageToken: token})
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			for _, e := range page.Entries {
+				if !yield(Entry{string(e.Key), int(e.ValueBytes), moment(e.ExpiresUnixMs)}, nil) {
+					return
+				}
+			}
+			token = page.NextPageToken
+		}
+	}
+}

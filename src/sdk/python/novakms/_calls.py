@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The methods, once for both clients: each makes its request and says how the answer is read."""
+import math
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from typing import Any, Generic, Literal, TypeVar
+
+from ._errors import Error, InvalidArgument, error_of
+from .v1 import kms_pb2 as pb
+
+T = TypeVar("T")
+Data = bytes | bytearray | memoryview | str  # Text stands for its UTF-8.
+Kdf = Literal["nova-v1", "nova-v2"]
+Durability = Literal["local", "one-peer", "quorum"]
+
+_KDFS = {"nova-v1": pb.KDF_NOVA_V1, "nova-v2": pb.KDF_NOVA_V2}
+_DURABILITIES = {"local": pb.DURABILITY_LOCAL, "one-peer": pb.DURABILITY_ONE_PEER,
+                 "quorum": pb.DURABILITY_QUORUM}
+_PAGE_KEYS = 250
+
+
+@dataclass(frozen=True)
+class KeySpec:
+    """One key of batch_derive, with derive's arguments."""
+    path: Data
+    context: Data = b""
+    length: int = 32
+    kdf: Kdf = "nova-v1"
+
+
+@dataclass(frozen=True)
+class Item:
+    """One write of batch_put, with put's arguments."""
+    key: Data
+    value: Data = field(repr=False)
+    ttl: float | None = None
+
+
+@dataclass(frozen=True)
+class Value:
+    """What read gives. may_miss: the node may lack an earlier write of this application."""
+    value: bytes = field(repr=False)
+    expires: datetime | None
+    may_miss: bool
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A listed key, with the size of its value in bytes."""
+    key: bytes
+    size: int
+    expires: datetime | None
+
+
+@dataclass(frozen=True)
+class Identity:
+    """The application as the registry lists it. The wallet is 0x and 40 hex digits."""
+    wallet: str
+    app_id: int
+    version_id: int
+    instance_id: int
+
+
+@dataclass(frozen=True)
+class Call(Generic[T]):
+    """A call that is ready to be sent. `result` makes the caller's value of the response message."""
+    method: str
+    request: Any = field(repr=False)
+    result: Callable[[Any], T]
+    timeout: float | None
+
+    @property
+    def is_write(self) -> bool:
+        return self.method in ("Put", "Delete", "BatchPut")
+
+    def read(self, answer: bytes) -> T:
+        return self.result(getattr(pb, self.method + "Response").FromString(answer))
+
+
+def _bytes(name: str, data: Data) -> bytes:
+    if isinstance(data, str):
+        return data.encode()
+    if isinstance(data, (bytes, bytearray, memoryview)):
+        return bytes(data)
+    raise TypeError(f"{name}: must be bytes or str, not {type(data).__name__}")
+
+
+def _choice(name: str, choices: dict[str, T], word: str) -> T:
+    if word not in choices:
+        raise InvalidArgument(f"{name}: must be one of {', '.join(choices)}")
+    return choices[word]
+
+
+def _ttl_ms(ttl: float | None) -> int:
+    # On the wire 0 means for ever, which a time that has run out must never become.
+    if ttl is None:
+        return 0
+    if not 0 < ttl < 2 ** 53:
+        raise InvalidArgument("ttl: must be above 0 and at most 10 years; without it a value stays")
+    return math.ceil(ttl * 1000)
+
+
+def _moment(unix_ms: int) -> datetime | None:
+    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc) if unix_ms else None
+
+
+def _failure(status: pb.ItemStatus) -> Error | None:
+    return error_of(status.code, status.message) if status.code else None
+
+
+def _derive_request(spec: KeySpec) -> pb.DeriveRequest:
+    if not 0 < spec.length < 2 ** 32:
+        raise InvalidArgument("length: must be 1 to 1024 bytes")
+    return pb.DeriveRequest(path=_bytes("path", spec.path), context=_bytes("context", spec.context),
+                            length=spec.length, kdf=_choice("kdf", _KDFS, spec.kdf))
+
+
+def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf = "nova-v1",
+           timeout: float | None = None) -> Call[bytes]:
+    """A key of `length` bytes. The same arguments give the same key, always; nothing is stored."""
+    request = _derive_request(KeySpec(path, context, length, kdf))
+    return Call("Derive", request, lambda answer: bytes(answer.key), timeout)
+
+
+def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability = "local",
+        only_new: bool = False, timeout: float | None = None) -> Call[None]:
+    """Stores a value, for `ttl` seconds or for ever. With only_new, AlreadyExists if there is one."""
+    request = pb.PutRequest(key=_bytes("key", key), value=_bytes("value", value), ttl_ms=_ttl_ms(ttl),
+                            durability=_choice("durability", _DURABILITIES, durability),
+                            only_new=only_new)
+    return Call("Put", request, lambda _: None, timeout)
+
+
+def get(key: Data, *, timeout: float | None = None) -> Call[bytes]:
+    """The key's value, or NotFound."""
+    return Call("Get", read(key).request, lambda answer: bytes(answer.value), timeout)
+
+
+def read(key: Data, *, proven_absence: bool = False, timeout: float | None = None) -> Call[Value]:
+    """As get, with what else is known. With proven_absence, NotFound misses no "quorum" write."""
+    return Call("Get", pb.GetRequest(key=_bytes("key", key), proven_absence=proven_absence),
+                lambda answer: Value(answer.value, _moment(answer.expires_unix_ms), answer.may_miss),
+                timeout)
+
+
+def delete(key: Data, *, durability: Durability = "local", timeout: float | None = None) -> Call[bool]:
+    """Deletes a value; gives whether the node held one."""
+    request = pb.DeleteRequest(key=_bytes("key", key),
+                               durability=_choice("durability", _DURABILITIES, durability))
+    return Call("Delete", request, lambda answer: bool(answer.existed), timeout)
+
+
+def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[Entry], bytes]]:
+    """Some entries, and the token of the next page: empty after the last."""
+    def result(answer: pb.ListResponse) -> tuple[list[Entry], bytes]:
+        entries = [Entry(e.key, e.value_bytes, _moment(e.expires_unix_ms)) for e in answer.entries]
+        return entries, answer.next_page_token
+
+    request = pb.ListRequest(prefix=_bytes("prefix", prefix), limit=_PAGE_KEYS, page_token=token)
+    return Call("List", request, result, timeout)
+
+
+def batch_derive(specs: Iterable[KeySpec], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
+    """1 to 256 keys in one call; for each, in order, the key or its error."""
+    return Call("BatchDerive", pb.BatchDeriveRequest(items=map(_derive_request, specs)),
+                lambda answer: [_failure(item.status) or item.key for item in answer.items], timeout)
+
+
+def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
+    """1 to 256 values in one call; for each, in order, the value or its error."""
+    if isinstance(keys, str):
+        raise TypeError("keys: must be a list of keys, not one str")
+    return Call("BatchGet", pb.BatchGetRequest(keys=[_bytes("key", key) for key in keys]),
+                lambda answer: [_failure(item.status) or item.value for item in answer.items], timeout)
+
+
+def batch_put(items: Iterable[Item], *, durability: Durability = "local",
+              timeout: float | None = None) -> Call[list[Error | None]]:
+    """1 to 256 writes in one call, which is no transaction; for each, in order, None or its error."""
+    entries = [pb.BatchPutEntry(key=_bytes("key", item.key), value=_bytes("value", item.value),
+                                ttl_ms=_ttl_ms(item.ttl)) for item in items]
+    request = pb.BatchPutRequest(entries=entries,
+                                 durability=_choice("durability", _DURABILITIES, durability))
+    return Call("BatchPut", request, lambda answer: [_failure(i.status) for i in answer.items], timeout)
+
+
+def whoami(*, timeout: float | None = None) -> Call[Identity]:
+    """Who the nodes take this application for."""
+    return Call("WhoAmI", pb.WhoAmIRequest(),
+                lambda me: Identity("0x" + me.wallet.hex(), me.app_id, me.version_id, me.instance_id),
+                timeout)

@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: Apache-2.0
+"""gRPC calls to the agent's socket, one at a time on each connection.
+
+HTTP/2 is h2's and not grpcio's: grpcio has threads and global state, which a fork inherits half-way
+when another thread is in a call, and it cannot tell who listens on a socket. Nothing here blocks: a
+call is a generator that yields what it waits for, so that one code serves threads and asyncio."""
+import base64
+import math
+import os
+import socket
+import struct
+import time
+from collections.abc import Generator
+from typing import Any, NamedTuple, TypeVar
+from urllib.parse import unquote
+
+from google.protobuf.message import DecodeError
+from google.rpc.status_pb2 import Status
+from h2 import events
+from h2.config import H2Configuration
+from h2.connection import H2Connection
+from h2.errors import ErrorCodes
+from h2.exceptions import H2Error
+
+from ._calls import Call
+from ._errors import (Code, DeadlineExceeded, Error, PermissionDenied, ResourceExhausted, Unavailable,
+                      error_of)
+from .v1.frame_pb2 import ErrorDetails
+
+T = TypeVar("T")
+_MESSAGE_BYTES_MAX = 4 << 20
+_PREFIX = struct.Struct(">BI")  # Of a gRPC message: whether it is compressed, and its length.
+_PEER = struct.Struct("iII")  # struct ucred: pid, uid, gid.
+_UNDECIDED = (Code.CANCELLED, Code.UNKNOWN, Code.DEADLINE_EXCEEDED, Code.INTERNAL)
+
+
+class Wait(NamedTuple):
+    """Resume when fd can be read, or with `writes` also when it can be written, or after `seconds`."""
+    fd: int
+    writes: bool
+    seconds: float
+
+
+def seconds_left(deadline: float) -> float:
+    left = deadline - time.monotonic()
+    if left <= 0:
+        raise DeadlineExceeded("novakms-agent did not answer within the call's time")
+    return left
+
+
+def _connect(path: str) -> socket.socket:
+    sock = socket.socket(socket.AF_UNIX)
+    try:
+        sock.setblocking(False)
+        sock.connect(path)
+        _, uid, _ = _PEER.unpack(sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _PEER.size))
+    except OSError as why:
+        sock.close()
+        raise Unavailable(f"no agent answers at {path} ({why.strerror or why}): start this program as "
+                          "`novakms-agent [OPTIONS] -- COMMAND`") from None
+    if uid not in (0, os.geteuid()):
+        sock.close()
+        raise PermissionDenied(f"{path} belongs to user {uid}, who is neither this user nor root: "
+                               "set NOVAKMS_SOCKET to the socket of your own novakms-agent")
+    return sock
+
+
+def _refusal(fields: dict[str, str], is_write: bool) -> Error:
+    error = error_of(int(fields["grpc-status"]), unquote(fields.get("grpc-message", "")))
+    status = Status.FromString(base64.b64decode(fields.get("grpc-status-details-bin", "") + "=="))
+    details = ErrorDetails()
+    for packed in status.details:
+        packed.Unpack(details)
+    error.retry_after = details.retry_after_ms / 1000
+    error.may_miss = details.may_miss
+    error.maybe_executed = is_write and (error.code in _UNDECIDED or details.HasField("stamp"))
+    return error
+
+
+class _Connection:
+    def __init__(self, path: str) -> None:
+        self.sock = _connect(path)
+        self.is_idle = True  # Between two calls, and good for the next.
+        self.has_sent = False  # The agent may have the whole request.
+        self._h2 = H2Connection(H2Configuration(header_encoding="utf-8"))
+        self._h2.initiate_connection()
+        self._output = bytearray()
+
+    def is_alive(self) -> bool:
+        """Reads what came while nobody called, so that no request is sent to an agent that is gone."""
+        try:
+            self._receive()
+            self._receive()  # The end of the input comes by itself, after the last bytes.
+            self._h2.get_next_available_stream_id()
+        except (OSError, H2Error):
+            return False
+        return True
+
+    def _receive(self) -> list[Any]:
+        try:
+            data = self.sock.recv(1 << 16)
+        except BlockingIOError:
+            return []
+        happened: list[Any] = self._h2.receive_data(data)
+        if not data or any(isinstance(event, events.ConnectionTerminated) for event in happened):
+            raise ConnectionError("it was closed")
+        return happened
+
+    def _send(self, stream: int, rest: memoryview) -> memoryview:
+        """Sends what the agent's window and the socket take; gives what is left of the request."""
+        h2 = self._h2
+        while rest and (size := min(h2.local_flow_control_window(stream),
+                                    h2.max_outbound_frame_size)) > 0:
+            self.has_sent = len(rest) <= size
+            h2.send_data(stream, bytes(rest[:size]), end_stream=self.has_sent)
+            rest = rest[size:]
+        self._output += h2.data_to_send()
+        try:
+            if self._output:
+                del self._output[:self.sock.send(self._output, socket.MSG_NOSIGNAL)]
+        except BlockingIOError:
+            pass
+        return rest
+
+    def exchange(self, method: str, request: bytes,
+                 deadline: float) -> Generator[Wait, None, tuple[dict[str, str], bytes]]:
+        """Gives the answer's headers and trailers, and its body."""
+        self.is_idle = self.has_sent = False
+        stream = self._h2.get_next_available_stream_id()
+        self._h2.send_headers(stream, [
+            (":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
+            (":path", "/novakms.v1.KmsService/" + method), ("content-type", "application/grpc"),
+            ("te", "trailers"), ("grpc-timeout", f"{math.ceil(seconds_left(deadline) * 1000)}m")])
+        rest = memoryview(_PREFIX.pack(0, len(request)) + request)
+        fields: dict[str, str] = {}
+        body = bytearray()
+        while len(body) <= _PREFIX.size + _MESSAGE_BYTES_MAX:
+            rest = self._send(stream, rest)
+            yield Wait(self.sock.fileno(), bool(self._output), seconds_left(deadline))
+            for event in self._receive():
+                if isinstance(event, (events.ResponseReceived, events.TrailersReceived)):
+                    fields.update(event.headers)
+                elif isinstance(event, events.DataReceived):
+                    body += event.data
+                    self._h2.acknowledge_received_data(event.flow_controlled_length, stream)
+                elif isinstance(event, events.StreamReset):
+                    self.has_sent &= event.error_code != ErrorCodes.REFUSED_STREAM
+                    raise ConnectionError("the call was reset")
+                elif isinstance(event, events.StreamEnded):
+                    self.is_idle = self.has_sent
+                    return fields, bytes(body)
+        raise ValueError("the answer is too large")
+
+
+class Channel:
+    """The connections of one process. Any thread; the caller bounds how many calls run at once."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._idle: list[_Connection] = []
+        self._is_closed = False
+
+    def _pop(self) -> _Connection | None:
+        try:
+            return self._idle.pop()  # Atomic: there is no lock that a fork could inherit.
+        except IndexError:
+            return None
+
+    def close(self) -> None:
+        """Sends nothing, so that a child can drop the connections of its parent."""
+        self._is_closed = True
+        while connection := self._pop():
+            connection.sock.close()
+
+    __del__ = close
+
+    def _take(self) -> _Connection:
+        while connection := self._pop():
+            if connection.is_alive():
+                return connection
+            connection.sock.close()
+        return _Connection(self._path)
+
+    def call(self, call: Call[T], deadline: float) -> Generator[Wait, None, T]:
+        """Closing the generator cancels the call."""
+        request = call.request.SerializeToString()
+        if len(request) > _MESSAGE_BYTES_MAX:
+            raise ResourceExhausted(f"the request has {len(request)} bytes; at most 4 MiB are allowed")
+        connection = self._take()
+        try:
+            fields, body = yield from connection.exchange(call.method, request, deadline)
+            if fields["grpc-status"] == "0":
+                if _PREFIX.unpack_from(body) != (0, len(body) - _PREFIX.size):
+                    raise ValueError("the answer is not one message")
+                return call.read(body[_PREFIX.size:])
+            error = _refusal(fields, call.is_write)
+        except DeadlineExceeded as late:
+            late.maybe_executed = call.is_write and connection.has_sent
+            raise
+        except (OSError, H2Error, DecodeError, KeyError, ValueError, struct.error) as why:
+            connection.is_idle = False
+            is_undecided = call.is_write and connection.has_sent
+            error = error_of(Code.UNKNOWN if is_undecided else Code.UNAVAILABLE,
+                             f"the connection to novakms-agent failed during the call ({why})")
+            error.maybe_executed = is_undecided
+        finally:
+            if connection.is_idle and not self._is_closed:
+                self._idle.append(connection)
+            else:
+                connection.sock.close()
+        raise error

@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The two clients: the same calls, waited for by a thread or by asyncio."""
+import asyncio
+import inspect
+import math
+import os
+import select
+import threading
+import time
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from contextlib import closing
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+
+from . import _calls
+from ._calls import Call, Data, Entry
+from ._channel import Channel, Wait, seconds_left
+from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
+
+P = ParamSpec("P")
+T = TypeVar("T")
+_CALLS_MAX = 16  # At once, each on a connection of its own; more wait for their turn.
+_TIMEOUT_S_MAX = 300.0  # As much as a node gives a call.
+_NO_TURN = f"the call's time was over while it waited behind {_CALLS_MAX} others"
+
+
+class _Base:
+    def __init__(self, socket: str | os.PathLike[str] | None = None, *, timeout: float = 10.0) -> None:
+        """Connects at the first call: to `socket`, else $NOVAKMS_SOCKET, else the agent's usual place.
+        `timeout` is in seconds, for calls that name none."""
+        self._path = os.path.abspath(socket or os.environ.get("NOVAKMS_SOCKET")
+                                     or f"/tmp/novakms-{os.geteuid()}/agent.sock")
+        self._timeout = timeout
+        self._is_closed = False
+        self._enter_process()
+
+    def _enter_process(self) -> None:
+        self._channel = Channel(self._path)
+        self._pid = os.getpid()  # Last: other threads go by it.
+
+    def _begin(self, call: Call[T]) -> float:
+        """Gives the call's deadline on the monotonic clock."""
+        if self._is_closed:
+            raise error_of(Code.CANCELLED, "the client is closed")
+        if self._pid != os.getpid():
+            self._enter_process()
+        timeout = self._timeout if call.timeout is None else call.timeout
+        if math.isnan(timeout):
+            raise InvalidArgument("timeout: must be a number of seconds")
+        return time.monotonic() + min(timeout, _TIMEOUT_S_MAX)
+
+    def close(self) -> None:
+        """Closes the connections. Calls under way go on to their end."""
+        self._is_closed = True
+        self._channel.close()
+
+
+def _describe(method: Any, make: Callable[..., Any]) -> None:
+    """Has help() show a method with the name, text and arguments of its function in _calls."""
+    made = inspect.signature(make)
+    own = inspect.Parameter("self", inspect.Parameter.POSITIONAL_ONLY)
+    method.__signature__ = inspect.Signature([own, *made.parameters.values()],
+                                             return_annotation=made.return_annotation.__args__[0])
+    method.__name__ = method.__qualname__ = make.__name__
+    method.__doc__ = make.__doc__
+
+
+def _blocking(make: Callable[P, Call[T]]) -> Callable[Concatenate["Client", P], T]:
+    def method(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self._run(make(*args, **kwargs))
+
+    _describe(method, make)
+    return method
+
+
+class Client(_Base):
+    """For any number of threads. After a fork, parent and child both go on using it."""
+
+    derive = _blocking(_calls.derive)
+    put = _blocking(_calls.put)
+    get = _blocking(_calls.get)
+    read = _blocking(_calls.read)
+    delete = _blocking(_calls.delete)
+    batch_derive = _blocking(_calls.batch_derive)
+    batch_get = _blocking(_calls.batch_get)
+    batch_put = _blocking(_calls.batch_put)
+    whoami = _blocking(_calls.whoami)
+
+    def list(self, prefix: Data = b"", *, timeout: float | None = None) -> Iterator[Entry]:
+        """The keys that start with `prefix`, in byte order. The timeout is for each page of them."""
+        token = b""
+        while True:
+            entries, token = self._run(_calls.page(prefix, token, timeout))
+            yield from entries
+            if not token:
+                return
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _enter_process(self) -> None:
+        self._turns = threading.Semaphore(_CALLS_MAX)
+        super()._enter_process()
+
+    def _run(self, call: Call[T]) -> T:
+        deadline = self._begin(call)
+        turns = self._turns
+        if not turns.acquire(timeout=seconds_left(deadline)):
+            raise DeadlineExceeded(_NO_TURN)
+        try:
+            with closing(self._channel.call(call, deadline)) as steps:
+                while True:
+                    wait = next(steps)
+                    poll = select.poll()
+                    poll.register(wait.fd, select.POLLIN | (select.POLLOUT if wait.writes else 0))
+                    poll.poll(wait.seconds * 1000)
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            turns.release()
+
+
+def _awaiting(make: Callable[P, Call[T]]) -> Callable[Concatenate["AsyncClient", P],
+                                                      Coroutine[Any, Any, T]]:
+    async def method(self: "AsyncClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await self._run(make(*args, **kwargs))
+
+    _describe(method, make)
+    return method
+
+
+async def _until(wait: Wait) -> None:
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    timer = loop.call_later(wait.seconds, ready.set)
+    loop.add_reader(wait.fd, ready.set)
+    if wait.writes:
+        loop.add_writer(wait.fd, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        timer.cancel()
+        loop.remove_reader(wait.fd)
+        loop.remove_writer(wait.fd)
+
+
+class AsyncClient(_Base):
+    """Client for asyncio, in one loop at a time. A write whose task is cancelled may have happened."""
+
+    derive = _awaiting(_calls.derive)
+    put = _awaiting(_calls.put)
+    get = _awaiting(_calls.get)
+    read = _awaiting(_calls.read)
+    delete = _awaiting(_calls.delete)
+    batch_derive = _awaiting(_calls.batch_derive)
+    batch_get = _awaiting(_calls.batch_get)
+    batch_put = _awaiting(_calls.batch_put)
+    whoami = _awaiting(_calls.whoami)
+
+    _loop: asyncio.AbstractEventLoop | None = None
+
+    async def list(self, prefix: Data = b"", *, timeout: float | None = None) -> AsyncIterator[Entry]:
+        """As Client.list, for `async for`."""
+        token = b""
+        while True:
+            entries, token = await self._run(_calls.page(prefix, token, timeout))
+            for entry in entries:
+                yield entry
+            if not token:
+                return
+
+    async def __aenter__(self) -> "AsyncClient":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    async def _run(self, call: Call[T]) -> T:
+        deadline = self._begin(call)
+        if self._loop is not asyncio.get_running_loop():  # A semaphore belongs to one loop.
+            self._loop, self._turns = asyncio.get_running_loop(), asyncio.Semaphore(_CALLS_MAX)
+        turns, left = self._turns, seconds_left(deadline)
+        try:
+            await asyncio.wait_for(turns.acquire(), left if turns.locked() else None)
+        except asyncio.TimeoutError:
+            raise DeadlineExceeded(_NO_TURN) from None
+        try:
+            with closing(self._channel.call(call, deadline)) as steps:
+                while True:
+                    await _until(next(steps))
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            turns.release()

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How a call fails, and what the caller may do then (docs/sdk.md, Errors)."""
+import enum
+
+
+class Code(enum.IntEnum):
+    """gRPC's canonical codes."""
+
+    CANCELLED = 1
+    UNKNOWN = 2
+    INVALID_ARGUMENT = 3
+    DEADLINE_EXCEEDED = 4
+    NOT_FOUND = 5
+    ALREADY_EXISTS = 6
+    PERMISSION_DENIED = 7
+    RESOURCE_EXHAUSTED = 8
+    FAILED_PRECONDITION = 9
+    ABORTED = 10
+    OUT_OF_RANGE = 11
+    UNIMPLEMENTED = 12
+    INTERNAL = 13
+    UNAVAILABLE = 14
+    DATA_LOSS = 15
+    UNAUTHENTICATED = 16
+
+
+class Error(Exception):
+    """A failed call, or item of a batch. str() of it is one sentence for people."""
+
+    code: Code = Code.UNKNOWN
+    retry_after: float = 0.0
+    """Seconds to wait before the call is made again."""
+    maybe_executed: bool = False
+    """The write may have happened all the same."""
+    may_miss: bool = False
+    """The node may lack an earlier write of this application."""
+
+    @property
+    def retryable(self) -> bool:
+        """Making the call again is safe, and may succeed."""
+        passes = self.code in (Code.UNAVAILABLE, Code.ABORTED, Code.DEADLINE_EXCEEDED)
+        return not self.maybe_executed and (passes or self.retry_after > 0)
+
+
+class InvalidArgument(Error, ValueError):
+    """The sentence names the argument, and what is allowed."""
+    code = Code.INVALID_ARGUMENT
+
+
+class DeadlineExceeded(Error):
+    """The call's time was over."""
+    code = Code.DEADLINE_EXCEEDED
+
+
+class NotFound(Error, LookupError):
+    """The key holds no value."""
+    code = Code.NOT_FOUND
+
+
+class AlreadyExists(Error):
+    """With only_new: the key holds a value, which stays."""
+    code = Code.ALREADY_EXISTS
+
+
+class PermissionDenied(Error):
+    """The registry does not permit the application's wallet, or the socket is another user's."""
+    code = Code.PERMISSION_DENIED
+
+
+class ResourceExhausted(Error):
+    """A rate (see retry_after), or a limit of size or storage."""
+    code = Code.RESOURCE_EXHAUSTED
+
+
+class Unavailable(Error):
+    """There is no agent, or no node that serves. Nothing was written."""
+    code = Code.UNAVAILABLE
+
+
+_CLASSES = {kind.code: kind for kind in Error.__subclasses__()}
+
+
+def error_of(number: int, sentence: str) -> Error:
+    """The error of a status code's number."""
+    code = Code(number) if number in list(Code) else Code.UNKNOWN
+    error = _CLASSES.get(code, Error)(sentence)
+    error.code = code
+    return error

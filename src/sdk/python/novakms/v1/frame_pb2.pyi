@@ -1,0 +1,95 @@
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class Cancel(_message.Message):
+    __slots__ = ["call_id"]
+    CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    call_id: int
+    def __init__(self, call_id: _Optional[int] = ...) -> None: ...
+
+class ErrorDetails(_message.Message):
+    __slots__ = ["may_miss", "retry_after_ms", "stamp"]
+    MAY_MISS_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    STAMP_FIELD_NUMBER: _ClassVar[int]
+    may_miss: bool
+    retry_after_ms: int
+    stamp: Stamp
+    def __init__(self, retry_after_ms: _Optional[int] = ..., stamp: _Optional[_Union[Stamp, _Mapping]] = ..., may_miss: bool = ...) -> None: ...
+
+class FrameHeader(_message.Message):
+    __slots__ = ["cancel", "goaway", "ping", "request", "response"]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
+    GOAWAY_FIELD_NUMBER: _ClassVar[int]
+    PING_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    RESPONSE_FIELD_NUMBER: _ClassVar[int]
+    cancel: Cancel
+    goaway: Goaway
+    ping: Ping
+    request: Request
+    response: Response
+    def __init__(self, request: _Optional[_Union[Request, _Mapping]] = ..., response: _Optional[_Union[Response, _Mapping]] = ..., cancel: _Optional[_Union[Cancel, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., goaway: _Optional[_Union[Goaway, _Mapping]] = ...) -> None: ...
+
+class Goaway(_message.Message):
+    __slots__ = ["last_call_id", "reason", "status"]
+    LAST_CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    last_call_id: int
+    reason: str
+    status: int
+    def __init__(self, last_call_id: _Optional[int] = ..., status: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class Ping(_message.Message):
+    __slots__ = ["ack", "token"]
+    ACK_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ack: bool
+    token: int
+    def __init__(self, token: _Optional[int] = ..., ack: bool = ...) -> None: ...
+
+class Request(_message.Message):
+    __slots__ = ["call_id", "method", "timeout_ms"]
+    CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    call_id: int
+    method: str
+    timeout_ms: int
+    def __init__(self, call_id: _Optional[int] = ..., method: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
+
+class Response(_message.Message):
+    __slots__ = ["call_id", "details", "message", "status"]
+    CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    call_id: int
+    details: ErrorDetails
+    message: str
+    status: int
+    def __init__(self, call_id: _Optional[int] = ..., status: _Optional[int] = ..., message: _Optional[str] = ..., details: _Optional[_Union[ErrorDetails, _Mapping]] = ...) -> None: ...
+
+class Stamp(_message.Message):
+    __slots__ = ["hlc", "writer"]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    WRITER_FIELD_NUMBER: _ClassVar[int]
+    hlc: int
+    writer: bytes
+    def __init__(self, hlc: _Optional[int] = ..., writer: _Optional[bytes] = ...) -> None: ...
+
+class TlsBinding(_message.Message):
+    __slots__ = ["not_after", "not_before", "signature", "wallet"]
+    NOT_AFTER_FIELD_NUMBER: _ClassVar[int]
+    NOT_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    WALLET_FIELD_NUMBER: _ClassVar[int]
+    not_after: int
+    not_before: int
+    signature: bytes
+    wallet: bytes
+    def __init__(self, wallet: _Optional[bytes] = ..., not_before: _Optional[int] = ..., not_after: _Optional[int] = ..., signature: _Optional[bytes] = ...) -> None: ...

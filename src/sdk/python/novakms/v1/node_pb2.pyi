@@ -1,0 +1,78 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class DataStoreStatus(_message.Message):
+    __slots__ = ["namespaces", "tombstones", "total_bytes", "total_keys"]
+    NAMESPACES_FIELD_NUMBER: _ClassVar[int]
+    TOMBSTONES_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_KEYS_FIELD_NUMBER: _ClassVar[int]
+    namespaces: int
+    tombstones: int
+    total_bytes: int
+    total_keys: int
+    def __init__(self, namespaces: _Optional[int] = ..., total_keys: _Optional[int] = ..., total_bytes: _Optional[int] = ..., tombstones: _Optional[int] = ...) -> None: ...
+
+class GetStatusRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class GetStatusResponse(_message.Message):
+    __slots__ = ["chain_id", "collecting", "data_store", "former_secret_hashes", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
+    COLLECTING_FIELD_NUMBER: _ClassVar[int]
+    DATA_STORE_FIELD_NUMBER: _ClassVar[int]
+    FORMER_SECRET_HASHES_FIELD_NUMBER: _ClassVar[int]
+    KMS_APP_ID_FIELD_NUMBER: _ClassVar[int]
+    MASTER_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
+    NEXT_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SERVING_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_INSTANCES_FIELD_NUMBER: _ClassVar[int]
+    UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    WALLET_FIELD_NUMBER: _ClassVar[int]
+    WRITERS_FIELD_NUMBER: _ClassVar[int]
+    chain_id: int
+    collecting: int
+    data_store: DataStoreStatus
+    former_secret_hashes: _containers.RepeatedScalarFieldContainer[bytes]
+    kms_app_id: int
+    master_secret_hash: bytes
+    next_secret_hash: bytes
+    reason: str
+    serving: bool
+    total_instances: int
+    uptime_ms: int
+    version: str
+    wallet: bytes
+    writers: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ...) -> None: ...
+
+class ListNodesRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class ListNodesResponse(_message.Message):
+    __slots__ = ["nodes"]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    nodes: _containers.RepeatedCompositeFieldContainer[Node]
+    def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ...) -> None: ...
+
+class Node(_message.Message):
+    __slots__ = ["instance_id", "is_self", "url", "version_id", "wallet"]
+    INSTANCE_ID_FIELD_NUMBER: _ClassVar[int]
+    IS_SELF_FIELD_NUMBER: _ClassVar[int]
+    URL_FIELD_NUMBER: _ClassVar[int]
+    VERSION_ID_FIELD_NUMBER: _ClassVar[int]
+    WALLET_FIELD_NUMBER: _ClassVar[int]
+    instance_id: int
+    is_self: bool
+    url: str
+    version_id: int
+    wallet: bytes
+    def __init__(self, wallet: _Optional[bytes] = ..., instance_id: _Optional[int] = ..., version_id: _Optional[int] = ..., url: _Optional[str] = ..., is_self: bool = ...) -> None: ...

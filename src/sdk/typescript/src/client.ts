@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+// The methods: arguments into requests, responses into plain values.
+import { type CallOptions, Channel, type ClientOptions } from "./channel";
+import { KmsError, codeOf } from "./errors";
+import * as pb from "./v1/kms_pb";
+
+/** Text stands for its UTF-8. */
+export type Data = Uint8Array | string;
+export type Kdf = "nova-v1" | "nova-v2";
+export type Durability = "local" | "one-peer" | "quorum";
+
+export interface DeriveOptions {
+  context?: Data;
+  /** 1 to 1024 bytes; 32 without it. */
+  length?: number;
+  /** "nova-v1" without it. */
+  kdf?: Kdf;
+}
+
+export interface KeySpec extends DeriveOptions {
+  path: Data;
+}
+
+export interface WriteOptions extends CallOptions {
+  /** Who holds a write when it is answered; "local" without it. */
+  durability?: Durability;
+}
+
+export interface PutOptions extends WriteOptions {
+  /** Without it the value stays. */
+  ttlMs?: number;
+  /** ALREADY_EXISTS if the key holds a value. */
+  onlyNew?: boolean;
+}
+
+export interface ReadOptions extends CallOptions {
+  /** NOT_FOUND misses no "quorum" write. */
+  provenAbsence?: boolean;
+}
+
+export interface Item {
+  key: Data;
+  value: Data;
+  ttlMs?: number;
+}
+
+export interface Value {
+  value: Buffer;
+  expires?: Date;
+  /** The node may lack an earlier write of this application. */
+  mayMiss: boolean;
+}
+
+export interface Entry {
+  key: Buffer;
+  /** Of the value, in bytes. */
+  size: number;
+  expires?: Date;
+}
+
+export interface Identity {
+  /** 0x and 40 hex digits. */
+  wallet: string;
+  appId: bigint;
+  versionId: bigint;
+  instanceId: bigint;
+}
+
+const METHOD = pb.KmsService.method;
+const PAGE_KEYS = 250;
+const KDFS = { "nova-v1": pb.Kdf.NOVA_V1, "nova-v2": pb.Kdf.NOVA_V2 };
+const DURABILITIES = {
+  local: pb.Durability.LOCAL,
+  "one-peer": pb.Durability.ONE_PEER,
+  quorum: pb.Durability.QUORUM,
+};
+
+function refuse(message: string): never {
+  throw new KmsError("INVALID_ARGUMENT", message);
+}
+
+function bytes(name: string, data: Data): Uint8Array {
+  if (data instanceof Uint8Array) return data;
+  // Encoding would make U+FFFD of every lone surrogate, and so one key of different paths.
+  if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
+    refuse(`${name}: must be a Uint8Array or a well-formed string`);
+  }
+  return new TextEncoder().encode(data);
+}
+
+/** A copy with memory of its own: the .buffer of a pooled one would show other secrets too. */
+function own(data: Uint8Array): Buffer {
+  return Buffer.from(new Uint8Array(data).buffer);
+}
+
+function choice<K extends string, T>(name: string, choices: Record<K, T>, word: K): T {
+  if (Object.hasOwn(choices, word)) return choices[word];
+  refuse(`${name}: must be one of ${Object.keys(choices).join(", ")}`);
+}
+
+function durabilityOf({ durability = "local" }: WriteOptions): pb.Durability {
+  return choice("durability", DURABILITIES, durability);
+}
+
+function deriveRequest({ path, context = "", length = 32, kdf = "nova-v1" }: KeySpec) {
+  if (length === 0 || length >>> 0 !== length) refuse("length: must be 1 to 1024 bytes");
+  return {
+    path: bytes("path", path),
+    context: bytes("context", context),
+    length,
+    kdf: choice("kdf", KDFS, kdf),
+  };
+}
+
+function putEntry({ key, value, ttlMs }: Item) {
+  // On the wire 0 means for ever, which a time that has run out must never become.
+  if (ttlMs !== undefined && !(ttlMs > 0 && ttlMs <= Number.MAX_SAFE_INTEGER)) {
+    refuse("ttlMs: must be above 0 and at most 10 years; without it a value stays");
+  }
+  return {
+    key: bytes("key", key),
+    value: bytes("value", value),
+    ttlMs: BigInt(Math.ceil(ttlMs ?? 0)),
+  };
+}
+
+function moment(unixMs: bigint): Date | undefined {
+  return unixMs ? new Date(Number(unixMs)) : undefined;
+}
+
+function failure({ status }: { status?: pb.ItemStatus }): KmsError | undefined {
+  return status?.code ? new KmsError(codeOf(status.code), status.message) : undefined;
+}
+
+/** Connects at the first call, and keeps no process alive between calls. Calls reject with KmsError. */
+export class Client {
+  private readonly channel: Channel;
+
+  constructor(options: ClientOptions = {}) {
+    this.channel = new Channel(options);
+  }
+
+  /** The same arguments give the same key, always; nothing is stored. */
+  async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Buffer> {
+    // A context given in place of the options would be left out, and give another key unnoticed.
+    if (typeof options !== "object" || options instanceof Uint8Array)
+      refuse("options: must be an object, such as { context, length }");
+    const request = deriveRequest({ ...options, path });
+    return own((await this.channel.call(METHOD.derive, request, options)).key);
+  }
+
+  /** Stores a value, in place of what the key held. */
+  async put(key: Data, value: Data, options: PutOptions = {}): Promise<void> {
+    const entry = putEntry({ key, value, ttlMs: options.ttlMs });
+    const request = { ...entry, durability: durabilityOf(options), onlyNew: options.onlyNew };
+    await this.channel.call(METHOD.put, request, options);
+  }
+
+  /** The key's value, or NOT_FOUND. */
+  async get(key: Data, options: CallOptions = {}): Promise<Buffer> {
+    return (await this.read(key, options)).value;
+  }
+
+  /** As get, with what else is known. */
+  async read(key: Data, options: ReadOptions = {}): Promise<Value> {
+    const request = { key: bytes("key", key), provenAbsence: options.provenAbsence };
+    const { value, expiresUnixMs, mayMiss } = await this.channel.call(METHOD.get, request, options);
+    return { value: own(value), expires: moment(expiresUnixMs), mayMiss };
+  }
+
+  /** Deletes a value; gives whether the node held one. */
+  async delete(key: Data, options: WriteOptions = {}): Promise<boolean> {
+    const request = { key: bytes("key", key), durability: durabilityOf(options) };
+    return (await this.channel.call(METHOD.delete, request, options)).existed;
+  }
+
+  /** The keys that start with the prefix, in byte order. The timeout is for each page of them. */
+  async *list(prefix: Data = "", options: CallOptions = {}): AsyncIterableIterator<Entry> {
+    let pageToken = new Uint8Array();
+    do {
+      const request = { prefix: bytes("prefix", prefix), limit: PAGE_KEYS, pageToken };
+      const page = await this.channel.call(METHOD.list, request, options);
+      for (const { key, valueBytes, expiresUnixMs } of page.entries) {
+        yield { key: own(key), size: Number(valueBytes), expires: moment(expiresUnixMs) };
+      }
+      pageToken = page.nextPageToken;
+    } while (pageToken.length > 0);
+  }
+
+  /** 1 to 256 keys in one call; for each, in order, the key or its error. */
+  async batchDerive(
+    specs: readonly KeySpec[],
+    options: CallOptions = {},
+  ): Promise<(Buffer | KmsError)[]> {
+    const request = { items: specs.map(deriveRequest) };
+    const { items } = await this.channel.call(METHOD.batchDerive, request, options);
+    return items.map((item) => failure(item) ?? own(item.key));
+  }
+
+  /** 1 to 256 values in one call; for each, in order, the value or its error. */
+  async batchGet(keys: readonly Data[], options: CallOptions = {}): Promise<(Buffer | KmsError)[]> {
+    const request = { keys: keys.map((key) => bytes("key", key)) };
+    const { items } = await this.channel.call(METHOD.batchGet, request, options);
+    return items.map((item) => failure(item) ?? own(item.value));
+  }
+
+  /** 1 to 256 writes in one call, which is no transaction; for each, in order, its error if any. */
+  async batchPut(
+    items: readonly Item[],
+    options: WriteOptions = {},
+  ): Promise<(KmsError | undefined)[]> {
+    const request = { entries: items.map(putEntry), durability: durabilityOf(options) };
+    return (await this.channel.call(METHOD.batchPut, request, options)).items.map(failure);
+  }
+
+  /** Who the nodes take this application for. */
+  async whoami(options: CallOptions = {}): Promise<Identity> {
+    const { wallet, appId, versionId, instanceId } = await this.channel.call(
+      METHOD.whoAmI,
+      {},
+      options,
+    );
+    return { wallet: `0x${own(wallet).toString("hex")}`, appId, versionId, instanceId };
+  }
+
+  /** Closes the connection. Later calls are CANCELLED. */
+  close(): void {
+    this.channel.close();
+  }
+}

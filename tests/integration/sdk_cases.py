@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads tests/vectors/client-cases.json, and holds a client's answers against it."""
+import base64
+import json
+import time
+from collections.abc import Callable
+from typing import Any
+
+from google.protobuf.json_format import ParseDict
+
+import harness
+from sdk_drivers import ctl
+
+CASES = json.loads((harness.ROOT / "tests/vectors/client-cases.json").read_text())["cases"]
+BYTES_FIELDS = ("path", "context", "key", "keys", "value", "prefix")
+Caller = Callable[[str, Any], Any]
+
+
+def expand(value: Any, field: str = "", n: int = 0) -> Any:
+    """The table's short forms, written out."""
+    if isinstance(value, list):
+        return [expand(item, field, n) for item in value]
+    if isinstance(value, dict):
+        if "hex" in value:
+            return bytes.fromhex(value["hex"]) * value.get("times", 1)
+        if "each" in value:
+            return [expand(value["each"], field, n) for n in range(value["count"])]
+        return {name: expand(item, name, n) for name, item in value.items()}
+    return value.replace("{n}", "%03d" % n).encode() if field in BYTES_FIELDS else value
+
+
+def compare(got: Any, want: Any, began_ms: int) -> None:
+    if isinstance(want, list):
+        for got_item, want_item in zip(got, want, strict=True):
+            compare(got_item, want_item, began_ms)
+    elif isinstance(want, dict) and "from_now" in want:
+        assert began_ms <= got - want["from_now"] <= time.time() * 1000 + 1
+    elif isinstance(want, dict):
+        for name in want:
+            compare(getattr(got, name), want[name], began_ms)
+    else:
+        is_same = got == want  # By itself: pytest would spend minutes on showing how megabytes differ.
+        assert is_same, "%.200r is not %.200r" % (got, want)
+
+
+def run(case: Any, call: Caller, kms: harness.Conn) -> None:
+    """kms is a connection of the same application, which lays the case's data."""
+    case = expand(case)
+    while entries := kms.call("List").entries:
+        for entry in entries:
+            kms.call("Delete", key=entry.key)
+    for entry in case.get("given", []):
+        kms.call("Put", **entry)
+    began_ms = int(time.time() * 1000)
+    for step in case["steps"]:
+        answer = call(step["method"], step["request"])
+        if "error" in step:
+            assert answer.get("code") == getattr(harness, step["error"]), answer
+            assert step["says"] in answer["message"]
+            assert not answer.get("retryable") and not answer.get("maybeExecuted")
+            continue
+        assert "response" in answer, answer
+        response = ParseDict(answer["response"], getattr(harness.kms_pb, step["method"] + "Response")(),
+                             ignore_unknown_fields=True)
+        while token := getattr(response, "next_page_token", None):
+            page = call("List", {**step["request"], "page_token": token})["response"]
+            response.ClearField("next_page_token")
+            response.MergeFrom(ParseDict(page, type(response)()))
+        compare(response, step["response"], began_ms)
+
+
+def call_ctl(node: harness.Node, method: str, r: Any) -> Any:
+    """novakmsctl as a driver. It has no batches: their items are commands one after the other."""
+    if method.startswith("Batch"):
+        requests = r.get("items") or r.get("entries") or [{"key": key} for key in r["keys"]]
+        answers = [call_ctl(node, method.removeprefix("Batch"), item) for item in requests]
+        return {"response": {"items": [a.get("response", {"status": a}) for a in answers]}}
+    options: dict[str, Callable[[Any], list[Any]]] = {
+        "path": lambda path: [path],
+        "key": lambda key: [key.hex(), "--key-format", "hex"],
+        "value": lambda _: ["-"],
+        "context": lambda context: ["--context", context],
+        "prefix": lambda prefix: ["--prefix", base64.b64encode(prefix), "--key-format", "base64"],
+        "length": lambda length: ["--length", str(length)],
+        "ttl_ms": lambda ttl: ["--ttl", "%dms" % ttl],
+        "kdf": lambda name: ["--kdf", word(name)],
+        "durability": lambda name: ["--durability", word(name)]}
+    words = [w for field, value in r.items() for w in options[field](value)]
+    if method in ("Derive", "Get"):
+        words += ["--format", "base64"]
+    told = ctl(node, method.lower(), *words, stdin=r.get("value", b""))
+    if "error" in told:
+        return {"code": getattr(harness, told["error"]["code"]), "message": told["error"]["message"]}
+    if "wallet" in told:
+        told["wallet"] = base64.b64encode(bytes.fromhex(told["wallet"][2:])).decode()
+    return {"response": told}
+
+
+def word(name: str) -> str:
+    """KDF_NOVA_V2 is nova-v2."""
+    return name.split("_", 1)[1].lower().replace("_", "-")

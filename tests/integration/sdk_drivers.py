@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clients of every language behind one face. A driver (tests/sdk/) is a program that answers each line
+of JSON with one:
+
+    {"method": "Get", "request": {...}, "timeoutMs": 1000}    messages are in protobuf's JSON
+    {"response": {...}}   or   {"code": 5, "message": "..."}
+
+An SDK's driver adds retryable, retryAfterMs, maybeExecuted and mayMiss to an error, answers List with
+all pages, and cancels its call at SIGUSR2. A stock client's also takes the methods Identity (use the
+certificates in "dir" from now on), Load (write without end, four at a time) and Count (how those went).
+"""
+import base64
+import contextlib
+import json
+import os
+import re
+import select
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import harness
+from harness import DEADLINE_S, ROOT, program
+
+SDK = ROOT / "src/sdk"
+DRIVERS = ROOT / "tests/sdk"
+PYTHON = ROOT / ".cache/sdk/venv/bin/python"
+BUILD_SECONDS_MAX = 900  # Go compiles gRPC when its cache is empty.
+
+
+def shell(script: str, cwd: Path, **env: Any) -> str:
+    """Runs lines as a reader would, with the SDKs' tools and the built programs on the path."""
+    built = [str(harness.BUILD / folder) for folder in ("tools/novakmsctl", "src/agent")]
+    env = {**os.environ, "PATH": ":".join([*built, os.environ["PATH"]]), **env}
+    done = subprocess.run(["bash", "-ec", '. "$0"\n' + script, SDK / "env.sh"], cwd=cwd, env=env,
+                          capture_output=True, text=True, timeout=BUILD_SECONDS_MAX, check=False)
+    assert done.returncode == 0, script + done.stdout + done.stderr
+    return done.stdout
+
+
+def blocks(page: str, language: str) -> list[str]:
+    """A page's fenced examples in one language."""
+    return re.findall(r"^```%s\n(.*?)^```" % language, (ROOT / page).read_text(), re.M | re.S)
+
+
+def ctl(node: harness.Node, *words: Any, stdin: bytes = b"") -> Any:
+    command = [program("novakmsctl"), "--dev-dir", node.dir, "--json", "--timeout", "2m", *words]
+    return json.loads(subprocess.run(command, input=stdin, capture_output=True, timeout=DEADLINE_S,
+                                     env=harness.plain_environment(), check=False).stdout)
+
+
+def first_key(node: harness.Node) -> str:
+    """What every page's example prints."""
+    return str(ctl(node, "derive", "signing-key", "--context", "payments")["key"])
+
+
+@contextlib.contextmanager
+def running(*command: Any, **options: Any) -> Iterator["subprocess.Popen[str]"]:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                          **options) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+@contextlib.contextmanager
+def agent(node: harness.Node, socket: Path) -> Iterator[Path]:
+    """A real agent, from when it has keys to give."""
+    with running(program("novakms-agent"), "--dev-dir", node.dir, "--socket", socket, "--wait", "2m",
+                 "--", "sh", "-c", "echo {}; exec cat", env=harness.plain_environment()) as process:
+        Driver(process).hear()
+        yield socket
+
+
+class Driver:
+    def __init__(self, process: "subprocess.Popen[str]") -> None:
+        self.process = process
+
+    def say(self, **line: Any) -> None:
+        print(json.dumps(line, default=lambda data: base64.b64encode(data).decode()),
+              file=self.process.stdin, flush=True)
+
+    def hear(self) -> Any:
+        assert self.process.stdout
+        assert select.select([self.process.stdout], [], [], DEADLINE_S)[0], "no line came in time"
+        return json.loads(self.process.stdout.readline())
+
+    def begin(self, method: str, request: Any = None, seconds: float = DEADLINE_S, **more: Any) -> None:
+        self.say(method=method, request=request or {}, timeoutMs=int(seconds * 1000), **more)
+
+    def call(self, method: str, request: Any = None, **more: Any) -> Any:
+        self.begin(method, request, **more)
+        return self.hear()
+
+
+class Workshop:
+    """A folder in which programs of each language find their SDK, without a network: Python and Node
+    that of src/sdk/package, Go that of the checkout."""
+
+    def __init__(self, folder: Path) -> None:
+        self.dir = folder
+        shutil.copytree(DRIVERS / "node", folder, dirs_exist_ok=True)
+        shell('''"$SDK/setup"
+                 "$SDK/package" packages
+                 /usr/bin/python3 -m zipfile -e packages/*.whl site
+                 mkdir -p node_modules/novakms
+                 tar -xf packages/*.tgz -C node_modules/novakms --strip-components=1
+                 ln -s "$SDK"/typescript/node_modules/@* node_modules/
+                 cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/driver" ./driver''', folder)
+        self.commands: dict[str, list[Any]] = {
+            "python": [PYTHON, DRIVERS / "python/sdk.py"],
+            "asyncio": [PYTHON, DRIVERS / "python/sdk.py", "async"],
+            "typescript": ["node", "sdk.mjs"],
+            "go": ["./driver"],
+            "grpcio": [PYTHON, DRIVERS / "python/stock.py"],
+            "grpc-js": ["node", "stock.mjs"],
+            "grpc-go": ["./driver"],
+            "scripted": [PYTHON, DRIVERS / "python/scripted_agent.py"]}
+
+    @contextlib.contextmanager
+    def start(self, name: str, *arguments: Any, **env: Any) -> Iterator[Driver]:
+        env = harness.plain_environment({"PYTHONPATH": "site", "PYTHONDONTWRITEBYTECODE": "1", **env})
+        with running(*self.commands[name], *arguments, cwd=self.dir, env=env) as process:
+            yield Driver(process)
+
+    def run_example(self, language: str, source: str, **env: Any) -> str:
+        """Compiles and runs a whole program; gives its output."""
+        name, script = {
+            "python": ("app.py", 'PYTHONPATH=site "$VENV/bin/python" app.py'),
+            "ts": ("app.mts", "tsc --strict --skipLibCheck --module node16 --target es2022 app.mts\n"
+                              "node app.mjs"),
+            "go": ("app.go", '(cd "$ROOT/tests/sdk/go"\n'
+                             'go build -ldflags=-w -o "$OLDPWD/app" "$OLDPWD/app.go"); ./app')}[language]
+        (self.dir / name).write_text(source)
+        return shell(script, self.dir, **env)

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The tests of src/sdk/install-check. They fetch the SDKs' dependencies as a user would, unpinned, and
+so are not among those of tools/test."""
+from pathlib import Path
+
+import pytest
+
+from harness import ROOT, Node
+from sdk_drivers import blocks, first_key, shell
+
+# By folder: the example's language and file, what makes an empty project, and what runs the example.
+PROJECTS = {
+    "python": ("python", "app.py", "/usr/bin/python3 -m venv env; . env/bin/activate", "python app.py"),
+    "typescript": ("ts", "app.mjs", "npm init --yes", "node app.mjs"),
+    "go": ("go", "main.go", "go mod init app", "go run .")}
+# Go takes no file: URL, so git is told that a name of no host means the local repository.
+GO_REPOSITORY = "git.invalid/nova-kms"
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    out = tmp_path_factory.mktemp("packages")
+    shell('"$SDK/package" .; git init --bare --initial-branch=main nova-kms', out)
+    shell('git push "$TO" HEAD:refs/heads/main', ROOT, TO=out / "nova-kms")
+    return out
+
+
+@pytest.mark.parametrize("way", [0, 1], ids=["package", "git"])
+@pytest.mark.parametrize("folder", PROJECTS)
+def test_installed_as_its_readme_says(node: Node, packages: Path, tmp_path: Path, folder: str,
+                                      way: int) -> None:
+    language, file, begin, run = PROJECTS[folder]
+    page = "src/sdk/%s/README.md" % folder
+    url = (packages / "nova-kms").as_uri()
+    (tmp_path / file).write_text(blocks(page, language)[0])
+    lines = [begin, blocks(page, "sh")[way],
+             'novakms-agent --dev-dir "$KMS" --socket "$PWD/a/socket" -- ' + run]
+    printed = shell("\n".join(lines), tmp_path, KMS=node.dir, PACKAGES=packages,
+                    REPOSITORY=GO_REPOSITORY if folder == "go" else url, GIT_ALLOW_PROTOCOL="file:https",
+                    GIT_CONFIG_COUNT="1", GIT_CONFIG_KEY_0="url.%s.insteadOf" % url,
+                    GIT_CONFIG_VALUE_0="https://" + GO_REPOSITORY)
+    assert first_key(node) in printed.split()

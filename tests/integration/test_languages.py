@@ -1,0 +1,267 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The SDKs through the agent, and stock gRPC clients against a node itself: the table of cases, what
+an application sees when things fail, and the examples of the pages."""
+import base64
+import contextlib
+import functools
+import json
+import os
+import re
+import signal
+import socket
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import harness
+import sdk_cases
+from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
+                     ROOT, UNAVAILABLE, Node, eventually)
+from sdk_drivers import Driver, Workshop, agent, blocks, ctl, first_key, running, shell
+
+SDKS = ["python", "asyncio", "typescript", "go"]
+STOCK = ["grpcio", "grpc-js", "grpc-go"]
+UNKNOWN, ABORTED = 2, 10
+NOBODY = 65534
+WRITES = ["Put", "Delete", "BatchPut"]
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory, node: Node) -> Workshop:
+    made = Workshop(tmp_path_factory.mktemp("shop"))
+    (made.dir / "kms").symlink_to(node.dir)
+    return made
+
+
+@pytest.fixture(scope="module")
+def agent_socket(shop: Workshop, node: Node) -> Iterator[Path]:
+    with agent(node, shop.dir / "agent/socket") as path:
+        yield path
+
+
+def certify(driver: Driver, node: Node, folder: Path, lifetime: str = "1h") -> float:
+    """Gives a stock client new certificates; gives the time at which they end."""
+    told = ctl(node, "certificate", "--out", folder, "--lifetime", lifetime)
+    driver.call("Identity", dir=str(folder))
+    return float(told["expires_unix_ms"] / 1000)
+
+
+# --- the table ---------------------------------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def callers(shop: Workshop, node: Node, agent_socket: Path) -> Iterator[dict[str, sdk_cases.Caller]]:
+    with contextlib.ExitStack() as stack:
+        # An enclave has a proxy in its environment, which is not the way to the agent.
+        proxy = "http://" + stack.enter_context(harness.held_address())
+        drivers = {name: stack.enter_context(shop.start(
+            name, NOVAKMS_SOCKET=agent_socket, https_proxy=proxy, http_proxy=proxy)) for name in SDKS}
+        for name in STOCK:
+            drivers[name] = stack.enter_context(shop.start(name, "%s:%d" % node.rpc, ROOT / "proto"))
+            certify(drivers[name], node, shop.dir / name)
+        yield {"novakmsctl": functools.partial(sdk_cases.call_ctl, node),
+               **{name: driver.call for name, driver in drivers.items()}}
+
+
+@pytest.fixture(scope="module")
+def app(node: Node) -> harness.Wallet:
+    """The application of --dev-dir, in place of conftest's."""
+    return harness.Wallet((node.dir / "app.key").read_text())
+
+
+@pytest.mark.parametrize("client,case", [
+    pytest.param(client, case, id="%s: %s" % (client, case["name"]))
+    for client in [*SDKS, *STOCK, "novakmsctl"] for case in sdk_cases.CASES
+    if client != case.get("not_for")])
+def test_the_table(callers: Any, kms: harness.Conn, client: str, case: Any) -> None:
+    sdk_cases.run(case, callers[client], kms)
+
+
+def test_all_show_the_wallet(callers: Any, app: harness.Wallet) -> None:
+    for call in callers.values():
+        assert base64.b64decode(call("WhoAmI", {})["response"]["wallet"]) == app.address
+
+
+@pytest.mark.parametrize("script", [
+    'PYTHONPATH=site "$VENV/bin/python" "$ROOT/tests/sdk/python/native.py"',
+    "node native.mjs",
+    'cd "$ROOT/tests/sdk/go" && go test -count=1 -vet=off ./native'], ids=["python", "typescript", "go"])
+def test_what_is_a_languages_own(shop: Workshop, agent_socket: Path, script: str) -> None:
+    shell(script, shop.dir, NOVAKMS_SOCKET=agent_socket)
+
+
+# --- an agent in trouble -----------------------------------------------------------------------------
+
+@pytest.fixture
+def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("s") / "socket"
+
+
+@pytest.fixture(params=SDKS)
+def sdk(request: Any, shop: Workshop, path: Path) -> Iterator[Driver]:
+    with shop.start(request.param, NOVAKMS_SOCKET=path) as driver:
+        yield driver
+
+
+@pytest.fixture
+def scripted(shop: Workshop, path: Path) -> Iterator[Driver]:
+    with shop.start("scripted", NOVAKMS_SOCKET=path) as driver:
+        driver.hear()
+        yield driver
+
+
+def verdict(error: Any) -> tuple[int, str]:
+    return error["code"], "".join(name for name in ("retryable", "maybeExecuted") if error[name])
+
+
+def test_options_arrive_and_errors_say_what_to_repeat(sdk: Driver, scripted: Driver) -> None:
+    def play(method: str, request: Any, **script: Any) -> Any:
+        sdk.begin(method, request, seconds=250)
+        heard = scripted.hear()
+        assert heard["request"] == request and 100 < heard["seconds"] < 260
+        scripted.say(**script)
+        return sdk.hear()
+
+    assert play("Get", {"proven_absence": True}, response={"mayMiss": True})["response"]["mayMiss"]
+    rows: list[tuple[int, dict[str, Any], str, str]] = [
+        (UNAVAILABLE, {}, "retryable", "retryable"),
+        (UNAVAILABLE, {"stamp": {"hlc": 1}}, "retryable", "maybeExecuted"),
+        (ABORTED, {}, "retryable", "retryable"),
+        (RESOURCE_EXHAUSTED, {"retryAfterMs": 1500}, "retryable", "retryable"),
+        (RESOURCE_EXHAUSTED, {}, "", ""),
+        (DEADLINE_EXCEEDED, {}, "retryable", "maybeExecuted"),
+        (UNKNOWN, {}, "", "maybeExecuted"),
+        (PERMISSION_DENIED, {"stamp": {"hlc": 1}}, "", "maybeExecuted"),
+        (NOT_FOUND, {"mayMiss": True}, "", "")]
+    for code, details, of_read, of_write in rows:
+        for method in ["Get", *WRITES]:
+            request = {"durability": "DURABILITY_QUORUM"} if method in WRITES else {}
+            error = play(method, request, code=code, message="100 % «so»", details=details)
+            assert verdict(error) == (code, of_write if method in WRITES else of_read)
+            assert error.items() >= {"message": "100 % «so»", "mayMiss": "mayMiss" in details,
+                                     "retryAfterMs": details.get("retryAfterMs", 0)}.items()
+
+
+def test_calls_end_when_cancelled_and_at_their_deadline(sdk: Driver, scripted: Driver) -> None:
+    sdk.begin("Put", seconds=300)
+    scripted.hear()
+    scripted.say(hang=True)
+    sdk.process.send_signal(signal.SIGUSR2)
+    error = sdk.hear()
+    assert error["code"] == CANCELLED and error.get("maybeExecuted", True)
+    assert scripted.hear() == {"ended": True}
+    assert verdict(sdk.call("Put", seconds=0)) == (DEADLINE_EXCEEDED, "retryable")
+    # A stopped agent leaves the deadline to the SDK. Under load it may pass before the write left.
+    scripted.process.send_signal(signal.SIGSTOP)
+    try:
+        eventually("a write that was sent",
+                   lambda: verdict(sdk.call("Put", seconds=0.1)) == (DEADLINE_EXCEEDED, "maybeExecuted"))
+    finally:
+        scripted.process.kill()
+
+
+@pytest.mark.parametrize("method,want", [("Get", (UNAVAILABLE, "retryable")),
+                                         ("Put", (UNKNOWN, "maybeExecuted"))], ids=["read", "write"])
+def test_an_agent_is_killed_during_a_call(sdk: Driver, scripted: Driver, method: str, want: Any) -> None:
+    sdk.begin(method)
+    scripted.hear()
+    scripted.process.kill()
+    assert verdict(sdk.hear()) == want
+
+
+def test_no_agent_then_one_then_another(sdk: Driver, node: Node, path: Path) -> None:
+    def is_told_what_to_start() -> None:
+        error = sdk.call("Put")
+        assert verdict(error) == (UNAVAILABLE, "retryable")
+        assert re.fullmatch(r"no agent answers at %s \(.+\): start .*`novakms-agent .*`" % path,
+                            error["message"])
+
+    is_told_what_to_start()
+    with socket.socket(socket.AF_UNIX) as left_behind:
+        left_behind.bind(str(path))
+    is_told_what_to_start()
+    path.unlink()
+    for _ in range(2):
+        with agent(node, path):
+            assert "response" in sdk.call("Put", {"key": b"k"})
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can listen as another user")
+def test_another_users_socket_gets_nothing(sdk: Driver, path: Path) -> None:
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(str(path))
+        os.chown(path, NOBODY, NOBODY)
+        listen = "import socket; socket.socket(fileno=%d).listen(); print({})" % listener.fileno()
+        with running(sys.executable, "-c", listen, user=NOBODY, pass_fds=[listener.fileno()]) as other:
+            Driver(other).hear()
+        error = sdk.call("Put", {"key": b"k", "value": b"secret"})
+        assert verdict(error) == (PERMISSION_DENIED, "") and "user %d" % NOBODY in error["message"]
+        listener.setblocking(False)
+        with contextlib.suppress(BlockingIOError), listener.accept()[0] as connection:
+            assert connection.recv(1) == b""
+
+
+# --- stock clients over time -------------------------------------------------------------------------
+
+def test_stock_clients_renew_under_load_and_outlive_a_node(shop: Workshop, make_node: Any,
+                                                           tmp_path: Path) -> None:
+    def goes_on(driver: Driver) -> None:
+        goal = driver.call("Count")["calls"] + 20
+        eventually("more calls", lambda: driver.call("Count")["calls"] >= goal)
+        assert driver.call("Count")["failures"] == []
+
+    node = make_node()
+    address = "%s:%d" % node.rpc
+    with contextlib.ExitStack() as stack:
+        *drivers, unrenewed = [stack.enter_context(shop.start(name, address, ROOT / "proto"))
+                               for name in [*STOCK, "grpc-go"]]
+        for driver in drivers:
+            driver.call("Count")  # It has started: none of the certificate's time goes into that.
+            certify(driver, node, tmp_path, "10s")
+            driver.call("Load")
+            for _ in range(3):
+                goes_on(driver)
+                certify(driver, node, tmp_path)
+        # This identity ends last: when the node refuses it, the first ones of the others are over.
+        end = certify(unrenewed, node, tmp_path, "10s")
+        eventually("the end of an identity", every_s=0.2, condition=lambda: (
+            time.time() > end and unrenewed.call("WhoAmI").get("code") == harness.UNAUTHENTICATED))
+        for driver in drivers:
+            goes_on(driver)
+
+        request = {"path": b"p"}
+        before = drivers[0].call("Derive", request)["response"]
+        node.kill()
+        node.args = ["--rpc", address]
+        node.start()
+        for driver in drivers:
+            assert driver.call("Derive", request)["code"] == UNAVAILABLE, "the old pin must not fit"
+            certify(driver, node, tmp_path)
+            assert eventually("a key", lambda: driver.call("Derive", request).get("response")) == before
+
+
+# --- the pages ---------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("language,folder", [("python", "python"), ("ts", "typescript"), ("go", "go")])
+def test_the_readmes_examples(shop: Workshop, node: Node, agent_socket: Path, language: str,
+                              folder: str) -> None:
+    for page in "README.md", "src/sdk/%s/README.md" % folder:
+        source, = blocks(page, language)
+        printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket)
+        assert printed.split()[0] == first_key(node)
+
+
+def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
+    certificates, grpcurl = blocks("docs/grpc.md", "sh")
+    address = shell(certificates + 'echo "$NODE"', shop.dir).split()[-1]
+    assert address == "%s:%d" % node.rpc
+    printed = shell(grpcurl, shop.dir, NODE=address)
+    assert {"novakms.v1.KmsService", "novakms.v1.NodeService"} <= set(printed.splitlines())
+    assert "rpc Derive ( .novakms.v1.DeriveRequest )" in printed and '"SERVING"' in printed
+    assert base64.b64decode(json.loads(printed[printed.rindex("{"):])["key"]).hex() == first_key(node)
+    for language in "python", "go":
+        source, = blocks("docs/grpc.md", language)
+        assert shop.run_example(language, source, NODE=address).strip() == first_key(node)

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// What only the Go SDK has, against the agent at $NOVAKMS_SOCKET.
+package native
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"novakms"
+)
+
+func open(t *testing.T) (*novakms.Client, context.Context) {
+	kms, err := novakms.New()
+	expect(t, err, nil)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	t.Cleanup(func() { cancel(); kms.Close() })
+	return kms, ctx
+}
+
+func expect(t *testing.T, err, want error) {
+	t.Helper()
+	if !errors.Is(err, want) {
+		t.Errorf("got %v, want %v", err, want)
+	}
+}
+
+func TestABurstOfFirstCallsAndAListThatIsLeft(t *testing.T) {
+	kms, ctx := open(t)
+	var group sync.WaitGroup
+	for n := 0; n < 1000; n++ {
+		group.Add(1)
+		go func(key string) {
+			defer group.Done()
+			expect(t, kms.Put(ctx, key, []byte(key), nil), nil)
+			if value, err := kms.Get(ctx, key); !bytes.Equal(value, []byte(key)) {
+				t.Error(key, value, err)
+			}
+		}(fmt.Sprint("burst/", n))
+	}
+	group.Wait()
+	seen := 0
+	kms.List(ctx, "burst/")(func(novakms.Entry, error) bool { seen++; return seen < 2 })
+	if seen != 2 {
+		t.Error("entries:", seen)
+	}
+}
+
+func TestErrorsIs(t *testing.T) {
+	kms, ctx := open(t)
+	_, err := kms.Get(ctx, "absent")
+	expect(t, err, novakms.ErrNotFound)
+	if errors.Is(err, novakms.ErrAlreadyExists) || errors.Is(err, context.Canceled) {
+		t.Error("it is another error too:", err)
+	}
+	over, cancel := context.WithTimeout(ctx, 0)
+	defer cancel()
+	expect(t, kms.Put(over, "k", nil, nil), context.DeadlineExceeded)
+	kms.Close()
+	expect(t, kms.Put(ctx, "k", nil, nil), context.Canceled)
+}
+
+func TestNumbersDoNotComeToMeanSomethingElse(t *testing.T) {
+	kms, ctx := open(t)
+	invalid := &novakms.Error{Code: codes.InvalidArgument}
+	expect(t, kms.Put(ctx, "k", nil, &novakms.PutOptions{TTL: -1}), invalid)
+	_, err := kms.Derive(ctx, "p", &novakms.DeriveOptions{Length: 1 << 32})
+	expect(t, err, invalid)
+	expect(t, kms.Put(ctx, "brief", nil, &novakms.PutOptions{TTL: time.Nanosecond}), nil)
+	if read, err := kms.Read(ctx, "brief", nil); err == nil && read.Expires.IsZero() {
+		t.Error("a nanosecond became for ever")
+	}
+}
