@@ -11,6 +11,7 @@ import pytest
 
 import chain as chains
 import harness
+from agent_process import Agent
 from chain import KMS_APP, SAMPLE_APP, LiveNode, Odyn
 from harness import ImpostorServer, Wallet, eventually, held_address, program
 
@@ -94,6 +95,16 @@ def net(tmp_path_factory):
     net = Net(tmp_path_factory.mktemp("ctl"))
     yield net
     net.close()
+
+
+def test_the_agent_as_an_enclave_starts_it(net):
+    with contextlib.closing(Odyn()) as odyn:
+        with Agent(*net.where(odyn=odyn.url, wait="1d"), "--", "sh", "-c", "echo up; cat") as agent:
+            agent.logged("agent.unready .*not registered")
+            net.chain.register(odyn.wallet, SAMPLE_APP)
+            agent.logged("agent.ready app=%d" % SAMPLE_APP)
+            assert agent.process.stdout.readline() == "up\n"
+            eventually("a key", lambda: not agent.begin("Derive", path=b"p").exception())
 
 
 def test_a_node_is_found_on_chain(net):

@@ -58,6 +58,10 @@ def test_a_program_is_built_with_the_library(root: pathlib.Path, node: harness.N
                 PKG_CONFIG_PATH=f"{root}/usr/lib/pkgconfig")
     run("cc", "-o", root / "app", root / "app.c", *flags.split())
     assert "a key of 32 bytes" in run(root / "app", node.dir, LD_LIBRARY_PATH=f"{root}/usr/lib")
+    flags = run("pkg-config", "--cflags", "--libs", "--static", "novakms",
+                PKG_CONFIG_PATH=f"{root}/usr/lib/pkgconfig").replace("-lnovakms", "-l:libnovakms.a")
+    run("cc", "-o", root / "app", root / "app.c", *flags.split())
+    assert "a key of 32 bytes" in run(root / "app", node.dir)
 
 
 def test_the_node_takes_what_unit_and_settings_say(root: pathlib.Path) -> None:
