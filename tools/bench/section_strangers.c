@@ -12,7 +12,7 @@
 
 #define STORM_PROCESSES 2
 #define STORM_HANDSHAKES 16
-#define STORM_NICE 10
+#define STORM_NICE 5
 #define STORM_MS_MAX 3700000
 #define COMEBACK_WALLETS 10
 #define COMEBACK_SPARE_CONNECTIONS 128
@@ -82,7 +82,7 @@ static void arrive(struct storm *storm, uint64_t newcomer_count) {
     (void)pause();
 }
 
-/* Newcomers step back: on machines of their own they would not take the node's CPU. */
+/* Newcomers step back: on machines of their own they would not take the callers' CPU. */
 static void begin_cb(void *ctx) {
     struct storm *storm = ctx;
     for (size_t i = 0; i < STORM_PROCESSES; i++) {
@@ -134,6 +134,25 @@ static RC weather(const struct storm *plan, struct load_result *out, double *new
     return rc;
 }
 
+/* Clients have the CPU that the bench began on and the node has the others, as if on two machines. With one
+ * CPU the system refuses that, and they share it. */
+static cpu_set_t clients_cpus;
+
+static RC with_node_apart(struct bench *bench, const struct bench_node_cfg *cfg, json_t *out,
+                          bench_run_fn run) {
+    cpu_set_t all;
+    cpu_set_t others;
+    const int cpu = sched_getcpu();
+    ENSURE(cpu >= 0 && sched_getaffinity(0, sizeof(all), &all) == 0, IO);
+    CPU_ZERO(&clients_cpus);
+    CPU_SET((size_t)cpu, &clients_cpus);
+    CPU_XOR(&others, &all, &clients_cpus);
+    (void)sched_setaffinity(0, sizeof(others), &others); /* The node inherits it. */
+    struct rc rc = bench_with_node(bench, cfg, out, run);
+    (void)sched_setaffinity(0, sizeof(all), &all);
+    return rc;
+}
+
 static RC run_rounds(const struct storm *plan, json_t *out) {
     enum { CALM, STORM, NEWCOMERS, SECONDS, CPU, FIGURE_COUNT };
     static const char *const names[] = { "calm_p99_us", "storm_p99_us", "newcomers", "seconds",
@@ -141,6 +160,7 @@ static RC run_rounds(const struct storm *plan, json_t *out) {
     static struct load_result result;
     const uint64_t rounds = plan->bench->cfg->rounds;
     double figures[FIGURE_COUNT][BENCH_ROUNDS_MAX] = { { 0 } };
+    (void)sched_setaffinity(0, sizeof(clients_cpus), &clients_cpus);
     for (uint64_t round = 0; round < rounds; round++) {
         TRY(call_meanwhile(plan, NULL, &result));
         figures[CALM][round] = (double)bench_histogram_percentile(&result.latency, 0.99);
@@ -174,7 +194,7 @@ static RC run_storm(struct bench *bench, const struct bench_node *node, json_t *
 }
 
 RC section_storm(struct bench *bench, json_t *out) {
-    return bench_with_node(bench, NULL, out, run_storm);
+    return with_node_apart(bench, NULL, out, run_storm);
 }
 
 /* ---- Clients come back all at once, as after a restart: each connects, gets a key, and stays ---- */
@@ -213,5 +233,5 @@ RC section_comeback(struct bench *bench, json_t *out) {
     }
     files.rlim_cur = files.rlim_max;
     ENSURE(setrlimit(RLIMIT_NOFILE, &files) == 0, IO);
-    return bench_with_node(bench, &cfg, out, run_comeback);
+    return with_node_apart(bench, &cfg, out, run_comeback);
 }

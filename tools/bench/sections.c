@@ -120,7 +120,7 @@ static bool stop_node(struct bench_node *node) {
 }
 
 RC bench_with_node(struct bench *bench, const struct bench_node_cfg *cfg, json_t *out,
-                   RC (*run)(struct bench *bench, const struct bench_node *node, json_t *out)) {
+                   bench_run_fn run) {
     struct bench_node node;
     struct rc rc = start_node(bench, bench->cfg->node_path, cfg, &node);
     if (rc.err == E_OK) {

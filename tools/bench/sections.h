@@ -82,9 +82,10 @@ struct bench_node_cfg {
     const char *const *environment; /* "NAME=value", NULL-terminated, or NULL. */
     uint32_t wallet_count;          /* 0: as many as workers. */
 };
+typedef RC (*bench_run_fn)(struct bench *bench, const struct bench_node *node, json_t *out);
 /* Starts a node, runs, and stops it; IO unless it ends well. cfg may be NULL. */
 RC bench_with_node(struct bench *bench, const struct bench_node_cfg *cfg, json_t *out,
-                   RC (*run)(struct bench *bench, const struct bench_node *node, json_t *out));
+                   bench_run_fn run);
 /* A load on it; the caller changes what it needs. */
 struct load_cfg bench_load(const struct bench *bench, const struct bench_node *node);
 /* The same without wallets. */
