@@ -17,7 +17,7 @@ if(NOVA_ACCELERATE)
   nova_room(accel
     SOURCES curves.c ecp.c gcm.c
     ROOMS base crypto
-    LIBRARIES MbedTLS::mbedcrypto OpenSSL::Crypto)
+    LIBRARIES MbedTLS::mbedcrypto OpenSSL::Crypto Sodium::Sodium)
   file(STRINGS accel.h lines REGEX "^ACCEL_WRAP")
   string(REGEX MATCHALL "[a-z][a-z0-9_]+" names "${lines}")
   list(TRANSFORM names PREPEND LINKER:--wrap=mbedtls_)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Faster arithmetic under mbedTLS: AES-GCM by crypto/aes_gcm.h; P-256 and X25519 by libcrypto.
+/* Faster arithmetic under mbedTLS: AES-GCM by crypto/aes_gcm.h; P-256 and X25519 by curves.h.
  *
  * A program that asks for it (nova_accelerate in CMakeLists.txt) is linked with the distribution's
  * static mbedTLS, unchanged, and the linker (--wrap) leads calls of the public functions below here.

@@ -5,10 +5,10 @@
 
 #include <stdatomic.h>
 
-#include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
-#include <openssl/evp.h>
+#include <openssl/obj_mac.h>
+#include <sodium.h>
 
 #include "base/secret.h"
 
@@ -16,49 +16,23 @@
 struct held {
     EC_KEY *key;
     EC_POINT *product;
-    EVP_PKEY_CTX *maker;
-    EVP_PKEY_CTX *exchange;
-    EVP_PKEY *pair;
 };
 
 static void held_close(struct held *h) {
     EC_KEY_free(h->key);
     EC_POINT_clear_free(h->product);
-    EVP_PKEY_CTX_free(h->maker);
-    EVP_PKEY_CTX_free(h->exchange);
-    EVP_PKEY_free(h->pair);
     ERR_clear_error(); /* libcurl would take them for its own. */
-}
-
-/* Our key with the peer's point, in one object that serves as both sides of the exchange. Given a
- * key alone, libcrypto computes its point first, which doubles the work. */
-static RC import_pair(struct held *h, const uint8_t *key, const uint8_t *point) {
-    uint8_t bytes[2][ACCEL_KEY_BYTES];
-    OSSL_PARAM parts[] = {
-        OSSL_PARAM_octet_string(OSSL_PKEY_PARAM_PRIV_KEY, bytes[0], ACCEL_KEY_BYTES),
-        OSSL_PARAM_octet_string(OSSL_PKEY_PARAM_PUB_KEY, bytes[1], ACCEL_KEY_BYTES),
-        OSSL_PARAM_END,
-    };
-    h->maker = EVP_PKEY_CTX_new_from_name(NULL, "X25519", NULL);
-    ENSURE(h->maker != NULL && EVP_PKEY_fromdata_init(h->maker) == 1, CRYPTO);
-    memcpy(bytes[0], key, ACCEL_KEY_BYTES);
-    memcpy(bytes[1], point, ACCEL_KEY_BYTES);
-    int ret = EVP_PKEY_fromdata(h->maker, &h->pair, EVP_PKEY_KEYPAIR, parts);
-    secret_wipe(bytes, sizeof(bytes));
-    ENSURE(ret == 1, CRYPTO);
-    return OK;
 }
 
 RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                          uint8_t out[static ACCEL_KEY_BYTES]) {
-    static const uint8_t base[ACCEL_KEY_BYTES] = { 9 };
-    AUTO(held_close) struct held h = { 0 };
-    size_t len = ACCEL_KEY_BYTES;
-    TRY(import_pair(&h, key, point != NULL ? point : base));
-    h.exchange = EVP_PKEY_CTX_new_from_pkey(NULL, h.pair, NULL);
-    ENSURE(h.exchange != NULL && EVP_PKEY_derive_init(h.exchange) == 1, CRYPTO);
-    ENSURE(EVP_PKEY_derive_set_peer_ex(h.exchange, h.pair, 0) == 1, CRYPTO);
-    ENSURE(EVP_PKEY_derive(h.exchange, out, &len) == 1, CRYPTO);
+    ENSURE(sodium_init() >= 0, CRYPTO);
+    uint8_t product[ACCEL_KEY_BYTES]; /* libsodium works in its output before it reads the point. */
+    int ret = point == NULL ? crypto_scalarmult_curve25519_base(product, key)
+                            : crypto_scalarmult_curve25519(product, key, point);
+    memcpy(out, product, sizeof(product));
+    secret_wipe(product, sizeof(product));
+    ENSURE(ret == 0, CRYPTO);
     return OK;
 }
 

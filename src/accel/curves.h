@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-256 and X25519 on bytes, by libcrypto, in a time that does not depend on a key. Keys are valid
- * ones. Any thread. CRYPTO when libcrypto fails, as it does without memory. */
+/* P-256 by libcrypto and X25519 by libsodium, on bytes, in a time that does not depend on a key. Keys are
+ * valid ones. Any thread. CRYPTO when the library fails, as it does without memory. */
 #pragma once
 
 #include "base/bytes.h"
