@@ -45,14 +45,14 @@ def test_all_have_one_version(packages: dict[str, pathlib.Path], root: pathlib.P
     assert sorted(packages) == NAMES
     for path in packages.values():
         assert run("dpkg-deb", "--field", path, "Version") == VERSION + "\n"
-        assert "libmbedtls" in run("dpkg-deb", "--field", path, "Depends")
+        assert "libuv1" in run("dpkg-deb", "--field", path, "Depends")
     for name in "nova-kms", "novakmsctl", "novakms-agent":
         assert run(root / "usr/bin" / name, "--version").split()[1] == VERSION
         assert (root / f"usr/share/man/man1/{name}.1.gz").exists()
 
 
 def test_a_program_is_built_with_the_library(root: pathlib.Path, node: harness.Node) -> None:
-    example = re.findall(r"```c\n(.*?)```", (ROOT / "docs/sdk.md").read_text(), re.S)[0]
+    example = re.findall(r"```c\n(.*?)```", (ROOT / "docs/libnovakms.md").read_text(), re.S)[0]
     (root / "app.c").write_text(example)
     flags = run("pkg-config", "--cflags", "--libs", "novakms",
                 PKG_CONFIG_PATH=f"{root}/usr/lib/pkgconfig")
