@@ -504,6 +504,26 @@ static void test_a_read_asks_who_has_what_counted_before(void **state) {
     cluster_close(&c);
 }
 
+/* The same for a start: of {1 2} one is enough, but not 1 before it has what was on 2 and 3. */
+static void test_a_start_asks_who_has_what_counted_before(void **state) {
+    (void)state;
+    open_some(4, 7);
+    assert_true(is_acked(&c.nodes[1], 6));
+    struct replica_council next = told_by(&c.nodes[1]);
+    next.number++;
+    next.changed = next.seats[--next.count];
+    next.pulled = 0;
+    pass_ms(1000); /* It asks again who did not answer. */
+    say(&c.nodes[1], &c.nodes[0], &next);
+    live(9, 1000);
+    expect_seats(9, "1 2 ");
+    assert_false(is_in_service(&c.nodes[3]));
+    live(15, 3000);
+    assert_true(is_in_service(&c.nodes[3]));
+    assert_value(c.nodes[3].store, "w", world.unix_ms, "v");
+    cluster_close(&c);
+}
+
 /* Of {1 2 3 4} two are enough for a read. Once one of them has accepted that 5 joins, there may be writes
  * on 2, 4 and 5. */
 static void test_a_read_asks_the_council_to_come(void **state) {
@@ -640,6 +660,7 @@ int main(void) {
         cmocka_unit_test(test_who_has_lost_its_url),
         cmocka_unit_test(test_three_of_seven),
         cmocka_unit_test(test_a_read_asks_who_has_what_counted_before),
+        cmocka_unit_test(test_a_start_asks_who_has_what_counted_before),
         cmocka_unit_test(test_a_read_asks_the_council_to_come),
         cmocka_unit_test(test_a_proposal_goes_on),
         cmocka_unit_test(test_most_begin_again),
