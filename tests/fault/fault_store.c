@@ -86,7 +86,8 @@ static struct rc call(struct store *s, const struct call_row *c) {
                          rc.err == E_OK ? STORE_REFUSED_NONE : STORE_REFUSED_MEMORY);
         return rc;
     }
-    struct store_write w = { c->app_id, span_str(c->key), sealed, c->ttl_ms, NOW, { 0 }, false };
+    struct store_write w = { c->app_id, span_str(c->key), sealed, c->ttl_ms, NOW, { 0 }, false,
+                             false };
     struct store_written out;
     struct rc rc = c->value == NULL ? store_delete(s, &w, &out) : store_put(s, &w, &out);
     assert_int_equal(out.refusal, rc.err == E_OK ? STORE_REFUSED_NONE : STORE_REFUSED_MEMORY);
@@ -172,7 +173,7 @@ static void test_growth(void **state) {
     char key[16];
     for (unsigned i = 0; i < 2000; i++) {
         (void)snprintf(key, sizeof(key), "k%u", i);
-        struct store_write w = { 1, span_str(key), SPAN_LIT("v"), 0, NOW, { 0 }, false };
+        struct store_write w = { 1, span_str(key), SPAN_LIT("v"), 0, NOW, { 0 }, false, false };
         struct store_written out;
         fault_arm(i % 3 == 0 ? 3U : 1U); /* The third is for growth, when there is one. */
         struct rc rc = store_put(s, &w, &out);

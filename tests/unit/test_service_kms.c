@@ -198,7 +198,7 @@ static struct store_stamp latest_of(struct worker *w) {
  * deadline. */
 static void test_durability_wait(void **state) {
     (void)state;
-    struct worker w;
+    static struct worker w; /* Too large for a frame, beside three calls. */
     struct rpc_call acknowledged;
     struct rpc_call late;
     struct rpc_call hasty;
