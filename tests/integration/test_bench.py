@@ -33,7 +33,8 @@ def test_bench_reports_every_call(tmp_path):
             row = figures["peers"][f"{call}_{shape}"]
             assert row["node"]["requests_per_second"] > 0
             for other in (row["echo"], row[peer]):
-                assert other["ratio"] == pytest.approx(row["node"]["server_cpu_us"] / other["server_cpu_us"])
+                ratio = row["node"]["server_cpu_us"] / other["server_cpu_us"]
+                assert other["ratio"] == pytest.approx(ratio)
             assert figures["grpc"][f"{call}_{shape}"]["frames"]["ratio"] > 0
         assert figures["upgraded"][f"Derive_{shape}"]["direct"]["ratio"] > 0
     assert len(figures["soak"]["resident_mib"]) == 10
@@ -50,7 +51,7 @@ def test_bench_reports_newcomers_and_another_node(tmp_path):
 
 
 def test_the_yardstick_has_the_distributions_mbedtls():
-    assert "libmbedcrypto.so" in subprocess.check_output(["ldd", BUILD / "tools/bench/novakms-bare"], text=True)
+    assert b"libmbedcrypto.so" in subprocess.check_output(["ldd", BUILD / "tools/bench/novakms-bare"])
 
 
 def test_bench_names_a_wrong_option():

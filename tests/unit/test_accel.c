@@ -98,16 +98,16 @@ static void compare_message(mbedtls_gcm_context *ours, mbedtls_gcm_context *stoc
     uint8_t our_tag[16];
     const size_t iv_len = 12;
     const size_t tag_len = 16;
-    const size_t aad_len = below(20);
+    const size_t add_len = below(20);
     uint8_t *tag = iv + iv_len;
     uint8_t *aad = tag + tag_len;
-    uint8_t *text = aad + aad_len;
+    uint8_t *text = aad + add_len;
     const size_t head_len = (size_t)(text - iv);
     (void)draw(NULL, iv, head_len);
     (void)draw(NULL, plain, len);
-    CHECK(stock_gcm_crypt_and_tag(stock, MBEDTLS_GCM_ENCRYPT, len, iv, iv_len, aad, aad_len, plain,
+    CHECK(stock_gcm_crypt_and_tag(stock, MBEDTLS_GCM_ENCRYPT, len, iv, iv_len, aad, add_len, plain,
                                   text, tag_len, tag) == 0);
-    CHECK(mbedtls_gcm_crypt_and_tag(ours, MBEDTLS_GCM_ENCRYPT, len, iv, iv_len, aad, aad_len, plain,
+    CHECK(mbedtls_gcm_crypt_and_tag(ours, MBEDTLS_GCM_ENCRYPT, len, iv, iv_len, aad, add_len, plain,
                                     out, tag_len, our_tag) == 0);
     CHECK(memcmp(out, text, len) == 0 && memcmp(our_tag, tag, tag_len) == 0);
     const bool is_forged = below(2) == 0;
@@ -116,7 +116,7 @@ static void compare_message(mbedtls_gcm_context *ours, mbedtls_gcm_context *stoc
         iv[at] ^= (uint8_t)(1u << below(8));
     }
     int ret =
-        mbedtls_gcm_auth_decrypt(ours, len, iv, iv_len, aad, aad_len, tag, tag_len, text, out);
+        mbedtls_gcm_auth_decrypt(ours, len, iv, iv_len, aad, add_len, tag, tag_len, text, out);
     CHECK(ret == (is_forged ? MBEDTLS_ERR_GCM_AUTH_FAILED : 0));
     CHECK(memcmp(out, is_forged ? zeros : plain, len) == 0);
 }

@@ -2,11 +2,12 @@
 /* novakms-grpc-echo FILE: answers every unary call with its request, on gRPC's own core and one thread.
  * It decodes no message, so no service on that library is cheaper. FILE has key and certificate as PEM.
  * Started by novakms-bench, which reads the loopback port (u16, host order) from standard output. */
+#include <stdio.h>
+#include <unistd.h>
+
 #include <grpc/byte_buffer.h>
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
-#include <stdio.h>
-#include <unistd.h>
 
 #include "base/err.h"
 
@@ -37,9 +38,10 @@ static void await(const struct echo *echo, struct call *c) {
 
 static void step(const struct echo *echo, struct call *c) {
     if (c->state == AWAITED) {
-        const grpc_op op = { .op = GRPC_OP_RECV_MESSAGE, .data.recv_message = { &c->message } };
+        const grpc_op reading = { .op = GRPC_OP_RECV_MESSAGE,
+                                  .data.recv_message = { &c->message } };
         c->state = READING;
-        ASSERT(grpc_call_start_batch(c->call, &op, 1, c, NULL) == GRPC_CALL_OK);
+        ASSERT(grpc_call_start_batch(c->call, &reading, 1, c, NULL) == GRPC_CALL_OK);
     } else if (c->state == READING && c->message != NULL) {
         const grpc_op ops[] = {
             { .op = GRPC_OP_SEND_INITIAL_METADATA },

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What handshakes cost, and what a storm of them does to those already connected. */
-#define _GNU_SOURCE /* SCHED_BATCH */
+#define _GNU_SOURCE /* SCHED_BATCH, CPU sets */
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>

@@ -109,6 +109,8 @@ static RC response_redis(const struct workload *w, struct reader *in) {
 #define FIELD(name, value) \
     { (uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), strlen(name), strlen(value), 0 }
 
+/* NOLINTBEGIN(readability-function-size): nghttp2's parameters. */
+
 static int on_field(nghttp2_session *session, const nghttp2_frame *frame, nghttp2_rcbuf *name,
                     nghttp2_rcbuf *value, uint8_t flags, void *ctx) {
     struct talk *talk = ctx;
@@ -141,6 +143,8 @@ static ssize_t on_body(nghttp2_session *session, int32_t stream_id, uint8_t *out
     *flags |= NGHTTP2_DATA_FLAG_EOF;
     return (ssize_t)w.len;
 }
+
+/* NOLINTEND(readability-function-size) */
 
 static RC begin_grpc(struct talk *talk) {
     nghttp2_session_callbacks *callbacks = NULL;
