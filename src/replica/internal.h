@@ -321,7 +321,7 @@ struct replica {
     bool is_founder; /* It made the secret, and knows who can have come into service since. */
     bool has_own;
     bool in_service;
-    uint64_t service_ms; /* When it came into service. */
+    uint64_t seat_due_ms; /* From when on it serves without a seat, too. */
     struct start start;
     uint64_t members_ms; /* When replica_set_members was called last. */
     uint64_t self_id;    /* This node's own entry in the registry; 0: it has none. */

@@ -81,6 +81,13 @@ uint64_t start_alone_at_ms(const struct replica *r) {
     return own_ms > heard_ms ? own_ms : heard_ms;
 }
 
+/* A node that holds data back serves keys already, and does not stop that to wait for a seat. */
+static void begin_service(struct replica *r, uint64_t now_ms) {
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    r->in_service = true;
+    r->seat_due_ms = replica_is_held(r, hold) ? 0 : now_ms + r->cfg.seat_silence_ms / 3;
+}
+
 void start_update(struct replica *r, uint64_t now_ms) {
     if (r->in_service && !r->is_whole) {
         r->is_whole = complete_count(r) >= start_needed_count(r);
@@ -94,15 +101,13 @@ void start_update(struct replica *r, uint64_t now_ms) {
         r->start.ms = now_ms;
     }
     if (has_enough(r)) {
-        r->in_service = true;
-        r->service_ms = now_ms;
+        begin_service(r, now_ms);
         r->is_whole = true;
         return;
     }
     if (now_ms >= start_alone_at_ms(r) && has_all_that_answer(r)) {
         /* A write that only those acknowledged who cannot be reached would be missing here. */
-        r->in_service = true;
-        r->service_ms = now_ms;
+        begin_service(r, now_ms);
         r->stats.durability_reset_count++;
     }
 }

@@ -252,9 +252,9 @@ static bool find_seat(const struct replica *r, uint32_t *skip_count, struct repl
 
 /* Silence is the last reason: a member that began again may need the seat that is free sooner. */
 static bool find_change(const struct replica *r, uint32_t skip_count, struct replica_seat *out) {
-    return council_is_settled(r) && (find_seat(r, &skip_count, out, seat_is_free) ||
-                                     find_new(r, &skip_count, out) ||
-                                     find_seat(r, &skip_count, out, is_silent_seat));
+    return council_is_settled(r) &&
+           (find_seat(r, &skip_count, out, seat_is_free) || find_new(r, &skip_count, out) ||
+            find_seat(r, &skip_count, out, is_silent_seat));
 }
 
 /* What to propose next: not again what no majority wants, as long as there is something else. */
@@ -483,8 +483,7 @@ void council_step(struct replica *r, const struct replica_now *now) {
 
 bool council_waits_for_seat(const struct replica *r, uint64_t now_ms) {
     return r->council.number != 0 && !has_own_seat(r) &&
-           r->council.count < REPLICA_SEAT_COUNT_MAX &&
-           now_ms - r->service_ms < r->cfg.seat_silence_ms / 3;
+           r->council.count < REPLICA_SEAT_COUNT_MAX && now_ms < r->seat_due_ms;
 }
 
 /* HEIR_COUNT: there is none. */

@@ -265,7 +265,7 @@ static struct refusal_row {
     { "short_hold", short_hold, REQUEST | RESPONSE | DIGESTS, "state.hold: has 15" },
     { "half_a_seat", half_a_seat, REQUEST | RESPONSE | DIGESTS, "state.council.seats: has 71" },
     { "too_many_seats", too_many_seats, REQUEST | RESPONSE | DIGESTS, "state.council.seats: " },
-    { "short_next", short_next, REQUEST | RESPONSE | DIGESTS, "state.council: changed and next" },
+    { "short_next", short_next, REQUEST | RESPONSE | DIGESTS, "state.council: changed, next" },
     { "seats_back", seats_back, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },
     { "last_leaves", last_leaves, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },
     { "nobody_counts", nobody_counts, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },

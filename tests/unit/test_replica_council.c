@@ -225,13 +225,35 @@ static void test_a_recovery(void **state) {
     cluster_close(&c);
 }
 
+static bool is_out_for_its_seat(void) {
+    struct status why;
+    const struct replica_now now = now_of(&c.nodes[2]);
+    return !replica_is_level(c.nodes[2].replica, &now, &why);
+}
+
+/* It has served keys during the hold, and does not stop for a seat in the council that begins after it. */
+static void test_keys_are_served_through_a_recovery(void **state) {
+    (void)state;
+    static const uint8_t hold[REPLICA_HOLD_BYTES] = { 0x40, 1 };
+    open_cluster(3);
+    for (size_t i = 0; i < 3; i += 2) {
+        boot_again(i, (uint8_t)(9 + i));
+        replica_set_hold(c.nodes[i].replica, fixture_hash, hold);
+    }
+    for (int i = 0; i < 240 && !is_in_service(&c.nodes[2]); i++) {
+        live(5, 250);
+    }
+    replica_end_hold(c.nodes[0].replica);
+    live_until(5, 12000, is_out_for_its_seat);
+    expect_seats(5, "9 11 ");
+    cluster_close(&c);
+}
+
 static bool can_agree(const struct node *n) {
     struct status why;
     return replica_can_agree(n->replica, &why);
 }
 
-/* The third is listed, and was never heard. It is away a day after that, also when this node has begun again
- * meanwhile. */
 /* All end at once, and two come back: no majority will ever have what they write, but both have it. */
 static void test_after_the_end_of_all(void **state) {
     (void)state;
@@ -249,6 +271,8 @@ static void test_after_the_end_of_all(void **state) {
     cluster_close(&c);
 }
 
+/* The third is listed, and was never heard. It is away a day after that, also when this node has begun again
+ * meanwhile. */
 static void test_who_was_never_heard(void **state) {
     (void)state;
     open_as(3, 3, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = RETENTION_MS });
@@ -648,6 +672,7 @@ int main(void) {
         cmocka_unit_test(test_restarts_as_new_members),
         cmocka_unit_test(test_no_majority),
         cmocka_unit_test(test_a_recovery),
+        cmocka_unit_test(test_keys_are_served_through_a_recovery),
         cmocka_unit_test(test_who_is_stopped_does_not_count),
         cmocka_unit_test(test_after_the_end_of_all),
         cmocka_unit_test(test_who_was_never_heard),
