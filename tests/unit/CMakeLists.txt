@@ -1,6 +1,9 @@
 # nova_test(<name> ROOMS <room>...): builds test_<name>.c, one ctest entry; cmocka names the cases.
 function(nova_test name)
   cmake_parse_arguments(TEST "" "" "ROOMS;LIBRARIES" ${ARGN})
+  if(NOVA_SANITIZE STREQUAL "thread" AND TEST_ROOMS MATCHES "^(wire|store|replica|bootstrap|auth)$")
+    return() # A pure room has no threads.
+  endif()
   add_executable(test_${name} test_${name}.c)
   target_link_libraries(test_${name}
     PRIVATE ${TEST_ROOMS} ${TEST_LIBRARIES} Cmocka::Cmocka nova_warnings)

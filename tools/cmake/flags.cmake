@@ -53,9 +53,9 @@ if(NOVA_ANALYZE)
   # gcc 12 loses the fields of a struct that a function returns in registers, so that every rc is
   # "uninitialized"; clang's -Wconditional-uninitialized and analyzer look for the real ones.
   target_compile_options(nova_flags INTERFACE
-    -O2 -g -fPIC -fanalyzer -Wno-analyzer-use-of-uninitialized-value)
+    -O2 -fPIC -fanalyzer -Wno-analyzer-use-of-uninitialized-value)
 elseif(NOVA_COVERAGE)
-  target_compile_options(nova_flags INTERFACE -O1 -g -fPIC --coverage)
+  target_compile_options(nova_flags INTERFACE -O1 -fPIC --coverage)
   target_link_options(nova_flags INTERFACE --coverage)
 elseif(NOVA_SIMULATE)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
@@ -88,8 +88,9 @@ else()
       set(sanitizers ${sanitizers},bounds-strict)
     endif()
   endif()
+  # Reports need only the lines, which are compiled sooner than all of -g.
   target_compile_options(nova_flags INTERFACE
-    -O1 -g -fno-omit-frame-pointer -fPIC -fno-common -fsanitize=${sanitizers}
+    -O1 -g1 -fno-omit-frame-pointer -fPIC -fno-common -fsanitize=${sanitizers}
     -fno-sanitize-recover=all)
   target_link_options(nova_flags INTERFACE -fsanitize=${sanitizers})
 endif()
