@@ -11,9 +11,9 @@
 
 #include "net/conn_internal.h"
 
-/* A background thread gets a quarter of a busy CPU. With more, workers that wake wait behind it; with much
- * less, newcomers time out on a machine that has other work. */
-#define BACKGROUND_NICE 5
+/* A background thread gets a tenth of a busy CPU. With more, workers that wake wait behind it; with less,
+ * newcomers time out on a machine that has other work (docs/performance.md). */
+#define BACKGROUND_NICE 10
 #define PROMPT_SLICE_NS 100000u
 
 /* sched(7), sched_setattr(2); glibc declares it from 2.41 on. */
