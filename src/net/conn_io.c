@@ -6,10 +6,6 @@
 #include "base/secret.h"
 #include "net/conn_internal.h"
 
-/* Looking at thousands of connections holds up calls for a millisecond: then it is done less often. */
-#define CROWD_CONN_COUNT 2048u
-#define CROWD_TICK_MS 1000u
-
 static void on_prepare(uv_prepare_t *handle) {
     struct net_io *io = handle->data;
     while (io->ready_first != NULL) {
@@ -29,13 +25,10 @@ static void on_tick(uv_timer_t *handle) {
     struct net_io *io = handle->data;
     uint64_t now_ms = uv_now(io->loop);
     struct net_conn *next = NULL;
-    size_t count = 0;
     for (struct net_conn *conn = io->conns; conn != NULL; conn = next) {
         next = conn->next; /* Closing does not unlink before the loop's next turn. */
         net_conn_check_time(conn, now_ms);
-        count++;
     }
-    uv_timer_set_repeat(handle, count < CROWD_CONN_COUNT ? NET_TICK_MS : CROWD_TICK_MS);
 }
 
 void net_conn_make_ready(struct net_conn *conn) {
