@@ -62,7 +62,8 @@ static void fit_to_fds(struct rpc_server_cfg *cfg) {
     rlim_t need = port_count * cfg->conn_count_max + cfg->handshake_count_max + SPARE_FDS;
     rlim_t have = raise_fd_limit(need);
     if (have < need) {
-        rlim_t conn_count = have / 2 / port_count;
+        rlim_t others = (rlim_t)cfg->handshake_count_max + SPARE_FDS;
+        rlim_t conn_count = (have > 2 * others ? have - others : have / 2) / port_count;
         rlim_t handshake_count = have / 8;
         cfg->conn_count_max = lower_of(cfg->conn_count_max, conn_count);
         cfg->handshake_count_max = lower_of(cfg->handshake_count_max, handshake_count);
