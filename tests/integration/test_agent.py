@@ -87,7 +87,9 @@ def test_another_user_is_refused_whatever_the_modes(node: Node) -> None:
         for path in agent.socket, *agent.socket.parents[:2]:
             path.chmod(0o777)
         for user, code in (0, 0), (65534, 1):
-            assert subprocess.call([sys.executable, "-c", greet, agent.socket], user=user) == code
+            # With user= Python forks, and grpcio's handlers for that may hang.
+            assert subprocess.call(["setpriv", f"--reuid={user}", sys.executable, "-c", greet,
+                                    agent.socket]) == code
         agent.logged("agent.refuse uid=65534")
 
 
