@@ -16,6 +16,7 @@
 #define CONN_COUNT_MAX 1024u
 /* Without descriptors a door stays readable. */
 #define ACCEPT_PAUSE_MS 100
+#define STACK_WIPE_BYTES ((size_t)15 * 1024) /* Nearly what a frame may have. */
 
 struct agent {
     struct rpc_server *server;
@@ -26,6 +27,7 @@ struct agent {
     struct agent_relay kms;
     struct agent_relay node;
     struct agent_platform_port platform;
+    uv_prepare_t wiper;
 };
 
 /* ---- On the worker ---- */
@@ -57,8 +59,24 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
     return agent_platform_port_init(&a->platform, loop, &a->upstream);
 }
 
+__attribute__((noinline)) static void wipe_deeper(void) {
+    UNFILLED uint8_t frames[STACK_WIPE_BYTES];
+    secret_wipe(frames, sizeof(frames));
+}
+
+/* A key that was copied stays in a vector register, and the dynamic linker saves those on the stack whenever
+ * a library first calls a function. */
+static void wipe_stack_cb(uv_prepare_t *wiper) {
+    (void)wiper;
+    UNFILLED uint8_t frames[STACK_WIPE_BYTES];
+    wipe_deeper();
+    secret_wipe(frames, sizeof(frames));
+}
+
 static void start_upstream(void *ctx) {
     struct agent *a = ctx;
+    (void)uv_prepare_init(net_io_loop(a->platform.io), &a->wiper);
+    (void)uv_prepare_start(&a->wiper, wipe_stack_cb);
     agent_upstream_start(&a->upstream, net_io_loop(a->platform.io));
     tell_done(a);
 }
@@ -74,7 +92,9 @@ static void close_platform(void *ctx) {
 }
 
 static void close_upstream(void *ctx) {
-    agent_upstream_close(&((struct agent *)ctx)->upstream, ctx, tell_done);
+    struct agent *a = ctx;
+    uv_close((uv_handle_t *)&a->wiper, NULL);
+    agent_upstream_close(&a->upstream, a, tell_done);
 }
 
 /* ---- On the main thread ---- */

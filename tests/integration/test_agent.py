@@ -14,6 +14,7 @@ import struct
 import subprocess
 import sys
 import threading
+import time
 import types
 from collections.abc import Iterator
 from typing import Any
@@ -172,11 +173,14 @@ if not harness.sanitized():  # Their shadow memory has terabytes.
                 agent.call("Get", key=b"wiped")
             text = post(agent, "derive", {"path": "wiped"})[1]["key"].encode()
             key = agent.call("Derive", path=b"wiped").key
-            agent.is_serving()  # The worker is past those calls.
+            # Past those calls and the loop's first tick, where libuv on Debian 13 spills registers.
+            ticked = time.monotonic() + 0.5
+            eventually("a tick", lambda: time.monotonic() > ticked)
             identity = bytes.fromhex((node.dir / "app.key").read_text())
             for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
                 secrets = identity, value, text, key
-                assert [s for s in secrets if harness.memory_has(pid, s)] == expected
+                eventually("all else is wiped", lambda: expected == [
+                    s for s in secrets if harness.memory_has(pid, s)], deadline_s=10)
 
 
 # --- identity ----------------------------------------------------------------------------------------
