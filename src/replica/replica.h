@@ -141,8 +141,8 @@ struct replica_council {
     uint64_t pulled;   /* Bit n: its owner has pulled seat n to the end since both know of it. */
     uint64_t promised; /* No ballot below is accepted any more. */
     struct replica_seat wanted; /* What that ballot is to change, if nothing was accepted before. */
-    uint64_t accepted; /* The ballot in which next was accepted; 0: nothing was. */
-    struct replica_seat next; /* Joins if it has no seat, else leaves. */
+    uint64_t accepted;          /* The ballot in which next was accepted; 0: nothing was. */
+    struct replica_seat next;   /* Joins if it has no seat, else leaves. */
     bool is_mixed; /* Its sender has heard members that know of no council: of the first release. */
 };
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from google.protobuf import any_pb2, descriptor_pb2  # type: ignore[import]
+from google.protobuf import any_pb2, descriptor_pb2
 
 import h2_client as h2
 import harness
