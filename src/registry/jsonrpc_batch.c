@@ -198,14 +198,28 @@ RC jsonrpc_batch_answer(struct jsonrpc_batch *batch, struct span text, size_t by
 
 /* ---- Errors ---- */
 
-/* The revert data in an error: its data, 0x and hex, perhaps with words before it. */
+/* Where an error has its revert data: in data after 0x, perhaps with words before it. Helios has none, and
+ * ends its message with the digits. NULL: in neither. */
+static const char *revert_digits(const json_t *error) {
+    static const char lead[] = "execution reverted: ";
+    const char *data = json_string_value(json_object_get(error, "data"));
+    if (data != NULL) {
+        const char *hex = strstr(data, "0x");
+        return hex == NULL ? NULL : hex + 2;
+    }
+    const char *message = json_string_value(json_object_get(error, "message"));
+    bool has_selector = strlen(message) >= strlen(lead) + 2 * (size_t)ABI_SELECTOR_BYTES;
+    return has_selector && span_has_prefix(span_str(message), span_str(lead))
+               ? message + strlen(lead)
+               : NULL;
+}
+
 static bool revert_data(const json_t *error, uint8_t bytes[static REVERT_BYTES_MAX], size_t *len) {
-    const char *text = json_string_value(json_object_get(error, "data"));
-    const char *hex = text == NULL ? NULL : strstr(text, "0x");
+    const char *hex = revert_digits(error);
     if (hex == NULL) {
         return false;
     }
-    size_t hex_len = strlen(hex) - 2;
+    size_t hex_len = strlen(hex);
     *len = hex_len / 2;
     return hex_len % 2 == 0 && *len <= REVERT_BYTES_MAX &&
            hex_decode(span_str(hex), bytes, *len).err == E_OK;
