@@ -83,6 +83,7 @@ RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *bud
     if (s.len > 0) {
         uint8_t *room = NULL;
         TRY(net_buffer_extend(b, s.len, budget, &room));
+        ASSERT(room != NULL);
         memcpy(room, s.ptr, s.len);
     }
     return OK;
