@@ -8,15 +8,6 @@
 
 #define SHARE_WALLET_COUNT_MAX 1024u
 
-struct replica_now peer_now(const struct peer_service *peer) {
-    struct replica_now now = { .mono_ms = uv_now(peer->cfg.worker.loop) };
-    now.unix_ms = service_clock_unix_ms(peer->cfg.shared->clock, now.mono_ms);
-    if (random_bytes((uint8_t *)&now.random, sizeof(now.random)).err != E_OK) {
-        now.random = UINT32_MAX; /* It only spreads retries. */
-    }
-    return now;
-}
-
 void peer_fail_nomem(struct rpc_call *call) {
     struct status why = { 0 };
     status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");

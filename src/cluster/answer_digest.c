@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GetDigest: the sums of the next namespaces and what this node knows, of one moment. */
 #include "cluster/answer_internal.h"
+#include "service/moment.h"
 
 /* Namespaces of a page, which is one section under the store's lock: a member of the first release
  * asks for 128 pages at most, and these hold as many as clients can open. */
@@ -35,8 +36,8 @@ static RC take_room(struct digests *d, struct arena *arena, size_t entry_count) 
 static RC look(const struct peer_service *peer, uint64_t after_app_id, struct digests *d,
                size_t *entry_count) {
     const struct service_shared *shared = peer->cfg.shared;
-    const struct replica_now now = peer_now(peer);
-    const struct store *store = service_kv_lock(shared->kv);
+    struct replica_now now;
+    const struct store *store = service_lock_now(shared, &now);
     *entry_count = store_known_count(store);
     bool has_room = d->entries != NULL && *entry_count <= d->entry_count_max;
     struct rc rc =

@@ -24,8 +24,6 @@ struct peer_service {
     uint64_t last_share_id;
 };
 
-/* Time and a random number of now. */
-struct replica_now peer_now(const struct peer_service *peer);
 /* Whether the caller may ask anything here; false: it was answered. */
 bool peer_pass(const struct peer_service *peer, struct rpc_call *call);
 void peer_fail_nomem(struct rpc_call *call);

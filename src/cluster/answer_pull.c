@@ -2,6 +2,7 @@
 /* Pull: a page of the change log, read in short sections under the store's lock. */
 #include "cluster/answer_internal.h"
 #include "cluster/record.h"
+#include "service/moment.h"
 
 /* The long poll ends so long before its call's deadline, so that the answer arrives. */
 #define ANSWER_MARGIN_MS 200u
@@ -178,10 +179,10 @@ static RC take_room(struct pull *pull, size_t entry_count, size_t heard_count) {
 }
 
 /* Locks the store with that room. NULL, unlocked, when memory is out. */
-static struct store *lock_with_room(struct pull *pull) {
+static struct store *lock_with_room(struct pull *pull, struct replica_now *now) {
     const struct service_shared *shared = pull->peer->cfg.shared;
     for (unsigned i = 0; i < ENTRY_TRIES; i++) {
-        struct store *store = service_kv_lock(shared->kv);
+        struct store *store = service_lock_now(shared, now);
         size_t entry_count = store_known_count(store) + store_floor_count(store);
         size_t heard_count = HEARD_PER_MEMBER * replica_other_count(shared->replica);
         if (pull->entries != NULL && entry_count <= pull->entry_count_max &&
@@ -202,10 +203,10 @@ static bool park(struct pull *pull, uint64_t look_at_ms);
 static bool look(struct pull *pull) {
     struct peer_service *peer = pull->peer;
     const struct service_caller *caller = rpc_call_context(pull->call);
-    const struct replica_now now = peer_now(peer);
+    struct replica_now now;
     struct reading reading = { 0 };
     struct replica_served served;
-    struct store *store = lock_with_room(pull);
+    struct store *store = lock_with_room(pull, &now);
     if (store == NULL) {
         peer_fail_nomem(pull->call);
         return true;

@@ -2,6 +2,7 @@
 /* FetchMasterSecret on the worker: checks and limits the request, and waits for the thread that
  * knows the secret, reads the registry and seals. */
 #include "cluster/answer_internal.h"
+#include "service/moment.h"
 
 static void leave(struct share_wait *wait) {
     struct share_wait **at = &wait->peer->shares;
@@ -101,8 +102,8 @@ static void answer(struct peer_service *peer, struct share_wait *wait,
     struct share_answer copy = *answer;
     struct replica_state state;
     const struct service_shared *shared = peer->cfg.shared;
-    const struct replica_now now = peer_now(peer);
-    const struct store *store = service_kv_lock(shared->kv);
+    struct replica_now now;
+    const struct store *store = service_lock_now(shared, &now);
     replica_note_shared(shared->replica, &now);
     replica_giver_state(shared->replica, store, wait->wanted_hash, &now, &state);
     service_kv_unlock(shared->kv, false);

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
-#include "crypto/random.h"
+#include "service/moment.h"
 
 #define BUFFER_BYTES_MAX ((size_t)128 * 1024 * 1024)
 #define MESSAGE_BYTES_MAX ((size_t)32 * 1024 * 1024)
@@ -20,14 +20,6 @@
 #define SNAPSHOT_WAIT_MS 5000u
 #define SNAPSHOT_LOOK_MS 10u
 #define HEARD_INTERVALS 3u /* A member's clock counts for so long. */
-
-struct replica_now cluster_now(const struct cluster *c) {
-    struct replica_now now = { .mono_ms = clock_mono_ms() };
-    now.unix_ms = service_clock_unix_ms(c->cfg.shared->clock, now.mono_ms);
-    struct rc rc = random_bytes((uint8_t *)&now.random, sizeof(now.random));
-    ASSERT(rc.err == E_OK);
-    return now;
-}
 
 void cluster_plain(const char *text, char *out, size_t out_bytes) {
     size_t len = 0;
@@ -86,9 +78,9 @@ static void tell_reason(struct cluster *c, bool is_ready, const struct status *w
 static void tell_node(struct cluster *c) {
     struct status why;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    const struct replica_now now = cluster_now(c);
+    struct replica_now now;
     const struct service_shared *shared = c->cfg.shared;
-    (void)service_kv_lock(shared->kv);
+    (void)service_lock_now(shared, &now);
     bool is_held = replica_is_held(shared->replica, hold);
     bool is_complete = replica_in_service(shared->replica, &why);
     bool is_ready = is_held || (is_complete && replica_is_level(shared->replica, &now, &why));

@@ -11,6 +11,7 @@
 #include "cluster/secret_text.h"
 #include "crypto/keccak.h"
 #include "crypto/random.h"
+#include "service/moment.h"
 
 /* More members than this are asked first who holds the secret. */
 #define ONE_BY_ONE_COUNT_MAX 8u
@@ -47,8 +48,8 @@ static void note_giver(struct fetching *f, const Novakms__V1__FetchMasterSecretR
     struct replica_state giver;
     struct status why = { 0 };
     if (peer_state_in(answer->state, &giver, &why)) {
-        const struct replica_now now = cluster_now(c);
-        (void)service_kv_lock(c->cfg.shared->kv);
+        struct replica_now now;
+        (void)service_lock_now(c->cfg.shared, &now);
         replica_note_giver(c->cfg.shared->replica, &giver, &now);
         service_kv_unlock(c->cfg.shared->kv, false);
         memcpy(f->hold, giver.hold, sizeof(f->hold));
@@ -86,8 +87,8 @@ static void start(struct cluster *c, struct cluster_job *job) {
                                                        : f->peer->why);
         return;
     }
-    const struct replica_now now = cluster_now(c);
-    const struct store *store = service_kv_lock(shared->kv);
+    struct replica_now now;
+    const struct store *store = service_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
     service_kv_unlock(shared->kv, false);
     Novakms__V1__FetchMasterSecretRequest request = NOVAKMS__V1__FETCH_MASTER_SECRET_REQUEST__INIT;

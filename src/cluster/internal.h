@@ -90,7 +90,6 @@ struct cluster {
 
 /* ---- cluster.c ---- */
 
-struct replica_now cluster_now(const struct cluster *c);
 /* Copies what a peer said for log, /status and /health: printable ASCII, the rest as "?". */
 void cluster_plain(const char *text, char *out, size_t out_bytes);
 /* Looks again soon at what is to be done. */

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
+#include "service/moment.h"
 
 #define KEPT_MS 60000u
 #define CONNECT_TIMEOUT_MS 3000u
@@ -236,8 +237,8 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
         (void)snprintf(url, sizeof(url), "%s", own_url);
     }
     const struct replica_member self = { *wallet, url, own->id };
-    const struct replica_now now = cluster_now(c);
-    (void)service_kv_lock(shared->kv);
+    struct replica_now now;
+    (void)service_lock_now(shared, &now);
     struct rc rc =
         replica_set_members(shared->replica, &self, listing.members, listing.count, &now);
     bool is_counted = own->id != 0 && members->listed_count > 0;

@@ -6,9 +6,11 @@
 
 #include <utlist.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
 #include "crypto/random.h"
+#include "service/moment.h"
 
 /* Of all pages that are merged or wait. At most four of each member are, and while the node starts
  * they are of one member; what is too much is asked for again later. */
@@ -72,8 +74,8 @@ static void merge(struct cluster_page *p) {
     bool goes_on = true;
     check_records(c, &p->page);
     while (goes_on) {
-        const struct replica_now now = cluster_now(c);
-        struct store *store = service_kv_lock(shared->kv);
+        struct replica_now now;
+        struct store *store = service_lock_now(shared, &now);
         goes_on = replica_merge(shared->replica, store, &merging, &now);
         service_kv_unlock(shared->kv, !goes_on);
     }
@@ -105,7 +107,8 @@ struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KE
     if (rc.err != E_OK) {
         return NULL;
     }
-    rc = shelf_restore(&c->shelf, hash, store, cluster_now(c).unix_ms);
+    uint64_t unix_ms = service_clock_unix_ms(c->cfg.shared->clock, clock_mono_ms());
+    rc = shelf_restore(&c->shelf, hash, store, unix_ms);
     if (rc.err != E_OK) {
         LOG(WARN, "replication.former_data", "dropped reason=\"%s\"", err_text(rc.err));
         cluster_empty_store(store);
@@ -120,10 +123,10 @@ static void begin_again(struct cluster *c, const struct wallet *wallet, const ch
     c->is_ready = false;
     status_set(&c->why, STATUS_UNAVAILABLE, "the data is being fetched again");
     c->cfg.reason_cb(c->cfg.ctx, c->why.text);
-    const struct replica_now now = cluster_now(c);
+    struct replica_now now;
     uint8_t writer[STORE_WRITER_BYTES];
     make_writer(writer);
-    struct store *store = service_kv_lock(shared->kv);
+    struct store *store = service_lock_now(shared, &now);
     replica_begin_again(shared->replica, store, writer, &now);
     service_kv_unlock(shared->kv, true);
 }
@@ -136,8 +139,8 @@ static void ask_ahead(struct cluster_page *p) {
     for (unsigned i = 0; i < REPLICA_AHEAD_COUNT_MAX && todo.kind == REPLICA_PULL &&
                          c->page_bytes <= AHEAD_BYTES_MAX;
          i++) {
-        const struct replica_now now = cluster_now(c);
-        (void)service_kv_lock(c->cfg.shared->kv);
+        struct replica_now now;
+        (void)service_lock_now(c->cfg.shared, &now);
         bool is_wanted = replica_ahead(c->cfg.shared->replica, &p->arrival, &now, &todo);
         service_kv_unlock(c->cfg.shared->kv, false);
         if (is_wanted) {
@@ -152,8 +155,8 @@ static bool begin(struct cluster_page *p) {
     const struct service_shared *shared = c->cfg.shared;
     struct status why;
     char text[WALLET_TEXT_BYTES];
-    const struct replica_now now = cluster_now(c);
-    const struct store *store = service_kv_lock(shared->kv);
+    struct replica_now now;
+    const struct store *store = service_lock_now(shared, &now);
     enum replica_verdict verdict =
         replica_page_begin(shared->replica, store, &p->arrival, &now, &why);
     service_kv_unlock(shared->kv, true); /* It may acknowledge something. */

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "cluster/internal.h"
+#include "service/moment.h"
 
 /* A page may take so long beyond the wait that was asked for. */
 #define PULL_TIMEOUT_MS 10000u
@@ -30,18 +31,18 @@ static struct op *op_make(struct peer *peer, uint32_t ticket) {
 }
 
 void cluster_pull_failed(struct cluster *c, uint32_t ticket, bool is_starting, const char *reason) {
-    const struct replica_now now = cluster_now(c);
+    struct replica_now now;
     char plain[STATUS_TEXT_BYTES];
     cluster_plain(reason, plain, sizeof(plain));
-    (void)service_kv_lock(c->cfg.shared->kv);
+    (void)service_lock_now(c->cfg.shared, &now);
     replica_pull_failed(c->cfg.shared->replica, ticket, is_starting, plain, &now);
     service_kv_unlock(c->cfg.shared->kv, false);
     cluster_soon(c);
 }
 
 static void digest_failed(struct cluster *c, uint32_t ticket) {
-    const struct replica_now now = cluster_now(c);
-    (void)service_kv_lock(c->cfg.shared->kv);
+    struct replica_now now;
+    (void)service_lock_now(c->cfg.shared, &now);
     replica_digest_failed(c->cfg.shared->replica, ticket, &now);
     service_kv_unlock(c->cfg.shared->kv, false);
 }
@@ -79,8 +80,8 @@ static RC make_request(struct cluster *c, uint32_t ticket, struct replica_reques
         struct replica_heard *heard = arena_take(&c->out, heard_count * sizeof(*heard));
         ENSURE(entries != NULL && heard != NULL, NOMEM);
         const struct replica_ask ask = { ticket, entries, count };
-        const struct replica_now now = cluster_now(c);
-        store = service_kv_lock(shared->kv);
+        struct replica_now now;
+        store = service_lock_now(shared, &now);
         rc = replica_pull_request(shared->replica, store, &ask, &now, request);
         request->heard = heard;
         request->heard_count = replica_heard_copy(shared->replica, heard, heard_count);
@@ -172,8 +173,8 @@ static void take_digests(struct cluster *c, uint32_t ticket,
                                             .at = page.digests,
                                             .count = page.count,
                                             .more = page.more };
-    const struct replica_now now = cluster_now(c);
-    (void)service_kv_lock(shared->kv);
+    struct replica_now now;
+    (void)service_lock_now(shared, &now);
     replica_digest_end(shared->replica, &theirs, &now);
     service_kv_unlock(shared->kv, false);
 }
@@ -196,8 +197,8 @@ static void send_digest(struct cluster *c, struct op *op, uint64_t after_app_id)
     const struct service_shared *shared = c->cfg.shared;
     struct replica_state state;
     Novakms__V1__GetDigestRequest request = NOVAKMS__V1__GET_DIGEST_REQUEST__INIT;
-    const struct replica_now now = cluster_now(c);
-    const struct store *store = service_kv_lock(shared->kv);
+    struct replica_now now;
+    const struct store *store = service_lock_now(shared, &now);
     replica_own_state(shared->replica, store, &now, &state);
     service_kv_unlock(shared->kv, false);
     ProtobufCService *service =
@@ -231,8 +232,8 @@ uint64_t cluster_pump(struct cluster *c) {
     const struct service_shared *shared = c->cfg.shared;
     struct replica_todo todo = { 0 };
     for (unsigned i = 0; i < TODOS_MAX; i++) {
-        const struct replica_now now = cluster_now(c);
-        const struct store *store = service_kv_lock(shared->kv);
+        struct replica_now now;
+        const struct store *store = service_lock_now(shared, &now);
         replica_next(shared->replica, store, &now, &todo);
         service_kv_unlock(shared->kv, false);
         switch (todo.kind) {

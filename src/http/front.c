@@ -111,7 +111,8 @@ static const char *class_of_lag(uint64_t lag_ms) {
 
 static void write_member(struct page *page, const struct http_member *member) {
     const struct replica_view *view = &member->view;
-    uint64_t silence_ms = page->front->now_ms - view->heard_ms;
+    uint64_t now_ms = page->front->now_ms; /* It may have been heard since the page was begun. */
+    uint64_t silence_ms = now_ms > view->heard_ms ? now_ms - view->heard_ms : 0;
     const struct auth_instance *instance = instance_of(page->front, &view->wallet);
     bool has_url = instance != NULL && instance->url[0] != '\0';
     const char *url = has_url ? instance->url : member->url;

@@ -17,7 +17,7 @@ void http_recent_close(struct http_recent *recent) {
 
 bool http_recent_copy(struct http_recent *recent, uint64_t now_ms, struct http_text *out) {
     (void)pthread_mutex_lock(&recent->mutex);
-    if (now_ms - recent->second_began_ms >= SECOND_MS) {
+    if (now_ms >= recent->second_began_ms + SECOND_MS) {
         recent->second_began_ms = now_ms;
         recent->made_count = 0;
     }

@@ -5,11 +5,12 @@
 #include <stdio.h>
 
 #include "http/samples.h"
+#include "service/moment.h"
 
 bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out) {
     const struct service_shared *shared = node->shared;
-    const struct replica_now now = { .mono_ms = node->now_ms() };
-    (void)service_kv_lock(shared->kv);
+    struct replica_now now;
+    (void)service_lock_now(shared, &now);
     bool is_there = replica_view(shared->replica, idx, &now, &out->view);
     if (is_there) {
         (void)snprintf(out->url, sizeof(out->url), "%s", out->view.url);

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "crypto/random.h"
 #include "node/internal.h"
+#include "service/moment.h"
 
 #define WRITER_COUNT_MAX REPLICA_KNOWN_COUNT_MAX
 /* Changes that digests can do without: what is written while a member answers and is pulled from. */
@@ -97,10 +98,10 @@ static RC make_replica(struct node *node) {
 
 /* A node of its own has no other member: it has all data from the beginning. */
 static RC be_alone(struct node *node) {
-    const struct replica_now now = { .mono_ms = clock_mono_ms(), .unix_ms = node_unix_ms(node) };
+    struct replica_now now;
     const struct replica_member self = { .wallet = node->wallet,
                                          .url = node->cfg->config->node_url };
-    (void)service_kv_lock(node->kv);
+    (void)service_lock_now(&node->shared, &now);
     replica_set_secret(node->replica, node->shared.secret_hash, true);
     struct rc rc = replica_set_members(node->replica, &self, NULL, 0, &now);
     service_kv_unlock(node->kv, false);
@@ -415,9 +416,9 @@ static void drain_done_cb(void *ctx) {
 }
 
 static bool is_handed_over(const struct node *node) {
-    const struct replica_now now = { .mono_ms = clock_mono_ms(), .unix_ms = node_unix_ms(node) };
+    struct replica_now now;
     struct status why;
-    const struct store *store = service_kv_lock(node->kv);
+    const struct store *store = service_lock_now(&node->shared, &now);
     bool is_drained =
         !replica_in_service(node->replica, &why) || replica_is_drained(node->replica, store, &now);
     service_kv_unlock(node->kv, false);

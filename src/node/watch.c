@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/internal.h"
+#include "service/moment.h"
 
 /* Until the node serves it looks often, so that it starts quickly. */
 #define WATCH_STARTING_MS 20u
@@ -107,10 +108,10 @@ static bool is_member(const struct node *node) {
  * QUORUM is among them also when it is cut off for long: if it were missing, it would count as stopped. */
 static void tell_living(struct node *node) {
     struct wallet living[REPLICA_MEMBER_COUNT_MAX + REPLICA_SEAT_COUNT_MAX];
-    const struct replica_now now = { .mono_ms = clock_mono_ms() };
+    struct replica_now now;
     struct replica_view view;
     size_t count = 0;
-    (void)service_kv_lock(node->kv);
+    (void)service_lock_now(&node->shared, &now);
     for (size_t i = 0; i < REPLICA_MEMBER_COUNT_MAX && replica_view(node->replica, i, &now, &view);
          i++) {
         if (view.heard_ms != 0 && now.mono_ms - view.heard_ms < LIVING_MS) {
@@ -244,10 +245,10 @@ void node_watch_start(struct node *node) {
 
 static void collect_cb(uv_timer_t *timer) {
     struct node *node = timer->data;
-    const struct replica_now now = { .mono_ms = clock_mono_ms(), .unix_ms = node_unix_ms(node) };
+    struct replica_now now;
     struct store_collected got = { .more = true };
     for (size_t done = 0; done < COLLECT_STEP_MAX && got.more; done += COLLECT_STEP) {
-        struct store *store = service_kv_lock(node->kv);
+        struct store *store = service_lock_now(&node->shared, &now);
         replica_collect(node->replica, store, COLLECT_STEP, &now, &got);
         service_kv_unlock(node->kv, false);
     }

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "nova/internal.h"
+#include "service/moment.h"
 
 #define MEMBER_COUNT_MAX REPLICA_MEMBER_COUNT_MAX
 
@@ -30,9 +31,9 @@ static bool copy_member(void *ctx, const struct auth_instance *member) {
 }
 
 static void read_heard(const struct service_shared *shared, struct members *members) {
-    const struct replica_now now = { .mono_ms = clock_mono_ms() };
+    struct replica_now now;
     struct replica_view view;
-    (void)service_kv_lock(shared->kv);
+    (void)service_lock_now(shared, &now);
     while (members->heard_count < MEMBER_COUNT_MAX &&
            replica_view(shared->replica, members->heard_count, &now, &view)) {
         members->heard[members->heard_count++] =

@@ -3,11 +3,11 @@
  * the recovery. */
 #include <inttypes.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
 #include "recovery/internal.h"
 #include "recovery/resume.h"
+#include "service/moment.h"
 
 /* ---- Whether a share can be right ---- */
 
@@ -159,9 +159,8 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
                      struct status *why) {
     const struct service_shared *shared = r->cfg.shared;
     uint8_t id[REPLICA_HOLD_BYTES];
-    struct replica_now now = { .mono_ms = clock_mono_ms() };
-    now.unix_ms = service_clock_unix_ms(shared->clock, now.mono_ms);
-    (void)service_kv_lock(shared->kv);
+    struct replica_now now;
+    (void)service_lock_now(shared, &now);
     bool is_same =
         replica_is_held(shared->replica, id) && span_equal(hold, (struct span){ id, sizeof(id) });
     bool is_ready = is_same && replica_in_service(shared->replica, why) &&

@@ -248,10 +248,10 @@ struct result {
 /* Before the lock is taken back: sorting thousands takes a while. */
 static RC choose(struct registry_service *service, const struct registry_listing *listing,
                  struct registry_silent *silent) {
-    uint64_t now_ms = clock_mono_ms();
     bool *is_heard = calloc(listing->count + 1, sizeof(*is_heard));
     ENSURE(is_heard != NULL, NOMEM);
     (void)pthread_mutex_lock(&service->lock);
+    uint64_t now_ms = clock_mono_ms(); /* Under the lock, so that nobody was heard later. */
     for (size_t i = 0; i < listing->count; i++) {
         is_heard[i] = registry_living_is_heard(&service->living, &listing->at[i]->wallet, now_ms);
     }

@@ -73,7 +73,8 @@ void replica_close(struct replica **replica);
 
 /* ---- What the node tells it ---- */
 
-/* The time of a call, and a random number that spreads retries. */
+/* The time of a call, and a random number that spreads retries. mono_ms is never less than in a call
+ * before: who was heard later than now would seem silent for ever. */
 struct replica_now {
     uint64_t mono_ms;
     uint64_t unix_ms;

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "service/moment.h"
 #include "takeover/internal.h"
 
 #define KEYS_COUNT 8u
@@ -45,11 +46,11 @@ struct others {
 static void read_others(const struct takeover *t, const struct auth_instance *self,
                         struct others *out) {
     const struct service_shared *shared = t->cfg.shared;
-    const struct replica_now now = { .mono_ms = clock_mono_ms() };
+    struct replica_now now;
     struct replica_view view;
     out->count = 0;
     out->is_first = true;
-    (void)service_kv_lock(shared->kv);
+    (void)service_lock_now(shared, &now);
     for (size_t i = 0; replica_view(shared->replica, i, &now, &view); i++) {
         if (view.reachable) {
             const struct auth_instance *member = find_listed(t->rounds, &view.wallet);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The store's lock: who waits for it has it next, before a thread that has one section after the
- * other. */
+ * other, and with the time at which he got it. */
 #define _GNU_SOURCE /* gettid */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -8,20 +8,24 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "service/moment.h"
 #include "service_fixture.h"
 
 #define DEADLINE_MS 60000u /* Far more than a thread takes to start. */
 
 struct waiter {
     struct service_kv *kv;
+    struct replica_now now;
     atomic_int tid;
     atomic_bool was_served;
 };
 
 static void *wait_for_it(void *arg) {
     struct waiter *w = arg;
+    static const struct service_clock clock;
+    const struct service_shared shared = { .kv = w->kv, .clock = &clock };
     atomic_store(&w->tid, gettid());
-    (void)service_kv_lock(w->kv);
+    (void)service_lock_now(&shared, &w->now);
     atomic_store(&w->was_served, true);
     service_kv_unlock(w->kv, false);
     return NULL;
@@ -52,10 +56,15 @@ static void test_takes_turns(void **state) {
         assert_true(clock_mono_ms() < until_ms);
         (void)sched_yield();
     }
+    const uint64_t asleep_ms = clock_mono_ms();
+    while (clock_mono_ms() == asleep_ms) {
+        (void)sched_yield();
+    }
     assert_false(atomic_load(&w.was_served));
     service_kv_unlock(w.kv, false);
     (void)service_kv_lock(w.kv);
     assert_true(atomic_load(&w.was_served));
+    assert_true(w.now.mono_ms > asleep_ms);
     service_kv_unlock(w.kv, false);
     assert_int_equal(pthread_join(thread, NULL), 0);
     service_kv_close(&w.kv);

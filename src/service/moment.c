@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "service/moment.h"
+
+#include "base/clock.h"
+#include "crypto/random.h"
+
+struct store *service_lock_now(const struct service_shared *shared, struct replica_now *now) {
+    if (random_bytes((uint8_t *)&now->random, sizeof(now->random)).err != E_OK) {
+        now->random = UINT32_MAX; /* It only spreads retries. */
+    }
+    struct store *store = service_kv_lock(shared->kv);
+    now->mono_ms = clock_mono_ms();
+    now->unix_ms = service_clock_unix_ms(shared->clock, now->mono_ms);
+    return store;
+}
