@@ -291,6 +291,32 @@ static uint32_t see_holders(const struct world *w, const struct write *write) {
     return alive;
 }
 
+/* After a durability_reset there may be two clusters for a while, which count different nodes: no majority of
+ * one need meet the other's. Councils that follow each other by votes differ in their low 16 bits only. */
+static bool is_split(const struct world *w, const struct machine *m, uint32_t holders) {
+    for (size_t i = 0; i < w->machine_count && w->durability_resets > 0; i++) {
+        const struct machine *other = &w->machines[i];
+        bool is_apart =
+            (other->council == 0) != (m->council == 0) || other->council >> 16 != m->council >> 16;
+        if (is_apart && other->is_up && other->was_in_service && other->secret == m->secret &&
+            (holders >> i & 1) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of a tracked write that is missing: whether a durability_reset has told that it may be. */
+static bool may_be_missing(struct world *w, const struct write *write) {
+    if (write->resets_before != w->durability_resets) {
+        return true;
+    }
+    if (write->was_split) {
+        world_count(w, TALLY_SPLIT_MISSED);
+    }
+    return write->was_split;
+}
+
 static void note_acked(struct world *w, const struct machine *m, struct write *write,
                        uint32_t alive) {
     bool is_quorum = write->durability == DURABILITY_QUORUM;
@@ -306,7 +332,8 @@ static void note_acked(struct world *w, const struct machine *m, struct write *w
         write->is_agreed || (is_quorum && w->now_ms - w->chain.members_changed_at_ms > VIEW_MS &&
                              (!is_mixed || is_listed_majority));
     if (write->is_tracked) {
-        world_count(w, TALLY_QUORUM_TRACKED);
+        write->was_split = is_split(w, m, alive);
+        world_count(w, write->was_split ? TALLY_QUORUM_SPLIT : TALLY_QUORUM_TRACKED);
         TRACE(w, "write %d is on a quorum", (int)(write - w->writes));
     }
 }
@@ -363,7 +390,7 @@ void check_in_service(struct world *w, struct machine *m) {
         }
         if (write->acked_at_ms >= m->state_since_ms) {
             write->is_tracked = write->is_agreed || m->members == state.members;
-        } else if (write->resets_before == w->durability_resets) {
+        } else if (!may_be_missing(w, write)) {
             world_fail(w, "n%u comes into service without write %zu, which was on a quorum", m->idx,
                        i);
         }
@@ -391,7 +418,7 @@ static void check_kept(struct world *w, uint32_t secret) {
             world_count(w, TALLY_QUORUM_KEPT);
             continue;
         }
-        if (write->resets_before == w->durability_resets) {
+        if (!may_be_missing(w, write)) {
             world_fail(w, "write %zu of cell %u was on a quorum and is lost", i, write->cell);
         }
         world_count(w, TALLY_QUORUM_LOST);
@@ -485,10 +512,9 @@ void check_read(struct world *w, struct machine *m, struct client *c, unsigned c
 void check_absent(struct world *w, struct machine *m, unsigned cell, uint64_t asked_at_ms) {
     for (size_t i = 0; i < w->write_count; i++) {
         const struct write *write = &w->writes[i];
-        bool is_promised = write->is_tracked && write->acked_at_ms < asked_at_ms &&
-                           write->resets_before == w->durability_resets;
+        bool is_promised = write->is_tracked && write->acked_at_ms < asked_at_ms;
         if (is_promised && write->cell == cell && write->secret == m->secret &&
-            !has_or_had(w, m, write)) {
+            !has_or_had(w, m, write) && !may_be_missing(w, write)) {
             world_fail(w, "n%u says that cell %u holds nothing, and write %zu was on a quorum",
                        m->idx, cell, i);
         }

@@ -68,6 +68,7 @@ struct write {
     bool is_acked;   /* With what its durability asks for. */
     bool is_tracked; /* Acknowledged with QUORUM, and under the promise: */
     bool is_agreed;  /* of members that agree on who counts, whatever the registry lists. */
+    bool was_split;  /* Then a node served without it that counted other members. */
     uint8_t sealed_len;
     enum durability durability;
     uint32_t boot;

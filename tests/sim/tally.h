@@ -68,6 +68,8 @@
     X(ACK_TIMEOUT, "durability: deadline passed", 100)                           \
     X(ACK_OF_THE_DEAD, "durability: a counted acknowledgement has died", 0)      \
     X(QUORUM_TRACKED, "durability: acknowledged write under the promise", 300)   \
+    X(QUORUM_SPLIT, "durability: acknowledged in a split cluster", 0)            \
+    X(SPLIT_MISSED, "durability: such a write is missed", 0)                     \
     X(QUORUM_KEPT, "durability: found again at the end", 300)                    \
     X(QUORUM_LOST, "durability: lost beside a durability_reset", 0)              \
     X(COUNCIL_CHANGED, "replica: another council", 900)                          \
