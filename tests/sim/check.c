@@ -61,7 +61,7 @@ static void check_forgotten(struct world *w, const struct machine *m, unsigned c
 }
 
 static bool was_lost_with_all(const struct world *w, const struct write *write) {
-    return write->secret == w->disaster.secret && write < &w->writes[w->disaster.first_write];
+    return write->secret == w->disaster.lost_secret && write < &w->writes[w->disaster.first_write];
 }
 
 void check_held(struct world *w, struct machine *m, uint64_t app_id, struct span key) {

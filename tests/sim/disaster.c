@@ -72,6 +72,7 @@ void disaster_note_crash(struct world *w) {
         TRACE(w, "nobody has secret %u, nor its data", d->secret);
     }
     d->is_lost = true;
+    d->lost_secret = d->secret;
     d->first_write = w->write_count;
     d->confirmed_count = is_steady(w, hash_of(w)) ? w->chain.confirmed_count : 0;
     d->has_restored = false;

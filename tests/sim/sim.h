@@ -346,6 +346,7 @@ struct disaster {
     uint32_t secret;        /* Whose shares custodians have; 0: of none. */
     bool is_lost;           /* Its data was, and nobody may answer for it. */
     size_t first_write;     /* What is older was lost with it. */
+    uint32_t lost_secret;   /* Of that loss; a later stop may be under another. */
     size_t confirmed_count; /* The chain's, then; 0: its hash was about to change. */
     struct copy copy;
     bool is_copy_gone;
