@@ -355,10 +355,11 @@ void check_acked(struct world *w, struct machine *m, struct write *write) {
 }
 
 /* A restore waits for long: nodes that had the write have ended meanwhile, and count as they do in the promise
- * only if there are enough without them. */
+ * only if there are enough without them. It also ends when all that answer have it, who may have no seats. */
 void check_restored(struct world *w, struct machine *m, struct write *write) {
     uint32_t alive = see_holders(w, write);
-    if ((uint32_t)__builtin_popcount(alive) >= quorum_of(w, m)) {
+    bool is_claimed = m->council == 0 || replica_has_quorum(m->replica, &write->stamp);
+    if (is_claimed && (uint32_t)__builtin_popcount(alive) >= quorum_of(w, m)) {
         note_acked(w, m, write, alive);
     }
 }
