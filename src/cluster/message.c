@@ -56,6 +56,7 @@ bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
     out->unix_ms = in->unix_ms;
     out->in_service = in->in_service;
     out->start_wait_ms = in->start_wait_ms;
+    out->pulled_unix_ms = in->pulled_unix_ms;
     if (in->hold.len != 0 && in->hold.len != REPLICA_HOLD_BYTES) {
         return refuse_size("state.hold", in->hold.len, "0 or 16", why);
     }
@@ -312,6 +313,7 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
     made->message.unix_ms = state->unix_ms;
     made->message.in_service = state->in_service;
     made->message.start_wait_ms = state->start_wait_ms;
+    made->message.pulled_unix_ms = state->pulled_unix_ms;
     if (state->tells_hold) {
         made->message.hold = bytes_of(made->copy.hold, REPLICA_HOLD_BYTES);
     }

@@ -144,6 +144,36 @@ static uint64_t bounded(struct replica *r, uint64_t all_unix_ms, const struct re
     return all_unix_ms;
 }
 
+uint64_t members_pulled_unix_ms(const struct replica *r, const struct replica_now *now) {
+    uint64_t patience_ms = r->cfg.silent_keep_ms + r->cfg.compact_after_ms;
+    uint64_t unix_ms = now->unix_ms;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct member *m = &r->members[i];
+        bool is_given_up = m->is_away && now->mono_ms - member_heard_ms(m) >= patience_ms;
+        if (!is_given_up && m->clean.unix_ms != 0 && m->clean.unix_ms < unix_ms) {
+            unix_ms = m->clean.unix_ms;
+        }
+    }
+    return unix_ms;
+}
+
+/* A member may be away for this node alone. Then its writes come by way of the others, and are here as far
+ * as those had them. */
+static uint64_t relayed(const struct replica *r, uint64_t all_unix_ms) {
+    uint64_t skew_ms = r->cfg.clock_skew_ms;
+    uint64_t least_unix_ms = all_unix_ms;
+    bool is_any_away = false;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct member *m = &r->members[i];
+        uint64_t unix_ms = m->clean.pulled_unix_ms;
+        is_any_away = is_any_away || m->is_away;
+        if (!m->is_away && unix_ms > skew_ms && unix_ms - skew_ms < least_unix_ms) {
+            least_unix_ms = unix_ms - skew_ms;
+        }
+    }
+    return is_any_away ? least_unix_ms : all_unix_ms;
+}
+
 static void compact(struct replica *r, struct store *s, const struct replica_now *now) {
     uint64_t back_ms = r->cfg.compact_after_ms;
     /* Who left before this node started may come back, too: see note_bound. */
@@ -156,7 +186,7 @@ static void compact(struct replica *r, struct store *s, const struct replica_now
         bool is_less = !r->members[i].is_away && member_unix_ms < all_unix_ms;
         all_unix_ms = is_less ? member_unix_ms : all_unix_ms;
     }
-    all_unix_ms = part_unix_ms(r, all_unix_ms);
+    all_unix_ms = part_unix_ms(r, relayed(r, all_unix_ms));
     if (all_unix_ms > r->compacted_unix_ms && all_unix_ms <= STORE_UNIX_MS_MAX) {
         r->compacted_unix_ms = all_unix_ms;
         /* Refused only when compact_after_ms is shorter than the retention: then never. */

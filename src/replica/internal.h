@@ -132,7 +132,8 @@ struct clean {
     uint64_t turn;                  /* The same by replica.turn, whatever boot it came from; */
     uint8_t by[STORE_WRITER_BYTES]; /* that one, */
     uint64_t council;               /* and the council that it knew then. */
-    uint64_t former; /* The last council for which it then had all that counted before. */
+    uint64_t former;         /* The last council for which it then had all that counted before. */
+    uint64_t pulled_unix_ms; /* As its last page said; 0: it did not. */
 };
 
 /* What became of the last pull from a member. */
@@ -407,6 +408,9 @@ void shown_clear(struct shown *shown);
 
 /* ---- collect.c ---- */
 
+/* The earliest of the last clean passes of those members that have answered, and whose writes this node
+ * would still take; now, if there is none. */
+uint64_t members_pulled_unix_ms(const struct replica *r, const struct replica_now *now);
 /* Up to which time all that the member stamped is here; 0: unknown. */
 uint64_t member_all_unix_ms(const struct replica *r, const struct member *m);
 

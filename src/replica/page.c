@@ -464,6 +464,7 @@ static bool join(struct replica *r, struct store *s, struct member *m,
     }
     m->clean.unix_ms = asked_unix_ms(m, page, now);
     m->clean.ms = now->mono_ms;
+    m->clean.pulled_unix_ms = page->state.pulled_unix_ms;
     m->clean.turn = m->task.turn;
     m->clean.council = page->state.council.number;
     uint64_t had_number = id_equal(m->clean.by, page->state.incarnation) ? m->clean.former : 0;

@@ -177,6 +177,7 @@ struct replica_state {
     uint8_t secret_hash[REPLICA_HASH_BYTES]; /* All zero: none. */
     uint64_t head_block;
     uint64_t unix_ms;
+    uint64_t pulled_unix_ms; /* Of a page: all whom its sender waits for were pulled since. */
     bool in_service;
     uint32_t
         start_wait_ms; /* Whoever gets the secret from here insists so long on enough members. */

@@ -245,6 +245,7 @@ enum replica_answer replica_serve(struct replica *r, const struct store *s,
         refuse(why, STATUS_RESOURCE_EXHAUSTED, "this node's version vector has too many entries");
         return REPLICA_ANSWER_REFUSE;
     }
+    page->state.pulled_unix_ms = members_pulled_unix_ms(r, now);
     page->from = from_of(s, m, q);
     page->next = page->from;
     page->last = store_log_last(s);

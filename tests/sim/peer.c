@@ -194,6 +194,7 @@ static bool serve(struct world *w, struct machine *m, struct message *request, b
     enum replica_answer what = replica_serve(m->replica, m->store, &ask_for, &now, &served);
     answer->page = served.page;
     answer->page.state.tells_hold = !m->is_old;
+    answer->page.state.pulled_unix_ms = m->is_old ? 0 : served.page.state.pulled_unix_ms;
     switch (what) {
     case REPLICA_ANSWER_PAGE:
         tell_heard(m, answer);

@@ -394,6 +394,7 @@ static void test_council_travels(void **state) {
     assert_false(first.tells_hold);
     add_council();
     p.state.hold = bytes(ids[0], REPLICA_HOLD_BYTES);
+    p.state.pulled_unix_ms = 99;
     assert_true(peer_state_in(&p.state, &first, &why));
     assert_int_equal(first.council.number, 7);
     assert_int_equal(first.council.count, 2);
@@ -401,6 +402,7 @@ static void test_council_travels(void **state) {
     assert_true(first.tells_hold);
     assert_memory_equal(first.hold, ids[0], REPLICA_HOLD_BYTES);
     assert_ok(peer_state_out(&first, &p.arena, &out));
+    assert_int_equal(out->pulled_unix_ms, 99);
     assert_true(peer_state_in(out, &second, &why));
     assert_memory_equal(&first, &second, sizeof(first));
 }

@@ -547,7 +547,7 @@ void   novakms__v1__fetch_master_secret_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__fetch_master_secret_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[9] =
+static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[10] =
 {
   {
     "incarnation",
@@ -657,6 +657,18 @@ static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pulled_unix_ms",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, pulled_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   5,   /* field[5] = clock_step_ms */
@@ -666,13 +678,14 @@ static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   4,   /* field[4] = in_service */
   0,   /* field[0] = incarnation */
   1,   /* field[1] = master_secret_hash */
+  9,   /* field[9] = pulled_unix_ms */
   7,   /* field[7] = start_wait_ms */
   3,   /* field[3] = unix_ms */
 };
 static const ProtobufCIntRange novakms__v1__peer_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
 {
@@ -682,7 +695,7 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   "Novakms__V1__PeerState",
   "novakms.v1",
   sizeof(Novakms__V1__PeerState),
-  9,
+  10,
   novakms__v1__peer_state__field_descriptors,
   novakms__v1__peer_state__field_indices_by_name,
   1,  novakms__v1__peer_state__number_ranges,

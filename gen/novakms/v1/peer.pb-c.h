@@ -80,10 +80,15 @@ struct  Novakms__V1__PeerState
    * know of no recovery. Of who gives the secret away it is about that secret.
    */
   ProtobufCBinaryData hold;
+  /*
+   * With a page: the sender has pulled each member that it still waits for to the end at this date or
+   * later. Who has given one of them up shortens its vector no further. 0: it does not say.
+   */
+  uint64_t pulled_unix_ms;
 };
 #define NOVAKMS__V1__PEER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__peer_state__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL} }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0 }
 
 
 /*
