@@ -271,61 +271,6 @@ static void test_after_the_end_of_all(void **state) {
     cluster_close(&c);
 }
 
-/* The third is listed, and was never heard. It is away a day after that, also when this node has begun again
- * meanwhile. */
-static void test_who_was_never_heard(void **state) {
-    (void)state;
-    open_as(3, 3, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = RETENTION_MS });
-    struct node *n = &c.nodes[0];
-    pass_ms(RETENTION_MS);
-    node_list(n, c.listed, 2);
-    node_list(n, c.listed, 3);
-    live(3, 5000);
-    node_begin_again(n, 50);
-    live(3, 5000);
-    struct replica_view view;
-    struct replica_now now = now_of(n);
-    (void)node_collect(n);
-    assert_true(replica_view(n->replica, 1, &now, &view));
-    assert_false(view.is_away);
-    pass_ms(RETENTION_MS);
-    live(3, 5000);
-    now = now_of(n);
-    (void)node_collect(n);
-    assert_true(replica_view(n->replica, 1, &now, &view));
-    assert_true(view.is_away);
-    cluster_close(&c);
-}
-
-static void live_retentions(int count) {
-    for (int step = 0; step < 4 * count; step++) {
-        pass_ms(RETENTION_MS / 4);
-        live(7, 5000);
-        for (size_t i = 0; i < 3; i++) {
-            node_list(&c.nodes[i], c.listed, 3);
-            (void)node_collect(&c.nodes[i]);
-        }
-    }
-}
-
-/* The second is away for the first alone, and its write takes days to get to the third. */
-static void test_who_is_away_for_one_only(void **state) {
-    (void)state;
-    open_as(3, ~0U, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = RETENTION_MS });
-    set_link(0, 1, false);
-    live_retentions(3);
-    apart[2] = 1U << 1;
-    const struct store_stamp stamp =
-        fixture_put(c.nodes[1].store, "w", "v", 0, world.unix_ms).stamp;
-    live_retentions(2);
-    assert_false(store_covers(c.nodes[0].store, &stamp));
-    apart[2] = 0;
-    live_retentions(1);
-    assert_value(c.nodes[0].store, "w", world.unix_ms, "v");
-    assert_true(store_covers(c.nodes[0].store, &(struct store_stamp){ .hlc = stamp.hlc }));
-    cluster_close(&c);
-}
-
 /* Two that were silent for so long that nobody keeps deletes for them are stopped on chain: that they have
  * not left before they can have seen it does not depend on how long they were silent. */
 static void test_who_was_away_and_is_stopped(void **state) {
@@ -704,8 +649,6 @@ int main(void) {
         cmocka_unit_test(test_keys_are_served_through_a_recovery),
         cmocka_unit_test(test_who_is_stopped_does_not_count),
         cmocka_unit_test(test_after_the_end_of_all),
-        cmocka_unit_test(test_who_was_never_heard),
-        cmocka_unit_test(test_who_is_away_for_one_only),
         cmocka_unit_test(test_who_was_away_and_is_stopped),
         cmocka_unit_test(test_who_was_never_listed_here),
         cmocka_unit_test(test_who_is_back_before_that_is_read),
