@@ -34,7 +34,8 @@ def compare(got: Any, want: Any, began_ms: int) -> None:
         for got_item, want_item in zip(got, want, strict=True):
             compare(got_item, want_item, began_ms)
     elif isinstance(want, dict) and "from_now" in want:
-        assert began_ms <= got - want["from_now"] <= time.time() * 1000 + 1
+        # A node's date is that of its loop's wake-up, from two clocks that are each rounded.
+        assert began_ms - 1000 <= got - want["from_now"] <= time.time() * 1000 + 1000
     elif isinstance(want, dict):
         for name in want:
             compare(getattr(got, name), want[name], began_ms)
