@@ -149,6 +149,9 @@ static bool take_wallet(struct node *node, const struct wallet *wallet) {
         return false;
     }
     node->wallet = *wallet;
+    (void)service_kv_lock(node->kv);
+    replica_set_wallet(node->replica, wallet);
+    service_kv_unlock(node->kv, false);
     node->members_at_ms = 0; /* The list is to be looked at again, by whom it leaves out. */
     LOG(INFO, "identity.wallet", "wallet=%s", wallet_format(wallet, text));
     return true;

@@ -383,6 +383,12 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
     return OK;
 }
 
+void replica_set_wallet(struct replica *r, const struct wallet *wallet) {
+    if (!r->has_members) {
+        r->self = *wallet;
+    }
+}
+
 void replica_set_listed(struct replica *r, size_t other_count) {
     r->listed_count = other_count;
 }

@@ -87,6 +87,9 @@ struct replica_member {
     uint64_t instance_id; /* Of several with one URL the greatest counts. 0 in self: not listed. */
 };
 
+/* This node's wallet, until the first list tells it. To be told before the master secret is given away:
+ * its maker names its own seat with it. */
+void replica_set_wallet(struct replica *r, const struct wallet *wallet);
 /* The members as the registry has them, self among them or not; to be told after each read, also of
  * the same ones (members_age_max_ms). A node that was listed and is not any more, or whose URL a later
  * one has, leaves service, until it is listed again and has pulled from enough members. Members with

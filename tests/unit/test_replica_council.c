@@ -68,6 +68,24 @@ static void pass_on(struct node *from, struct node *to, const uint8_t *hash) {
     replica_note_giver(to->replica, &state, &now);
 }
 
+static void test_a_secret_is_given_before_the_first_list(void **state) {
+    (void)state;
+    struct replica_cfg cfg = fixture_replica_cfg();
+    struct replica_state told;
+    cfg.seat_silence_ms = SILENCE_MS;
+    open_some(2, 0);
+    struct node *n = &c.nodes[0];
+    const struct replica_now now = now_of(n);
+    replica_close(&n->replica);
+    assert_ok(replica_init(&n->replica, &cfg));
+    replica_set_wallet(n->replica, &n->wallet);
+    replica_set_secret(n->replica, fixture_hash, true);
+    replica_giver_state(n->replica, n->store, fixture_hash, &now, &told);
+    assert_int_equal(told.council.count, 1);
+    assert_true(wallet_equal(&told.council.seats[0].wallet, &n->wallet));
+    cluster_close(&c);
+}
+
 /* Two members have made a secret. A third gets both ahead of their hashes, and passes the first one on:
  * with who counts there. */
 static void test_two_secrets_at_a_birth(void **state) {
@@ -644,6 +662,7 @@ int main(void) {
         cmocka_unit_test(test_broken_links),
         cmocka_unit_test(test_two_broken_links),
         cmocka_unit_test(test_restarts_as_new_members),
+        cmocka_unit_test(test_a_secret_is_given_before_the_first_list),
         cmocka_unit_test(test_no_majority),
         cmocka_unit_test(test_a_recovery),
         cmocka_unit_test(test_keys_are_served_through_a_recovery),
