@@ -88,7 +88,8 @@ uint64_t member_heard_ms(const struct member *m) {
 
 bool member_is_silent(const struct replica *r, const struct member *m) {
     uint64_t heard_ms = member_heard_ms(m);
-    return r->now_ms - (heard_ms == 0 ? r->vote.council_ms : heard_ms) >= r->cfg.seat_silence_ms;
+    /* now_ms is of the last step, and an answer may be later: a difference would wrap. */
+    return r->now_ms >= (heard_ms == 0 ? r->vote.council_ms : heard_ms) + r->cfg.seat_silence_ms;
 }
 
 /* ---- replica_set_members ---- */

@@ -57,10 +57,28 @@ static void test_who_is_away_for_one_only(void **state) {
     cluster_close(&c);
 }
 
+/* It says that it is starting, later than the replica last looked at the time. */
+static void test_who_just_answered_is_waited_for(void **state) {
+    (void)state;
+    open_as(2, ~0U, (struct how){ .leave_ms = LEAVE_MS });
+    struct node *n = &c.nodes[0];
+    live(1, 1000);
+    const struct store_stamp stamp = fixture_put(n->store, "w", "v", 0, world.unix_ms).stamp;
+    pass_ms(5000);
+    const struct replica_todo todo = node_next(n);
+    assert_int_equal(todo.kind, REPLICA_PULL);
+    pass_ms(1);
+    struct replica_now now = now_of(n);
+    replica_pull_failed(n->replica, todo.ticket, true, "starting", &now);
+    assert_false(replica_living_have(n->replica, &stamp));
+    cluster_close(&c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_who_was_never_heard),
         cmocka_unit_test(test_who_is_away_for_one_only),
+        cmocka_unit_test(test_who_just_answered_is_waited_for),
     };
     return cmocka_run_group_tests_name("replica_away", tests, NULL, NULL);
 }
