@@ -26,6 +26,8 @@ import chain
 import harness
 from agent_process import Agent, fails, method
 from harness import DEADLINE_S, Node, eventually
+from test_proxy import Proxy
+from web_server import WebServer
 
 LARGE = b"x" * 100000
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can see this")
@@ -42,6 +44,16 @@ def ctl(node: Node, *arguments: str) -> bytes:
     return subprocess.run(command, env=harness.plain_environment(), capture_output=True).stdout
 
 
+def test_through_both_proxies_of_the_platform(node: Node) -> None:
+    with WebServer(node.http) as web, Proxy(web.address, Proxy.join) as proxy:
+        with Agent("--server", "https://384.example.test/", "--server-wallet", node.wallet, "--identity",
+                   node.dir / "app.key", "--chain-id", harness.CHAIN_ID,
+                   https_proxy="http://" + proxy.address) as agent:
+            assert agent.call("Derive", path=b"p").key == ctl(node, "derive", "p")
+    assert proxy.heads[0].startswith(b"CONNECT 384.example.test:443 ")
+    assert b"Upgrade: novakms" in web.heads[0]
+
+
 def test_every_method_is_passed_on(agent: Agent, node: Node) -> None:
     key = ctl(node, "derive", "p")
     assert agent.call("Derive", path=b"p").key == key
@@ -56,7 +68,7 @@ def test_every_method_is_passed_on(agent: Agent, node: Node) -> None:
     assert agent.call("WhoAmI").app_id == 1001
     assert agent.call("NodeService/GetStatus").wallet.hex() == node.wallet[2:]
     assert agent.call("NodeService/ListNodes").nodes[0].is_self
-    with fails("ALREADY_EXISTS"):  # A field that the C library's own calls do not have.
+    with fails("ALREADY_EXISTS"):
         agent.call("Put", key=b"m/2", value=b"w", only_new=True)
     ask = agent.channel.stream_stream("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo")
     services, = ask(iter([b"\x3a\x00"]), timeout=DEADLINE_S)
