@@ -437,7 +437,9 @@ enum novakms_code novakms_channel_error(const struct novakms *client,
 
 DEFINE_CALL(derive, derive)
 DEFINE_CALL(put, put)
+DEFINE_CALL(put_new, put)
 DEFINE_CALL(get, get)
+DEFINE_CALL(get_proven, get)
 DEFINE_CALL(delete, delete)
 DEFINE_CALL(list, list)
 DEFINE_CALL(batch_derive, batch_derive)

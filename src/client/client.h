@@ -146,7 +146,9 @@ struct client_op {
 
 extern const struct client_op client_op_derive;
 extern const struct client_op client_op_put;
+extern const struct client_op client_op_put_new;
 extern const struct client_op client_op_get;
+extern const struct client_op client_op_get_proven;
 extern const struct client_op client_op_delete;
 extern const struct client_op client_op_list;
 extern const struct client_op client_op_batch_derive;

@@ -345,10 +345,20 @@ NOVAKMS_API enum novakms_code novakms_derive(struct novakms *client,
 NOVAKMS_API enum novakms_code novakms_put(struct novakms *client,
                                           const struct novakms_put_args *args,
                                           struct novakms_result **out);
+/* Only creates: ALREADY_EXISTS when the key holds a value (docs/protocol.md, only_new). A node of the
+ * first release takes it for novakms_put. */
+NOVAKMS_API enum novakms_code novakms_put_new(struct novakms *client,
+                                              const struct novakms_put_args *args,
+                                              struct novakms_result **out);
 /* NOT_FOUND when the key holds no value, or its time to live is over. */
 NOVAKMS_API enum novakms_code novakms_get(struct novakms *client,
                                           const struct novakms_get_args *args,
                                           struct novakms_result **out);
+/* NOT_FOUND only when no QUORUM write of the key can be missing at the node; UNAVAILABLE while too few
+ * members answer for that. A node of the first release takes it for novakms_get. */
+NOVAKMS_API enum novakms_code novakms_get_proven(struct novakms *client,
+                                                 const struct novakms_get_args *args,
+                                                 struct novakms_result **out);
 /* Deleting what is not there succeeds. */
 NOVAKMS_API enum novakms_code novakms_delete(struct novakms *client,
                                              const struct novakms_delete_args *args,
@@ -390,8 +400,14 @@ NOVAKMS_API uint64_t novakms_derive_start(struct novakms *client,
                                           novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_put_start(struct novakms *client, const struct novakms_put_args *args,
                                        void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_put_new_start(struct novakms *client,
+                                           const struct novakms_put_args *args, void *data,
+                                           novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_get_start(struct novakms *client, const struct novakms_get_args *args,
                                        void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_get_proven_start(struct novakms *client,
+                                              const struct novakms_get_args *args, void *data,
+                                              novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_delete_start(struct novakms *client,
                                           const struct novakms_delete_args *args, void *data,
                                           novakms_result_cb result_cb);

@@ -73,11 +73,27 @@ static ProtobufCMessage *build_put(struct arena *arena, const void *in, const ch
     return &m->base;
 }
 
+static ProtobufCMessage *build_put_new(struct arena *arena, const void *in, const char **why) {
+    ProtobufCMessage *m = build_put(arena, in, why);
+    if (m != NULL) {
+        ((Novakms__V1__PutRequest *)m)->only_new = true;
+    }
+    return m;
+}
+
 static ProtobufCMessage *build_get(struct arena *arena, const void *in, const char **why) {
     (void)why;
     const struct novakms_get_args *args = in;
     Novakms__V1__GetRequest *m = make(arena, &novakms__v1__get_request__descriptor);
     return m != NULL && copy(arena, &m->key, args->key) ? &m->base : NULL;
+}
+
+static ProtobufCMessage *build_get_proven(struct arena *arena, const void *in, const char **why) {
+    ProtobufCMessage *m = build_get(arena, in, why);
+    if (m != NULL) {
+        ((Novakms__V1__GetRequest *)m)->proven_absence = true;
+    }
+    return m;
 }
 
 static ProtobufCMessage *build_delete(struct arena *arena, const void *in, const char **why) {
@@ -421,8 +437,14 @@ const struct client_op client_op_derive = {
 const struct client_op client_op_put = {
     "Put", KMS, false, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put, read_put
 };
+const struct client_op client_op_put_new = {
+    "Put", KMS, false, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put_new, read_put
+};
 const struct client_op client_op_get = {
     "Get", KMS, true, true, TIMEOUT_OF(get), STAMPS_OF(GetRequest), build_get, read_get
+};
+const struct client_op client_op_get_proven = {
+    "Get", KMS, true, true, TIMEOUT_OF(get), STAMPS_OF(GetRequest), build_get_proven, read_get
 };
 const struct client_op client_op_delete = {
     "Delete",     KMS,        false, true, TIMEOUT_OF(delete), STAMPS_OF(DeleteRequest),

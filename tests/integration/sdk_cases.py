@@ -70,12 +70,27 @@ def run(case: Any, call: Caller, kms: harness.Conn) -> None:
         compare(response, step["response"], began_ms)
 
 
+def failure(told: Any) -> Any:
+    return {"code": getattr(harness, told["error"]["code"]), "message": told["error"]["message"]}
+
+
+def call_ctl_batch(node: harness.Node, kind: str, r: Any) -> Any:
+    fields: dict[str, Callable[[Any], Any]] = {
+        "path": bytes.decode, "context": bytes.decode, "length": int, "kdf": word, "key": bytes.hex,
+        "value": lambda value: base64.b64encode(value).decode(), "ttl_ms": lambda ttl: "%dms" % ttl}
+    requests = [{"key": key} for key in r["keys"]] if kind == "get" else r.get("entries", r.get("items"))
+    items = [{name.removesuffix("_ms"): fields[name](item[name]) for name in item} for item in requests]
+    told = ctl(node, "batch", kind, "-", "--format", "base64", "--key-format", "hex",
+               stdin=json.dumps(items).encode())
+    if "error" in told:
+        return failure(told)
+    return {"response": {"items": [{"status": failure(i)} if "error" in i else i for i in told["items"]]}}
+
+
 def call_ctl(node: harness.Node, method: str, r: Any) -> Any:
-    """novakmsctl as a driver. It has no batches: their items are commands one after the other."""
+    """novakmsctl as a driver."""
     if method.startswith("Batch"):
-        requests = r.get("items") or r.get("entries") or [{"key": key} for key in r["keys"]]
-        answers = [call_ctl(node, method.removeprefix("Batch"), item) for item in requests]
-        return {"response": {"items": [a.get("response", {"status": a}) for a in answers]}}
+        return call_ctl_batch(node, method.removeprefix("Batch").lower(), r)
     options: dict[str, Callable[[Any], list[Any]]] = {
         "path": lambda path: [path],
         "key": lambda key: [key.hex(), "--key-format", "hex"],
@@ -84,6 +99,8 @@ def call_ctl(node: harness.Node, method: str, r: Any) -> Any:
         "prefix": lambda prefix: ["--prefix", base64.b64encode(prefix), "--key-format", "base64"],
         "length": lambda length: ["--length", str(length)],
         "ttl_ms": lambda ttl: ["--ttl", "%dms" % ttl],
+        "only_new": lambda _: ["--only-new"],
+        "proven_absence": lambda _: ["--proven-absence"],
         "kdf": lambda name: ["--kdf", word(name)],
         "durability": lambda name: ["--durability", word(name)]}
     words = [w for field, value in r.items() for w in options[field](value)]
@@ -91,7 +108,7 @@ def call_ctl(node: harness.Node, method: str, r: Any) -> Any:
         words += ["--format", "base64"]
     told = ctl(node, method.lower(), *words, stdin=r.get("value", b""))
     if "error" in told:
-        return {"code": getattr(harness, told["error"]["code"]), "message": told["error"]["message"]}
+        return failure(told)
     if "wallet" in told:
         told["wallet"] = base64.b64encode(bytes.fromhex(told["wallet"][2:])).decode()
     return {"response": told}

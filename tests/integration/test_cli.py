@@ -16,7 +16,7 @@ import harness
 from harness import ROOT, program
 
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
-COMMANDS = ["derive", "put", "get", "delete", "list", "whoami", "status", "nodes", "identity",
+COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
             "certificate", "backup", "restore", "permit", "recovery"]
 RECOVERY = ["status", "fetch", "give", "resume"]
 BINARY = bytes(range(256)) + b"\n\0\n"

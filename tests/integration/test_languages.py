@@ -74,8 +74,7 @@ def app(node: Node) -> harness.Wallet:
 
 @pytest.mark.parametrize("client,case", [
     pytest.param(client, case, id="%s: %s" % (client, case["name"]))
-    for client in [*SDKS, *STOCK, "novakmsctl"] for case in sdk_cases.CASES
-    if client != case.get("not_for")])
+    for client in [*SDKS, *STOCK, "novakmsctl"] for case in sdk_cases.CASES])
 def test_the_table(callers: Any, kms: harness.Conn, client: str, case: Any) -> None:
     sdk_cases.run(case, callers[client], kms)
 

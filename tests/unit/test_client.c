@@ -81,6 +81,26 @@ static void answer_get(const struct scripted_request *r) {
     scripted_answer_with(r, &m.base);
 }
 
+static void answer_get_proven(const struct scripted_request *r) {
+    Novakms__V1__GetRequest *in =
+        novakms__v1__get_request__unpack(NULL, r->payload_len, r->payload);
+    assert_true(in != NULL && in->proven_absence);
+    novakms__v1__get_request__free_unpacked(in, NULL);
+    answer_get(r);
+}
+
+static void test_get_proven(void **state) {
+    (void)state;
+    struct world *w = open_world(1);
+    const struct novakms_get_args args = { .key = novakms_text("key") };
+    w->answer = answer_get_proven;
+    assert_true(novakms_get_proven_start(w->client, &args, w, keep) > 0);
+    struct novakms_result *r = wait_result(w);
+    assert_result(r, NOVAKMS_OK);
+    novakms_free(&r);
+    close_world(w);
+}
+
 static void test_get(void **state) {
     (void)state;
     struct world *w = open_world(1);
@@ -417,12 +437,12 @@ static void test_stubs(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_derive),       cmocka_unit_test(test_put),
-        cmocka_unit_test(test_get),          cmocka_unit_test(test_delete),
-        cmocka_unit_test(test_list),         cmocka_unit_test(test_batch_derive),
-        cmocka_unit_test(test_batch_get),    cmocka_unit_test(test_batch_put),
-        cmocka_unit_test(test_batch_counts), cmocka_unit_test(test_whoami),
-        cmocka_unit_test(test_status),       cmocka_unit_test(test_nodes),
-        cmocka_unit_test(test_stubs),
+        cmocka_unit_test(test_get),          cmocka_unit_test(test_get_proven),
+        cmocka_unit_test(test_delete),       cmocka_unit_test(test_list),
+        cmocka_unit_test(test_batch_derive), cmocka_unit_test(test_batch_get),
+        cmocka_unit_test(test_batch_put),    cmocka_unit_test(test_batch_counts),
+        cmocka_unit_test(test_whoami),       cmocka_unit_test(test_status),
+        cmocka_unit_test(test_nodes),        cmocka_unit_test(test_stubs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

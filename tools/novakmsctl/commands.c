@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "commands.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,12 +10,14 @@
 #include "backup.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "batch.h"
 #include "certificate.h"
+#include "input.h"
 #include "output.h"
 #include "recovery.h"
 
 /* More than any node takes in one frame, so that the node's own sentence names its limit. */
-#define VALUE_BYTES_MAX (5u * 1024 * 1024)
+#define VALUE_BYTES_MAX ((size_t)5 * 1024 * 1024)
 #define LIST_PAGE_MAX 1000u
 #define KEY_SHOWN_BYTES 84
 
@@ -36,14 +36,6 @@ static void span_free(struct novakms_span *span) {
 #define RESULT __attribute__((cleanup(result_free))) struct novakms_result *
 #define OWNED_SPAN __attribute__((cleanup(span_free))) struct novakms_span
 
-static enum ctl_format format_or(enum ctl_format given, enum ctl_format otherwise) {
-    return given == CTL_FORMAT_DEFAULT ? otherwise : given;
-}
-
-static const char *format_name(enum ctl_format format) {
-    return format == CTL_FORMAT_HEX ? "hex" : "base64";
-}
-
 static bool read_key(const struct ctl_options *o, struct novakms_span *out) {
     return ctl_read_text("KEY", novakms_text(o->operands[0]), o->key_format, out);
 }
@@ -61,73 +53,23 @@ static enum ctl_exit run_derive(const struct ctl_options *o, struct novakms *cli
     if (novakms_derive(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
     }
-    enum ctl_format format = format_or(o->format, CTL_FORMAT_HEX);
+    enum ctl_format format = ctl_format_or(o->format, CTL_FORMAT_HEX);
     if (!o->json) {
         return ctl_write_bytes(STDOUT_FILENO, result->bytes, format);
     }
     return ctl_json_print(json_pack("{s:o,s:s}", "key", ctl_json_bytes(result->bytes, format),
-                                    "format", format_name(format)));
-}
-
-/* Reads fd to its end; false after a complaint. */
-static bool read_all(int fd, const char *what, struct novakms_span *out) {
-    uint8_t *bytes = malloc(VALUE_BYTES_MAX + 1);
-    if (bytes == NULL) {
-        ctl_complain("out of memory.");
-        return false;
-    }
-    *out = (struct novakms_span){ bytes, 0 };
-    while (out->len <= VALUE_BYTES_MAX) {
-        ssize_t n = read(fd, bytes + out->len, VALUE_BYTES_MAX + 1 - out->len);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n < 0) {
-            ctl_complain("%s could not be read: %s.", what,
-                         errno == EBADF ? "it is closed" : strerror(errno));
-            return false;
-        }
-        if (n == 0) {
-            return true;
-        }
-        out->len += (size_t)n;
-    }
-    ctl_complain("%s is too large for a value; at most %u bytes.", what, VALUE_BYTES_MAX);
-    return false;
+                                    "format", ctl_format_name(format)));
 }
 
 /* The bytes of a file are the value, or with --format hex or base64 its text, as on a line. */
-static bool read_content(int fd, const char *what, enum ctl_format format,
-                         struct novakms_span *out) {
-    OWNED_SPAN content = { 0 };
-    if (!read_all(fd, what, &content)) {
-        return false;
-    }
-    if (format != CTL_FORMAT_HEX && format != CTL_FORMAT_BASE64) {
-        *out = content;
-        content = (struct novakms_span){ 0 };
-        return true;
-    }
-    return ctl_read_text(what, content, format, out);
-}
-
 static bool read_value(const struct ctl_options *o, struct novakms_span *out) {
-    if (o->file == NULL && strcmp(o->operands[1], "-") == 0) {
-        return read_content(STDIN_FILENO, "standard input", o->format, out);
-    }
-    if (o->file == NULL) {
+    if (o->file == NULL && strcmp(o->operands[1], "-") != 0) {
         return ctl_read_text("VALUE", novakms_text(o->operands[1]), o->format, out);
     }
-    char buf[PATH_MAX];
-    const char *path = ctl_path(o->file, buf);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        ctl_complain("%s could not be opened: %s.", path, strerror(errno));
-        return false;
-    }
-    bool ok = read_content(fd, path, o->format, out);
-    (void)close(fd);
-    return ok;
+    AUTO(ctl_input_close) struct ctl_input input = { 0 };
+    return ctl_input_init(&input, o->file, "a value", VALUE_BYTES_MAX) &&
+           ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, o->format,
+                         out);
 }
 
 static enum ctl_exit run_put(const struct ctl_options *o, struct novakms *client) {
@@ -143,7 +85,7 @@ static enum ctl_exit run_put(const struct ctl_options *o, struct novakms *client
         .key = key, .value = value, .ttl_ms = o->ttl_ms, .durability = o->durability
     };
     RESULT result = NULL;
-    if (novakms_put(client, &args, &result) != NOVAKMS_OK) {
+    if ((o->only_new ? novakms_put_new : novakms_put)(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
     }
     if (!o->json) {
@@ -154,13 +96,13 @@ static enum ctl_exit run_put(const struct ctl_options *o, struct novakms *client
 
 /* A value as JSON, or where it went. */
 static json_t *value_json(const struct ctl_options *o, const struct novakms_result *result) {
-    enum ctl_format format = format_or(o->format, CTL_FORMAT_BASE64);
+    enum ctl_format format = ctl_format_or(o->format, CTL_FORMAT_BASE64);
     json_t *value =
         o->out == NULL
             ? json_pack("{s:o,s:s}", "value", ctl_json_bytes(result->bytes, format), "format",
-                        format_name(format))
+                        ctl_format_name(format))
             : json_pack("{s:o,s:s}", "file", ctl_json_text(o->out), "format",
-                        o->format == CTL_FORMAT_DEFAULT ? "raw" : format_name(o->format));
+                        o->format == CTL_FORMAT_DEFAULT ? "raw" : ctl_format_name(o->format));
     json_t *rest =
         json_pack("{s:o,s:o,s:b}", "stamp", ctl_json_stamp(&result->stamp), "expires_unix_ms",
                   ctl_json_u64(result->expires_unix_ms), "may_miss", (int)result->may_miss);
@@ -185,7 +127,8 @@ static enum ctl_exit run_get(const struct ctl_options *o, struct novakms *client
     }
     const struct novakms_get_args args = { .key = key };
     RESULT result = NULL;
-    enum novakms_code called = novakms_get(client, &args, &result);
+    enum novakms_code called =
+        (o->proven_absence ? novakms_get_proven : novakms_get)(client, &args, &result);
     if (called == NOVAKMS_NOT_FOUND) {
         char shown[KEY_SHOWN_BYTES];
         text_copy(o->operands[0], shown, sizeof(shown));
@@ -196,7 +139,7 @@ static enum ctl_exit run_get(const struct ctl_options *o, struct novakms *client
     if (called != NOVAKMS_OK) {
         return ctl_report(result);
     }
-    enum ctl_format format = format_or(o->format, CTL_FORMAT_RAW);
+    enum ctl_format format = ctl_format_or(o->format, CTL_FORMAT_RAW);
     enum ctl_exit code = CTL_DONE;
     if (o->out != NULL) {
         code = ctl_write_file(o->out, result->bytes, format);
@@ -231,7 +174,7 @@ static json_t *entry_json(const struct novakms_item *item, enum ctl_format forma
     if (key == NULL) {
         enum ctl_format text = raw ? CTL_FORMAT_BASE64 : format;
         key = ctl_json_bytes(item->key, text);
-        name = format_name(text);
+        name = ctl_format_name(text);
     }
     return json_pack("{s:o,s:s,s:o,s:o,s:o}", "key", key, "format", name, "value_bytes",
                      ctl_json_u64(item->value_bytes), "stamp", ctl_json_stamp(&item->stamp),
@@ -444,6 +387,7 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_GET] = { run_get, IDENTITY_CALLS },
     [CTL_DELETE] = { run_delete, IDENTITY_CALLS },
     [CTL_LIST] = { run_list, IDENTITY_CALLS },
+    [CTL_BATCH] = { ctl_batch, IDENTITY_CALLS },
     [CTL_WHOAMI] = { run_whoami, IDENTITY_CALLS },
     [CTL_STATUS] = { run_status, IDENTITY_MAY_CALL },
     [CTL_NODES] = { run_nodes, IDENTITY_MAY_CALL },

@@ -14,7 +14,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --yes | --help | --version | --) ;;
+        --json | --only-new | --proven-absence | --yes | --help | --version | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         recovery) first="recovery " ;; # And its second word.
@@ -52,6 +52,10 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
+    batch)
+        mapfile -t COMPREPLY < <(compgen -W "derive get put" -- "$word")
+        return
+        ;;
     identity)
         mapfile -t COMPREPLY < <(compgen -W "new show" -- "$word")
         return
@@ -69,9 +73,9 @@ _novakmsctl() {
         # shellcheck disable=SC2086 # Empty is no word.
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
-        local commands="derive put get delete list whoami status nodes identity certificate backup restore permit recovery"
+        local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit recovery"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
-    elif [ "$command" = identity ] || [ "$command" = "recovery give" ]; then
+    elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
     fi
 }

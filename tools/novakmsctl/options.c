@@ -12,7 +12,7 @@
 
 #define BIT_OF(command) (1u << (command))
 #define BIT(command) BIT_OF(CTL_##command)
-#define KEYED (BIT(PUT) | BIT(GET) | BIT(DELETE) | BIT(LIST))
+#define KEYED (BIT(PUT) | BIT(GET) | BIT(DELETE) | BIT(LIST) | BIT(BATCH))
 #define BACKUPS (BIT(BACKUP) | BIT(RESTORE) | BIT(PERMIT))
 #define REMOTE \
     (BIT(DERIVE) | KEYED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | BACKUPS)
@@ -44,6 +44,8 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
     [CTL_GET] = { "get", "KEY", 1, 1, "Read a value." },
     [CTL_DELETE] = { "delete", "KEY", 1, 1, "Delete a value; one that is not there is no error." },
     [CTL_LIST] = { "list", "", 0, 0, "List keys in byte order, one a line." },
+    [CTL_BATCH] = { "batch", "(derive|get|put) (FILE | -)", 2, 2,
+                    "Up to 256 of them in one call, from a JSON array. Writes JSON." },
     [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show whom the node takes the caller for." },
     [CTL_STATUS] = { "status", "", 0, 0, "Show the node's state. Needs no identity." },
     [CTL_NODES] = { "nodes", "", 0, 0, "List the cluster's members. Needs no identity." },
@@ -155,8 +157,8 @@ static bool parse_durability(const char *text, void *field) {
 static const struct cli_option options[] = {
     CLI_WHERE_OPTIONS(ASKING, GIVING),
     CLI_IDENTITY_OPTION(REMOTE | OWNED, "The caller's key file; of a custodian his age identity."),
-    { "format", "hex|base64|raw", NULL, BIT(DERIVE) | BIT(PUT) | BIT(GET), parse_format,
-      FIELD(format), "hex, base64 or raw",
+    { "format", "hex|base64|raw", NULL, BIT(DERIVE) | BIT(PUT) | BIT(GET) | BIT(BATCH),
+      parse_format, FIELD(format), "hex, base64 or raw",
       "How keys and values are written, and VALUE is read. Default hex for derive, else raw." },
     { "key-format", "hex|base64|raw", NULL, KEYED | BIT(RESTORE), parse_format, FIELD(key_format),
       "hex, base64 or raw", "How KEY and --prefix are read, and list writes keys. Default raw." },
@@ -172,9 +174,13 @@ static const struct cli_option options[] = {
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT), parse_ttl, FIELD(ttl_ms),
       "a time with a unit of ms, s, m, h or d, at most 3650d",
       "When the value, or the permission, expires." },
-    { "durability", "local|one-peer|quorum", NULL, BIT(PUT) | BIT(DELETE), parse_durability,
-      FIELD(durability), "local, one-peer or quorum",
+    { "durability", "local|one-peer|quorum", NULL, BIT(PUT) | BIT(DELETE) | BIT(BATCH),
+      parse_durability, FIELD(durability), "local, one-peer or quorum",
       "Who must hold the write before it is answered. Default local." },
+    { "only-new", NULL, NULL, BIT(PUT), parse_flag, FIELD(only_new), "",
+      "Fail when the key holds a value, which stays." },
+    { "proven-absence", NULL, NULL, BIT(GET), parse_flag, FIELD(proven_absence), "",
+      "Say that there is no value only when no quorum write can be missing." },
     { "out", "FILE|DIR", NULL, BIT(GET) | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH),
       parse_out, FIELD(out), "a file",
       "Write the value to FILE (mode 0600 when new; - is standard output), or a share or "
@@ -250,6 +256,15 @@ static void print_command_help(enum ctl_command command) {
         printf("\noptions of every command [environment]:\n");
         print_options(BIT_OF(command), true);
     }
+}
+
+const char *ctl_options_set(struct ctl_options *out, const char *name, const char *text) {
+    size_t i = 0;
+    while (strcmp(options[i].name, name) != 0) {
+        i++;
+        ASSERT(i < OPTION_COUNT);
+    }
+    return options[i].parse(text, (char *)out + options[i].field) ? NULL : options[i].allowed;
 }
 
 const char *ctl_command_name(enum ctl_command command) {

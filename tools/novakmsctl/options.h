@@ -25,6 +25,7 @@ enum ctl_command {
     CTL_GET,
     CTL_DELETE,
     CTL_LIST,
+    CTL_BATCH,
     CTL_WHOAMI,
     CTL_STATUS,
     CTL_NODES,
@@ -72,6 +73,8 @@ struct ctl_options {
     uint64_t ttl_ms;
     uint64_t lifetime_ms; /* 0: not given. */
     enum novakms_durability durability;
+    bool only_new;
+    bool proven_absence;
     const char *prefix;
     uint64_t limit;  /* 0: all. */
     uint64_t app_id; /* 0: not given. */
@@ -86,5 +89,8 @@ struct ctl_options {
  * one sentence of what is wrong was printed, and *exit_code is what the process returns. */
 bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
                        enum ctl_exit *exit_code);
+/* As if "--name text" had been given, which must be an option that keeps no text. Gives NULL, or what
+ * completes "must be ...". */
+const char *ctl_options_set(struct ctl_options *out, const char *name, const char *text);
 /* "derive", "recovery give". */
 const char *ctl_command_name(enum ctl_command command);

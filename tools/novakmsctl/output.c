@@ -106,6 +106,14 @@ enum ctl_exit ctl_json_print(json_t *value) {
     return code == CTL_DONE ? write_all(STDOUT_FILENO, "\n", 1) : code;
 }
 
+enum ctl_format ctl_format_or(enum ctl_format given, enum ctl_format otherwise) {
+    return given == CTL_FORMAT_DEFAULT ? otherwise : given;
+}
+
+const char *ctl_format_name(enum ctl_format format) {
+    return format == CTL_FORMAT_HEX ? "hex" : "base64";
+}
+
 /* Gives bytes as text in hex or base64 (ctl_free), NULL when memory is out. */
 static char *encode(struct novakms_span bytes, enum ctl_format format) {
     struct span in = { bytes.ptr, bytes.len };

@@ -15,6 +15,11 @@ void ctl_print_text(FILE *file, const char *text);
 /* Writes "novakmsctl: <sentence>" to stderr, and keeps the sentence for ctl_finish. */
 void ctl_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* given, unless that is CTL_FORMAT_DEFAULT. */
+enum ctl_format ctl_format_or(enum ctl_format given, enum ctl_format otherwise);
+/* "hex" or "base64". */
+const char *ctl_format_name(enum ctl_format format);
+
 /* Wipes and frees memory of malloc. Accepts NULL. */
 void ctl_free(void *ptr);
 /* Makes jansson wipe what it frees. Once, before any JSON is made. */

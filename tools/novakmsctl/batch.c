@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "batch.h"
+
+#include <stdlib.h>
+
+#include "base/json.h"
+#include "base/text.h"
+#include "input.h"
+#include "output.h"
+
+/* More than the largest frame has as hex, so that the node's limit is the one that is met. */
+#define TEXT_BYTES_MAX ((size_t)12 * 1024 * 1024)
+
+struct item {
+    struct novakms_span name;   /* Its path, or key. */
+    struct novakms_span data;   /* Its context, or value. */
+    struct ctl_options options; /* Its other fields are read as the options of their names. */
+};
+
+struct batch {
+    const struct ctl_options *options;
+    const struct kind *kind;
+    struct item *items;
+    size_t count;
+};
+
+struct kind {
+    const char *name;
+    const char *needed; /* Fields of an item, by commas. */
+    const char *allowed;
+    enum ctl_format format; /* Of the bytes that it gives; the default: it gives none. */
+    enum novakms_code (*call)(const struct batch *b, struct novakms *client,
+                              struct novakms_result **out);
+    json_t *(*show)(const struct novakms_result *result, size_t idx, enum ctl_format format);
+};
+
+/* ---- The three kinds ---- */
+
+static enum novakms_code call_derive(const struct batch *b, struct novakms *client,
+                                     struct novakms_result **out) {
+    struct novakms_derive_args items[NOVAKMS_BATCH_COUNT_MAX] = { 0 };
+    for (size_t i = 0; i < b->count; i++) {
+        items[i].path = b->items[i].name;
+        items[i].context = b->items[i].data;
+        items[i].length = b->items[i].options.length;
+        items[i].kdf = b->items[i].options.kdf;
+    }
+    const struct novakms_batch_derive_args args = { .items = items, .item_count = b->count };
+    return novakms_batch_derive(client, &args, out);
+}
+
+static json_t *show_derive(const struct novakms_result *result, size_t idx,
+                           enum ctl_format format) {
+    return json_pack("{s:o,s:s}", "key", ctl_json_bytes(result->items[idx].bytes, format), "format",
+                     ctl_format_name(format));
+}
+
+static enum novakms_code call_get(const struct batch *b, struct novakms *client,
+                                  struct novakms_result **out) {
+    struct novakms_span keys[NOVAKMS_BATCH_COUNT_MAX] = { 0 };
+    for (size_t i = 0; i < b->count; i++) {
+        keys[i] = b->items[i].name;
+    }
+    const struct novakms_batch_get_args args = { .keys = keys, .key_count = b->count };
+    return novakms_batch_get(client, &args, out);
+}
+
+static json_t *show_get(const struct novakms_result *result, size_t idx, enum ctl_format format) {
+    const struct novakms_item *item = &result->items[idx];
+    return json_pack("{s:o,s:s,s:o,s:o,s:b}", "value", ctl_json_bytes(item->bytes, format),
+                     "format", ctl_format_name(format), "stamp", ctl_json_stamp(&item->stamp),
+                     "expires_unix_ms", ctl_json_u64(item->expires_unix_ms), "may_miss",
+                     (int)result->may_miss);
+}
+
+static enum novakms_code call_put(const struct batch *b, struct novakms *client,
+                                  struct novakms_result **out) {
+    struct novakms_put_args items[NOVAKMS_BATCH_COUNT_MAX] = { 0 };
+    for (size_t i = 0; i < b->count; i++) {
+        items[i].key = b->items[i].name;
+        items[i].value = b->items[i].data;
+        items[i].ttl_ms = b->items[i].options.ttl_ms;
+    }
+    const struct novakms_batch_put_args args = { .items = items,
+                                                 .item_count = b->count,
+                                                 .durability = b->options->durability };
+    return novakms_batch_put(client, &args, out);
+}
+
+static json_t *show_put(const struct novakms_result *result, size_t idx, enum ctl_format format) {
+    (void)format;
+    return json_pack("{s:o}", "stamp", ctl_json_stamp(&result->items[idx].stamp));
+}
+
+/* NULL after a complaint. */
+static const struct kind *find_kind(const struct ctl_options *o) {
+    static const struct kind kinds[] = {
+        { "derive", "path", "path, context, length, kdf", CTL_FORMAT_HEX, call_derive,
+          show_derive },
+        { "get", "key", "key", CTL_FORMAT_BASE64, call_get, show_get },
+        { "put", "key, value", "key, value, ttl", CTL_FORMAT_DEFAULT, call_put, show_put },
+    };
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (strcmp(kinds[i].name, o->operands[0]) != 0) {
+            continue;
+        }
+        if (kinds[i].format != CTL_FORMAT_DEFAULT && o->format == CTL_FORMAT_RAW) {
+            ctl_complain("batch writes hex or base64, not --format raw.");
+            return NULL;
+        }
+        return &kinds[i];
+    }
+    ctl_complain("batch needs derive, get or put, and a FILE.");
+    return NULL;
+}
+
+/* ---- Reading. No sentence quotes the input, which holds values. ---- */
+
+static bool read_bytes(const char *what, const json_t *value, enum ctl_format format,
+                       struct novakms_span *out) {
+    if (!json_is_string(value)) {
+        ctl_complain("%s must be a string.", what);
+        return false;
+    }
+    const struct novakms_span text = { json_string_value(value), json_string_length(value) };
+    return ctl_read_text(what, text, format, out);
+}
+
+static bool read_option(const char *what, const char *name, const json_t *value,
+                        struct ctl_options *out) {
+    char number[24] =
+        ""; /* Stays empty for what is neither number nor text: no option allows that. */
+    if (json_is_integer(value)) {
+        (void)snprintf(number, sizeof(number), "%" JSON_INTEGER_FORMAT, json_integer_value(value));
+    }
+    const char *text = json_string_value(value);
+    bool is_text = text != NULL && strlen(text) == json_string_length(value);
+    const char *allowed = ctl_options_set(out, name, is_text ? text : number);
+    if (allowed != NULL) {
+        ctl_complain("%s must be %s.", what, allowed);
+    }
+    return allowed == NULL;
+}
+
+static bool read_field(const struct batch *b, size_t idx, const char *name, const json_t *value) {
+    struct item *item = &b->items[idx];
+    const struct {
+        const char *name;
+        enum ctl_format format;
+        struct novakms_span *out;
+    } bytes[] = {
+        { "path", CTL_FORMAT_RAW, &item->name },
+        { "context", CTL_FORMAT_RAW, &item->data },
+        { "key", b->options->key_format, &item->name },
+        { "value", b->options->format, &item->data },
+    };
+    char what[48];
+    (void)snprintf(what, sizeof(what), "the %.8s of item %zu", name, idx + 1);
+    for (size_t i = 0; i < sizeof(bytes) / sizeof(bytes[0]); i++) {
+        if (strcmp(bytes[i].name, name) == 0) {
+            return read_bytes(what, value, bytes[i].format, bytes[i].out);
+        }
+    }
+    return read_option(what, name, value, &item->options);
+}
+
+/* How many of these fields it has, and whether those are all that are named. */
+static size_t count_fields(const json_t *object, const char *names, bool *has_all) {
+    struct span list = span_str(names);
+    size_t count = 0;
+    *has_all = true;
+    for (struct span name; text_next(&list, &name);) {
+        bool has = json_object_getn(object, (const char *)name.ptr, name.len) != NULL;
+        count += has ? 1 : 0;
+        *has_all = *has_all && has;
+    }
+    return count;
+}
+
+static bool read_item(const struct batch *b, size_t idx, json_t *object) {
+    bool has_all = false;
+    if (count_fields(object, b->kind->allowed, &has_all) != json_object_size(object)) {
+        ctl_complain("item %zu may have only these fields: %s.", idx + 1, b->kind->allowed);
+        return false;
+    }
+    (void)count_fields(object, b->kind->needed, &has_all);
+    if (!has_all) {
+        ctl_complain("item %zu must be an object with: %s.", idx + 1, b->kind->needed);
+        return false;
+    }
+    bool ok = true;
+    for (void *at = json_object_iter(object); ok && at != NULL;
+         at = json_object_iter_next(object, at)) {
+        ok = read_field(b, idx, json_object_iter_key(at), json_object_iter_value(at));
+    }
+    return ok;
+}
+
+/* Gives the array, of as many items as a batch may have; NULL after a complaint. */
+static json_t *parse(const struct ctl_input *in) {
+    struct span text = SPAN_EMPTY;
+    const char *why = "";
+    if (text_read_document((struct span){ in->bytes, in->len }, &text, &why).err != E_OK) {
+        ctl_complain("%s %s.", in->name, why);
+        return NULL;
+    }
+    json_auto_t *array = NULL;
+    char error[JSON_ERROR_BYTES];
+    if (json_parse_nul(text, TEXT_BYTES_MAX, &array, error).err != E_OK) {
+        error[strcspn(error, ":")] = '\0'; /* Behind the colon it quotes. */
+        ctl_complain("%s is not a JSON array in UTF-8 (%s).", in->name,
+                     error[0] == '\0' ? "nested too deeply" : error);
+        return NULL;
+    }
+    if (json_array_size(array) < 1 || json_array_size(array) > NOVAKMS_BATCH_COUNT_MAX) {
+        ctl_complain("%s must be a JSON array of 1 to %d items.", in->name,
+                     (int)NOVAKMS_BATCH_COUNT_MAX);
+        return NULL;
+    }
+    return json_incref(array);
+}
+
+static enum ctl_exit read_items(struct batch *b, const char *file) {
+    AUTO(ctl_input_close) struct ctl_input in = { 0 };
+    if (!ctl_input_init(&in, strcmp(file, "-") == 0 ? NULL : file, "a batch", TEXT_BYTES_MAX)) {
+        return CTL_OTHER;
+    }
+    json_auto_t *array = parse(&in);
+    if (array == NULL) {
+        return CTL_USAGE;
+    }
+    b->items = calloc(json_array_size(array), sizeof(*b->items));
+    if (b->items == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    b->count = json_array_size(array);
+    for (size_t i = 0; i < b->count; i++) {
+        if (!read_item(b, i, json_array_get(array, i))) {
+            return CTL_USAGE;
+        }
+    }
+    return CTL_DONE;
+}
+
+/* ---- The command ---- */
+
+static json_t *show_error(const struct novakms_item *item) {
+    return json_pack("{s:{s:s,s:o}}", "error", "code", novakms_code_name(item->code), "message",
+                     ctl_json_text(item->text));
+}
+
+static enum ctl_exit print_items(const struct batch *b, const struct novakms_result *result) {
+    enum ctl_format format = ctl_format_or(b->options->format, b->kind->format);
+    json_auto_t *items = json_array();
+    struct novakms_result failed = { .code = NOVAKMS_OK };
+    for (size_t i = 0; i < result->item_count; i++) {
+        const struct novakms_item *item = &result->items[i];
+        bool is_ok = item->code == NOVAKMS_OK;
+        if (json_array_append_new(items, is_ok ? b->kind->show(result, i, format)
+                                               : show_error(item)) != 0) {
+            ctl_complain("out of memory.");
+            return CTL_OTHER;
+        }
+        if (!is_ok && failed.code == NOVAKMS_OK) {
+            failed.code = item->code;
+            (void)snprintf(failed.text, sizeof(failed.text), "item %zu: %s", i + 1, item->text);
+        }
+    }
+    enum ctl_exit code = ctl_json_print(json_pack("{s:O}", "items", items));
+    return code == CTL_DONE && failed.code != NOVAKMS_OK ? ctl_report(&failed) : code;
+}
+
+static void batch_close(struct batch *b) {
+    for (size_t i = 0; i < b->count; i++) {
+        ctl_free((void *)(uintptr_t)b->items[i].name.ptr);
+        ctl_free((void *)(uintptr_t)b->items[i].data.ptr);
+    }
+    free(b->items);
+}
+
+enum ctl_exit ctl_batch(const struct ctl_options *o, struct novakms *client) {
+    AUTO(batch_close) struct batch b = { .options = o, .kind = find_kind(o) };
+    enum ctl_exit code = b.kind == NULL ? CTL_USAGE : read_items(&b, o->operands[1]);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    return b.kind->call(&b, client, &result) == NOVAKMS_OK ? print_items(&b, result)
+                                                           : ctl_report(result);
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "output.h"
+
+static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t bytes_max) {
+    in->bytes = malloc(bytes_max + 1);
+    if (in->bytes == NULL) {
+        ctl_complain("out of memory.");
+        return false;
+    }
+    while (in->len <= bytes_max) {
+        ssize_t n = read(fd, in->bytes + in->len, bytes_max + 1 - in->len);
+        if (n < 0 && errno == EINTR) {
+            continue;
+        }
+        if (n < 0) {
+            ctl_complain("%s could not be read: %s.", in->name,
+                         errno == EBADF ? "it is closed" : strerror(errno));
+            return false;
+        }
+        if (n == 0) {
+            return true;
+        }
+        in->len += (size_t)n;
+    }
+    ctl_complain("%s is too large for %s; at most %zu bytes.", in->name, purpose, bytes_max);
+    return false;
+}
+
+bool ctl_input_init(struct ctl_input *in, const char *file, const char *purpose, size_t bytes_max) {
+    *in = (struct ctl_input){ .name = "standard input" };
+    if (file == NULL) {
+        return read_all(in, STDIN_FILENO, purpose, bytes_max);
+    }
+    in->name = ctl_path(file, in->path);
+    int fd = open(in->name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        ctl_complain("%s could not be opened: %s.", in->name, strerror(errno));
+        return false;
+    }
+    bool ok = read_all(in, fd, purpose, bytes_max);
+    (void)close(fd);
+    return ok;
+}
+
+void ctl_input_close(struct ctl_input *in) {
+    ctl_free(in->bytes);
+    in->bytes = NULL;
+    in->len = 0;
+}
