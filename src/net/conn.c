@@ -54,7 +54,7 @@ static void keep_input(struct net_conn *conn, struct span rest) {
 
 static bool takes_input(const struct net_conn *conn) {
     return conn->state == CONN_OPEN && !conn->is_paused && !conn->is_waiting &&
-           !conn->is_detached && !net_conn_is_backlogged(conn);
+           !conn->is_yielding && !conn->is_detached && !net_conn_is_backlogged(conn);
 }
 
 /* What is given away comes without a byte from the peer, who waits for the answer. */
@@ -307,6 +307,11 @@ static void on_poll(uv_poll_t *handle, int status, int events) {
     } else if ((events & UV_WRITABLE) != 0) {
         net_conn_send_kept(conn);
     }
+    if (conn->is_yielding) {
+        conn->is_yielding = false;
+        net_conn_make_ready(conn); /* That runs after all others of this poll. */
+        return;
+    }
     if ((events & UV_READABLE) != 0 && conn->state != CONN_CLOSED) {
         read_some(conn);
     }
@@ -320,9 +325,10 @@ void net_conn_update_events(struct net_conn *conn) {
     }
     bool reads = !conn->is_at_eof;
     if (conn->state == CONN_OPEN) {
-        reads = reads && !conn->is_paused && !conn->is_waiting && !net_conn_is_backlogged(conn);
+        reads = reads && takes_input(conn);
     }
-    int events = (reads ? UV_READABLE : 0) | (conn->output.len > 0 ? UV_WRITABLE : 0);
+    bool writes = conn->output.len > 0 || conn->is_yielding; /* So the next poll wakes it. */
+    int events = (reads ? UV_READABLE : 0) | (writes ? UV_WRITABLE : 0);
     if (events == conn->events) {
         return; /* Starting again would cost a system call. */
     }
@@ -546,6 +552,11 @@ void net_conn_pause(struct net_conn *conn) {
 
 void net_conn_resume(struct net_conn *conn) {
     conn->is_paused = false;
+    net_conn_make_ready(conn);
+}
+
+void net_conn_yield(struct net_conn *conn) {
+    conn->is_yielding = true;
     net_conn_make_ready(conn);
 }
 

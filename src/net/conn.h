@@ -145,6 +145,8 @@ bool net_conn_is_backlogged(const struct net_conn *conn);
 /* Stops and restarts reading, and calls of data. Kept input comes again after a resume. */
 void net_conn_pause(struct net_conn *conn);
 void net_conn_resume(struct net_conn *conn);
+/* A pause that ends by itself: once the loop has served the others, and the socket takes output. */
+void net_conn_yield(struct net_conn *conn);
 
 /* For work that anybody may ask for, and that costs more than the asking: the loop gives it a tenth
  * of its time, one connection after the other. Called in data. False: it is not conn's turn; data

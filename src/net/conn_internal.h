@@ -76,7 +76,8 @@ struct net_conn {
     int events; /* Polled for. */
     enum conn_state state;
     bool is_paused;
-    bool is_waiting; /* For its turn. */
+    bool is_waiting;  /* For its turn. */
+    bool is_yielding; /* net_conn_yield. */
     bool has_turn;
     bool is_ready;   /* In io's ready list. */
     bool is_at_eof;  /* The peer's; nothing more is read. */

@@ -234,6 +234,7 @@ static void start_call(struct grpc *g, struct stream *stream, struct span reques
     }
     stream->call->wire_stream = stream;
     call_run(stream->call, NULL, request);
+    h2_begin_slice(&g->h2, w->now_us);
 }
 
 static void take_message(struct grpc *g, struct stream *stream, struct span message) {
@@ -246,6 +247,7 @@ static void take_message(struct grpc *g, struct stream *stream, struct span mess
     } else if (stream->request.kind == GRPC_REFLECTION) {
         h2_guard_answered(&g->h2.guard);
         answer_reflection(g, stream, message);
+        h2_check_slice(&g->h2);
     } else {
         h2_guard_answered(&g->h2.guard);
         answer_health(g, stream, message);
@@ -451,16 +453,22 @@ static const struct wire wire = {
 
 /* ---- Life ---- */
 
+static void begin_work(struct grpc *g) {
+    struct rpc_worker *w = g->link.session.worker;
+    w->now_us = clock_mono_us();
+    h2_begin_slice(&g->h2, w->now_us);
+}
+
 static size_t on_data(struct net_conn *conn, struct span input) {
     struct grpc *g = net_conn_user(conn);
-    g->link.session.worker->now_us = clock_mono_us();
+    begin_work(g);
     return h2_input(&g->h2, input);
 }
 
 static void on_ready(struct net_conn *conn) {
     struct grpc *g = net_conn_user(conn);
     if (g->h2.news != NULL) {
-        g->link.session.worker->now_us = clock_mono_us();
+        begin_work(g);
     }
     h2_work(&g->h2);
 }

@@ -5,6 +5,7 @@
 
 #include <utlist.h>
 
+#include "base/clock.h"
 #include "net/conn_internal.h"
 
 /* The streams' windows bound what is kept. This one only must not slow them. */
@@ -13,8 +14,9 @@
 #define UNSENT_BYTES_TRUSTED ((size_t)1024 * 1024)
 #define UNSENT_BYTES_STRANGER ((size_t)8 * 1024)
 /* Frames are worked on when so many bytes of them are together. For strangers that is a turn. */
-#define BATCH_BYTES_TRUSTED ((size_t)16 * 1024)
-#define BATCH_BYTES_STRANGER ((size_t)256)
+#define BATCH_BYTES ((size_t)256)
+/* About what a few calls take. */
+#define SLICE_US 30u
 
 static uint64_t now_of(const struct h2 *h2) {
     return net_io_now_ms(h2->conn->io);
@@ -333,6 +335,20 @@ static bool takes_output(const struct h2 *h2) {
     return net_conn_is_open(h2->conn) && !net_conn_is_backlogged(h2->conn);
 }
 
+static bool goes_on(const struct h2 *h2) {
+    return takes_output(h2) && !h2->conn->is_yielding;
+}
+
+void h2_begin_slice(struct h2 *h2, uint64_t now_us) {
+    h2->slice_at_us = now_us;
+}
+
+void h2_check_slice(const struct h2 *h2) {
+    if (h2->guard.is_trusted && clock_mono_us() >= h2->slice_at_us + SLICE_US) {
+        net_conn_yield(h2->conn);
+    }
+}
+
 static void send_frames(struct h2 *h2) {
     let_bodies_in(h2);
     for (ssize_t len = 1; len > 0 && takes_output(h2);) {
@@ -348,7 +364,7 @@ static void send_frames(struct h2 *h2) {
 
 static bool takes_news(const struct h2 *h2) {
     size_t unsent_max = h2->guard.is_trusted ? UNSENT_BYTES_TRUSTED : UNSENT_BYTES_STRANGER;
-    return h2->news != NULL && h2->unsent_len < unsent_max && takes_output(h2);
+    return h2->news != NULL && h2->unsent_len < unsent_max && goes_on(h2);
 }
 
 void h2_work(struct h2 *h2) {
@@ -370,9 +386,8 @@ void h2_work(struct h2 *h2) {
 /* Takes some whole frames off *in. AGAIN when it has no more; after other errors the connection ends. */
 static RC read_frames(struct h2 *h2, struct reader *in, const char **why) {
     const struct reader all = *in;
-    size_t batch_bytes = h2->guard.is_trusted ? BATCH_BYTES_TRUSTED : BATCH_BYTES_STRANGER;
     struct rc rc = OK;
-    while (rc.err == E_OK && all.len - in->len < batch_bytes) {
+    while (rc.err == E_OK && all.len - in->len < BATCH_BYTES) {
         rc = h2_guard_pass(&h2->guard, in, why);
     }
     if (rc.err != E_OK && rc.err != E_AGAIN) {
@@ -391,7 +406,7 @@ size_t h2_input(struct h2 *h2, struct span input) {
     struct reader in = { input.ptr, input.len };
     const bool takes_turns = !h2->guard.is_trusted;
     struct rc rc = OK;
-    while (rc.err == E_OK && in.len > 0 && takes_output(h2) &&
+    while (rc.err == E_OK && in.len > 0 && goes_on(h2) &&
            (!takes_turns || net_conn_begin_turn(h2->conn))) {
         const char *why = NULL;
         rc = read_frames(h2, &in, &why);
@@ -403,6 +418,8 @@ size_t h2_input(struct h2 *h2, struct span input) {
         if (takes_turns) {
             net_conn_flush(h2->conn);
             net_conn_end_turn(h2->conn);
+        } else if (rc.err == E_OK && in.len > 0) {
+            h2_check_slice(h2);
         }
     }
     return input.len - in.len;

@@ -69,6 +69,7 @@ struct h2 {
     uint32_t waiting_count; /* and how many streams wait for that. */
     size_t unsent_len;      /* Of all streams' out. */
     uint64_t sent_at_ms;    /* Since when none of it has left. */
+    uint64_t slice_at_us;   /* Since when it has kept the loop without making a call. */
     const char *fault;      /* What the peer did that ended the connection; NULL: nothing. */
 };
 
@@ -79,6 +80,11 @@ void h2_close(struct h2 *h2);
 /* For the connection's data and ready (struct net_conn_ops). */
 size_t h2_input(struct h2 *h2, struct span input);
 void h2_work(struct h2 *h2);
+/* A trusted connection lets the loop's others go first when it has worked for a slice of time. Its owner
+ * begins one before h2_input and h2_work and after each call, so that calls are not cut up, and has it checked
+ * after costly answers of another kind. now_us is monotonic. */
+void h2_begin_slice(struct h2 *h2, uint64_t now_us);
+void h2_check_slice(const struct h2 *h2);
 /* Once a second: ends the connection of a peer that keeps a stream waiting past the connection's limits. */
 void h2_tick(struct h2 *h2, uint64_t now_ms);
 /* No new streams; the connection ends with its last one. why is a sentence for the GOAWAY, copied. */

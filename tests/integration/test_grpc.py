@@ -284,6 +284,25 @@ def test_a_flood_ends_its_connection(connect: Connect, app: Wallet, is_admitted:
     assert re.search(text, str(client.end()))
 
 
+@pytest.mark.parametrize("kind", ["frames", "reflection"])
+def test_calls_overtake_a_registered_flood(node: Node, connect: Connect, app: Wallet, kind: str) -> None:
+    """One wallet has one worker, which finds both waiting when it wakes."""
+    caller, flooder = connect(app), connect(app)
+    caller.settle()
+    flooder.settle()
+    flood = h2.flood(flooder, "resets", 400) if kind == "frames" else b"".join(
+        flooder.request(REFLECTION, message(string(4, b"novakms.v1.KmsService")) * 5) for _ in range(40))
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        os.waitpid(node.process.pid, os.WUNTRACED)
+        flooder.send(flood + flooder.request(KMS + "Put", body("Put", key=b"last", value=b"flooder")))
+        caller.send(caller.request(KMS + "Put", body("Put", key=b"last", value=b"caller")))
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    assert flooder.finish(flooder.last).status == caller.finish(caller.last).status == (0, "")
+    assert b"flooder" in caller.call(KMS + "Get", body("Get", key=b"last")).body
+
+
 def test_who_gets_work_done_may_ping_and_cancel(connect: Connect, app: Wallet) -> None:
     client = connect(app)
     for _ in range(40):
