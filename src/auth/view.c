@@ -54,7 +54,10 @@ static struct entry *entry_of(struct auth_node *node) {
 }
 
 static struct entry *entry_find(const struct auth_view *view, const struct wallet *wallet) {
-    return entry_of(auth_table_find(&view->table, wallet));
+    /* A wallet's calls come in runs, and hashing it takes longer than a look at who called last. */
+    struct auth_node *last = view->permitted.head == NULL ? NULL : view->permitted.head->prev;
+    bool is_last = last != NULL && wallet_equal(&last->wallet, wallet);
+    return entry_of(is_last ? last : auth_table_find(&view->table, wallet));
 }
 
 static bool in_range(uint32_t value, uint32_t max) {

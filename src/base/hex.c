@@ -49,13 +49,13 @@ static inline uint64_t split_bytes(uint64_t bytes) {
 }
 
 void hex_encode(struct span in, char *text) {
-    size_t at = 0;
-    for (; in.len - at >= GROUP_CHARS / 2; at += GROUP_CHARS / 2) {
+    const size_t grouped_len = in.len - in.len % (GROUP_CHARS / 2);
+    for (size_t at = 0; at < grouped_len; at += GROUP_CHARS / 2) {
         uint32_t bytes = 0;
         memcpy(&bytes, in.ptr + at, sizeof(bytes));
         store(hex_digits(split_bytes(le32toh(bytes))), text + 2 * at);
     }
-    for (; at < in.len; at++) {
+    for (size_t at = grouped_len; at < in.len; at++) {
         uint64_t digits = hex_digits(split_bytes(in.ptr[at]));
         text[2 * at] = (char)(digits & 0x7f);
         text[2 * at + 1] = (char)(digits >> 8 & 0x7f);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Replicas compare sums, so the hash has a fixed key. It finds faults of the protocol between nodes
  * that trust each other; it is no defence against somebody who makes collisions. */
+#include <endian.h>
+
 #include "store/state.h"
 
 /* A bijection of 64 bits in which every bit of the input moves every bit of the output: two rounds
@@ -15,10 +17,8 @@ struct store_digest digest_of(const struct record *r, const uint8_t *writer) {
     const struct siphash_key fixed = { UINT64_C(0x4e6f7661204b4d53), UINT64_C(0x6469676573742031) };
     uint64_t key_hash = siphash(&fixed, record_key(r));
     uint64_t halves[2] = { 0 };
-    for (size_t i = 0; i < STORE_WRITER_BYTES; i++) {
-        halves[i / 8] = halves[i / 8] << 8 | writer[i];
-    }
-    uint64_t stamp_hash = mix(mix(mix(r->hlc) ^ halves[0]) + halves[1]);
+    memcpy(halves, writer, STORE_WRITER_BYTES);
+    uint64_t stamp_hash = mix(mix(mix(r->hlc) ^ be64toh(halves[0])) + be64toh(halves[1]));
     return (struct store_digest){ .low = mix(key_hash ^ stamp_hash),
                                   .high = mix(key_hash + 3 * stamp_hash) };
 }

@@ -343,6 +343,18 @@ static struct store_app_digest digest_for(const struct store *s, const struct st
     return out;
 }
 
+/* Members of all releases compare it. The figure is from the first release's digest_of. */
+static void test_digest_stays_the_same(void **state) {
+    (void)state;
+    struct store_cfg cfg = fixture_cfg(1);
+    cfg.writer[9] = 2;
+    struct store *s = NULL;
+    assert_ok(store_init(&s, &cfg));
+    fixture_put(s, "a", "1", 0, NOW);
+    assert_int_equal(store_digest(s, 1).low, UINT64_C(0xe92e170cf5e9beb9));
+    store_close(&s);
+}
+
 /* The digests as they were for a member that has not heard of the latest writes, whoever made them. */
 static void test_digest_of_the_past(void **state) {
     (void)state;
@@ -407,19 +419,13 @@ static void test_stats_follow_each_change(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_list_order),
-        cmocka_unit_test(test_list_errors),
-        cmocka_unit_test(test_list_bounded),
-        cmocka_unit_test(test_list_changes_meanwhile),
-        cmocka_unit_test(test_log_order),
-        cmocka_unit_test(test_log_limits),
-        cmocka_unit_test(test_log_known),
-        cmocka_unit_test(test_log_bounded),
-        cmocka_unit_test(test_log_positions),
-        cmocka_unit_test(test_digest),
-        cmocka_unit_test(test_digests_in_order),
-        cmocka_unit_test(test_digest_of_the_past),
-        cmocka_unit_test(test_stats_follow_each_change),
+        cmocka_unit_test(test_list_order),         cmocka_unit_test(test_list_errors),
+        cmocka_unit_test(test_list_bounded),       cmocka_unit_test(test_list_changes_meanwhile),
+        cmocka_unit_test(test_log_order),          cmocka_unit_test(test_log_limits),
+        cmocka_unit_test(test_log_known),          cmocka_unit_test(test_log_bounded),
+        cmocka_unit_test(test_log_positions),      cmocka_unit_test(test_digest),
+        cmocka_unit_test(test_digests_in_order),   cmocka_unit_test(test_digest_stays_the_same),
+        cmocka_unit_test(test_digest_of_the_past), cmocka_unit_test(test_stats_follow_each_change),
     };
     return cmocka_run_group_tests_name("store_pages", tests, NULL, NULL);
 }

@@ -66,7 +66,7 @@ elseif(NOVA_SANITIZE STREQUAL "")
   target_compile_options(nova_flags INTERFACE
     -O2 -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection
     -fno-strict-overflow -fno-strict-aliasing -fno-delete-null-pointer-checks -fno-common -fPIC
-    -fvisibility=hidden
+    -fvisibility=hidden -fno-plt
     # No path of this machine in the binary: it is the same wherever it is built (tools/production).
     -ffile-prefix-map=${CMAKE_SOURCE_DIR}/= -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
@@ -75,6 +75,13 @@ elseif(NOVA_SANITIZE STREQUAL "")
   if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
     target_compile_options(nova_flags INTERFACE
       -ftrivial-auto-var-init=zero -fzero-call-used-regs=used-gpr)
+    if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+      # gcc would zero locals with `rep stos`, which takes longer to start than memset to finish.
+      target_compile_options(nova_flags INTERFACE -mstringop-strategy=libcall)
+    endif()
+    set(NOVA_CAN_LTO ON)
+    target_link_options(nova_flags INTERFACE
+      $<IF:$<BOOL:$<TARGET_PROPERTY:NOVA_LTO>>,-flto=auto,-fno-lto>)
   else()
     target_compile_options(nova_flags INTERFACE -ftrivial-auto-var-init=pattern)
   endif()
@@ -102,3 +109,18 @@ if(NOVA_FUZZ)
   # Coverage for libFuzzer in every room; only the fuzz targets link its driver.
   target_compile_options(nova_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
+
+# nova_optimize_together(<program> <library>...): link-time optimization, in gcc's release build. The
+# libraries keep their ordinary code too, which the other programs link: that is much sooner done.
+function(nova_optimize_together program)
+  if(NOT NOVA_CAN_LTO)
+    return()
+  endif()
+  foreach(library ${ARGN})
+    target_compile_options(${library} PRIVATE -flto -ffat-lto-objects
+      --param=max-inline-insns-auto=100 --param=inline-unit-growth=100)
+  endforeach()
+  set_target_properties(${program} PROPERTIES NOVA_LTO ON)
+  # The code is made at the link, which so needs the hardening too.
+  target_link_options(${program} PRIVATE $<TARGET_PROPERTY:nova_flags,INTERFACE_COMPILE_OPTIONS>)
+endfunction()
