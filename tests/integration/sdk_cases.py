@@ -84,7 +84,8 @@ def call_ctl_batch(node: harness.Node, kind: str, r: Any) -> Any:
                stdin=json.dumps(items).encode())
     if "error" in told:
         return failure(told)
-    return {"response": {"items": [{"status": failure(i)} if "error" in i else i for i in told["items"]]}}
+    results = [{"status": failure(item)} if "error" in item else item for item in told["items"]]
+    return {"response": {"items": results}}
 
 
 def call_ctl(node: harness.Node, method: str, r: Any) -> Any:

@@ -292,6 +292,7 @@ def test_calls_overtake_a_registered_flood(node: Node, connect: Connect, app: Wa
     flooder.settle()
     flood = h2.flood(flooder, "resets", 400) if kind == "frames" else b"".join(
         flooder.request(REFLECTION, message(string(4, b"novakms.v1.KmsService")) * 5) for _ in range(40))
+    assert node.process is not None
     node.process.send_signal(signal.SIGSTOP)
     try:
         os.waitpid(node.process.pid, os.WUNTRACED)
