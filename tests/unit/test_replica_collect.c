@@ -307,6 +307,19 @@ static void test_drops_what_counts_as_known(void **state) {
     pair_close(&p);
 }
 
+/* a was out of the registry between two of its reads: only its new instance id tells of that. */
+static void test_drops_after_an_absence_it_never_saw(void **state) {
+    (void)state;
+    struct pair p;
+    open_apart(&p);
+    shorten(&p.b);
+    struct replica_member members[] = { member_of(&p.a), member_of(&p.b) };
+    members[0].instance_id = 77;
+    assert_ok(replica_set_members(p.a.replica, &members[0], members, 2, &world));
+    assert_int_equal(pull(&p.a, &p.b), REPLICA_RESET);
+    pair_close(&p);
+}
+
 /* a was listed all the time, but held another master secret. It has its data back, as they were. */
 static void test_drops_what_was_set_aside(void **state) {
     (void)state;
@@ -396,6 +409,7 @@ int main(void) {
         cmocka_unit_test(test_a_link_that_was_broken),
         cmocka_unit_test(test_one_that_only_calls),
         cmocka_unit_test(test_drops_what_counts_as_known),
+        cmocka_unit_test(test_drops_after_an_absence_it_never_saw),
         cmocka_unit_test(test_drops_what_was_set_aside),
         cmocka_unit_test(test_keeps_what_is_not_known_yet),
         cmocka_unit_test(test_keeps_what_it_has_while_listed),
