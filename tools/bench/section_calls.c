@@ -52,13 +52,22 @@ RC section_upgraded(struct bench *bench, json_t *out) {
     return bench_with_node(bench, NULL, out, run_upgraded);
 }
 
-static RC run_grpc(struct bench *bench, const struct bench_node *node, json_t *out) {
-    struct contest_side sides[CONTEST_SIDES_MAX] = { node_side(bench, node, "grpc"),
-                                                     node_side(bench, node, "frames") };
-    sides[0].wire = WORKLOAD_GRPC;
+static struct contest_side grpc_side(const struct bench *bench, const struct bench_node *node,
+                                     const char *name) {
+    struct contest_side side = node_side(bench, node, name);
+    side.wire = WORKLOAD_GRPC;
     for (uint32_t i = 0; i < node->wallet_count; i++) {
-        sides[0].load.tls[i] = &node->wallets[i].grpc_tls.conf;
+        side.load.tls[i] = &node->wallets[i].grpc_tls.conf;
     }
+    return side;
+}
+
+static RC run_grpc(struct bench *bench, const struct bench_node *node, json_t *out) {
+    const struct contest_side sides[CONTEST_SIDES_MAX] = {
+        grpc_side(bench, node, "grpc"),
+        bench->other != NULL ? grpc_side(bench, bench->other, "other")
+                             : node_side(bench, node, "frames"),
+    };
     return contest_run(bench, sides, out);
 }
 
