@@ -28,6 +28,9 @@ add_executable(nova-kms main.c)
 target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
 target_link_libraries(nova-kms PRIVATE node nova_warnings)
 nova_accelerate(nova-kms)
+# The rooms that every call goes through. None with development code: tools/production looks for that by
+# its functions' names, which inlining would hide.
+nova_optimize_together(nova-kms base crypto wire store auth keys net rpc service)
 target_link_options(nova-kms PRIVATE -pie)
 install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
 install(FILES node/nova-kms.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT node)

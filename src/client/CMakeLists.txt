@@ -42,7 +42,8 @@ list(TRANSFORM room_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
 add_custom_command(OUTPUT ${archive}
   COMMAND ${CMAKE_LINKER} -r -o novakms.o $<TARGET_OBJECTS:client> $<TARGET_OBJECTS:novakms_stubs>
     --start-group ${room_files} $<TARGET_FILE:nanopb::protobuf-nanopb-static> --end-group
-  COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbols=${symbols} novakms.o
+  COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbols=${symbols}
+    --remove-section=.gnu.lto_* --remove-section=.gnu.debuglto_* novakms.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${archive}
   COMMAND ${CMAKE_AR} rcs ${archive} novakms.o
   DEPENDS client novakms_stubs ${rooms} ${symbols}

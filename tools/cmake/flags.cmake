@@ -79,6 +79,9 @@ elseif(NOVA_SANITIZE STREQUAL "")
       # gcc would zero locals with `rep stos`, which takes longer to start than memset to finish.
       target_compile_options(nova_flags INTERFACE -mstringop-strategy=libcall)
     endif()
+    set(NOVA_CAN_LTO ON)
+    target_link_options(nova_flags INTERFACE
+      $<IF:$<BOOL:$<TARGET_PROPERTY:NOVA_LTO>>,-flto=auto,-fno-lto>)
   else()
     target_compile_options(nova_flags INTERFACE -ftrivial-auto-var-init=pattern)
   endif()
@@ -106,3 +109,18 @@ if(NOVA_FUZZ)
   # Coverage for libFuzzer in every room; only the fuzz targets link its driver.
   target_compile_options(nova_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
+
+# nova_optimize_together(<program> <library>...): link-time optimization, in gcc's release build. The
+# libraries keep their ordinary code too, which the other programs link: that is much sooner done.
+function(nova_optimize_together program)
+  if(NOT NOVA_CAN_LTO)
+    return()
+  endif()
+  foreach(library ${ARGN})
+    target_compile_options(${library} PRIVATE -flto -ffat-lto-objects
+      --param=max-inline-insns-auto=100 --param=inline-unit-growth=100)
+  endforeach()
+  set_target_properties(${program} PROPERTIES NOVA_LTO ON)
+  # The code is made at the link, which so needs the hardening too.
+  target_link_options(${program} PRIVATE $<TARGET_PROPERTY:nova_flags,INTERFACE_COMPILE_OPTIONS>)
+endfunction()
