@@ -442,6 +442,9 @@ RC net_conn_init(struct net_conn **out, const struct net_conn_cfg *cfg) {
 }
 
 static void free_conn(struct net_conn *conn) {
+    if (conn->io->round.next == conn) {
+        conn->io->round.next = conn->next;
+    }
     DL_DELETE(conn->io->conns, conn);
     tls_close(&conn->tls);
     tls_close(&conn->carrier);

@@ -22,12 +22,21 @@
 /* Turns of a loop that closing what is left may take; each callback chain is a few long. */
 #define CLOSE_TURNS_MAX 100
 
+/* Each NET_TICK_MS all connections' times are looked at, a few at once. */
+struct net_round {
+    struct net_conn *next; /* NULL: it is over. */
+    uint64_t began_at_ms;
+    uint64_t step_at_ms;  /* When the last few were. */
+    uint64_t owner_at_ms; /* When the last round began that called owner_tick. */
+};
+
 struct net_io {
     uv_loop_t *loop;
     struct net_budget *budget;
     struct net_traffic traffic;
     uv_prepare_t prepare; /* Before the loop sleeps: deferred work. */
-    uv_timer_t tick;      /* Timeouts; runs while there are connections. */
+    uv_timer_t tick;      /* For round. */
+    struct net_round round;
     struct net_conn *conns;
     struct net_conn *ready_first; /* With deferred work, in order. */
     struct net_conn *ready_last;
@@ -69,6 +78,7 @@ struct net_conn {
     /* The server's record of the connection, whatever protocol speaks over it. */
     void *owner;
     void (*owner_closed)(struct net_conn *conn);
+    void (*owner_tick)(struct net_conn *conn, uint64_t now_ms); /* Once a second. May be NULL. */
     void (*given_cb)(struct net_conn *conn); /* Of net_conn_give; NULL before it. */
     struct tls *tls;
     struct tls *carrier; /* Around tls; NULL: its bytes are the socket's. */

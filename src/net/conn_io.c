@@ -6,6 +6,10 @@
 #include "base/secret.h"
 #include "net/conn_internal.h"
 
+/* Ten thousand at once would hold up the calls for milliseconds: none of them is in a cache. */
+#define ROUND_CONNS_PER_MS 128u
+#define OWNER_TICK_MS 1000u
+
 static void on_prepare(uv_prepare_t *handle) {
     struct net_io *io = handle->data;
     while (io->ready_first != NULL) {
@@ -21,14 +25,41 @@ static void on_prepare(uv_prepare_t *handle) {
     uv_unref((uv_handle_t *)handle);
 }
 
+static void begin_round(struct net_io *io, uint64_t now_ms) {
+    struct net_round *round = &io->round;
+    round->next = io->conns;
+    round->began_at_ms = now_ms;
+    round->step_at_ms = now_ms - 1;
+    if (now_ms - round->owner_at_ms >= OWNER_TICK_MS) {
+        round->owner_at_ms = now_ms;
+    }
+}
+
+/* A busy loop comes here seldom, and makes up for it: the pace is the clock's. */
+static void step_round(struct net_round *round, uint64_t now_ms) {
+    const bool is_owners = round->owner_at_ms == round->began_at_ms;
+    const uint64_t count = (now_ms - round->step_at_ms) * ROUND_CONNS_PER_MS;
+    round->step_at_ms = now_ms;
+    for (uint64_t i = 0; i < count && round->next != NULL; i++) {
+        struct net_conn *conn = round->next;
+        round->next = conn->next;
+        net_conn_check_time(conn, now_ms);
+        if (is_owners && conn->owner_tick != NULL) {
+            conn->owner_tick(conn, now_ms);
+        }
+    }
+}
+
 static void on_tick(uv_timer_t *handle) {
     struct net_io *io = handle->data;
-    uint64_t now_ms = uv_now(io->loop);
-    struct net_conn *next = NULL;
-    for (struct net_conn *conn = io->conns; conn != NULL; conn = next) {
-        next = conn->next; /* Closing does not unlink before the loop's next turn. */
-        net_conn_check_time(conn, now_ms);
+    const uint64_t now_ms = uv_now(io->loop);
+    if (io->round.next == NULL) {
+        begin_round(io, now_ms);
     }
+    step_round(&io->round, now_ms);
+    const uint64_t took_ms = now_ms - io->round.began_at_ms;
+    const bool rests = io->round.next == NULL && took_ms < NET_TICK_MS;
+    (void)uv_timer_start(handle, on_tick, rests ? NET_TICK_MS - took_ms : 1, 0);
 }
 
 void net_conn_make_ready(struct net_conn *conn) {
@@ -82,7 +113,8 @@ RC net_io_init(struct net_io **out, uv_loop_t *loop, struct net_budget *budget) 
     uv_unref((uv_handle_t *)&io->prepare);
     uv_unref((uv_handle_t *)&io->tick);
     uv_unref((uv_handle_t *)&io->turns);
-    (void)uv_timer_start(&io->tick, on_tick, NET_TICK_MS, NET_TICK_MS);
+    io->round.owner_at_ms = uv_now(loop);
+    (void)uv_timer_start(&io->tick, on_tick, NET_TICK_MS, 0);
     *out = io;
     return OK;
 }

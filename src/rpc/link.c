@@ -50,6 +50,21 @@ static void on_owner_closed(struct net_conn *conn) {
     links_check_drained(w);
 }
 
+/* Identities that have ended, and what its protocol times. */
+static void on_owner_tick(struct net_conn *conn, uint64_t now_ms) {
+    struct link *link = conn->owner;
+    struct rpc_session *s = &link->session;
+    if (link->protocol->tick != NULL) {
+        link->protocol->tick(link, now_ms);
+    }
+    if (link->identity_until_ms == 0 || now_ms < link->identity_until_ms) {
+        return;
+    }
+    status_set(&s->worker->why, STATUS_UNAUTHENTICATED, "%s",
+               "the certificate's binding has ended; connect with a new one");
+    s->wire->leave(s, &s->worker->why);
+}
+
 static struct net_conn_limits limits_of(const struct link *link) {
     const struct rpc_server_cfg *cfg = &link->session.worker->server->cfg;
     bool is_known = link->session.has_wallet || link->door != LINK_TLS;
@@ -86,6 +101,7 @@ static RC start_conn(struct link *link) {
     TRY(net_conn_init(&link->session.conn, &cfg));
     link->session.conn->owner = link;
     link->session.conn->owner_closed = on_owner_closed;
+    link->session.conn->owner_tick = on_owner_tick;
     DL_PREPEND(w->links, link);
     give_bytes_back(link);
     return OK;
@@ -110,19 +126,6 @@ void link_arrive(void *arg) {
 void link_drain(struct link *link) {
     struct rpc_session *s = &link->session;
     status_set(&s->worker->why, STATUS_OK, "%s", "the node is stopping");
-    s->wire->leave(s, &s->worker->why);
-}
-
-void link_check_time(struct link *link, uint64_t now_ms) {
-    struct rpc_session *s = &link->session;
-    if (link->protocol->tick != NULL) {
-        link->protocol->tick(link, now_ms);
-    }
-    if (link->identity_until_ms == 0 || now_ms < link->identity_until_ms) {
-        return;
-    }
-    status_set(&s->worker->why, STATUS_UNAUTHENTICATED, "%s",
-               "the certificate's binding has ended; connect with a new one");
     s->wire->leave(s, &s->worker->why);
 }
 

@@ -54,8 +54,6 @@ struct link {
 
 /* Mail: begins to serve what the handshake pool made. */
 void link_arrive(void *arg);
-/* Once a second: identities that ended, and what its protocol times. */
-void link_check_time(struct link *link, uint64_t now_ms);
 void link_drain(struct link *link);
 /* After a connection of the worker is gone, and when it begins to drain. */
 void links_check_drained(struct rpc_worker *w);

@@ -6,21 +6,11 @@
 #include "net/thread.h"
 #include "rpc/shared.h"
 
-static void on_tick(uv_timer_t *timer) {
-    struct rpc_worker *w = timer->data;
-    uint64_t now_ms = uv_now(&w->thread.loop);
-    for (struct link *link = w->links; link != NULL; link = link->next) {
-        link_check_time(link, now_ms);
-    }
-}
-
 static RC init_handles(struct rpc_worker *w) {
     TRY(net_thread_init(&w->thread));
     (void)uv_timer_init(&w->thread.loop, &w->deadline_timer);
-    (void)uv_timer_init(&w->thread.loop, &w->tick);
     (void)uv_timer_init(&w->thread.loop, &w->drain_timer);
     w->deadline_timer.data = w;
-    w->tick.data = w;
     w->drain_timer.data = w;
     w->deadline_set_ms = UINT64_MAX;
     return OK;
@@ -52,7 +42,6 @@ RC worker_init(struct rpc_worker **out, struct rpc_server *server, uint32_t idx)
 static void run(void *arg) {
     struct rpc_worker *w = arg;
     thread_begin(is_plain(w) ? "kms-plain" : "kms-worker", w->idx, THREAD_PROMPT);
-    (void)uv_timer_start(&w->tick, on_tick, SESSION_TICK_MS, SESSION_TICK_MS);
     (void)uv_run(&w->thread.loop, UV_RUN_DEFAULT);
 }
 
@@ -71,7 +60,6 @@ static void close_loop(struct rpc_worker *w) {
         net_io_close(w->io, NULL, NULL);
     }
     uv_close((uv_handle_t *)&w->deadline_timer, NULL);
-    uv_close((uv_handle_t *)&w->tick, NULL);
     uv_close((uv_handle_t *)&w->drain_timer, NULL);
     if (!net_thread_close(&w->thread)) {
         LOG(WARN, "net.worker", "idx=%u handles of a service are still open", w->idx);

@@ -9,7 +9,6 @@
 
 #define CALL_POOL_MAX 512u      /* Ended calls that a worker keeps for the next ones. */
 #define CALLS_RESUME_COUNT 192u /* In flight, when a connection at the limit is read again. */
-#define SESSION_TICK_MS 1000u
 
 struct rpc_worker {
     struct rpc_server *server;
@@ -24,7 +23,6 @@ struct rpc_worker {
     struct deadlines deadlines;
     uv_timer_t deadline_timer; /* At the first deadline. */
     uint64_t deadline_set_ms;  /* What the timer is set to; UINT64_MAX: stopped. */
-    uv_timer_t tick;
     uv_timer_t drain_timer;
     bool is_draining;
     bool is_drained;
