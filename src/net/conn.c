@@ -14,6 +14,7 @@
 
 #include "base/secret.h"
 #include "net/conn_internal.h"
+#include "net/thread.h"
 
 /* Work that was deferred does not outlive the connection. */
 static void unlink_ready(struct net_conn *conn) {
@@ -164,6 +165,7 @@ static bool shake_hands(struct net_conn *conn, struct tls_io *step) {
     struct rc rc = tls_handshake(conn->tls, step);
     net_conn_send(conn, writer_span(&step->out));
     step->out.len = 0;
+    thread_give_way();
     if (conn->state != CONN_HANDSHAKE) {
         return false;
     }

@@ -7,14 +7,18 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "net/conn_internal.h"
 
-/* A background thread gets a tenth of a busy CPU. With more, workers that wake wait behind it; with less,
+/* A background thread gets a sixth of a busy CPU. With more, workers that wake wait behind it; with less,
  * newcomers time out on a machine that has other work (docs/performance.md). */
-#define BACKGROUND_NICE 10
+#define BACKGROUND_NICE 7
 #define PROMPT_SLICE_NS 100000u
+#define BACKGROUND_SLICE_NS 200000u /* About a step of a handshake. */
+
+static _Thread_local bool is_background;
 
 /* sched(7), sched_setattr(2); glibc declares it from 2.41 on. */
 struct scheduling {
@@ -31,11 +35,11 @@ struct scheduling {
 /* From Linux 6.12 on, a thread that asks for short slices is run soon after it wakes, also when a
  * background thread is in the middle of its own slice; its share of the CPU stays the same. Older
  * kernels run what wakes before what is nice, without being asked. */
-static void ask_short_slices(void) {
+static void ask_slices(uint32_t policy, uint64_t slice_ns) {
     struct scheduling s = { .size = sizeof(s),
-                            .policy = SCHED_OTHER,
+                            .policy = policy,
                             .nice = getpriority(PRIO_PROCESS, 0),
-                            .runtime_ns = PROMPT_SLICE_NS };
+                            .runtime_ns = slice_ns };
     (void)syscall(SYS_sched_setattr, 0, &s, 0);
 }
 
@@ -44,6 +48,16 @@ static void step_back(void) {
     id_t thread = (id_t)syscall(SYS_gettid); /* Linux's nice value is each thread's own. */
     (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &none); /* Preempts nobody. */
     (void)setpriority(PRIO_PROCESS, thread, getpriority(PRIO_PROCESS, thread) + BACKGROUND_NICE);
+    is_background = true;
+}
+
+/* Linux sees that a slice is over when it adds up the thread's CPU time. Not sched_yield: that gives up the
+ * rest of a slice each time, and left a quarter of the handshakes on a busy machine. */
+void thread_give_way(void) {
+    if (is_background) {
+        struct timespec used = { 0 };
+        (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    }
 }
 
 void thread_begin(const char *name, uint32_t idx, enum thread_kind kind) {
@@ -52,10 +66,11 @@ void thread_begin(const char *name, uint32_t idx, enum thread_kind kind) {
     (void)pthread_setname_np(pthread_self(), text);
     switch (kind) {
     case THREAD_PROMPT:
-        ask_short_slices();
+        ask_slices(SCHED_OTHER, PROMPT_SLICE_NS);
         break;
     case THREAD_BACKGROUND:
         step_back();
+        ask_slices(SCHED_BATCH, BACKGROUND_SLICE_NS);
         break;
     }
 }

@@ -14,6 +14,9 @@ enum thread_kind {
 };
 /* Names the calling thread and tells the scheduler its kind, as far as that is permitted. */
 void thread_begin(const char *name, uint32_t idx, enum thread_kind kind);
+/* After a costly step a background thread whose slice is over lets those run that wait for its CPU, and
+ * not only at the scheduler's next tick, milliseconds away. Does nothing on other threads. */
+void thread_give_way(void);
 
 /* Embedded. One thread makes, starts, stops and closes it; the loop's handles are for its own. */
 struct net_thread {
