@@ -22,7 +22,7 @@ static const char usage[] =
     "                    when asked for, peers (Redis and gRPC's own server), comeback, soak,\n"
     "                    bulk, remote; may be repeated\n"
     "  --loads PATTERN   of the calls only those like Get_50x16 or '*_1x1' (default: all)\n"
-    "  --against PATH    another nova-kms, which takes turns with it in calls, grpc and handshakes\n"
+    "  --against PATH    another nova-kms, which takes turns with it in calls, grpc, handshakes\n"
     "  --clients N       that come back at once, 2 to 16000 (default 10000)\n"
     "  --connections N   clients of soak and remote, 1 to 512 (default 64)\n"
     "  --bytes N         what bulk sends over bare TLS (default 67108864)\n"

@@ -85,7 +85,9 @@ static enum ctl_exit run_put(const struct ctl_options *o, struct novakms *client
         .key = key, .value = value, .ttl_ms = o->ttl_ms, .durability = o->durability
     };
     RESULT result = NULL;
-    if ((o->only_new ? novakms_put_new : novakms_put)(client, &args, &result) != NOVAKMS_OK) {
+    enum novakms_code called =
+        o->only_new ? novakms_put_new(client, &args, &result) : novakms_put(client, &args, &result);
+    if (called != NOVAKMS_OK) {
         return ctl_report(result);
     }
     if (!o->json) {
@@ -127,8 +129,8 @@ static enum ctl_exit run_get(const struct ctl_options *o, struct novakms *client
     }
     const struct novakms_get_args args = { .key = key };
     RESULT result = NULL;
-    enum novakms_code called =
-        (o->proven_absence ? novakms_get_proven : novakms_get)(client, &args, &result);
+    enum novakms_code called = o->proven_absence ? novakms_get_proven(client, &args, &result)
+                                                 : novakms_get(client, &args, &result);
     if (called == NOVAKMS_NOT_FOUND) {
         char shown[KEY_SHOWN_BYTES];
         text_copy(o->operands[0], shown, sizeof(shown));
