@@ -499,8 +499,9 @@ def test_no_signal_ends_a_node_by_accident(tmp_path):
         for number in numbers:
             node.process.send_signal(number)
             conn.call("WhoAmI")
-        harness.eventually("all are logged", lambda: all(
-            "signal=%d " % number in node.output() for number in numbers[:6]))
+            # One at a time: ThreadSanitizer nests handlers, and libuv then deadlocks.
+            if number in numbers[:6]:
+                harness.eventually("it is logged", lambda: "signal=%d " % number in node.output())
         conn.call("WhoAmI")
     node.stop()
 
