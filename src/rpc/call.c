@@ -115,7 +115,12 @@ bool call_pack_details(const struct rpc_error_details *details, novakms_v1_Error
     }
     *out = (novakms_v1_ErrorDetails){ .retry_after_ms = details->retry_after_ms,
                                       .may_miss = details->may_miss,
-                                      .has_stamp = details->has_stamp };
+                                      .has_stamp = details->has_stamp,
+                                      .has_version = details->has_version };
+    if (details->has_version) {
+        out->version.hlc = details->version_hlc;
+        memcpy(out->version.writer, details->version_writer, sizeof(out->version.writer));
+    }
     if (details->has_stamp) {
         out->stamp.hlc = details->stamp_hlc;
         memcpy(out->stamp.writer, details->stamp_writer, sizeof(out->stamp.writer));

@@ -112,6 +112,8 @@ struct rpc_outcome {
     bool may_miss;
     bool has_stamp;
     novakms_v1_Stamp stamp;
+    bool has_version;
+    novakms_v1_Stamp version;
 };
 
 /* Inside a closure: how its call went. Lent for that run. NULL outside of one. */

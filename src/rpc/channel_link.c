@@ -195,6 +195,8 @@ static void on_response(struct channel_link *link, const struct frame *frame) {
         outcome.may_miss = response->details.may_miss;
         outcome.has_stamp = response->details.has_stamp;
         outcome.stamp = response->details.stamp;
+        outcome.has_version = response->details.has_version;
+        outcome.version = response->details.version;
     }
     channel_end_call(c, call, &outcome);
 }

@@ -196,6 +196,9 @@ struct rpc_error_details {
     uint64_t stamp_hlc;
     uint8_t stamp_writer[16];
     bool may_miss;
+    bool has_version; /* A condition failed, and the key has this version. */
+    uint64_t version_hlc;
+    uint8_t version_writer[16];
 };
 
 /* Ends the call with an error. details may be NULL. */

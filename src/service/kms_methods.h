@@ -107,6 +107,9 @@ struct service_call {
     X(batch_derive, BatchDeriveRequest, BatchDeriveResponse, batch_derive_response) \
     X(batch_get, BatchGetRequest, BatchGetResponse, batch_get_response)             \
     X(batch_put, BatchPutRequest, BatchPutResponse, batch_put_response)             \
+    X(put_if, PutIfRequest, PutIfResponse, put_if_response)                         \
+    X(delete_if, DeleteIfRequest, DeleteIfResponse, delete_if_response)             \
+    X(get_latest, GetLatestRequest, GetLatestResponse, get_latest_response)         \
     X(who_am_i, WhoAmIRequest, WhoAmIResponse, who_am_iresponse)
 
 #define SERVICE_METHOD_DECLARE(name, request, response, response_name)                            \

@@ -643,7 +643,7 @@ const ProtobufCMessageDescriptor novakms__v1__response__descriptor =
   (ProtobufCMessageInit) novakms__v1__response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__error_details__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__error_details__field_descriptors[4] =
 {
   {
     "retry_after_ms",
@@ -681,16 +681,29 @@ static const ProtobufCFieldDescriptor novakms__v1__error_details__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ErrorDetails, version),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__error_details__field_indices_by_name[] = {
   2,   /* field[2] = may_miss */
   0,   /* field[0] = retry_after_ms */
   1,   /* field[1] = stamp */
+  3,   /* field[3] = version */
 };
 static const ProtobufCIntRange novakms__v1__error_details__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__error_details__descriptor =
 {
@@ -700,7 +713,7 @@ const ProtobufCMessageDescriptor novakms__v1__error_details__descriptor =
   "Novakms__V1__ErrorDetails",
   "novakms.v1",
   sizeof(Novakms__V1__ErrorDetails),
-  3,
+  4,
   novakms__v1__error_details__field_descriptors,
   novakms__v1__error_details__field_indices_by_name,
   1,  novakms__v1__error_details__number_ranges,

@@ -130,10 +130,14 @@ struct  Novakms__V1__ErrorDetails
    * The answer may miss the write whose stamp the request showed (see Stamp in kms.proto).
    */
   protobuf_c_boolean may_miss;
+  /*
+   * With a failed condition: the key's current version. Absent when the key holds no value.
+   */
+  Novakms__V1__Stamp *version;
 };
 #define NOVAKMS__V1__ERROR_DETAILS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__error_details__descriptor) \
-    , 0, NULL, 0 }
+    , 0, NULL, 0, NULL }
 
 
 /*

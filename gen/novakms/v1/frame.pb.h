@@ -39,6 +39,9 @@ typedef struct _novakms_v1_ErrorDetails {
     novakms_v1_Stamp stamp;
     /* The answer may miss the write whose stamp the request showed (see Stamp in kms.proto). */
     bool may_miss;
+    /* With a failed condition: the key's current version. Absent when the key holds no value. */
+    bool has_version;
+    novakms_v1_Stamp version;
 } novakms_v1_ErrorDetails;
 
 typedef PB_BYTES_ARRAY_T(256) novakms_v1_Response_message_t;
@@ -113,7 +116,7 @@ extern "C" {
 #define novakms_v1_FrameHeader_init_default      {0, {novakms_v1_Request_init_default}}
 #define novakms_v1_Request_init_default          {0, {0, {0}}, 0}
 #define novakms_v1_Response_init_default         {0, 0, {0, {0}}, false, novakms_v1_ErrorDetails_init_default}
-#define novakms_v1_ErrorDetails_init_default     {0, false, novakms_v1_Stamp_init_default, 0}
+#define novakms_v1_ErrorDetails_init_default     {0, false, novakms_v1_Stamp_init_default, 0, false, novakms_v1_Stamp_init_default}
 #define novakms_v1_Stamp_init_default            {0, {0}}
 #define novakms_v1_Cancel_init_default           {0}
 #define novakms_v1_Ping_init_default             {0, 0}
@@ -122,7 +125,7 @@ extern "C" {
 #define novakms_v1_FrameHeader_init_zero         {0, {novakms_v1_Request_init_zero}}
 #define novakms_v1_Request_init_zero             {0, {0, {0}}, 0}
 #define novakms_v1_Response_init_zero            {0, 0, {0, {0}}, false, novakms_v1_ErrorDetails_init_zero}
-#define novakms_v1_ErrorDetails_init_zero        {0, false, novakms_v1_Stamp_init_zero, 0}
+#define novakms_v1_ErrorDetails_init_zero        {0, false, novakms_v1_Stamp_init_zero, 0, false, novakms_v1_Stamp_init_zero}
 #define novakms_v1_Stamp_init_zero               {0, {0}}
 #define novakms_v1_Cancel_init_zero              {0}
 #define novakms_v1_Ping_init_zero                {0, 0}
@@ -138,6 +141,7 @@ extern "C" {
 #define novakms_v1_ErrorDetails_retry_after_ms_tag 1
 #define novakms_v1_ErrorDetails_stamp_tag        2
 #define novakms_v1_ErrorDetails_may_miss_tag     3
+#define novakms_v1_ErrorDetails_version_tag      4
 #define novakms_v1_Response_call_id_tag          1
 #define novakms_v1_Response_status_tag           2
 #define novakms_v1_Response_message_tag          3
@@ -192,10 +196,12 @@ X(a, STATIC,   OPTIONAL, MESSAGE,  details,           4)
 #define novakms_v1_ErrorDetails_FIELDLIST(X, a) \
 X(a, STATIC,   SINGULAR, UINT32,   retry_after_ms,    1) \
 X(a, STATIC,   OPTIONAL, MESSAGE,  stamp,             2) \
-X(a, STATIC,   SINGULAR, BOOL,     may_miss,          3)
+X(a, STATIC,   SINGULAR, BOOL,     may_miss,          3) \
+X(a, STATIC,   OPTIONAL, MESSAGE,  version,           4)
 #define novakms_v1_ErrorDetails_CALLBACK NULL
 #define novakms_v1_ErrorDetails_DEFAULT NULL
 #define novakms_v1_ErrorDetails_stamp_MSGTYPE novakms_v1_Stamp
+#define novakms_v1_ErrorDetails_version_MSGTYPE novakms_v1_Stamp
 
 #define novakms_v1_Stamp_FIELDLIST(X, a) \
 X(a, STATIC,   SINGULAR, FIXED64,  hlc,               1) \
@@ -252,12 +258,12 @@ extern const pb_msgdesc_t novakms_v1_TlsBinding_msg;
 
 /* Maximum encoded size of messages (where known) */
 #define novakms_v1_Cancel_size                   11
-#define novakms_v1_ErrorDetails_size             37
-#define novakms_v1_FrameHeader_size              318
+#define novakms_v1_ErrorDetails_size             66
+#define novakms_v1_FrameHeader_size              347
 #define novakms_v1_Goaway_size                   276
 #define novakms_v1_Ping_size                     11
 #define novakms_v1_Request_size                  115
-#define novakms_v1_Response_size                 315
+#define novakms_v1_Response_size                 344
 #define novakms_v1_Stamp_size                    27
 #define novakms_v1_TlsBinding_size               111
 

@@ -367,6 +367,276 @@ void   novakms__v1__delete_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__delete_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__put_if_request__init
+                     (Novakms__V1__PutIfRequest         *message)
+{
+  static const Novakms__V1__PutIfRequest init_value = NOVAKMS__V1__PUT_IF_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__put_if_request__get_packed_size
+                     (const Novakms__V1__PutIfRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__put_if_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__put_if_request__pack
+                     (const Novakms__V1__PutIfRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__put_if_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__put_if_request__pack_to_buffer
+                     (const Novakms__V1__PutIfRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__put_if_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__PutIfRequest *
+       novakms__v1__put_if_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__PutIfRequest *)
+     protobuf_c_message_unpack (&novakms__v1__put_if_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__put_if_request__free_unpacked
+                     (Novakms__V1__PutIfRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__put_if_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__put_if_response__init
+                     (Novakms__V1__PutIfResponse         *message)
+{
+  static const Novakms__V1__PutIfResponse init_value = NOVAKMS__V1__PUT_IF_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__put_if_response__get_packed_size
+                     (const Novakms__V1__PutIfResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__put_if_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__put_if_response__pack
+                     (const Novakms__V1__PutIfResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__put_if_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__put_if_response__pack_to_buffer
+                     (const Novakms__V1__PutIfResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__put_if_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__PutIfResponse *
+       novakms__v1__put_if_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__PutIfResponse *)
+     protobuf_c_message_unpack (&novakms__v1__put_if_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__put_if_response__free_unpacked
+                     (Novakms__V1__PutIfResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__put_if_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__delete_if_request__init
+                     (Novakms__V1__DeleteIfRequest         *message)
+{
+  static const Novakms__V1__DeleteIfRequest init_value = NOVAKMS__V1__DELETE_IF_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__delete_if_request__get_packed_size
+                     (const Novakms__V1__DeleteIfRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__delete_if_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__delete_if_request__pack
+                     (const Novakms__V1__DeleteIfRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__delete_if_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__delete_if_request__pack_to_buffer
+                     (const Novakms__V1__DeleteIfRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__delete_if_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__DeleteIfRequest *
+       novakms__v1__delete_if_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__DeleteIfRequest *)
+     protobuf_c_message_unpack (&novakms__v1__delete_if_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__delete_if_request__free_unpacked
+                     (Novakms__V1__DeleteIfRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__delete_if_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__delete_if_response__init
+                     (Novakms__V1__DeleteIfResponse         *message)
+{
+  static const Novakms__V1__DeleteIfResponse init_value = NOVAKMS__V1__DELETE_IF_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__delete_if_response__get_packed_size
+                     (const Novakms__V1__DeleteIfResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__delete_if_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__delete_if_response__pack
+                     (const Novakms__V1__DeleteIfResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__delete_if_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__delete_if_response__pack_to_buffer
+                     (const Novakms__V1__DeleteIfResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__delete_if_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__DeleteIfResponse *
+       novakms__v1__delete_if_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__DeleteIfResponse *)
+     protobuf_c_message_unpack (&novakms__v1__delete_if_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__delete_if_response__free_unpacked
+                     (Novakms__V1__DeleteIfResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__delete_if_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_latest_request__init
+                     (Novakms__V1__GetLatestRequest         *message)
+{
+  static const Novakms__V1__GetLatestRequest init_value = NOVAKMS__V1__GET_LATEST_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_latest_request__get_packed_size
+                     (const Novakms__V1__GetLatestRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_latest_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_latest_request__pack
+                     (const Novakms__V1__GetLatestRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_latest_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_latest_request__pack_to_buffer
+                     (const Novakms__V1__GetLatestRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_latest_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetLatestRequest *
+       novakms__v1__get_latest_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetLatestRequest *)
+     protobuf_c_message_unpack (&novakms__v1__get_latest_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_latest_request__free_unpacked
+                     (Novakms__V1__GetLatestRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_latest_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_latest_response__init
+                     (Novakms__V1__GetLatestResponse         *message)
+{
+  static const Novakms__V1__GetLatestResponse init_value = NOVAKMS__V1__GET_LATEST_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_latest_response__get_packed_size
+                     (const Novakms__V1__GetLatestResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_latest_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_latest_response__pack
+                     (const Novakms__V1__GetLatestResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_latest_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_latest_response__pack_to_buffer
+                     (const Novakms__V1__GetLatestResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_latest_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetLatestResponse *
+       novakms__v1__get_latest_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetLatestResponse *)
+     protobuf_c_message_unpack (&novakms__v1__get_latest_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_latest_response__free_unpacked
+                     (Novakms__V1__GetLatestResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_latest_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__list_request__init
                      (Novakms__V1__ListRequest         *message)
 {
@@ -1690,6 +1960,520 @@ const ProtobufCMessageDescriptor novakms__v1__delete_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__delete_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor novakms__v1__put_if_request__field_descriptors[8] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ttl_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, ttl_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "condition",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, condition),
+    &novakms__v1__condition__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, version),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "or_same",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, or_same),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "seen",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, seen),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wrote",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfRequest, wrote),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__put_if_request__field_indices_by_name[] = {
+  3,   /* field[3] = condition */
+  0,   /* field[0] = key */
+  5,   /* field[5] = or_same */
+  6,   /* field[6] = seen */
+  2,   /* field[2] = ttl_ms */
+  1,   /* field[1] = value */
+  4,   /* field[4] = version */
+  7,   /* field[7] = wrote */
+};
+static const ProtobufCIntRange novakms__v1__put_if_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor novakms__v1__put_if_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.PutIfRequest",
+  "PutIfRequest",
+  "Novakms__V1__PutIfRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__PutIfRequest),
+  8,
+  novakms__v1__put_if_request__field_descriptors,
+  novakms__v1__put_if_request__field_indices_by_name,
+  1,  novakms__v1__put_if_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__put_if_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__put_if_response__field_descriptors[4] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfResponse, version),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stamp",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfResponse, stamp),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expires_unix_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfResponse, expires_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_miss",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PutIfResponse, may_miss),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__put_if_response__field_indices_by_name[] = {
+  2,   /* field[2] = expires_unix_ms */
+  3,   /* field[3] = may_miss */
+  1,   /* field[1] = stamp */
+  0,   /* field[0] = version */
+};
+static const ProtobufCIntRange novakms__v1__put_if_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__put_if_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.PutIfResponse",
+  "PutIfResponse",
+  "Novakms__V1__PutIfResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__PutIfResponse),
+  4,
+  novakms__v1__put_if_response__field_descriptors,
+  novakms__v1__put_if_response__field_indices_by_name,
+  1,  novakms__v1__put_if_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__put_if_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__delete_if_request__field_descriptors[5] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "condition",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfRequest, condition),
+    &novakms__v1__condition__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfRequest, version),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "seen",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfRequest, seen),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wrote",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfRequest, wrote),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__delete_if_request__field_indices_by_name[] = {
+  1,   /* field[1] = condition */
+  0,   /* field[0] = key */
+  3,   /* field[3] = seen */
+  2,   /* field[2] = version */
+  4,   /* field[4] = wrote */
+};
+static const ProtobufCIntRange novakms__v1__delete_if_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__delete_if_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.DeleteIfRequest",
+  "DeleteIfRequest",
+  "Novakms__V1__DeleteIfRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__DeleteIfRequest),
+  5,
+  novakms__v1__delete_if_request__field_descriptors,
+  novakms__v1__delete_if_request__field_indices_by_name,
+  1,  novakms__v1__delete_if_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__delete_if_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__delete_if_response__field_descriptors[3] =
+{
+  {
+    "stamp",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfResponse, stamp),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "existed",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfResponse, existed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_miss",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeleteIfResponse, may_miss),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__delete_if_response__field_indices_by_name[] = {
+  1,   /* field[1] = existed */
+  2,   /* field[2] = may_miss */
+  0,   /* field[0] = stamp */
+};
+static const ProtobufCIntRange novakms__v1__delete_if_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__delete_if_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.DeleteIfResponse",
+  "DeleteIfResponse",
+  "Novakms__V1__DeleteIfResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__DeleteIfResponse),
+  3,
+  novakms__v1__delete_if_response__field_descriptors,
+  novakms__v1__delete_if_response__field_indices_by_name,
+  1,  novakms__v1__delete_if_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__delete_if_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_latest_request__field_descriptors[3] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "seen",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestRequest, seen),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wrote",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestRequest, wrote),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_latest_request__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = seen */
+  2,   /* field[2] = wrote */
+};
+static const ProtobufCIntRange novakms__v1__get_latest_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_latest_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetLatestRequest",
+  "GetLatestRequest",
+  "Novakms__V1__GetLatestRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetLatestRequest),
+  3,
+  novakms__v1__get_latest_request__field_descriptors,
+  novakms__v1__get_latest_request__field_indices_by_name,
+  1,  novakms__v1__get_latest_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_latest_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_latest_response__field_descriptors[5] =
+{
+  {
+    "value",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestResponse, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestResponse, version),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stamp",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestResponse, stamp),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expires_unix_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestResponse, expires_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_miss",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetLatestResponse, may_miss),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_latest_response__field_indices_by_name[] = {
+  3,   /* field[3] = expires_unix_ms */
+  4,   /* field[4] = may_miss */
+  2,   /* field[2] = stamp */
+  0,   /* field[0] = value */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange novakms__v1__get_latest_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_latest_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetLatestResponse",
+  "GetLatestResponse",
+  "Novakms__V1__GetLatestResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetLatestResponse),
+  5,
+  novakms__v1__get_latest_response__field_descriptors,
+  novakms__v1__get_latest_response__field_indices_by_name,
+  1,  novakms__v1__get_latest_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_latest_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor novakms__v1__list_request__field_descriptors[5] =
 {
   {
@@ -2713,7 +3497,39 @@ const ProtobufCEnumDescriptor novakms__v1__durability__descriptor =
   novakms__v1__durability__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__kms_service__method_descriptors[9] =
+static const ProtobufCEnumValue novakms__v1__condition__enum_values_by_number[4] =
+{
+  { "CONDITION_UNSPECIFIED", "NOVAKMS__V1__CONDITION__CONDITION_UNSPECIFIED", 0 },
+  { "CONDITION_ABSENT", "NOVAKMS__V1__CONDITION__CONDITION_ABSENT", 1 },
+  { "CONDITION_VERSION", "NOVAKMS__V1__CONDITION__CONDITION_VERSION", 2 },
+  { "CONDITION_NONE", "NOVAKMS__V1__CONDITION__CONDITION_NONE", 3 },
+};
+static const ProtobufCIntRange novakms__v1__condition__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex novakms__v1__condition__enum_values_by_name[4] =
+{
+  { "CONDITION_ABSENT", 1 },
+  { "CONDITION_NONE", 3 },
+  { "CONDITION_UNSPECIFIED", 0 },
+  { "CONDITION_VERSION", 2 },
+};
+const ProtobufCEnumDescriptor novakms__v1__condition__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "novakms.v1.Condition",
+  "Condition",
+  "Novakms__V1__Condition",
+  "novakms.v1",
+  4,
+  novakms__v1__condition__enum_values_by_number,
+  4,
+  novakms__v1__condition__enum_values_by_name,
+  1,
+  novakms__v1__condition__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCMethodDescriptor novakms__v1__kms_service__method_descriptors[12] =
 {
   { "Derive", &novakms__v1__derive_request__descriptor, &novakms__v1__derive_response__descriptor },
   { "Put", &novakms__v1__put_request__descriptor, &novakms__v1__put_response__descriptor },
@@ -2724,16 +3540,22 @@ static const ProtobufCMethodDescriptor novakms__v1__kms_service__method_descript
   { "BatchGet", &novakms__v1__batch_get_request__descriptor, &novakms__v1__batch_get_response__descriptor },
   { "BatchPut", &novakms__v1__batch_put_request__descriptor, &novakms__v1__batch_put_response__descriptor },
   { "WhoAmI", &novakms__v1__who_am_irequest__descriptor, &novakms__v1__who_am_iresponse__descriptor },
+  { "PutIf", &novakms__v1__put_if_request__descriptor, &novakms__v1__put_if_response__descriptor },
+  { "DeleteIf", &novakms__v1__delete_if_request__descriptor, &novakms__v1__delete_if_response__descriptor },
+  { "GetLatest", &novakms__v1__get_latest_request__descriptor, &novakms__v1__get_latest_response__descriptor },
 };
 const unsigned novakms__v1__kms_service__method_indices_by_name[] = {
   5,        /* BatchDerive */
   6,        /* BatchGet */
   7,        /* BatchPut */
   3,        /* Delete */
+  10,        /* DeleteIf */
   0,        /* Derive */
   2,        /* Get */
+  11,        /* GetLatest */
   4,        /* List */
   1,        /* Put */
+  9,        /* PutIf */
   8         /* WhoAmI */
 };
 const ProtobufCServiceDescriptor novakms__v1__kms_service__descriptor =
@@ -2743,7 +3565,7 @@ const ProtobufCServiceDescriptor novakms__v1__kms_service__descriptor =
   "KmsService",
   "Novakms__V1__KmsService",
   "novakms.v1",
-  9,
+  12,
   novakms__v1__kms_service__method_descriptors,
   novakms__v1__kms_service__method_indices_by_name
 };
@@ -2818,6 +3640,30 @@ void novakms__v1__kms_service__who_am_i(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__kms_service__descriptor);
   service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__kms_service__put_if(ProtobufCService *service,
+                                      const Novakms__V1__PutIfRequest *input,
+                                      Novakms__V1__PutIfResponse_Closure closure,
+                                      void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__kms_service__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__kms_service__delete_if(ProtobufCService *service,
+                                         const Novakms__V1__DeleteIfRequest *input,
+                                         Novakms__V1__DeleteIfResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__kms_service__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__kms_service__get_latest(ProtobufCService *service,
+                                          const Novakms__V1__GetLatestRequest *input,
+                                          Novakms__V1__GetLatestResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__kms_service__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__kms_service__init (Novakms__V1__KmsService_Service *service,
                                      Novakms__V1__KmsService_ServiceDestroy destroy)

@@ -24,6 +24,12 @@ typedef struct Novakms__V1__GetRequest Novakms__V1__GetRequest;
 typedef struct Novakms__V1__GetResponse Novakms__V1__GetResponse;
 typedef struct Novakms__V1__DeleteRequest Novakms__V1__DeleteRequest;
 typedef struct Novakms__V1__DeleteResponse Novakms__V1__DeleteResponse;
+typedef struct Novakms__V1__PutIfRequest Novakms__V1__PutIfRequest;
+typedef struct Novakms__V1__PutIfResponse Novakms__V1__PutIfResponse;
+typedef struct Novakms__V1__DeleteIfRequest Novakms__V1__DeleteIfRequest;
+typedef struct Novakms__V1__DeleteIfResponse Novakms__V1__DeleteIfResponse;
+typedef struct Novakms__V1__GetLatestRequest Novakms__V1__GetLatestRequest;
+typedef struct Novakms__V1__GetLatestResponse Novakms__V1__GetLatestResponse;
 typedef struct Novakms__V1__ListRequest Novakms__V1__ListRequest;
 typedef struct Novakms__V1__ListEntry Novakms__V1__ListEntry;
 typedef struct Novakms__V1__ListResponse Novakms__V1__ListResponse;
@@ -77,6 +83,28 @@ typedef enum _Novakms__V1__Durability {
   NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__DURABILITY)
 } Novakms__V1__Durability;
+/*
+ * What must be true of a key for PutIf or DeleteIf to write.
+ */
+typedef enum _Novakms__V1__Condition {
+  /*
+   * INVALID_ARGUMENT: a forgotten condition must not become an overwrite.
+   */
+  NOVAKMS__V1__CONDITION__CONDITION_UNSPECIFIED = 0,
+  /*
+   * The key holds no value. Not for DeleteIf.
+   */
+  NOVAKMS__V1__CONDITION__CONDITION_ABSENT = 1,
+  /*
+   * The key holds a value with the request's version.
+   */
+  NOVAKMS__V1__CONDITION__CONDITION_VERSION = 2,
+  /*
+   * Always true. Unlike Put and Delete, the write is ordered with the key's conditional writes.
+   */
+  NOVAKMS__V1__CONDITION__CONDITION_NONE = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__CONDITION)
+} Novakms__V1__Condition;
 
 /* --- messages --- */
 
@@ -136,15 +164,13 @@ struct  Novakms__V1__PutRequest
   Novakms__V1__Stamp *seen;
   Novakms__V1__Stamp *wrote;
   /*
-   * Only creates: ALREADY_EXISTS when the key holds a live value, and that it holds none is proven
-   * first as GetRequest.proven_absence says. Two nodes that create the same key at the same moment
-   * may both succeed; the later stamp stays.
+   * Only creates, as PutIf with CONDITION_ABSENT does, with the same errors: of concurrent calls on any
+   * nodes exactly one succeeds. Needs a majority, whatever the durability. While the cluster has a node
+   * of an older release, two nodes may both succeed, and the later stamp wins.
    */
   protobuf_c_boolean only_new;
   /*
-   * With only_new: a key that holds this very value, once nothing newer can be missing, is answered as
-   * if this call had written it, with its durability. For who sends a write again because its answer was
-   * lost.
+   * With only_new: as PutIfRequest.or_same.
    */
   protobuf_c_boolean or_same;
 };
@@ -244,6 +270,123 @@ struct  Novakms__V1__DeleteResponse
 #define NOVAKMS__V1__DELETE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__delete_response__descriptor) \
     , NULL, 0, 0 }
+
+
+struct  Novakms__V1__PutIfRequest
+{
+  ProtobufCMessage base;
+  /*
+   * As in PutRequest.
+   */
+  ProtobufCBinaryData key;
+  ProtobufCBinaryData value;
+  uint64_t ttl_ms;
+  Novakms__V1__Condition condition;
+  /*
+   * Required with CONDITION_VERSION, and not allowed with another condition.
+   */
+  Novakms__V1__Stamp *version;
+  /*
+   * If the condition fails but the key holds exactly this value (with an expiry if and only if ttl_ms
+   * is set), succeed without writing and return the stored version. For retrying a write whose outcome
+   * is unknown.
+   */
+  protobuf_c_boolean or_same;
+  /*
+   * As in PutRequest.
+   */
+  Novakms__V1__Stamp *seen;
+  Novakms__V1__Stamp *wrote;
+};
+#define NOVAKMS__V1__PUT_IF_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__put_if_request__descriptor) \
+    , {0,NULL}, {0,NULL}, 0, NOVAKMS__V1__CONDITION__CONDITION_UNSPECIFIED, NULL, 0, NULL, NULL }
+
+
+struct  Novakms__V1__PutIfResponse
+{
+  ProtobufCMessage base;
+  /*
+   * The version of the stored value.
+   */
+  Novakms__V1__Stamp *version;
+  /*
+   * The stamp of this write, for `seen` and `wrote` of later calls.
+   */
+  Novakms__V1__Stamp *stamp;
+  /*
+   * Unix milliseconds at which the value expires at the earliest; 0 means never.
+   */
+  uint64_t expires_unix_ms;
+  protobuf_c_boolean may_miss;
+};
+#define NOVAKMS__V1__PUT_IF_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__put_if_response__descriptor) \
+    , NULL, NULL, 0, 0 }
+
+
+struct  Novakms__V1__DeleteIfRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData key;
+  /*
+   * CONDITION_VERSION or CONDITION_NONE.
+   */
+  Novakms__V1__Condition condition;
+  Novakms__V1__Stamp *version;
+  Novakms__V1__Stamp *seen;
+  Novakms__V1__Stamp *wrote;
+};
+#define NOVAKMS__V1__DELETE_IF_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__delete_if_request__descriptor) \
+    , {0,NULL}, NOVAKMS__V1__CONDITION__CONDITION_UNSPECIFIED, NULL, NULL, NULL }
+
+
+struct  Novakms__V1__DeleteIfResponse
+{
+  ProtobufCMessage base;
+  Novakms__V1__Stamp *stamp;
+  /*
+   * Whether the key held a value. Always true with CONDITION_VERSION.
+   */
+  protobuf_c_boolean existed;
+  protobuf_c_boolean may_miss;
+};
+#define NOVAKMS__V1__DELETE_IF_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__delete_if_response__descriptor) \
+    , NULL, 0, 0 }
+
+
+struct  Novakms__V1__GetLatestRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData key;
+  Novakms__V1__Stamp *seen;
+  Novakms__V1__Stamp *wrote;
+};
+#define NOVAKMS__V1__GET_LATEST_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_latest_request__descriptor) \
+    , {0,NULL}, NULL, NULL }
+
+
+struct  Novakms__V1__GetLatestResponse
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData value;
+  /*
+   * For the condition of a following PutIf or DeleteIf.
+   */
+  Novakms__V1__Stamp *version;
+  Novakms__V1__Stamp *stamp;
+  /*
+   * Unix milliseconds at which the value expires; 0 means never.
+   */
+  uint64_t expires_unix_ms;
+  protobuf_c_boolean may_miss;
+};
+#define NOVAKMS__V1__GET_LATEST_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_latest_response__descriptor) \
+    , {0,NULL}, NULL, NULL, 0, 0 }
 
 
 struct  Novakms__V1__ListRequest
@@ -643,6 +786,120 @@ Novakms__V1__DeleteResponse *
 void   novakms__v1__delete_response__free_unpacked
                      (Novakms__V1__DeleteResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__PutIfRequest methods */
+void   novakms__v1__put_if_request__init
+                     (Novakms__V1__PutIfRequest         *message);
+size_t novakms__v1__put_if_request__get_packed_size
+                     (const Novakms__V1__PutIfRequest   *message);
+size_t novakms__v1__put_if_request__pack
+                     (const Novakms__V1__PutIfRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__put_if_request__pack_to_buffer
+                     (const Novakms__V1__PutIfRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__PutIfRequest *
+       novakms__v1__put_if_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__put_if_request__free_unpacked
+                     (Novakms__V1__PutIfRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__PutIfResponse methods */
+void   novakms__v1__put_if_response__init
+                     (Novakms__V1__PutIfResponse         *message);
+size_t novakms__v1__put_if_response__get_packed_size
+                     (const Novakms__V1__PutIfResponse   *message);
+size_t novakms__v1__put_if_response__pack
+                     (const Novakms__V1__PutIfResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__put_if_response__pack_to_buffer
+                     (const Novakms__V1__PutIfResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__PutIfResponse *
+       novakms__v1__put_if_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__put_if_response__free_unpacked
+                     (Novakms__V1__PutIfResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__DeleteIfRequest methods */
+void   novakms__v1__delete_if_request__init
+                     (Novakms__V1__DeleteIfRequest         *message);
+size_t novakms__v1__delete_if_request__get_packed_size
+                     (const Novakms__V1__DeleteIfRequest   *message);
+size_t novakms__v1__delete_if_request__pack
+                     (const Novakms__V1__DeleteIfRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__delete_if_request__pack_to_buffer
+                     (const Novakms__V1__DeleteIfRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__DeleteIfRequest *
+       novakms__v1__delete_if_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__delete_if_request__free_unpacked
+                     (Novakms__V1__DeleteIfRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__DeleteIfResponse methods */
+void   novakms__v1__delete_if_response__init
+                     (Novakms__V1__DeleteIfResponse         *message);
+size_t novakms__v1__delete_if_response__get_packed_size
+                     (const Novakms__V1__DeleteIfResponse   *message);
+size_t novakms__v1__delete_if_response__pack
+                     (const Novakms__V1__DeleteIfResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__delete_if_response__pack_to_buffer
+                     (const Novakms__V1__DeleteIfResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__DeleteIfResponse *
+       novakms__v1__delete_if_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__delete_if_response__free_unpacked
+                     (Novakms__V1__DeleteIfResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetLatestRequest methods */
+void   novakms__v1__get_latest_request__init
+                     (Novakms__V1__GetLatestRequest         *message);
+size_t novakms__v1__get_latest_request__get_packed_size
+                     (const Novakms__V1__GetLatestRequest   *message);
+size_t novakms__v1__get_latest_request__pack
+                     (const Novakms__V1__GetLatestRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_latest_request__pack_to_buffer
+                     (const Novakms__V1__GetLatestRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetLatestRequest *
+       novakms__v1__get_latest_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_latest_request__free_unpacked
+                     (Novakms__V1__GetLatestRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetLatestResponse methods */
+void   novakms__v1__get_latest_response__init
+                     (Novakms__V1__GetLatestResponse         *message);
+size_t novakms__v1__get_latest_response__get_packed_size
+                     (const Novakms__V1__GetLatestResponse   *message);
+size_t novakms__v1__get_latest_response__pack
+                     (const Novakms__V1__GetLatestResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_latest_response__pack_to_buffer
+                     (const Novakms__V1__GetLatestResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetLatestResponse *
+       novakms__v1__get_latest_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_latest_response__free_unpacked
+                     (Novakms__V1__GetLatestResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__ListRequest methods */
 void   novakms__v1__list_request__init
                      (Novakms__V1__ListRequest         *message);
@@ -973,6 +1230,24 @@ typedef void (*Novakms__V1__DeleteRequest_Closure)
 typedef void (*Novakms__V1__DeleteResponse_Closure)
                  (const Novakms__V1__DeleteResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__PutIfRequest_Closure)
+                 (const Novakms__V1__PutIfRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__PutIfResponse_Closure)
+                 (const Novakms__V1__PutIfResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__DeleteIfRequest_Closure)
+                 (const Novakms__V1__DeleteIfRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__DeleteIfResponse_Closure)
+                 (const Novakms__V1__DeleteIfResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetLatestRequest_Closure)
+                 (const Novakms__V1__GetLatestRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetLatestResponse_Closure)
+                 (const Novakms__V1__GetLatestResponse *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__ListRequest_Closure)
                  (const Novakms__V1__ListRequest *message,
                   void *closure_data);
@@ -1064,6 +1339,18 @@ struct Novakms__V1__KmsService_Service
                    const Novakms__V1__WhoAmIRequest *input,
                    Novakms__V1__WhoAmIResponse_Closure closure,
                    void *closure_data);
+  void (*put_if)(Novakms__V1__KmsService_Service *service,
+                 const Novakms__V1__PutIfRequest *input,
+                 Novakms__V1__PutIfResponse_Closure closure,
+                 void *closure_data);
+  void (*delete_if)(Novakms__V1__KmsService_Service *service,
+                    const Novakms__V1__DeleteIfRequest *input,
+                    Novakms__V1__DeleteIfResponse_Closure closure,
+                    void *closure_data);
+  void (*get_latest)(Novakms__V1__KmsService_Service *service,
+                     const Novakms__V1__GetLatestRequest *input,
+                     Novakms__V1__GetLatestResponse_Closure closure,
+                     void *closure_data);
 };
 typedef void (*Novakms__V1__KmsService_ServiceDestroy)(Novakms__V1__KmsService_Service *);
 void novakms__v1__kms_service__init (Novakms__V1__KmsService_Service *service,
@@ -1080,7 +1367,10 @@ void novakms__v1__kms_service__init (Novakms__V1__KmsService_Service *service,
       function_prefix__ ## batch_derive,\
       function_prefix__ ## batch_get,\
       function_prefix__ ## batch_put,\
-      function_prefix__ ## who_am_i  }
+      function_prefix__ ## who_am_i,\
+      function_prefix__ ## put_if,\
+      function_prefix__ ## delete_if,\
+      function_prefix__ ## get_latest  }
 void novakms__v1__kms_service__derive(ProtobufCService *service,
                                       const Novakms__V1__DeriveRequest *input,
                                       Novakms__V1__DeriveResponse_Closure closure,
@@ -1117,11 +1407,24 @@ void novakms__v1__kms_service__who_am_i(ProtobufCService *service,
                                         const Novakms__V1__WhoAmIRequest *input,
                                         Novakms__V1__WhoAmIResponse_Closure closure,
                                         void *closure_data);
+void novakms__v1__kms_service__put_if(ProtobufCService *service,
+                                      const Novakms__V1__PutIfRequest *input,
+                                      Novakms__V1__PutIfResponse_Closure closure,
+                                      void *closure_data);
+void novakms__v1__kms_service__delete_if(ProtobufCService *service,
+                                         const Novakms__V1__DeleteIfRequest *input,
+                                         Novakms__V1__DeleteIfResponse_Closure closure,
+                                         void *closure_data);
+void novakms__v1__kms_service__get_latest(ProtobufCService *service,
+                                          const Novakms__V1__GetLatestRequest *input,
+                                          Novakms__V1__GetLatestResponse_Closure closure,
+                                          void *closure_data);
 
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    novakms__v1__kdf__descriptor;
 extern const ProtobufCEnumDescriptor    novakms__v1__durability__descriptor;
+extern const ProtobufCEnumDescriptor    novakms__v1__condition__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__derive_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__derive_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__put_request__descriptor;
@@ -1130,6 +1433,12 @@ extern const ProtobufCMessageDescriptor novakms__v1__get_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__delete_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__delete_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__put_if_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__put_if_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__delete_if_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__delete_if_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_latest_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_latest_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_entry__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_response__descriptor;

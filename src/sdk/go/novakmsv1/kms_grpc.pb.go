@@ -43,6 +43,9 @@ const (
 	KmsService_BatchGet_FullMethodName    = "/novakms.v1.KmsService/BatchGet"
 	KmsService_BatchPut_FullMethodName    = "/novakms.v1.KmsService/BatchPut"
 	KmsService_WhoAmI_FullMethodName      = "/novakms.v1.KmsService/WhoAmI"
+	KmsService_PutIf_FullMethodName       = "/novakms.v1.KmsService/PutIf"
+	KmsService_DeleteIf_FullMethodName    = "/novakms.v1.KmsService/DeleteIf"
+	KmsService_GetLatest_FullMethodName   = "/novakms.v1.KmsService/GetLatest"
 )
 
 // KmsServiceClient is the client API for KmsService service.
@@ -68,6 +71,12 @@ type KmsServiceClient interface {
 	BatchPut(ctx context.Context, in *BatchPutRequest, opts ...grpc.CallOption) (*BatchPutResponse, error)
 	// Who the server takes the caller for.
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*WhoAmIResponse, error)
+	// Stores a value if the condition holds. A majority has the value before the call returns.
+	PutIf(ctx context.Context, in *PutIfRequest, opts ...grpc.CallOption) (*PutIfResponse, error)
+	// Deletes a value if the condition holds. A majority has the delete before the call returns.
+	DeleteIf(ctx context.Context, in *DeleteIfRequest, opts ...grpc.CallOption) (*DeleteIfResponse, error)
+	// Reads the current value and its version. NOT_FOUND when the key holds no value.
+	GetLatest(ctx context.Context, in *GetLatestRequest, opts ...grpc.CallOption) (*GetLatestResponse, error)
 }
 
 type kmsServiceClient struct {
@@ -159,6 +168,33 @@ func (c *kmsServiceClient) WhoAmI(ctx context.Context, in *WhoAmIRequest, opts .
 	return out, nil
 }
 
+func (c *kmsServiceClient) PutIf(ctx context.Context, in *PutIfRequest, opts ...grpc.CallOption) (*PutIfResponse, error) {
+	out := new(PutIfResponse)
+	err := c.cc.Invoke(ctx, KmsService_PutIf_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *kmsServiceClient) DeleteIf(ctx context.Context, in *DeleteIfRequest, opts ...grpc.CallOption) (*DeleteIfResponse, error) {
+	out := new(DeleteIfResponse)
+	err := c.cc.Invoke(ctx, KmsService_DeleteIf_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *kmsServiceClient) GetLatest(ctx context.Context, in *GetLatestRequest, opts ...grpc.CallOption) (*GetLatestResponse, error) {
+	out := new(GetLatestResponse)
+	err := c.cc.Invoke(ctx, KmsService_GetLatest_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // KmsServiceServer is the server API for KmsService service.
 // All implementations must embed UnimplementedKmsServiceServer
 // for forward compatibility
@@ -182,6 +218,12 @@ type KmsServiceServer interface {
 	BatchPut(context.Context, *BatchPutRequest) (*BatchPutResponse, error)
 	// Who the server takes the caller for.
 	WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error)
+	// Stores a value if the condition holds. A majority has the value before the call returns.
+	PutIf(context.Context, *PutIfRequest) (*PutIfResponse, error)
+	// Deletes a value if the condition holds. A majority has the delete before the call returns.
+	DeleteIf(context.Context, *DeleteIfRequest) (*DeleteIfResponse, error)
+	// Reads the current value and its version. NOT_FOUND when the key holds no value.
+	GetLatest(context.Context, *GetLatestRequest) (*GetLatestResponse, error)
 	mustEmbedUnimplementedKmsServiceServer()
 }
 
@@ -215,6 +257,15 @@ func (UnimplementedKmsServiceServer) BatchPut(context.Context, *BatchPutRequest)
 }
 func (UnimplementedKmsServiceServer) WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method WhoAmI not implemented")
+}
+func (UnimplementedKmsServiceServer) PutIf(context.Context, *PutIfRequest) (*PutIfResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method PutIf not implemented")
+}
+func (UnimplementedKmsServiceServer) DeleteIf(context.Context, *DeleteIfRequest) (*DeleteIfResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DeleteIf not implemented")
+}
+func (UnimplementedKmsServiceServer) GetLatest(context.Context, *GetLatestRequest) (*GetLatestResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetLatest not implemented")
 }
 func (UnimplementedKmsServiceServer) mustEmbedUnimplementedKmsServiceServer() {}
 
@@ -391,6 +442,60 @@ func _KmsService_WhoAmI_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KmsService_PutIf_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PutIfRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KmsServiceServer).PutIf(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KmsService_PutIf_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KmsServiceServer).PutIf(ctx, req.(*PutIfRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KmsService_DeleteIf_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteIfRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KmsServiceServer).DeleteIf(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KmsService_DeleteIf_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KmsServiceServer).DeleteIf(ctx, req.(*DeleteIfRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _KmsService_GetLatest_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetLatestRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KmsServiceServer).GetLatest(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KmsService_GetLatest_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KmsServiceServer).GetLatest(ctx, req.(*GetLatestRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // KmsService_ServiceDesc is the grpc.ServiceDesc for KmsService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -433,6 +538,18 @@ var KmsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WhoAmI",
 			Handler:    _KmsService_WhoAmI_Handler,
+		},
+		{
+			MethodName: "PutIf",
+			Handler:    _KmsService_PutIf_Handler,
+		},
+		{
+			MethodName: "DeleteIf",
+			Handler:    _KmsService_DeleteIf_Handler,
+		},
+		{
+			MethodName: "GetLatest",
+			Handler:    _KmsService_GetLatest_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -11,14 +11,16 @@ class Cancel(_message.Message):
     def __init__(self, call_id: _Optional[int] = ...) -> None: ...
 
 class ErrorDetails(_message.Message):
-    __slots__ = ["may_miss", "retry_after_ms", "stamp"]
+    __slots__ = ["may_miss", "retry_after_ms", "stamp", "version"]
     MAY_MISS_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     STAMP_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     may_miss: bool
     retry_after_ms: int
     stamp: Stamp
-    def __init__(self, retry_after_ms: _Optional[int] = ..., stamp: _Optional[_Union[Stamp, _Mapping]] = ..., may_miss: bool = ...) -> None: ...
+    version: Stamp
+    def __init__(self, retry_after_ms: _Optional[int] = ..., stamp: _Optional[_Union[Stamp, _Mapping]] = ..., may_miss: bool = ..., version: _Optional[_Union[Stamp, _Mapping]] = ...) -> None: ...
 
 class FrameHeader(_message.Message):
     __slots__ = ["cancel", "goaway", "ping", "request", "response"]

@@ -5,6 +5,10 @@ from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
+CONDITION_ABSENT: Condition
+CONDITION_NONE: Condition
+CONDITION_UNSPECIFIED: Condition
+CONDITION_VERSION: Condition
 DESCRIPTOR: _descriptor.FileDescriptor
 DURABILITY_LOCAL: Durability
 DURABILITY_ONE_PEER: Durability
@@ -100,6 +104,30 @@ class BatchPutResponse(_message.Message):
     may_miss: bool
     def __init__(self, items: _Optional[_Iterable[_Union[BatchPutItem, _Mapping]]] = ..., may_miss: bool = ...) -> None: ...
 
+class DeleteIfRequest(_message.Message):
+    __slots__ = ["condition", "key", "seen", "version", "wrote"]
+    CONDITION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SEEN_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    WROTE_FIELD_NUMBER: _ClassVar[int]
+    condition: Condition
+    key: bytes
+    seen: _frame_pb2.Stamp
+    version: _frame_pb2.Stamp
+    wrote: _frame_pb2.Stamp
+    def __init__(self, key: _Optional[bytes] = ..., condition: _Optional[_Union[Condition, str]] = ..., version: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., seen: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., wrote: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ...) -> None: ...
+
+class DeleteIfResponse(_message.Message):
+    __slots__ = ["existed", "may_miss", "stamp"]
+    EXISTED_FIELD_NUMBER: _ClassVar[int]
+    MAY_MISS_FIELD_NUMBER: _ClassVar[int]
+    STAMP_FIELD_NUMBER: _ClassVar[int]
+    existed: bool
+    may_miss: bool
+    stamp: _frame_pb2.Stamp
+    def __init__(self, stamp: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., existed: bool = ..., may_miss: bool = ...) -> None: ...
+
 class DeleteRequest(_message.Message):
     __slots__ = ["durability", "key", "proven_absence", "seen", "wrote"]
     DURABILITY_FIELD_NUMBER: _ClassVar[int]
@@ -141,6 +169,30 @@ class DeriveResponse(_message.Message):
     KEY_FIELD_NUMBER: _ClassVar[int]
     key: bytes
     def __init__(self, key: _Optional[bytes] = ...) -> None: ...
+
+class GetLatestRequest(_message.Message):
+    __slots__ = ["key", "seen", "wrote"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SEEN_FIELD_NUMBER: _ClassVar[int]
+    WROTE_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    seen: _frame_pb2.Stamp
+    wrote: _frame_pb2.Stamp
+    def __init__(self, key: _Optional[bytes] = ..., seen: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., wrote: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ...) -> None: ...
+
+class GetLatestResponse(_message.Message):
+    __slots__ = ["expires_unix_ms", "may_miss", "stamp", "value", "version"]
+    EXPIRES_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    MAY_MISS_FIELD_NUMBER: _ClassVar[int]
+    STAMP_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    expires_unix_ms: int
+    may_miss: bool
+    stamp: _frame_pb2.Stamp
+    value: bytes
+    version: _frame_pb2.Stamp
+    def __init__(self, value: _Optional[bytes] = ..., version: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., stamp: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., expires_unix_ms: _Optional[int] = ..., may_miss: bool = ...) -> None: ...
 
 class GetRequest(_message.Message):
     __slots__ = ["key", "proven_absence", "seen", "wrote"]
@@ -212,6 +264,38 @@ class ListResponse(_message.Message):
     stamp: _frame_pb2.Stamp
     def __init__(self, entries: _Optional[_Iterable[_Union[ListEntry, _Mapping]]] = ..., next_page_token: _Optional[bytes] = ..., stamp: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., may_miss: bool = ...) -> None: ...
 
+class PutIfRequest(_message.Message):
+    __slots__ = ["condition", "key", "or_same", "seen", "ttl_ms", "value", "version", "wrote"]
+    CONDITION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    OR_SAME_FIELD_NUMBER: _ClassVar[int]
+    SEEN_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    WROTE_FIELD_NUMBER: _ClassVar[int]
+    condition: Condition
+    key: bytes
+    or_same: bool
+    seen: _frame_pb2.Stamp
+    ttl_ms: int
+    value: bytes
+    version: _frame_pb2.Stamp
+    wrote: _frame_pb2.Stamp
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., condition: _Optional[_Union[Condition, str]] = ..., version: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., or_same: bool = ..., seen: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., wrote: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ...) -> None: ...
+
+class PutIfResponse(_message.Message):
+    __slots__ = ["expires_unix_ms", "may_miss", "stamp", "version"]
+    EXPIRES_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    MAY_MISS_FIELD_NUMBER: _ClassVar[int]
+    STAMP_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    expires_unix_ms: int
+    may_miss: bool
+    stamp: _frame_pb2.Stamp
+    version: _frame_pb2.Stamp
+    def __init__(self, version: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., stamp: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., expires_unix_ms: _Optional[int] = ..., may_miss: bool = ...) -> None: ...
+
 class PutRequest(_message.Message):
     __slots__ = ["durability", "key", "only_new", "or_same", "seen", "ttl_ms", "value", "wrote"]
     DURABILITY_FIELD_NUMBER: _ClassVar[int]
@@ -262,4 +346,7 @@ class Kdf(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Durability(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Condition(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -59,6 +59,21 @@ class KmsServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_kms__pb2.WhoAmIRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_kms__pb2.WhoAmIResponse.FromString,
                 )
+        self.PutIf = channel.unary_unary(
+                '/novakms.v1.KmsService/PutIf',
+                request_serializer=novakms_dot_v1_dot_kms__pb2.PutIfRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_kms__pb2.PutIfResponse.FromString,
+                )
+        self.DeleteIf = channel.unary_unary(
+                '/novakms.v1.KmsService/DeleteIf',
+                request_serializer=novakms_dot_v1_dot_kms__pb2.DeleteIfRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_kms__pb2.DeleteIfResponse.FromString,
+                )
+        self.GetLatest = channel.unary_unary(
+                '/novakms.v1.KmsService/GetLatest',
+                request_serializer=novakms_dot_v1_dot_kms__pb2.GetLatestRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_kms__pb2.GetLatestResponse.FromString,
+                )
 
 
 class KmsServiceServicer(object):
@@ -128,6 +143,39 @@ class KmsServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def PutIf(self, request, context):
+        """The next three methods are linearizable: each takes effect at one instant between its request and
+        its response, for the whole cluster. They need a majority of the voters. Their errors:
+        ALREADY_EXISTS       CONDITION_ABSENT, and the key holds a value. details.version is its version.
+        FAILED_PRECONDITION  CONDITION_VERSION, and the key has another version (details.version) or holds
+        no value (no details.version).
+        UNAVAILABLE          no majority responded, or the cluster has a node of an older release. The
+        write was not made and never will be.
+        UNKNOWN, DEADLINE_EXCEEDED
+        the write may have been made, or may still take effect. With details.stamp it
+        was made. Retry only with or_same and a value that is unique to the caller.
+        UNIMPLEMENTED        the node is of an older release. The write was not made.
+
+        Stores a value if the condition holds. A majority has the value before the call returns.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def DeleteIf(self, request, context):
+        """Deletes a value if the condition holds. A majority has the delete before the call returns.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetLatest(self, request, context):
+        """Reads the current value and its version. NOT_FOUND when the key holds no value.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_KmsServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -175,6 +223,21 @@ def add_KmsServiceServicer_to_server(servicer, server):
                     servicer.WhoAmI,
                     request_deserializer=novakms_dot_v1_dot_kms__pb2.WhoAmIRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_kms__pb2.WhoAmIResponse.SerializeToString,
+            ),
+            'PutIf': grpc.unary_unary_rpc_method_handler(
+                    servicer.PutIf,
+                    request_deserializer=novakms_dot_v1_dot_kms__pb2.PutIfRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_kms__pb2.PutIfResponse.SerializeToString,
+            ),
+            'DeleteIf': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeleteIf,
+                    request_deserializer=novakms_dot_v1_dot_kms__pb2.DeleteIfRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_kms__pb2.DeleteIfResponse.SerializeToString,
+            ),
+            'GetLatest': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetLatest,
+                    request_deserializer=novakms_dot_v1_dot_kms__pb2.GetLatestRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_kms__pb2.GetLatestResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -336,5 +399,56 @@ class KmsService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.KmsService/WhoAmI',
             novakms_dot_v1_dot_kms__pb2.WhoAmIRequest.SerializeToString,
             novakms_dot_v1_dot_kms__pb2.WhoAmIResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def PutIf(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KmsService/PutIf',
+            novakms_dot_v1_dot_kms__pb2.PutIfRequest.SerializeToString,
+            novakms_dot_v1_dot_kms__pb2.PutIfResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def DeleteIf(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KmsService/DeleteIf',
+            novakms_dot_v1_dot_kms__pb2.DeleteIfRequest.SerializeToString,
+            novakms_dot_v1_dot_kms__pb2.DeleteIfResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def GetLatest(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KmsService/GetLatest',
+            novakms_dot_v1_dot_kms__pb2.GetLatestRequest.SerializeToString,
+            novakms_dot_v1_dot_kms__pb2.GetLatestResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -27,7 +27,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/kms.proto.
  */
 export const file_novakms_v1_kms: GenFile = /*@__PURE__*/
-  fileDesc("ChRub3Zha21zL3YxL2ttcy5wcm90bxIKbm92YWttcy52MSJcCg1EZXJpdmVSZXF1ZXN0EgwKBHBhdGgYASABKAwSDwoHY29udGV4dBgCIAEoDBIOCgZsZW5ndGgYAyABKA0SHAoDa2RmGAQgASgOMg8ubm92YWttcy52MS5LZGYiHQoORGVyaXZlUmVzcG9uc2USCwoDa2V5GAEgASgMIsoBCgpQdXRSZXF1ZXN0EgsKA2tleRgBIAEoDBINCgV2YWx1ZRgCIAEoDBIOCgZ0dGxfbXMYAyABKAQSKgoKZHVyYWJpbGl0eRgEIAEoDjIWLm5vdmFrbXMudjEuRHVyYWJpbGl0eRIfCgRzZWVuGAUgASgLMhEubm92YWttcy52MS5TdGFtcBIgCgV3cm90ZRgGIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASEAoIb25seV9uZXcYByABKAgSDwoHb3Jfc2FtZRgIIAEoCCJBCgtQdXRSZXNwb25zZRIgCgVzdGFtcBgBIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASEAoIbWF5X21pc3MYAiABKAgidAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSHwoEc2VlbhgCIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFd3JvdGUYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEhYKDnByb3Zlbl9hYnNlbmNlGAQgASgIImkKC0dldFJlc3BvbnNlEg0KBXZhbHVlGAEgASgMEiAKBXN0YW1wGAIgASgLMhEubm92YWttcy52MS5TdGFtcBIXCg9leHBpcmVzX3VuaXhfbXMYAyABKAQSEAoIbWF5X21pc3MYBCABKAgiowEKDURlbGV0ZVJlcXVlc3QSCwoDa2V5GAEgASgMEioKCmR1cmFiaWxpdHkYAiABKA4yFi5ub3Zha21zLnYxLkR1cmFiaWxpdHkSHwoEc2VlbhgDIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFd3JvdGUYBCABKAsyES5ub3Zha21zLnYxLlN0YW1wEhYKDnByb3Zlbl9hYnNlbmNlGAUgASgIIlUKDkRlbGV0ZVJlc3BvbnNlEiAKBXN0YW1wGAEgASgLMhEubm92YWttcy52MS5TdGFtcBIPCgdleGlzdGVkGAIgASgIEhAKCG1heV9taXNzGAMgASgIIoMBCgtMaXN0UmVxdWVzdBIOCgZwcmVmaXgYASABKAwSDQoFbGltaXQYAiABKA0SEgoKcGFnZV90b2tlbhgDIAEoDBIfCgRzZWVuGAQgASgLMhEubm92YWttcy52MS5TdGFtcBIgCgV3cm90ZRgFIAEoCzIRLm5vdmFrbXMudjEuU3RhbXAiaAoJTGlzdEVudHJ5EgsKA2tleRgBIAEoDBITCgt2YWx1ZV9ieXRlcxgCIAEoBBIgCgVzdGFtcBgDIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASFwoPZXhwaXJlc191bml4X21zGAQgASgEIoMBCgxMaXN0UmVzcG9uc2USJgoHZW50cmllcxgBIAMoCzIVLm5vdmFrbXMudjEuTGlzdEVudHJ5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoDBIgCgVzdGFtcBgDIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASEAoIbWF5X21pc3MYBCABKAgiKwoKSXRlbVN0YXR1cxIMCgRjb2RlGAEgASgNEg8KB21lc3NhZ2UYAiABKAkiPgoSQmF0Y2hEZXJpdmVSZXF1ZXN0EigKBWl0ZW1zGAEgAygLMhkubm92YWttcy52MS5EZXJpdmVSZXF1ZXN0IkYKD0JhdGNoRGVyaXZlSXRlbRImCgZzdGF0dXMYASABKAsyFi5ub3Zha21zLnYxLkl0ZW1TdGF0dXMSCwoDa2V5GAIgASgMIkEKE0JhdGNoRGVyaXZlUmVzcG9uc2USKgoFaXRlbXMYASADKAsyGy5ub3Zha21zLnYxLkJhdGNoRGVyaXZlSXRlbSJiCg9CYXRjaEdldFJlcXVlc3QSDAoEa2V5cxgBIAMoDBIfCgRzZWVuGAIgASgLMhEubm92YWttcy52MS5TdGFtcBIgCgV3cm90ZRgDIAEoCzIRLm5vdmFrbXMudjEuU3RhbXAigAEKDEJhdGNoR2V0SXRlbRImCgZzdGF0dXMYASABKAsyFi5ub3Zha21zLnYxLkl0ZW1TdGF0dXMSDQoFdmFsdWUYAiABKAwSIAoFc3RhbXAYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEhcKD2V4cGlyZXNfdW5peF9tcxgEIAEoBCJNChBCYXRjaEdldFJlc3BvbnNlEicKBWl0ZW1zGAEgAygLMhgubm92YWttcy52MS5CYXRjaEdldEl0ZW0SEAoIbWF5X21pc3MYAiABKAgiOwoNQmF0Y2hQdXRFbnRyeRILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSDgoGdHRsX21zGAMgASgEIqwBCg9CYXRjaFB1dFJlcXVlc3QSKgoHZW50cmllcxgBIAMoCzIZLm5vdmFrbXMudjEuQmF0Y2hQdXRFbnRyeRIqCgpkdXJhYmlsaXR5GAIgASgOMhYubm92YWttcy52MS5EdXJhYmlsaXR5Eh8KBHNlZW4YAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEiAKBXdyb3RlGAQgASgLMhEubm92YWttcy52MS5TdGFtcCJYCgxCYXRjaFB1dEl0ZW0SJgoGc3RhdHVzGAEgASgLMhYubm92YWttcy52MS5JdGVtU3RhdHVzEiAKBXN0YW1wGAIgASgLMhEubm92YWttcy52MS5TdGFtcCJNChBCYXRjaFB1dFJlc3BvbnNlEicKBWl0ZW1zGAEgAygLMhgubm92YWttcy52MS5CYXRjaFB1dEl0ZW0SEAoIbWF5X21pc3MYAiABKAgiDwoNV2hvQW1JUmVxdWVzdCJwCg5XaG9BbUlSZXNwb25zZRIOCgZ3YWxsZXQYASABKAwSDgoGYXBwX2lkGAIgASgEEhIKCnZlcnNpb25faWQYAyABKAQSEwoLaW5zdGFuY2VfaWQYBCABKAQSFQoNaXNfa21zX21lbWJlchgFIAEoCConCgNLZGYSDwoLS0RGX05PVkFfVjEQABIPCgtLREZfTk9WQV9WMhABKlIKCkR1cmFiaWxpdHkSFAoQRFVSQUJJTElUWV9MT0NBTBAAEhcKE0RVUkFCSUxJVFlfT05FX1BFRVIQARIVChFEVVJBQklMSVRZX1FVT1JVTRACMtgECgpLbXNTZXJ2aWNlEj8KBkRlcml2ZRIZLm5vdmFrbXMudjEuRGVyaXZlUmVxdWVzdBoaLm5vdmFrbXMudjEuRGVyaXZlUmVzcG9uc2USNgoDUHV0EhYubm92YWttcy52MS5QdXRSZXF1ZXN0Ghcubm92YWttcy52MS5QdXRSZXNwb25zZRI2CgNHZXQSFi5ub3Zha21zLnYxLkdldFJlcXVlc3QaFy5ub3Zha21zLnYxLkdldFJlc3BvbnNlEj8KBkRlbGV0ZRIZLm5vdmFrbXMudjEuRGVsZXRlUmVxdWVzdBoaLm5vdmFrbXMudjEuRGVsZXRlUmVzcG9uc2USOQoETGlzdBIXLm5vdmFrbXMudjEuTGlzdFJlcXVlc3QaGC5ub3Zha21zLnYxLkxpc3RSZXNwb25zZRJOCgtCYXRjaERlcml2ZRIeLm5vdmFrbXMudjEuQmF0Y2hEZXJpdmVSZXF1ZXN0Gh8ubm92YWttcy52MS5CYXRjaERlcml2ZVJlc3BvbnNlEkUKCEJhdGNoR2V0Ehsubm92YWttcy52MS5CYXRjaEdldFJlcXVlc3QaHC5ub3Zha21zLnYxLkJhdGNoR2V0UmVzcG9uc2USRQoIQmF0Y2hQdXQSGy5ub3Zha21zLnYxLkJhdGNoUHV0UmVxdWVzdBocLm5vdmFrbXMudjEuQmF0Y2hQdXRSZXNwb25zZRI/CgZXaG9BbUkSGS5ub3Zha21zLnYxLldob0FtSVJlcXVlc3QaGi5ub3Zha21zLnYxLldob0FtSVJlc3BvbnNlYgZwcm90bzM", [file_novakms_v1_frame]);
+  fileDesc("ChRub3Zha21zL3YxL2ttcy5wcm90bxIKbm92YWttcy52MSJcCg1EZXJpdmVSZXF1ZXN0EgwKBHBhdGgYASABKAwSDwoHY29udGV4dBgCIAEoDBIOCgZsZW5ndGgYAyABKA0SHAoDa2RmGAQgASgOMg8ubm92YWttcy52MS5LZGYiHQoORGVyaXZlUmVzcG9uc2USCwoDa2V5GAEgASgMIsoBCgpQdXRSZXF1ZXN0EgsKA2tleRgBIAEoDBINCgV2YWx1ZRgCIAEoDBIOCgZ0dGxfbXMYAyABKAQSKgoKZHVyYWJpbGl0eRgEIAEoDjIWLm5vdmFrbXMudjEuRHVyYWJpbGl0eRIfCgRzZWVuGAUgASgLMhEubm92YWttcy52MS5TdGFtcBIgCgV3cm90ZRgGIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASEAoIb25seV9uZXcYByABKAgSDwoHb3Jfc2FtZRgIIAEoCCJBCgtQdXRSZXNwb25zZRIgCgVzdGFtcBgBIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASEAoIbWF5X21pc3MYAiABKAgidAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSHwoEc2VlbhgCIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFd3JvdGUYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEhYKDnByb3Zlbl9hYnNlbmNlGAQgASgIImkKC0dldFJlc3BvbnNlEg0KBXZhbHVlGAEgASgMEiAKBXN0YW1wGAIgASgLMhEubm92YWttcy52MS5TdGFtcBIXCg9leHBpcmVzX3VuaXhfbXMYAyABKAQSEAoIbWF5X21pc3MYBCABKAgiowEKDURlbGV0ZVJlcXVlc3QSCwoDa2V5GAEgASgMEioKCmR1cmFiaWxpdHkYAiABKA4yFi5ub3Zha21zLnYxLkR1cmFiaWxpdHkSHwoEc2VlbhgDIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFd3JvdGUYBCABKAsyES5ub3Zha21zLnYxLlN0YW1wEhYKDnByb3Zlbl9hYnNlbmNlGAUgASgIIlUKDkRlbGV0ZVJlc3BvbnNlEiAKBXN0YW1wGAEgASgLMhEubm92YWttcy52MS5TdGFtcBIPCgdleGlzdGVkGAIgASgIEhAKCG1heV9taXNzGAMgASgIItwBCgxQdXRJZlJlcXVlc3QSCwoDa2V5GAEgASgMEg0KBXZhbHVlGAIgASgMEg4KBnR0bF9tcxgDIAEoBBIoCgljb25kaXRpb24YBCABKA4yFS5ub3Zha21zLnYxLkNvbmRpdGlvbhIiCgd2ZXJzaW9uGAUgASgLMhEubm92YWttcy52MS5TdGFtcBIPCgdvcl9zYW1lGAYgASgIEh8KBHNlZW4YByABKAsyES5ub3Zha21zLnYxLlN0YW1wEiAKBXdyb3RlGAggASgLMhEubm92YWttcy52MS5TdGFtcCKAAQoNUHV0SWZSZXNwb25zZRIiCgd2ZXJzaW9uGAEgASgLMhEubm92YWttcy52MS5TdGFtcBIgCgVzdGFtcBgCIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASFwoPZXhwaXJlc191bml4X21zGAMgASgEEhAKCG1heV9taXNzGAQgASgIIq8BCg9EZWxldGVJZlJlcXVlc3QSCwoDa2V5GAEgASgMEigKCWNvbmRpdGlvbhgCIAEoDjIVLm5vdmFrbXMudjEuQ29uZGl0aW9uEiIKB3ZlcnNpb24YAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEh8KBHNlZW4YBCABKAsyES5ub3Zha21zLnYxLlN0YW1wEiAKBXdyb3RlGAUgASgLMhEubm92YWttcy52MS5TdGFtcCJXChBEZWxldGVJZlJlc3BvbnNlEiAKBXN0YW1wGAEgASgLMhEubm92YWttcy52MS5TdGFtcBIPCgdleGlzdGVkGAIgASgIEhAKCG1heV9taXNzGAMgASgIImIKEEdldExhdGVzdFJlcXVlc3QSCwoDa2V5GAEgASgMEh8KBHNlZW4YAiABKAsyES5ub3Zha21zLnYxLlN0YW1wEiAKBXdyb3RlGAMgASgLMhEubm92YWttcy52MS5TdGFtcCKTAQoRR2V0TGF0ZXN0UmVzcG9uc2USDQoFdmFsdWUYASABKAwSIgoHdmVyc2lvbhgCIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFc3RhbXAYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEhcKD2V4cGlyZXNfdW5peF9tcxgEIAEoBBIQCghtYXlfbWlzcxgFIAEoCCKDAQoLTGlzdFJlcXVlc3QSDgoGcHJlZml4GAEgASgMEg0KBWxpbWl0GAIgASgNEhIKCnBhZ2VfdG9rZW4YAyABKAwSHwoEc2VlbhgEIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFd3JvdGUYBSABKAsyES5ub3Zha21zLnYxLlN0YW1wImgKCUxpc3RFbnRyeRILCgNrZXkYASABKAwSEwoLdmFsdWVfYnl0ZXMYAiABKAQSIAoFc3RhbXAYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEhcKD2V4cGlyZXNfdW5peF9tcxgEIAEoBCKDAQoMTGlzdFJlc3BvbnNlEiYKB2VudHJpZXMYASADKAsyFS5ub3Zha21zLnYxLkxpc3RFbnRyeRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAwSIAoFc3RhbXAYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wEhAKCG1heV9taXNzGAQgASgIIisKCkl0ZW1TdGF0dXMSDAoEY29kZRgBIAEoDRIPCgdtZXNzYWdlGAIgASgJIj4KEkJhdGNoRGVyaXZlUmVxdWVzdBIoCgVpdGVtcxgBIAMoCzIZLm5vdmFrbXMudjEuRGVyaXZlUmVxdWVzdCJGCg9CYXRjaERlcml2ZUl0ZW0SJgoGc3RhdHVzGAEgASgLMhYubm92YWttcy52MS5JdGVtU3RhdHVzEgsKA2tleRgCIAEoDCJBChNCYXRjaERlcml2ZVJlc3BvbnNlEioKBWl0ZW1zGAEgAygLMhsubm92YWttcy52MS5CYXRjaERlcml2ZUl0ZW0iYgoPQmF0Y2hHZXRSZXF1ZXN0EgwKBGtleXMYASADKAwSHwoEc2VlbhgCIAEoCzIRLm5vdmFrbXMudjEuU3RhbXASIAoFd3JvdGUYAyABKAsyES5ub3Zha21zLnYxLlN0YW1wIoABCgxCYXRjaEdldEl0ZW0SJgoGc3RhdHVzGAEgASgLMhYubm92YWttcy52MS5JdGVtU3RhdHVzEg0KBXZhbHVlGAIgASgMEiAKBXN0YW1wGAMgASgLMhEubm92YWttcy52MS5TdGFtcBIXCg9leHBpcmVzX3VuaXhfbXMYBCABKAQiTQoQQmF0Y2hHZXRSZXNwb25zZRInCgVpdGVtcxgBIAMoCzIYLm5vdmFrbXMudjEuQmF0Y2hHZXRJdGVtEhAKCG1heV9taXNzGAIgASgIIjsKDUJhdGNoUHV0RW50cnkSCwoDa2V5GAEgASgMEg0KBXZhbHVlGAIgASgMEg4KBnR0bF9tcxgDIAEoBCKsAQoPQmF0Y2hQdXRSZXF1ZXN0EioKB2VudHJpZXMYASADKAsyGS5ub3Zha21zLnYxLkJhdGNoUHV0RW50cnkSKgoKZHVyYWJpbGl0eRgCIAEoDjIWLm5vdmFrbXMudjEuRHVyYWJpbGl0eRIfCgRzZWVuGAMgASgLMhEubm92YWttcy52MS5TdGFtcBIgCgV3cm90ZRgEIAEoCzIRLm5vdmFrbXMudjEuU3RhbXAiWAoMQmF0Y2hQdXRJdGVtEiYKBnN0YXR1cxgBIAEoCzIWLm5vdmFrbXMudjEuSXRlbVN0YXR1cxIgCgVzdGFtcBgCIAEoCzIRLm5vdmFrbXMudjEuU3RhbXAiTQoQQmF0Y2hQdXRSZXNwb25zZRInCgVpdGVtcxgBIAMoCzIYLm5vdmFrbXMudjEuQmF0Y2hQdXRJdGVtEhAKCG1heV9taXNzGAIgASgIIg8KDVdob0FtSVJlcXVlc3QicAoOV2hvQW1JUmVzcG9uc2USDgoGd2FsbGV0GAEgASgMEg4KBmFwcF9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEhMKC2luc3RhbmNlX2lkGAQgASgEEhUKDWlzX2ttc19tZW1iZXIYBSABKAgqJwoDS2RmEg8KC0tERl9OT1ZBX1YxEAASDwoLS0RGX05PVkFfVjIQASpSCgpEdXJhYmlsaXR5EhQKEERVUkFCSUxJVFlfTE9DQUwQABIXChNEVVJBQklMSVRZX09ORV9QRUVSEAESFQoRRFVSQUJJTElUWV9RVU9SVU0QAipnCglDb25kaXRpb24SGQoVQ09ORElUSU9OX1VOU1BFQ0lGSUVEEAASFAoQQ09ORElUSU9OX0FCU0VOVBABEhUKEUNPTkRJVElPTl9WRVJTSU9OEAISEgoOQ09ORElUSU9OX05PTkUQAzKnBgoKS21zU2VydmljZRI/CgZEZXJpdmUSGS5ub3Zha21zLnYxLkRlcml2ZVJlcXVlc3QaGi5ub3Zha21zLnYxLkRlcml2ZVJlc3BvbnNlEjYKA1B1dBIWLm5vdmFrbXMudjEuUHV0UmVxdWVzdBoXLm5vdmFrbXMudjEuUHV0UmVzcG9uc2USNgoDR2V0EhYubm92YWttcy52MS5HZXRSZXF1ZXN0Ghcubm92YWttcy52MS5HZXRSZXNwb25zZRI/CgZEZWxldGUSGS5ub3Zha21zLnYxLkRlbGV0ZVJlcXVlc3QaGi5ub3Zha21zLnYxLkRlbGV0ZVJlc3BvbnNlEjkKBExpc3QSFy5ub3Zha21zLnYxLkxpc3RSZXF1ZXN0Ghgubm92YWttcy52MS5MaXN0UmVzcG9uc2USTgoLQmF0Y2hEZXJpdmUSHi5ub3Zha21zLnYxLkJhdGNoRGVyaXZlUmVxdWVzdBofLm5vdmFrbXMudjEuQmF0Y2hEZXJpdmVSZXNwb25zZRJFCghCYXRjaEdldBIbLm5vdmFrbXMudjEuQmF0Y2hHZXRSZXF1ZXN0Ghwubm92YWttcy52MS5CYXRjaEdldFJlc3BvbnNlEkUKCEJhdGNoUHV0Ehsubm92YWttcy52MS5CYXRjaFB1dFJlcXVlc3QaHC5ub3Zha21zLnYxLkJhdGNoUHV0UmVzcG9uc2USPwoGV2hvQW1JEhkubm92YWttcy52MS5XaG9BbUlSZXF1ZXN0Ghoubm92YWttcy52MS5XaG9BbUlSZXNwb25zZRI8CgVQdXRJZhIYLm5vdmFrbXMudjEuUHV0SWZSZXF1ZXN0Ghkubm92YWttcy52MS5QdXRJZlJlc3BvbnNlEkUKCERlbGV0ZUlmEhsubm92YWttcy52MS5EZWxldGVJZlJlcXVlc3QaHC5ub3Zha21zLnYxLkRlbGV0ZUlmUmVzcG9uc2USSAoJR2V0TGF0ZXN0Ehwubm92YWttcy52MS5HZXRMYXRlc3RSZXF1ZXN0Gh0ubm92YWttcy52MS5HZXRMYXRlc3RSZXNwb25zZWIGcHJvdG8z", [file_novakms_v1_frame]);
 
 /**
  * @generated from message novakms.v1.DeriveRequest
@@ -129,18 +129,16 @@ export type PutRequest = Message<"novakms.v1.PutRequest"> & {
   wrote?: Stamp;
 
   /**
-   * Only creates: ALREADY_EXISTS when the key holds a live value, and that it holds none is proven
-   * first as GetRequest.proven_absence says. Two nodes that create the same key at the same moment
-   * may both succeed; the later stamp stays.
+   * Only creates, as PutIf with CONDITION_ABSENT does, with the same errors: of concurrent calls on any
+   * nodes exactly one succeeds. Needs a majority, whatever the durability. While the cluster has a node
+   * of an older release, two nodes may both succeed, and the later stamp wins.
    *
    * @generated from field: bool only_new = 7;
    */
   onlyNew: boolean;
 
   /**
-   * With only_new: a key that holds this very value, once nothing newer can be missing, is answered as
-   * if this call had written it, with its durability. For who sends a write again because its answer was
-   * lost.
+   * With only_new: as PutIfRequest.or_same.
    *
    * @generated from field: bool or_same = 8;
    */
@@ -326,6 +324,242 @@ export const DeleteResponseSchema: GenMessage<DeleteResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_kms, 7);
 
 /**
+ * @generated from message novakms.v1.PutIfRequest
+ */
+export type PutIfRequest = Message<"novakms.v1.PutIfRequest"> & {
+  /**
+   * As in PutRequest.
+   *
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: bytes value = 2;
+   */
+  value: Uint8Array;
+
+  /**
+   * @generated from field: uint64 ttl_ms = 3;
+   */
+  ttlMs: bigint;
+
+  /**
+   * @generated from field: novakms.v1.Condition condition = 4;
+   */
+  condition: Condition;
+
+  /**
+   * Required with CONDITION_VERSION, and not allowed with another condition.
+   *
+   * @generated from field: novakms.v1.Stamp version = 5;
+   */
+  version?: Stamp;
+
+  /**
+   * If the condition fails but the key holds exactly this value (with an expiry if and only if ttl_ms
+   * is set), succeed without writing and return the stored version. For retrying a write whose outcome
+   * is unknown.
+   *
+   * @generated from field: bool or_same = 6;
+   */
+  orSame: boolean;
+
+  /**
+   * As in PutRequest.
+   *
+   * @generated from field: novakms.v1.Stamp seen = 7;
+   */
+  seen?: Stamp;
+
+  /**
+   * @generated from field: novakms.v1.Stamp wrote = 8;
+   */
+  wrote?: Stamp;
+};
+
+/**
+ * Describes the message novakms.v1.PutIfRequest.
+ * Use `create(PutIfRequestSchema)` to create a new message.
+ */
+export const PutIfRequestSchema: GenMessage<PutIfRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_kms, 8);
+
+/**
+ * @generated from message novakms.v1.PutIfResponse
+ */
+export type PutIfResponse = Message<"novakms.v1.PutIfResponse"> & {
+  /**
+   * The version of the stored value.
+   *
+   * @generated from field: novakms.v1.Stamp version = 1;
+   */
+  version?: Stamp;
+
+  /**
+   * The stamp of this write, for `seen` and `wrote` of later calls.
+   *
+   * @generated from field: novakms.v1.Stamp stamp = 2;
+   */
+  stamp?: Stamp;
+
+  /**
+   * Unix milliseconds at which the value expires at the earliest; 0 means never.
+   *
+   * @generated from field: uint64 expires_unix_ms = 3;
+   */
+  expiresUnixMs: bigint;
+
+  /**
+   * @generated from field: bool may_miss = 4;
+   */
+  mayMiss: boolean;
+};
+
+/**
+ * Describes the message novakms.v1.PutIfResponse.
+ * Use `create(PutIfResponseSchema)` to create a new message.
+ */
+export const PutIfResponseSchema: GenMessage<PutIfResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_kms, 9);
+
+/**
+ * @generated from message novakms.v1.DeleteIfRequest
+ */
+export type DeleteIfRequest = Message<"novakms.v1.DeleteIfRequest"> & {
+  /**
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * CONDITION_VERSION or CONDITION_NONE.
+   *
+   * @generated from field: novakms.v1.Condition condition = 2;
+   */
+  condition: Condition;
+
+  /**
+   * @generated from field: novakms.v1.Stamp version = 3;
+   */
+  version?: Stamp;
+
+  /**
+   * @generated from field: novakms.v1.Stamp seen = 4;
+   */
+  seen?: Stamp;
+
+  /**
+   * @generated from field: novakms.v1.Stamp wrote = 5;
+   */
+  wrote?: Stamp;
+};
+
+/**
+ * Describes the message novakms.v1.DeleteIfRequest.
+ * Use `create(DeleteIfRequestSchema)` to create a new message.
+ */
+export const DeleteIfRequestSchema: GenMessage<DeleteIfRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_kms, 10);
+
+/**
+ * @generated from message novakms.v1.DeleteIfResponse
+ */
+export type DeleteIfResponse = Message<"novakms.v1.DeleteIfResponse"> & {
+  /**
+   * @generated from field: novakms.v1.Stamp stamp = 1;
+   */
+  stamp?: Stamp;
+
+  /**
+   * Whether the key held a value. Always true with CONDITION_VERSION.
+   *
+   * @generated from field: bool existed = 2;
+   */
+  existed: boolean;
+
+  /**
+   * @generated from field: bool may_miss = 3;
+   */
+  mayMiss: boolean;
+};
+
+/**
+ * Describes the message novakms.v1.DeleteIfResponse.
+ * Use `create(DeleteIfResponseSchema)` to create a new message.
+ */
+export const DeleteIfResponseSchema: GenMessage<DeleteIfResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_kms, 11);
+
+/**
+ * @generated from message novakms.v1.GetLatestRequest
+ */
+export type GetLatestRequest = Message<"novakms.v1.GetLatestRequest"> & {
+  /**
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: novakms.v1.Stamp seen = 2;
+   */
+  seen?: Stamp;
+
+  /**
+   * @generated from field: novakms.v1.Stamp wrote = 3;
+   */
+  wrote?: Stamp;
+};
+
+/**
+ * Describes the message novakms.v1.GetLatestRequest.
+ * Use `create(GetLatestRequestSchema)` to create a new message.
+ */
+export const GetLatestRequestSchema: GenMessage<GetLatestRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_kms, 12);
+
+/**
+ * @generated from message novakms.v1.GetLatestResponse
+ */
+export type GetLatestResponse = Message<"novakms.v1.GetLatestResponse"> & {
+  /**
+   * @generated from field: bytes value = 1;
+   */
+  value: Uint8Array;
+
+  /**
+   * For the condition of a following PutIf or DeleteIf.
+   *
+   * @generated from field: novakms.v1.Stamp version = 2;
+   */
+  version?: Stamp;
+
+  /**
+   * @generated from field: novakms.v1.Stamp stamp = 3;
+   */
+  stamp?: Stamp;
+
+  /**
+   * Unix milliseconds at which the value expires; 0 means never.
+   *
+   * @generated from field: uint64 expires_unix_ms = 4;
+   */
+  expiresUnixMs: bigint;
+
+  /**
+   * @generated from field: bool may_miss = 5;
+   */
+  mayMiss: boolean;
+};
+
+/**
+ * Describes the message novakms.v1.GetLatestResponse.
+ * Use `create(GetLatestResponseSchema)` to create a new message.
+ */
+export const GetLatestResponseSchema: GenMessage<GetLatestResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_kms, 13);
+
+/**
  * @generated from message novakms.v1.ListRequest
  */
 export type ListRequest = Message<"novakms.v1.ListRequest"> & {
@@ -367,7 +601,7 @@ export type ListRequest = Message<"novakms.v1.ListRequest"> & {
  * Use `create(ListRequestSchema)` to create a new message.
  */
 export const ListRequestSchema: GenMessage<ListRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 8);
+  messageDesc(file_novakms_v1_kms, 14);
 
 /**
  * @generated from message novakms.v1.ListEntry
@@ -401,7 +635,7 @@ export type ListEntry = Message<"novakms.v1.ListEntry"> & {
  * Use `create(ListEntrySchema)` to create a new message.
  */
 export const ListEntrySchema: GenMessage<ListEntry> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 9);
+  messageDesc(file_novakms_v1_kms, 15);
 
 /**
  * @generated from message novakms.v1.ListResponse
@@ -437,7 +671,7 @@ export type ListResponse = Message<"novakms.v1.ListResponse"> & {
  * Use `create(ListResponseSchema)` to create a new message.
  */
 export const ListResponseSchema: GenMessage<ListResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 10);
+  messageDesc(file_novakms_v1_kms, 16);
 
 /**
  * How one item of a batch went.
@@ -463,7 +697,7 @@ export type ItemStatus = Message<"novakms.v1.ItemStatus"> & {
  * Use `create(ItemStatusSchema)` to create a new message.
  */
 export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 11);
+  messageDesc(file_novakms_v1_kms, 17);
 
 /**
  * @generated from message novakms.v1.BatchDeriveRequest
@@ -482,7 +716,7 @@ export type BatchDeriveRequest = Message<"novakms.v1.BatchDeriveRequest"> & {
  * Use `create(BatchDeriveRequestSchema)` to create a new message.
  */
 export const BatchDeriveRequestSchema: GenMessage<BatchDeriveRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 12);
+  messageDesc(file_novakms_v1_kms, 18);
 
 /**
  * @generated from message novakms.v1.BatchDeriveItem
@@ -504,7 +738,7 @@ export type BatchDeriveItem = Message<"novakms.v1.BatchDeriveItem"> & {
  * Use `create(BatchDeriveItemSchema)` to create a new message.
  */
 export const BatchDeriveItemSchema: GenMessage<BatchDeriveItem> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 13);
+  messageDesc(file_novakms_v1_kms, 19);
 
 /**
  * @generated from message novakms.v1.BatchDeriveResponse
@@ -523,7 +757,7 @@ export type BatchDeriveResponse = Message<"novakms.v1.BatchDeriveResponse"> & {
  * Use `create(BatchDeriveResponseSchema)` to create a new message.
  */
 export const BatchDeriveResponseSchema: GenMessage<BatchDeriveResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 14);
+  messageDesc(file_novakms_v1_kms, 20);
 
 /**
  * @generated from message novakms.v1.BatchGetRequest
@@ -552,7 +786,7 @@ export type BatchGetRequest = Message<"novakms.v1.BatchGetRequest"> & {
  * Use `create(BatchGetRequestSchema)` to create a new message.
  */
 export const BatchGetRequestSchema: GenMessage<BatchGetRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 15);
+  messageDesc(file_novakms_v1_kms, 21);
 
 /**
  * @generated from message novakms.v1.BatchGetItem
@@ -584,7 +818,7 @@ export type BatchGetItem = Message<"novakms.v1.BatchGetItem"> & {
  * Use `create(BatchGetItemSchema)` to create a new message.
  */
 export const BatchGetItemSchema: GenMessage<BatchGetItem> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 16);
+  messageDesc(file_novakms_v1_kms, 22);
 
 /**
  * @generated from message novakms.v1.BatchGetResponse
@@ -609,7 +843,7 @@ export type BatchGetResponse = Message<"novakms.v1.BatchGetResponse"> & {
  * Use `create(BatchGetResponseSchema)` to create a new message.
  */
 export const BatchGetResponseSchema: GenMessage<BatchGetResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 17);
+  messageDesc(file_novakms_v1_kms, 23);
 
 /**
  * @generated from message novakms.v1.BatchPutEntry
@@ -636,7 +870,7 @@ export type BatchPutEntry = Message<"novakms.v1.BatchPutEntry"> & {
  * Use `create(BatchPutEntrySchema)` to create a new message.
  */
 export const BatchPutEntrySchema: GenMessage<BatchPutEntry> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 18);
+  messageDesc(file_novakms_v1_kms, 24);
 
 /**
  * @generated from message novakms.v1.BatchPutRequest
@@ -670,7 +904,7 @@ export type BatchPutRequest = Message<"novakms.v1.BatchPutRequest"> & {
  * Use `create(BatchPutRequestSchema)` to create a new message.
  */
 export const BatchPutRequestSchema: GenMessage<BatchPutRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 19);
+  messageDesc(file_novakms_v1_kms, 25);
 
 /**
  * @generated from message novakms.v1.BatchPutItem
@@ -692,7 +926,7 @@ export type BatchPutItem = Message<"novakms.v1.BatchPutItem"> & {
  * Use `create(BatchPutItemSchema)` to create a new message.
  */
 export const BatchPutItemSchema: GenMessage<BatchPutItem> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 20);
+  messageDesc(file_novakms_v1_kms, 26);
 
 /**
  * @generated from message novakms.v1.BatchPutResponse
@@ -716,7 +950,7 @@ export type BatchPutResponse = Message<"novakms.v1.BatchPutResponse"> & {
  * Use `create(BatchPutResponseSchema)` to create a new message.
  */
 export const BatchPutResponseSchema: GenMessage<BatchPutResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 21);
+  messageDesc(file_novakms_v1_kms, 27);
 
 /**
  * @generated from message novakms.v1.WhoAmIRequest
@@ -729,7 +963,7 @@ export type WhoAmIRequest = Message<"novakms.v1.WhoAmIRequest"> & {
  * Use `create(WhoAmIRequestSchema)` to create a new message.
  */
 export const WhoAmIRequestSchema: GenMessage<WhoAmIRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 22);
+  messageDesc(file_novakms_v1_kms, 28);
 
 /**
  * @generated from message novakms.v1.WhoAmIResponse
@@ -770,7 +1004,7 @@ export type WhoAmIResponse = Message<"novakms.v1.WhoAmIResponse"> & {
  * Use `create(WhoAmIResponseSchema)` to create a new message.
  */
 export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_kms, 23);
+  messageDesc(file_novakms_v1_kms, 29);
 
 /**
  * How a key is made from the master secret. See docs/protocol.md for the formulas.
@@ -833,6 +1067,47 @@ export enum Durability {
  */
 export const DurabilitySchema: GenEnum<Durability> = /*@__PURE__*/
   enumDesc(file_novakms_v1_kms, 1);
+
+/**
+ * What must be true of a key for PutIf or DeleteIf to write.
+ *
+ * @generated from enum novakms.v1.Condition
+ */
+export enum Condition {
+  /**
+   * INVALID_ARGUMENT: a forgotten condition must not become an overwrite.
+   *
+   * @generated from enum value: CONDITION_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * The key holds no value. Not for DeleteIf.
+   *
+   * @generated from enum value: CONDITION_ABSENT = 1;
+   */
+  ABSENT = 1,
+
+  /**
+   * The key holds a value with the request's version.
+   *
+   * @generated from enum value: CONDITION_VERSION = 2;
+   */
+  VERSION = 2,
+
+  /**
+   * Always true. Unlike Put and Delete, the write is ordered with the key's conditional writes.
+   *
+   * @generated from enum value: CONDITION_NONE = 3;
+   */
+  NONE = 3,
+}
+
+/**
+ * Describes the enum novakms.v1.Condition.
+ */
+export const ConditionSchema: GenEnum<Condition> = /*@__PURE__*/
+  enumDesc(file_novakms_v1_kms, 2);
 
 /**
  * @generated from service novakms.v1.KmsService
@@ -928,6 +1203,36 @@ export const KmsService: GenService<{
     methodKind: "unary";
     input: typeof WhoAmIRequestSchema;
     output: typeof WhoAmIResponseSchema;
+  },
+  /**
+   * Stores a value if the condition holds. A majority has the value before the call returns.
+   *
+   * @generated from rpc novakms.v1.KmsService.PutIf
+   */
+  putIf: {
+    methodKind: "unary";
+    input: typeof PutIfRequestSchema;
+    output: typeof PutIfResponseSchema;
+  },
+  /**
+   * Deletes a value if the condition holds. A majority has the delete before the call returns.
+   *
+   * @generated from rpc novakms.v1.KmsService.DeleteIf
+   */
+  deleteIf: {
+    methodKind: "unary";
+    input: typeof DeleteIfRequestSchema;
+    output: typeof DeleteIfResponseSchema;
+  },
+  /**
+   * Reads the current value and its version. NOT_FOUND when the key holds no value.
+   *
+   * @generated from rpc novakms.v1.KmsService.GetLatest
+   */
+  getLatest: {
+    methodKind: "unary";
+    input: typeof GetLatestRequestSchema;
+    output: typeof GetLatestResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_novakms_v1_kms, 0);
