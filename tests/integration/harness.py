@@ -21,6 +21,7 @@ import sys
 import tempfile
 import threading
 import time
+import types
 import urllib.error
 import urllib.request
 import weakref
@@ -44,7 +45,7 @@ FRAME_BYTES_MAX = 4 * 1024 * 1024
 MASTER_SECRET = "42" * 32
 
 # Status codes, as gRPC numbers them.
-OK, CANCELLED, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND = 0, 1, 3, 4, 5
+OK, CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND = 0, 1, 2, 3, 4, 5
 ALREADY_EXISTS, PERMISSION_DENIED, RESOURCE_EXHAUSTED, FAILED_PRECONDITION = 6, 7, 8, 9
 UNIMPLEMENTED, INTERNAL = 12, 13
 UNAVAILABLE, UNAUTHENTICATED = 14, 16
@@ -117,6 +118,10 @@ def _generate():
 
 
 _generated, (frame_pb, kms_pb, node_pb) = _generate()
+
+# The conditions of PutIf and DeleteIf.
+IF_ABSENT, IF_VERSION = kms_pb.CONDITION_ABSENT, kms_pb.CONDITION_VERSION
+ALWAYS = kms_pb.CONDITION_NONE
 
 
 def messages(method):
@@ -217,6 +222,8 @@ class CallError(Exception):
         self.code = response.status
         self.message = response.message
         self.details = response.details
+        # After a failed condition: the key's current version, or None if the key holds no value.
+        self.version = response.details.version if response.details.HasField("version") else None
 
 
 class Closed(Exception):
@@ -452,12 +459,14 @@ class Conn:
 
 @contextlib.contextmanager
 def fails(code, text=None):
-    """The block must end in a CallError with this code, and this text in its message."""
+    """The block must end in a CallError with this code, and this text in its message.
+    After `with fails(...) as failed`, that error is `failed.error`."""
     error = None
+    failed = types.SimpleNamespace()
     try:
-        yield
+        yield failed
     except CallError as caught:
-        error = caught
+        error = failed.error = caught
     assert error is not None, "the call succeeded, status %d was expected" % code
     assert error.code == code, str(error)
     assert text is None or text in error.message, error.message
