@@ -165,14 +165,17 @@ static void read_failure(const struct novakms_result *result, struct agent_outco
     out->details = (struct rpc_error_details){ .retry_after_ms = result->retry_after_ms,
                                                .has_stamp = result->stamp.hlc != 0,
                                                .stamp_hlc = result->stamp.hlc,
-                                               .may_miss = result->may_miss };
+                                               .may_miss = result->may_miss,
+                                               .has_version = result->version.hlc != 0,
+                                               .version_hlc = result->version.hlc };
+    memcpy(out->details.version_writer, result->version.writer, NOVAKMS_WRITER_BYTES);
     memcpy(out->details.stamp_writer, result->stamp.writer, NOVAKMS_WRITER_BYTES);
     /* gRPC has no maybe_executed: the code must say it, or the stamp of what was written. */
     bool is_said = out->why.code == STATUS_UNKNOWN || out->why.code == STATUS_DEADLINE_EXCEEDED ||
                    (out->details.has_stamp && out->why.code != STATUS_RESOURCE_EXHAUSTED);
     if (result->maybe_executed && !is_said) {
         out->why.code = STATUS_UNKNOWN;
-        status_lead(&out->why, "the write may have been made; read before writing again: ");
+        status_lead(&out->why, "the write may have been made, or may still take effect: ");
     }
 }
 

@@ -173,8 +173,8 @@ static struct novakms_result *read_answer(struct client_call *call,
     return result;
 }
 
-/* Some of a node's own answers say so too: UNKNOWN and whichever has a stamp that the write was
- * made, DEADLINE_EXCEEDED that it was made or its call ran out of time first. */
+/* A node's response can leave the outcome open too. An error with a timestamp means that the write
+ * was made. UNKNOWN and DEADLINE_EXCEEDED without a timestamp mean that it may still take effect. */
 static bool is_maybe_executed(const struct rpc_outcome *outcome) {
     enum status_code code = outcome->status.code;
     return outcome->executed == RPC_MAYBE_EXECUTED ||
@@ -194,6 +194,10 @@ static struct novakms_result *read_failure(struct client_call *call,
         memcpy(stamp.writer, outcome->stamp.writer, sizeof(stamp.writer));
         note_stamp(call, &stamp);
     }
+    if (outcome->has_version) {
+        result->version.hlc = outcome->version.hlc;
+        memcpy(result->version.writer, outcome->version.writer, sizeof(result->version.writer));
+    }
     result->retry_after_ms = outcome->retry_after_ms;
     result->may_miss = outcome->may_miss;
     result->stamp = stamp;
@@ -212,6 +216,7 @@ static struct client_try failed_try(const struct client_call *call,
         .executed = outcome->executed,
         .is_refusal = outcome->is_refusal,
         .is_read = call->op->is_read,
+        .has_stamp = outcome->has_stamp,
         .is_cut = call->has_share && outcome->status.code == STATUS_DEADLINE_EXCEEDED,
     };
 }
@@ -281,6 +286,15 @@ static struct novakms_result *last_failure(struct client_call *call,
     return read_failure(call, &told);
 }
 
+/* An older node only says that it has no such method. Says what that means and what to do. */
+static void explain_unimplemented(const struct client_call *call, struct rpc_outcome *failure) {
+    if (failure->executed == RPC_ANSWERED && failure->status.code == STATUS_UNIMPLEMENTED) {
+        status_lead(&failure->status,
+                    "%s was not executed; if the node is of an older release, upgrade every node: ",
+                    call->op->method);
+    }
+}
+
 static void on_failure(struct client_call *call, const struct rpc_outcome *outcome) {
     struct rpc_outcome failure = *outcome; /* Lent by a channel that the next try may change. */
     if (call->is_cancelled) {              /* After it had failed, and before that was told. */
@@ -290,8 +304,9 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
     }
     const struct client_try failed = failed_try(call, outcome);
     enum client_next next = has_time(call) ? client_policy_next(&failed) : CLIENT_NEXT_NONE;
+    explain_unimplemented(call, &failure);
     if (outcome->executed == RPC_ANSWERED || outcome->is_refusal) {
-        call->said = outcome->status;
+        call->said = failure.status;
     }
     if (is_slow(call, outcome)) {
         call->slow_mask |= 1u << call->server_idx;

@@ -107,6 +107,14 @@ enum novakms_durability {
     NOVAKMS_DURABILITY_QUORUM = 2    /* When a majority of the cluster holds it. */
 };
 
+/* What must be true of a key for novakms_put_if or novakms_delete_if to write. */
+enum novakms_condition {
+    NOVAKMS_CONDITION_UNSPECIFIED = 0, /* INVALID_ARGUMENT, so that no overwrite is accidental. */
+    NOVAKMS_CONDITION_ABSENT = 1,      /* The key holds no value. Not for a delete. */
+    NOVAKMS_CONDITION_VERSION = 2,     /* The key holds a value with the given version. */
+    NOVAKMS_CONDITION_NONE = 3 /* Always true; the write is ordered with the conditional ones. */
+};
+
 /* Signs text with the wallet's key as EIP-191 does: r, s, v, with v 0, 1, 27 or 28. The text is
  * lent, printable and starts with NOVAKMS_SIGN_PREFIX. Returns 0 when done. Called inside
  * novakms_open, and inside later calls about twice a day; may block. */
@@ -243,14 +251,15 @@ struct novakms_node {
     bool is_self; /* Whether this is the node that answered. */
 };
 
-/* What came of a call. One kind for all calls; a field that a call does not name is zero. */
+/* What came of a call. One kind for all calls; a field that a call does not name is zero. Only the
+ * library allocates results, and a later release may append fields. */
 struct novakms_result {
     enum novakms_code code;
     char text[NOVAKMS_TEXT_BYTES]; /* One sentence, empty when OK. */
     uint32_t retry_after_ms;       /* RESOURCE_EXHAUSTED: when to try again; 0: not by waiting. */
-    /* The call failed, and a write may have been made all the same: read before writing again. Also
-     * when memory is out for the answer: RESOURCE_EXHAUSTED, and later calls show the write's stamp
-     * as if it had been taken, if `stamp` has it: not even that may have been read. */
+    /* The call failed, but the write may have been made or may still take effect. Check this before
+     * the code: a lost connection is UNAVAILABLE, and no memory for the response is
+     * RESOURCE_EXHAUSTED. If `stamp` is set, the write was made and later calls are ordered after it. */
     bool maybe_executed;
     /* The node went on without a write that this client has made or seen, because it waited for it
      * long enough: a read may miss it. Said once: what was shown is forgotten, so that later calls
@@ -259,7 +268,7 @@ struct novakms_result {
     /* put, delete, get, list; a delete that a get found; the greatest of a failed write's. */
     struct novakms_stamp stamp;
     struct novakms_span bytes;  /* derive: the key. get: the value. */
-    uint64_t expires_unix_ms;   /* get: 0 means never. */
+    uint64_t expires_unix_ms;   /* get, get_latest, put_if: 0 means never. */
     bool existed;               /* delete: whether the node held a value. */
     struct novakms_item *items; /* list and the batches, in order. */
     size_t item_count;
@@ -268,6 +277,10 @@ struct novakms_result {
     struct novakms_node_status node; /* status. */
     struct novakms_node *nodes;      /* nodes. */
     size_t node_count;
+    /* put_if, get_latest: the version of the value. After a failed condition (put_new too): the key's
+     * current version, with hlc 0 if it holds no value. The hlc strictly increases per key, also across
+     * deletes, so it serves as a fencing token. Never pass a version to novakms_raise_seen. */
+    struct novakms_stamp version;
 };
 
 /* Takes *result, wipes and frees it, sets it NULL. Accepts NULL. Any thread. */
@@ -298,6 +311,26 @@ struct novakms_get_args {
 struct novakms_delete_args {
     struct novakms_span key;
     enum novakms_durability durability;
+    uint32_t timeout_ms;
+};
+
+struct novakms_put_if_args {
+    struct novakms_span key; /* key, value and ttl_ms are as in novakms_put_args. */
+    struct novakms_span value;
+    uint64_t ttl_ms;
+    enum novakms_condition condition;
+    struct novakms_stamp version; /* Required with NOVAKMS_CONDITION_VERSION, otherwise zero. */
+    /* If the condition fails but the key holds exactly this value (with an expiry if and only if ttl_ms
+     * is set), succeed without writing and return the stored version. For retrying after maybe_executed,
+     * with a value that no other caller writes. */
+    bool or_same;
+    uint32_t timeout_ms;
+};
+
+struct novakms_delete_if_args {
+    struct novakms_span key;
+    enum novakms_condition condition; /* NOVAKMS_CONDITION_VERSION or NOVAKMS_CONDITION_NONE. */
+    struct novakms_stamp version;     /* Required with NOVAKMS_CONDITION_VERSION, otherwise zero. */
     uint32_t timeout_ms;
 };
 
@@ -345,8 +378,9 @@ NOVAKMS_API enum novakms_code novakms_derive(struct novakms *client,
 NOVAKMS_API enum novakms_code novakms_put(struct novakms *client,
                                           const struct novakms_put_args *args,
                                           struct novakms_result **out);
-/* Only creates: ALREADY_EXISTS when the key holds a value (docs/protocol.md, only_new). A node of the
- * first release takes it for novakms_put. */
+/* Only creates: ALREADY_EXISTS when the key holds a value. Of concurrent calls exactly one succeeds,
+ * unless the cluster has a node of an older release (docs/protocol.md, only_new). novakms_put_if with
+ * NOVAKMS_CONDITION_ABSENT fails in such a cluster instead, and returns the new version. */
 NOVAKMS_API enum novakms_code novakms_put_new(struct novakms *client,
                                               const struct novakms_put_args *args,
                                               struct novakms_result **out);
@@ -363,6 +397,25 @@ NOVAKMS_API enum novakms_code novakms_get_proven(struct novakms *client,
 NOVAKMS_API enum novakms_code novakms_delete(struct novakms *client,
                                              const struct novakms_delete_args *args,
                                              struct novakms_result **out);
+
+/* The next three calls are linearizable across the cluster, and need a majority of its voters.
+ *   ALREADY_EXISTS       NOVAKMS_CONDITION_ABSENT failed; the result has the current version.
+ *   FAILED_PRECONDITION  NOVAKMS_CONDITION_VERSION failed; the result has the current version, if any.
+ *   UNAVAILABLE          no majority responded, or the cluster has a node of an older release.
+ *   UNIMPLEMENTED        the nodes that responded are of an older release.
+ * After a failure without maybe_executed the write was not made and never will be. With
+ * maybe_executed it may take effect even after a read has missed it. */
+NOVAKMS_API enum novakms_code novakms_put_if(struct novakms *client,
+                                             const struct novakms_put_if_args *args,
+                                             struct novakms_result **out);
+NOVAKMS_API enum novakms_code novakms_delete_if(struct novakms *client,
+                                                const struct novakms_delete_if_args *args,
+                                                struct novakms_result **out);
+/* Returns the current value and its version. NOT_FOUND when the key holds no value. */
+NOVAKMS_API enum novakms_code novakms_get_latest(struct novakms *client,
+                                                 const struct novakms_get_args *args,
+                                                 struct novakms_result **out);
+
 /* Keys in byte order, without their values. */
 NOVAKMS_API enum novakms_code novakms_list(struct novakms *client,
                                            const struct novakms_list_args *args,
@@ -411,6 +464,15 @@ NOVAKMS_API uint64_t novakms_get_proven_start(struct novakms *client,
 NOVAKMS_API uint64_t novakms_delete_start(struct novakms *client,
                                           const struct novakms_delete_args *args, void *data,
                                           novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_put_if_start(struct novakms *client,
+                                          const struct novakms_put_if_args *args, void *data,
+                                          novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_delete_if_start(struct novakms *client,
+                                             const struct novakms_delete_if_args *args, void *data,
+                                             novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_get_latest_start(struct novakms *client,
+                                              const struct novakms_get_args *args, void *data,
+                                              novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_list_start(struct novakms *client,
                                         const struct novakms_list_args *args, void *data,
                                         novakms_result_cb result_cb);

@@ -107,6 +107,54 @@ static ProtobufCMessage *build_delete(struct arena *arena, const void *in, const
     return &m->base;
 }
 
+/* Leaves *out NULL for a zero version. The node checks that the version suits the condition. */
+static bool copy_version(struct arena *arena, Novakms__V1__Stamp **out,
+                         const struct novakms_stamp *version) {
+    if (version->hlc == 0) {
+        return true;
+    }
+    *out = make(arena, &novakms__v1__stamp__descriptor);
+    if (*out == NULL) {
+        return false;
+    }
+    (*out)->hlc = version->hlc;
+    return copy(arena, &(*out)->writer,
+                (struct novakms_span){ version->writer, sizeof(version->writer) });
+}
+
+static ProtobufCMessage *build_put_if(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_put_if_args *args = in;
+    Novakms__V1__PutIfRequest *m = make(arena, &novakms__v1__put_if_request__descriptor);
+    if (m == NULL || !copy(arena, &m->key, args->key) || !copy(arena, &m->value, args->value) ||
+        !copy_version(arena, &m->version, &args->version)) {
+        return NULL;
+    }
+    m->ttl_ms = args->ttl_ms;
+    m->condition = (Novakms__V1__Condition)args->condition;
+    m->or_same = args->or_same;
+    return &m->base;
+}
+
+static ProtobufCMessage *build_delete_if(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_delete_if_args *args = in;
+    Novakms__V1__DeleteIfRequest *m = make(arena, &novakms__v1__delete_if_request__descriptor);
+    if (m == NULL || !copy(arena, &m->key, args->key) ||
+        !copy_version(arena, &m->version, &args->version)) {
+        return NULL;
+    }
+    m->condition = (Novakms__V1__Condition)args->condition;
+    return &m->base;
+}
+
+static ProtobufCMessage *build_get_latest(struct arena *arena, const void *in, const char **why) {
+    (void)why;
+    const struct novakms_get_args *args = in;
+    Novakms__V1__GetLatestRequest *m = make(arena, &novakms__v1__get_latest_request__descriptor);
+    return m != NULL && copy(arena, &m->key, args->key) ? &m->base : NULL;
+}
+
 static ProtobufCMessage *build_list(struct arena *arena, const void *in, const char **why) {
     (void)why;
     const struct novakms_list_args *args = in;
@@ -218,15 +266,21 @@ static void take_wallet(uint8_t out[static NOVAKMS_WALLET_BYTES], ProtobufCBinar
     }
 }
 
-/* Reads a stamp, and raises *highest to it. One that is not well formed is none. */
+/* Returns a timestamp or a version; zero if it is absent or malformed. */
+static struct novakms_stamp stamp_of(const Novakms__V1__Stamp *in) {
+    struct novakms_stamp stamp = { 0 };
+    if (in != NULL && in->hlc != 0 && in->writer.len == NOVAKMS_WRITER_BYTES) {
+        stamp.hlc = in->hlc;
+        memcpy(stamp.writer, in->writer.data, NOVAKMS_WRITER_BYTES);
+    }
+    return stamp;
+}
+
+/* Reads a timestamp, and raises *highest to it. Not for a version: later calls wait for the write
+ * that *highest names, and no stored write need have a version as its timestamp. */
 static void take_stamp(struct novakms_stamp *out, const Novakms__V1__Stamp *in,
                        struct novakms_stamp *highest) {
-    *out = (struct novakms_stamp){ 0 };
-    if (in == NULL || in->hlc == 0 || in->writer.len != NOVAKMS_WRITER_BYTES) {
-        return;
-    }
-    out->hlc = in->hlc;
-    memcpy(out->writer, in->writer.data, NOVAKMS_WRITER_BYTES);
+    *out = stamp_of(in);
     if (client_stamp_compare(out, highest) > 0) {
         *highest = *out;
     }
@@ -282,6 +336,35 @@ static bool read_delete(struct client_result *r, const ProtobufCMessage *in,
     r->public.existed = m->existed != 0;
     r->public.may_miss = m->may_miss != 0;
     return true;
+}
+
+static bool read_put_if(struct client_result *r, const ProtobufCMessage *in,
+                        struct novakms_stamp *highest) {
+    const Novakms__V1__PutIfResponse *m = (const Novakms__V1__PutIfResponse *)in;
+    take_stamp(&r->public.stamp, m->stamp, highest);
+    r->public.version = stamp_of(m->version);
+    r->public.expires_unix_ms = m->expires_unix_ms;
+    r->public.may_miss = m->may_miss != 0;
+    return true;
+}
+
+static bool read_delete_if(struct client_result *r, const ProtobufCMessage *in,
+                           struct novakms_stamp *highest) {
+    const Novakms__V1__DeleteIfResponse *m = (const Novakms__V1__DeleteIfResponse *)in;
+    take_stamp(&r->public.stamp, m->stamp, highest);
+    r->public.existed = m->existed != 0;
+    r->public.may_miss = m->may_miss != 0;
+    return true;
+}
+
+static bool read_get_latest(struct client_result *r, const ProtobufCMessage *in,
+                            struct novakms_stamp *highest) {
+    const Novakms__V1__GetLatestResponse *m = (const Novakms__V1__GetLatestResponse *)in;
+    take_stamp(&r->public.stamp, m->stamp, highest);
+    r->public.version = stamp_of(m->version);
+    r->public.expires_unix_ms = m->expires_unix_ms;
+    r->public.may_miss = m->may_miss != 0;
+    return take(r, &r->public.bytes, m->value);
 }
 
 static bool read_list(struct client_result *r, const ProtobufCMessage *in,
@@ -450,6 +533,18 @@ const struct client_op client_op_delete = {
     "Delete",     KMS,        false, true, TIMEOUT_OF(delete), STAMPS_OF(DeleteRequest),
     build_delete, read_delete
 };
+const struct client_op client_op_put_if = {
+    "PutIf",      KMS,        false, true, TIMEOUT_OF(put_if), STAMPS_OF(PutIfRequest),
+    build_put_if, read_put_if
+};
+const struct client_op client_op_delete_if = {
+    "DeleteIf",      KMS,           false, true, TIMEOUT_OF(delete_if), STAMPS_OF(DeleteIfRequest),
+    build_delete_if, read_delete_if
+};
+const struct client_op client_op_get_latest = {
+    "GetLatest",    KMS, true, true, TIMEOUT_OF(get), STAMPS_OF(GetLatestRequest), build_get_latest,
+    read_get_latest
+};
 const struct client_op client_op_list = {
     "List", KMS, true, true, TIMEOUT_OF(list), STAMPS_OF(ListRequest), build_list, read_list
 };
@@ -477,9 +572,10 @@ const struct client_op client_op_nodes = { "ListNodes",       NODE,      true,  
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method) {
     static const struct client_op *const ops[] = {
-        &client_op_derive, &client_op_put,          &client_op_get,       &client_op_delete,
-        &client_op_list,   &client_op_batch_derive, &client_op_batch_get, &client_op_batch_put,
-        &client_op_whoami, &client_op_status,       &client_op_nodes,
+        &client_op_derive,    &client_op_put,          &client_op_get,       &client_op_delete,
+        &client_op_list,      &client_op_batch_derive, &client_op_batch_get, &client_op_batch_put,
+        &client_op_whoami,    &client_op_status,       &client_op_nodes,     &client_op_put_if,
+        &client_op_delete_if, &client_op_get_latest,
     };
     for (size_t i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
         if (ops[i]->service == service && strcmp(ops[i]->method, method) == 0) {

@@ -5,26 +5,29 @@
 #define HEAD_START_MS 250u
 #define HEAD_START_DOUBLING_MAX 3u
 
+/* Returns true if the node responded that it cannot take the call, which another node may. */
+static bool is_declined(const struct client_try *failed) {
+    return failed->executed == RPC_ANSWERED &&
+           (failed->code == STATUS_UNAVAILABLE || failed->code == STATUS_UNIMPLEMENTED);
+}
+
 static bool is_safe(const struct client_try *failed) {
     return failed->is_read || failed->executed == RPC_NOT_EXECUTED ||
-           (failed->executed == RPC_ANSWERED && failed->code == STATUS_UNAVAILABLE);
+           (is_declined(failed) && !failed->has_stamp);
 }
 
 enum client_next client_policy_next(const struct client_try *failed) {
     if (!is_safe(failed)) {
         return CLIENT_NEXT_NONE;
     }
-    if (failed->is_cut) {
+    if (failed->is_cut || is_declined(failed)) {
         return CLIENT_NEXT_ELSEWHERE;
     }
     if (failed->is_refusal) {
         /* The registry decides about callers, and all nodes read the same one. */
         return failed->code == STATUS_PERMISSION_DENIED ? CLIENT_NEXT_NONE : CLIENT_NEXT_ELSEWHERE;
     }
-    if (failed->code != STATUS_UNAVAILABLE) {
-        return CLIENT_NEXT_NONE;
-    }
-    return failed->executed == RPC_ANSWERED ? CLIENT_NEXT_ELSEWHERE : CLIENT_NEXT_ANY;
+    return failed->code == STATUS_UNAVAILABLE ? CLIENT_NEXT_ANY : CLIENT_NEXT_NONE;
 }
 
 uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count) {

@@ -25,6 +25,9 @@ static struct next_row {
     { "does_not_serve_read",
       { STATUS_UNAVAILABLE, RPC_ANSWERED, .is_read = true },
       CLIENT_NEXT_ELSEWHERE },
+    { "older_node",
+      { STATUS_UNIMPLEMENTED, RPC_ANSWERED, .is_read = false },
+      CLIENT_NEXT_ELSEWHERE },
     { "server_refused",
       { STATUS_UNAUTHENTICATED, RPC_NOT_EXECUTED, .is_refusal = true },
       CLIENT_NEXT_ELSEWHERE },
@@ -77,9 +80,11 @@ static void test_writes_are_safe(void **state) {
                                          .is_cut = (bits & 2) != 0 };
             assert_int_equal(client_policy_next(&failed), CLIENT_NEXT_NONE);
             failed.executed = RPC_ANSWERED;
-            if (code != STATUS_UNAVAILABLE) {
+            if (code != STATUS_UNAVAILABLE && code != STATUS_UNIMPLEMENTED) {
                 assert_int_equal(client_policy_next(&failed), CLIENT_NEXT_NONE);
             }
+            failed.has_stamp = true;
+            assert_int_equal(client_policy_next(&failed), CLIENT_NEXT_NONE);
         }
     }
 }
