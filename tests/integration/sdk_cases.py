@@ -6,12 +6,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from google.protobuf.json_format import ParseDict
+from google.protobuf.json_format import MessageToDict, ParseDict
 
 import harness
 from sdk_drivers import ctl
 
-CASES = json.loads((harness.ROOT / "tests/vectors/client-cases.json").read_text())["cases"]
+TABLE = json.loads((harness.ROOT / "tests/vectors/client-cases.json").read_text())
+CASES, CONDITIONAL_CASES = TABLE["cases"], TABLE["conditional_cases"]
 BYTES_FIELDS = ("path", "context", "key", "keys", "value", "prefix")
 Caller = Callable[[str, Any], Any]
 
@@ -44,8 +45,26 @@ def compare(got: Any, want: Any, began_ms: int) -> None:
         assert is_same, "%.200r is not %.200r" % (got, want)
 
 
-def run(case: Any, call: Caller, kms: harness.Conn) -> None:
-    """kms is a connection of the same application, which lays the case's data."""
+def with_versions(fields: Any, kept: dict[str, Any], convert: Callable[[Any], Any]) -> Any:
+    """Returns a request or a response in which {kept} is replaced by that version."""
+    if "version" not in fields:
+        return fields
+    return {**fields, "version": convert(kept[fields["version"]["kept"]])}
+
+
+def check_error(answer: Any, step: Any, kept: dict[str, Any], reads_details: bool) -> None:
+    assert answer.get("code") == getattr(harness, step["error"]), answer
+    assert step["says"] in answer["message"]
+    assert not answer.get("retryable") and not answer.get("maybeExecuted")
+    if "version" in step and reads_details:
+        expected = step["version"] and MessageToDict(kept[step["version"]["kept"]])
+        assert answer.get("version") == expected, answer
+
+
+def run(case: Any, call: Caller, kms: harness.Conn, reads_details: bool = True) -> None:
+    """kms is a connection of the same application, which stores the case's data. A client that
+    reads_details reports the version of a failed condition as "version", in protobuf's JSON."""
+    kept: dict[str, Any] = {}
     case = expand(case)
     while entries := kms.call("List").entries:
         for entry in entries:
@@ -54,11 +73,9 @@ def run(case: Any, call: Caller, kms: harness.Conn) -> None:
         kms.call("Put", **entry)
     began_ms = int(time.time() * 1000)
     for step in case["steps"]:
-        answer = call(step["method"], step["request"])
+        answer = call(step["method"], with_versions(step["request"], kept, MessageToDict))
         if "error" in step:
-            assert answer.get("code") == getattr(harness, step["error"]), answer
-            assert step["says"] in answer["message"]
-            assert not answer.get("retryable") and not answer.get("maybeExecuted")
+            check_error(answer, step, kept, reads_details)
             continue
         assert "response" in answer, answer
         response = ParseDict(answer["response"], getattr(harness.kms_pb, step["method"] + "Response")(),
@@ -67,11 +84,28 @@ def run(case: Any, call: Caller, kms: harness.Conn) -> None:
             page = call("List", {**step["request"], "page_token": token})["response"]
             response.ClearField("next_page_token")
             response.MergeFrom(ParseDict(page, type(response)()))
-        compare(response, step["response"], began_ms)
+        compare(response, with_versions(step["response"], kept, lambda version: version), began_ms)
+        if "keep" in step:
+            assert response.version.hlc > max((version.hlc for version in kept.values()), default=0)
+            kept[step["keep"]] = response.version
+
+
+def version_text(version: Any) -> str:
+    """Converts a version from protobuf's JSON to novakmsctl's text."""
+    return "%s-%s" % (version["hlc"], base64.b64decode(version["writer"]).hex())
+
+
+def version_fields(told: Any) -> Any:
+    """Returns the version in novakmsctl's output, if there is one, as a field of protobuf's JSON."""
+    if not told.get("version"):
+        return {}
+    hlc, writer = told["version"].split("-")
+    return {"version": {"hlc": hlc, "writer": base64.b64encode(bytes.fromhex(writer)).decode()}}
 
 
 def failure(told: Any) -> Any:
-    return {"code": getattr(harness, told["error"]["code"]), "message": told["error"]["message"]}
+    error = told["error"]
+    return {"code": getattr(harness, error["code"]), "message": error["message"], **version_fields(error)}
 
 
 def call_ctl_batch(node: harness.Node, kind: str, r: Any) -> Any:
@@ -101,18 +135,23 @@ def call_ctl(node: harness.Node, method: str, r: Any) -> Any:
         "length": lambda length: ["--length", str(length)],
         "ttl_ms": lambda ttl: ["--ttl", "%dms" % ttl],
         "only_new": lambda _: ["--only-new"],
+        "or_same": lambda _: ["--or-same"],
+        "condition": lambda name: {"CONDITION_ABSENT": ["--if-version", "absent"],
+                                   "CONDITION_NONE": ["--if-version", "any"]}.get(name, []),
+        "version": lambda version: ["--if-version", version_text(version)],
         "proven_absence": lambda _: ["--proven-absence"],
         "kdf": lambda name: ["--kdf", word(name)],
         "durability": lambda name: ["--durability", word(name)]}
     words = [w for field, value in r.items() for w in options[field](value)]
-    if method in ("Derive", "Get"):
+    if method in ("Derive", "Get", "GetLatest"):
         words += ["--format", "base64"]
-    told = ctl(node, method.lower(), *words, stdin=r.get("value", b""))
+    command = ["get", "--consistent"] if method == "GetLatest" else [method.removesuffix("If").lower()]
+    told = ctl(node, *command, *words, stdin=r.get("value", b""))
     if "error" in told:
         return failure(told)
     if "wallet" in told:
         told["wallet"] = base64.b64encode(bytes.fromhex(told["wallet"][2:])).decode()
-    return {"response": told}
+    return {"response": {**told, **version_fields(told)}}
 
 
 def word(name: str) -> str:
