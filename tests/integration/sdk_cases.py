@@ -105,7 +105,8 @@ def version_fields(told: Any) -> Any:
 
 def failure(told: Any) -> Any:
     error = told["error"]
-    return {"code": getattr(harness, error["code"]), "message": error["message"], **version_fields(error)}
+    return {"code": getattr(harness, error["code"]), "message": error["message"],
+            **version_fields(error)}
 
 
 def call_ctl_batch(node: harness.Node, kind: str, r: Any) -> Any:

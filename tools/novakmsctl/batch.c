@@ -98,7 +98,8 @@ static const struct kind *find_kind(const struct ctl_options *o) {
         { "derive", "path", "path, context, length, kdf", CTL_FORMAT_HEX, call_derive,
           show_derive },
         { "get", "key", "key", CTL_FORMAT_BASE64, call_get, show_get },
-        { "put", "key, value", "key, value, ttl", CTL_FORMAT_DEFAULT, call_put, show_put },
+        { "put", "key, value", "key, value, ttl, if_version", CTL_FORMAT_DEFAULT, call_put,
+          show_put },
     };
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         if (strcmp(kinds[i].name, o->operands[0]) != 0) {
@@ -155,13 +156,14 @@ static bool read_field(const struct batch *b, size_t idx, const char *name, cons
         { "value", b->options->format, &item->data },
     };
     char what[48];
-    (void)snprintf(what, sizeof(what), "the %.8s of item %zu", name, idx + 1);
+    (void)snprintf(what, sizeof(what), "the %.10s of item %zu", name, idx + 1);
     for (size_t i = 0; i < sizeof(bytes) / sizeof(bytes[0]); i++) {
         if (strcmp(bytes[i].name, name) == 0) {
             return read_bytes(what, value, bytes[i].format, bytes[i].out);
         }
     }
-    return read_option(what, name, value, &item->options);
+    return read_option(what, strcmp(name, "if_version") == 0 ? "if-version" : name, value,
+                       &item->options);
 }
 
 /* How many of these fields it has, and whether those are all that are named. */
@@ -243,6 +245,102 @@ static enum ctl_exit read_items(struct batch *b, const char *file) {
     return CTL_DONE;
 }
 
+static bool has_condition(const struct item *item) {
+    return item->options.if_version.kind != NOVAKMS_CONDITION_UNSPECIFIED;
+}
+
+static bool check_conditions(const struct batch *b) {
+    for (size_t i = 1; i < b->count; i++) {
+        if (has_condition(&b->items[i]) != has_condition(&b->items[0])) {
+            ctl_complain("every item or none must have if_version; \"any\" always writes.");
+            return false;
+        }
+    }
+    if (b->options->or_same && !has_condition(&b->items[0])) {
+        ctl_complain("--or-same needs batch put, and items with if_version.");
+        return false;
+    }
+    if (b->options->consistent && b->kind->call != call_get) {
+        ctl_complain("--consistent needs batch get.");
+        return false;
+    }
+    return true;
+}
+
+/* ---- Conditional puts and consistent gets. The protocol has no batch of them: one call per item. ---- */
+
+static void call_item(const struct batch *b, const struct item *item, struct novakms *client,
+                      struct novakms_result **out) {
+    if (b->options->consistent) {
+        const struct novakms_get_args args = { .key = item->name };
+        (void)novakms_get_latest(client, &args, out);
+        return;
+    }
+    const struct novakms_put_if_args args = { .key = item->name,
+                                              .value = item->data,
+                                              .ttl_ms = item->options.ttl_ms,
+                                              .condition = item->options.if_version.kind,
+                                              .version = item->options.if_version.version,
+                                              .or_same = b->options->or_same };
+    (void)novakms_put_if(client, &args, out);
+}
+
+static json_t *show_item(const struct batch *b, const struct novakms_result *r) {
+    if (r->code != NOVAKMS_OK) {
+        return json_pack("{s:{s:s,s:o,s:b,s:o*}}", "error", "code", novakms_code_name(r->code),
+                         "message", ctl_json_text(r->text), "maybe_executed",
+                         (int)r->maybe_executed, "version",
+                         ctl_condition_has_failed(r) ? ctl_json_version(&r->version) : NULL);
+    }
+    if (!b->options->consistent) {
+        return ctl_json_put_if(r);
+    }
+    const enum ctl_format format = ctl_format_or(b->options->format, b->kind->format);
+    return json_pack("{s:o,s:s,s:o,s:o,s:o,s:b}", "value", ctl_json_bytes(r->bytes, format),
+                     "format", ctl_format_name(format), "version", ctl_json_version(&r->version),
+                     "stamp", ctl_json_stamp(&r->stamp), "expires_unix_ms",
+                     ctl_json_u64(r->expires_unix_ms), "may_miss", (int)r->may_miss);
+}
+
+/* Returns true if a failure is not the item's own: each further item could take the whole timeout. */
+static bool stops_batch(const struct novakms_result *r) {
+    const bool is_items_own = r->code == NOVAKMS_NOT_FOUND || r->code == NOVAKMS_INVALID_ARGUMENT ||
+                              r->code == NOVAKMS_DATA_LOSS || ctl_condition_has_failed(r) ||
+                              (r->code == NOVAKMS_RESOURCE_EXHAUSTED && r->retry_after_ms == 0);
+    return r->code != NOVAKMS_OK && (r->maybe_executed || !is_items_own);
+}
+
+static enum ctl_exit call_each(const struct batch *b, struct novakms *client) {
+    static const struct novakms_result unsent = { .code = NOVAKMS_ABORTED,
+                                                  .text =
+                                                      "not sent, because an earlier item failed" };
+    json_auto_t *items = json_array();
+    struct novakms_result failed = { .code = NOVAKMS_OK };
+    bool is_stopped = false;
+    for (size_t i = 0; i < b->count; i++) {
+        AUTO(novakms_free) struct novakms_result *result = NULL;
+        if (!is_stopped) {
+            call_item(b, &b->items[i], client, &result);
+        }
+        const struct novakms_result *r = is_stopped ? &unsent : result;
+        if (json_array_append_new(items, show_item(b, r)) != 0) {
+            ctl_complain("out of memory.");
+            return CTL_OTHER;
+        }
+        /* An unknown outcome takes precedence: any other exit code would hide it. */
+        if (r->code != NOVAKMS_OK && (failed.code == NOVAKMS_OK || r->maybe_executed)) {
+            failed = *r;
+            (void)snprintf(failed.text, sizeof(failed.text), "item %zu: %.220s", i + 1, r->text);
+        }
+        is_stopped = is_stopped || stops_batch(r);
+    }
+    enum ctl_exit code = ctl_json_print(json_pack("{s:O}", "items", items));
+    if (code != CTL_DONE || failed.code == NOVAKMS_OK) {
+        return code;
+    }
+    return b->options->consistent ? ctl_report(&failed) : ctl_report_conditional(&failed);
+}
+
 /* ---- The command ---- */
 
 static json_t *show_error(const struct novakms_item *item) {
@@ -284,6 +382,12 @@ enum ctl_exit ctl_batch(const struct ctl_options *o, struct novakms *client) {
     enum ctl_exit code = b.kind == NULL ? CTL_USAGE : read_items(&b, o->operands[1]);
     if (code != CTL_DONE) {
         return code;
+    }
+    if (!check_conditions(&b)) {
+        return CTL_USAGE;
+    }
+    if (o->consistent || has_condition(&b.items[0])) {
+        return call_each(&b, client);
     }
     AUTO(novakms_free) struct novakms_result *result = NULL;
     return b.kind->call(&b, client, &result) == NOVAKMS_OK ? print_items(&b, result)

@@ -72,6 +72,26 @@ static bool read_value(const struct ctl_options *o, struct novakms_span *out) {
                          out);
 }
 
+static enum ctl_exit put_if(const struct ctl_options *o, struct novakms *client,
+                            struct novakms_span key, struct novakms_span value) {
+    const struct novakms_put_if_args args = { .key = key,
+                                              .value = value,
+                                              .ttl_ms = o->ttl_ms,
+                                              .condition = o->if_version.kind,
+                                              .version = o->if_version.version,
+                                              .or_same = o->or_same };
+    RESULT result = NULL;
+    if (novakms_put_if(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report_conditional(result);
+    }
+    if (o->json) {
+        return ctl_json_print(ctl_json_put_if(result));
+    }
+    char version[CTL_VERSION_TEXT_BYTES];
+    printf("%s\n", ctl_version_text(&result->version, version));
+    return CTL_DONE;
+}
+
 static enum ctl_exit run_put(const struct ctl_options *o, struct novakms *client) {
     OWNED_SPAN key = { 0 };
     OWNED_SPAN value = { 0 };
@@ -80,6 +100,9 @@ static enum ctl_exit run_put(const struct ctl_options *o, struct novakms *client
     }
     if (!read_value(o, &value)) {
         return o->file == NULL ? CTL_USAGE : CTL_OTHER;
+    }
+    if (o->if_version.kind != NOVAKMS_CONDITION_UNSPECIFIED) {
+        return put_if(o, client, key, value);
     }
     const struct novakms_put_args args = {
         .key = key, .value = value, .ttl_ms = o->ttl_ms, .durability = o->durability
@@ -105,9 +128,10 @@ static json_t *value_json(const struct ctl_options *o, const struct novakms_resu
                         ctl_format_name(format))
             : json_pack("{s:o,s:s}", "file", ctl_json_text(o->out), "format",
                         o->format == CTL_FORMAT_DEFAULT ? "raw" : ctl_format_name(o->format));
-    json_t *rest =
-        json_pack("{s:o,s:o,s:b}", "stamp", ctl_json_stamp(&result->stamp), "expires_unix_ms",
-                  ctl_json_u64(result->expires_unix_ms), "may_miss", (int)result->may_miss);
+    json_t *rest = json_pack(
+        "{s:o*,s:o,s:o,s:b}", "version", o->consistent ? ctl_json_version(&result->version) : NULL,
+        "stamp", ctl_json_stamp(&result->stamp), "expires_unix_ms",
+        ctl_json_u64(result->expires_unix_ms), "may_miss", (int)result->may_miss);
     if (value != NULL && json_object_update(value, rest) != 0) {
         json_decref(value);
         value = NULL;
@@ -122,15 +146,33 @@ static bool is_nodes_key(struct novakms *client) {
     return novakms_whoami(client, NULL, &result) == NOVAKMS_OK && result->caller.is_kms_member;
 }
 
+static enum novakms_code call_get(const struct ctl_options *o, struct novakms *client,
+                                  struct novakms_span key, struct novakms_result **out) {
+    const struct novakms_get_args args = { .key = key };
+    if (o->consistent) {
+        return novakms_get_latest(client, &args, out);
+    }
+    return o->proven_absence ? novakms_get_proven(client, &args, out)
+                             : novakms_get(client, &args, out);
+}
+
+/* Writes the version to standard output, unless the value went there. */
+static void print_version(const struct ctl_options *o, const struct novakms_stamp *version) {
+    char text[CTL_VERSION_TEXT_BYTES];
+    if (o->out == NULL || ctl_is_standard_output(o->out)) {
+        (void)fprintf(stderr, "version: %s\n", ctl_version_text(version, text));
+    } else {
+        printf("%s\n", ctl_version_text(version, text));
+    }
+}
+
 static enum ctl_exit run_get(const struct ctl_options *o, struct novakms *client) {
     OWNED_SPAN key = { 0 };
     if (!read_key(o, &key)) {
         return CTL_USAGE;
     }
-    const struct novakms_get_args args = { .key = key };
     RESULT result = NULL;
-    enum novakms_code called = o->proven_absence ? novakms_get_proven(client, &args, &result)
-                                                 : novakms_get(client, &args, &result);
+    enum novakms_code called = call_get(o, client, key, &result);
     if (called == NOVAKMS_NOT_FOUND) {
         char shown[KEY_SHOWN_BYTES];
         text_copy(o->operands[0], shown, sizeof(shown));
@@ -148,6 +190,9 @@ static enum ctl_exit run_get(const struct ctl_options *o, struct novakms *client
     } else if (!o->json) {
         code = ctl_write_bytes(STDOUT_FILENO, result->bytes, format);
     }
+    if (o->consistent && !o->json && code == CTL_DONE) {
+        print_version(o, &result->version);
+    }
     return o->json && code == CTL_DONE ? ctl_json_print(value_json(o, result)) : code;
 }
 
@@ -156,10 +201,19 @@ static enum ctl_exit run_delete(const struct ctl_options *o, struct novakms *cli
     if (!read_key(o, &key)) {
         return CTL_USAGE;
     }
-    const struct novakms_delete_args args = { .key = key, .durability = o->durability };
     RESULT result = NULL;
-    if (novakms_delete(client, &args, &result) != NOVAKMS_OK) {
-        return ctl_report(result);
+    if (o->if_version.kind != NOVAKMS_CONDITION_UNSPECIFIED) {
+        const struct novakms_delete_if_args args = { .key = key,
+                                                     .condition = o->if_version.kind,
+                                                     .version = o->if_version.version };
+        if (novakms_delete_if(client, &args, &result) != NOVAKMS_OK) {
+            return ctl_report_conditional(result);
+        }
+    } else {
+        const struct novakms_delete_args args = { .key = key, .durability = o->durability };
+        if (novakms_delete(client, &args, &result) != NOVAKMS_OK) {
+            return ctl_report(result);
+        }
     }
     if (!o->json) {
         return CTL_DONE;
@@ -431,7 +485,7 @@ static enum ctl_exit run_remote(const struct ctl_options *o, const struct remote
     }
     tell_warning(error);
     enum ctl_exit exit = remote->run(o, client);
-    if (exit == CTL_UNAVAILABLE) {
+    if (exit == CTL_UNAVAILABLE || exit == CTL_OUTCOME_UNKNOWN) {
         /* Closing waits for a name lookup, which may take longer than --timeout. */
         _exit((int)ctl_finish(exit));
     }

@@ -14,7 +14,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --only-new | --proven-absence | --yes | --help | --version | --) ;;
+        --json | --only-new | --proven-absence | --or-same | --consistent | --yes | --help | --version | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         recovery) first="recovery " ;; # And its second word.
@@ -42,6 +42,10 @@ _novakmsctl() {
         ;;
     --durability)
         mapfile -t COMPREPLY < <(compgen -W "local one-peer quorum" -- "$word")
+        return
+        ;;
+    --if-version)
+        mapfile -t COMPREPLY < <(compgen -W "absent any" -- "$word")
         return
         ;;
     --identity | --registry | --file | --out | --permission | backup | restore)

@@ -181,6 +181,13 @@ static const struct cli_option options[] = {
       "Fail when the key holds a value, which stays." },
     { "proven-absence", NULL, NULL, BIT(GET), parse_flag, FIELD(proven_absence), "",
       "Say that there is no value only when no quorum write can be missing." },
+    { "if-version", "VERSION|absent|any", NULL, BIT(PUT) | BIT(DELETE), ctl_condition_parse,
+      FIELD(if_version), "a version as get --consistent shows it, absent or any",
+      "Write only if the key has VERSION, or no value (absent). Atomic across the cluster." },
+    { "or-same", NULL, NULL, BIT(PUT) | BIT(BATCH), parse_flag, FIELD(or_same), "",
+      "With a condition: also succeed if the key holds this value. For retries." },
+    { "consistent", NULL, NULL, BIT(GET) | BIT(BATCH), parse_flag, FIELD(consistent), "",
+      "Read the latest value from a majority of the cluster, and show its version." },
     { "out", "FILE|DIR", NULL, BIT(GET) | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH),
       parse_out, FIELD(out), "a file",
       "Write the value to FILE (mode 0600 when new; - is standard output), or a share or "
@@ -243,7 +250,8 @@ static void print_help(void) {
     print_options(EVERY, true);
     printf("  %-36s %s\n  %-36s %s\n", "--help", "This text; after a command, the command's.",
            "--version", "The version.");
-    printf("\nexit status: 0 done, 2 usage, 3 not found, 4 permission, 5 unavailable, 1 other.\n"
+    printf("\nexit status: 0 done, 2 usage, 3 not found, 4 permission, 5 unavailable, 1 other;\n"
+           "with --if-version also 6 condition failed, 7 outcome unknown.\n"
            "Times have a unit: ms, s, m, h, d. \"--\" ends the options.\n");
 }
 
@@ -361,6 +369,23 @@ static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exi
     return true;
 }
 
+static bool check_condition(const struct ctl_options *out) {
+    const bool has_condition = out->if_version.kind != NOVAKMS_CONDITION_UNSPECIFIED;
+    if (has_condition && out->only_new) {
+        ctl_complain("--only-new and --if-version exclude each other; use --if-version absent.");
+        return false;
+    }
+    if (out->command == CTL_PUT && out->or_same && !has_condition) {
+        ctl_complain("--or-same needs --if-version.");
+        return false;
+    }
+    if (out->command == CTL_DELETE && out->if_version.kind == NOVAKMS_CONDITION_ABSENT) {
+        ctl_complain("--if-version of delete must be a version or any.");
+        return false;
+    }
+    return true;
+}
+
 /* What the tables alone cannot say. */
 static bool check(const struct walk *w, const struct ctl_options *out) {
     const struct command *c = &commands[out->command];
@@ -392,7 +417,7 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
         ctl_complain("identity needs new or show, and a FILE.");
         return false;
     }
-    return true;
+    return check_condition(out);
 }
 
 /* Whether --json is among the arguments, also behind one that is wrong. */

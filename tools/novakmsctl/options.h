@@ -8,6 +8,7 @@
 
 #include "cli/where.h"
 #include "client/novakms.h"
+#include "condition.h"
 
 /* Exit codes; part of the interface (novakmsctl.1). */
 enum ctl_exit {
@@ -16,7 +17,10 @@ enum ctl_exit {
     CTL_USAGE = 2,
     CTL_NOT_FOUND = 3,
     CTL_PERMISSION = 4,
-    CTL_UNAVAILABLE = 5
+    CTL_UNAVAILABLE = 5,
+    /* Only for writes with a condition: the exit codes of other writes are released. */
+    CTL_CONDITION_FAILED = 6,
+    CTL_OUTCOME_UNKNOWN = 7
 };
 
 enum ctl_command {
@@ -75,6 +79,9 @@ struct ctl_options {
     enum novakms_durability durability;
     bool only_new;
     bool proven_absence;
+    struct ctl_condition if_version;
+    bool or_same;
+    bool consistent;
     const char *prefix;
     uint64_t limit;  /* 0: all. */
     uint64_t app_id; /* 0: not given. */

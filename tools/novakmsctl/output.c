@@ -181,6 +181,17 @@ json_t *ctl_json_stamp(const struct novakms_stamp *stamp) {
     return json_pack("{s:s,s:s}", "hlc", hlc, "writer", writer);
 }
 
+json_t *ctl_json_version(const struct novakms_stamp *version) {
+    char text[CTL_VERSION_TEXT_BYTES];
+    return version->hlc == 0 ? json_null() : json_string(ctl_version_text(version, text));
+}
+
+json_t *ctl_json_put_if(const struct novakms_result *result) {
+    return json_pack("{s:o,s:o,s:o}", "version", ctl_json_version(&result->version), "stamp",
+                     ctl_json_stamp(&result->stamp), "expires_unix_ms",
+                     ctl_json_u64(result->expires_unix_ms));
+}
+
 enum ctl_exit ctl_write_bytes(int fd, struct novakms_span bytes, enum ctl_format format) {
     enum ctl_exit code = CTL_OTHER;
     if (format == CTL_FORMAT_RAW) {
@@ -197,8 +208,9 @@ enum ctl_exit ctl_write_bytes(int fd, struct novakms_span bytes, enum ctl_format
     return code == CTL_DONE ? write_all(fd, "\n", 1) : code;
 }
 
-/* Whether path is another name of standard output, as /dev/stdout: what else it takes must stay. */
-static bool is_standard_output(const char *path) {
+bool ctl_is_standard_output(const char *out) {
+    char buf[PATH_MAX];
+    const char *path = ctl_path(out, buf);
     struct stat file;
     struct stat output;
     return stat(path, &file) == 0 && fstat(STDOUT_FILENO, &output) == 0 &&
@@ -208,7 +220,7 @@ static bool is_standard_output(const char *path) {
 enum ctl_exit ctl_write_file(const char *out, struct novakms_span bytes, enum ctl_format format) {
     char buf[PATH_MAX];
     const char *path = ctl_path(out, buf);
-    if (is_standard_output(path)) {
+    if (ctl_is_standard_output(out)) { /* Replacing the file would lose other output. */
         return ctl_write_bytes(STDOUT_FILENO, bytes, format);
     }
     struct span content = { bytes.ptr, bytes.len };
@@ -339,7 +351,11 @@ bool ctl_read_signature(const struct ctl_options *o,
 
 enum ctl_exit ctl_report(const struct novakms_result *result) {
     char hint[80] = "";
-    if (result->retry_after_ms > 0 && strstr(result->text, "try again in") == NULL) {
+    char version[CTL_VERSION_TEXT_BYTES];
+    if (result->version.hlc != 0) {
+        (void)snprintf(hint, sizeof(hint), " (current version: %s)",
+                       ctl_version_text(&result->version, version));
+    } else if (result->retry_after_ms > 0 && strstr(result->text, "try again in") == NULL) {
         (void)snprintf(hint, sizeof(hint), " (try again in %" PRIu32 " s)",
                        (result->retry_after_ms + 999) / 1000);
     } else if (strstr(result->text, "wallet is not registered") != NULL) {
@@ -353,9 +369,18 @@ enum ctl_exit ctl_report(const struct novakms_result *result) {
                  result->maybe_executed ? " (the write may have been made all the same)" : "");
     failure.result = (struct novakms_result){ .code = result->code,
                                               .retry_after_ms = result->retry_after_ms,
-                                              .maybe_executed = result->maybe_executed };
+                                              .maybe_executed = result->maybe_executed,
+                                              .version = result->version };
     memcpy(failure.result.text, result->text, sizeof(result->text));
     return exit_of(result->code);
+}
+
+enum ctl_exit ctl_report_conditional(const struct novakms_result *result) {
+    const enum ctl_exit code = ctl_report(result);
+    if (result->maybe_executed) {
+        return CTL_OUTCOME_UNKNOWN;
+    }
+    return ctl_condition_has_failed(result) ? CTL_CONDITION_FAILED : code;
 }
 
 /* For a failure that no call has given. */
@@ -367,6 +392,8 @@ static enum novakms_code code_of(enum ctl_exit code) {
         [CTL_NOT_FOUND] = NOVAKMS_NOT_FOUND,
         [CTL_PERMISSION] = NOVAKMS_PERMISSION_DENIED,
         [CTL_UNAVAILABLE] = NOVAKMS_UNAVAILABLE,
+        [CTL_CONDITION_FAILED] = NOVAKMS_FAILED_PRECONDITION,
+        [CTL_OUTCOME_UNKNOWN] = NOVAKMS_UNKNOWN,
     };
     return codes[code];
 }
@@ -374,10 +401,12 @@ static enum novakms_code code_of(enum ctl_exit code) {
 static json_t *failure_json(enum ctl_exit code) {
     const struct novakms_result *r = &failure.result;
     bool is_of_call = r->code != NOVAKMS_OK;
-    return json_pack("{s:{s:s,s:o,s:I,s:b}}", "error", "code",
+    bool shows_version = r->version.hlc != 0 || code == CTL_CONDITION_FAILED;
+    return json_pack("{s:{s:s,s:o,s:I,s:b,s:o*}}", "error", "code",
                      novakms_code_name(is_of_call ? r->code : code_of(code)), "message",
                      ctl_json_text(is_of_call ? r->text : failure.complaint), "retry_after_ms",
-                     (json_int_t)r->retry_after_ms, "maybe_executed", (int)r->maybe_executed);
+                     (json_int_t)r->retry_after_ms, "maybe_executed", (int)r->maybe_executed,
+                     "version", shows_version ? ctl_json_version(&r->version) : NULL);
 }
 
 enum ctl_exit ctl_finish(enum ctl_exit code) {

@@ -39,10 +39,16 @@ json_t *ctl_json_text(const char *text);
 json_t *ctl_json_wallet(const uint8_t wallet[static NOVAKMS_WALLET_BYTES]);
 /* Gives {"hlc": .., "writer": ".."}, or null for no stamp. */
 json_t *ctl_json_stamp(const struct novakms_stamp *stamp);
+/* Returns a JSON string of a version, or null for none; the caller owns it. */
+json_t *ctl_json_version(const struct novakms_stamp *version);
+/* Returns the JSON object of a successful conditional put; the caller owns it. */
+json_t *ctl_json_put_if(const struct novakms_result *result);
 
 /* Writes bytes to fd in format, all of them. Text formats end with a newline; raw bytes stand for
  * themselves, with a newline only for a terminal. */
 enum ctl_exit ctl_write_bytes(int fd, struct novakms_span bytes, enum ctl_format format);
+/* Returns true if the file that an option names is standard output, as /dev/stdout is. */
+bool ctl_is_standard_output(const char *out);
 /* Makes the file that an option names hold what ctl_write_bytes writes; when that fails, the file is as it was. */
 enum ctl_exit ctl_write_file(const char *out, struct novakms_span bytes, enum ctl_format format);
 /* Writes a key as one line: in format, or (raw) as text in which backslash, control characters and
@@ -68,6 +74,8 @@ bool ctl_read_signature(const struct ctl_options *o,
 
 /* Writes a failed result's sentence, and keeps the rest for ctl_finish. Gives the exit code. */
 enum ctl_exit ctl_report(const struct novakms_result *result);
+/* As ctl_report, for a write with a condition, which has two more exit codes. */
+enum ctl_exit ctl_report_conditional(const struct novakms_result *result);
 /* Writes what is still to be written to stdout: what was printed, and after a failure with --json an
  * object that says what went wrong. Gives the exit code, once more if called again. */
 enum ctl_exit ctl_finish(enum ctl_exit code);
