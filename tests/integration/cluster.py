@@ -6,6 +6,7 @@ import itertools
 import pathlib
 import random
 import re
+import shutil
 import ssl
 import struct
 import sys
@@ -38,9 +39,10 @@ DRAIN_S = 40  # How long a node may take to end.
 
 class Cluster:
     """Nodes are numbered from 1, and run as on the platform, unless they are direct: then they can be
-    stopped with a signal, and start again as who they were."""
+    stopped with a signal, and start again as who they were. `program` is the path of another
+    nova-kms than the one in the build directory."""
 
-    def __init__(self, count, settings=None, skewed=False, wires=True, direct=False):
+    def __init__(self, count, settings=None, skewed=False, wires=True, direct=False, program=None):
         self.directory = tempfile.TemporaryDirectory(prefix="nova-cluster-")
         self.net = devnet_lib.Devnet(pathlib.Path(self.directory.name) / "devnet")
         self.net.dir.mkdir(mode=0o700)
@@ -50,6 +52,8 @@ class Cluster:
                 nodes=0, build=str(BUILD), start=False, wires=wires, together=False, direct=direct,
                 call_ms=CALL_MS, register_after=0,
                 set=list({**SETTINGS, **(settings or {})}.items())))
+            if program:
+                self.use_program(program)
             self.wallet = Wallet(pathlib.Path(
                 self.net.state["sample_app"]["key_file"]).read_text())
             self.pem = self.wallet.pem(not_after=int(time.time()) + 12 * 3600)
@@ -86,7 +90,18 @@ class Cluster:
         self.directory.cleanup()
         assert not reports, "\n".join(reports)
 
+    def keep_logs(self, path):
+        """Copies the cluster's directory, which close() removes. Returns the copy's absolute path."""
+        kept = pathlib.Path(path).absolute()
+        shutil.copytree(self.net.dir, kept, dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns("*.http", "*.aux"))  # Sockets.
+        return kept
+
     # --- nodes
+
+    def use_program(self, path):
+        """Nodes that start from now on run this nova-kms."""
+        self.net.state["programs"]["nova-kms"] = path
 
     @property
     def numbers(self):
@@ -130,6 +145,27 @@ class Cluster:
                 node = self.node(number)
                 raise AssertionError("%s is not ready: %s\n%s" % (
                     node["name"], self.net.unready(node), self.log(node)[-4000:])) from None
+
+    def has_voters(self, numbers):
+        """Whether each of these nodes reports them, and no others, as voters that it reaches."""
+        pages = [self.page(number).get("cluster", {}) for number in numbers]
+        return all(page.get("seats") == len(numbers) and page["no_quorum"] == "" and
+                   page["reachable"] == len(numbers) - 1 for page in pages)
+
+    def await_voters(self, *numbers):
+        """Waits until the voters are exactly these nodes; by default, all nodes."""
+        numbers = numbers or self.numbers
+        eventually("the voters are nodes %s" % (numbers,), lambda: self.has_voters(numbers), every_s=0.1)
+
+    def conditional_writes(self, number):
+        """What /status of a node says about conditional writes: `available` and `reason`."""
+        return self.page(number).get("cluster", {}).get("conditional_writes", {})
+
+    def await_conditional_writes(self):
+        """Waits until every node is a voter and offers conditional writes."""
+        self.await_voters()
+        eventually("conditional writes are available", lambda: all(
+            self.conditional_writes(number).get("available") for number in self.numbers), every_s=0.1)
 
     def make_clock(self, number):
         """The settings of a node with a clock of its own."""

@@ -430,7 +430,10 @@ class Conn:
 
     def call_raw(self, method, payload=b"", timeout_ms=0):
         """The response's payload; CallError unless OK."""
-        header, answer = self.finish(self.begin(method, payload, timeout_ms))
+        return self.payload_of(self.begin(method, payload, timeout_ms))
+
+    def payload_of(self, call_id):
+        header, answer = self.finish(call_id)
         if header.status != OK:
             assert answer == b"", "an error carries no payload"
             assert header.message, "an error says what was wrong"
@@ -440,13 +443,15 @@ class Conn:
 
     def call(self, method, timeout_ms=0, **arguments):
         """kms.call("Put", key=b"k", value=b"v"): the response message."""
+        return self.send_call(method, timeout_ms, **arguments)()
+
+    def send_call(self, method, timeout_ms=0, **arguments):
+        """Sends the request of call() without waiting. Returns a function that awaits the response."""
         if "/" not in method:
             method = "KmsService/" + method
         request, response = messages(method)
-        answer = response()
-        answer.ParseFromString(
-            self.call_raw(method, request(**arguments).SerializeToString(), timeout_ms))
-        return answer
+        call_id = self.begin(method, request(**arguments).SerializeToString(), timeout_ms)
+        return lambda: response.FromString(self.payload_of(call_id))
 
     def ping(self, token):
         header = frame_pb.FrameHeader()

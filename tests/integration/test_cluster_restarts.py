@@ -16,17 +16,10 @@ RESTARTS = int(os.environ.get("NOVA_RESTARTS", "4"))
 EVERY_S = float(os.environ.get("NOVA_RESTART_EVERY", "0"))
 
 
-def seats(cluster: Cluster, numbers: list[int]) -> bool:
-    """Whether those nodes and no others count for QUORUM, and hear each other, as each of them knows."""
-    pages = [cluster.page(number).get("cluster", {}) for number in numbers]
-    return all(page.get("seats") == len(numbers) and page["no_quorum"] == "" and
-               page["reachable"] == len(numbers) - 1 for page in pages)
-
-
 def test_restarts_that_nobody_stops() -> None:
     with Cluster(3) as cluster:
         numbers = cluster.numbers
-        eventually("all count", lambda: seats(cluster, numbers))
+        eventually("all count", lambda: cluster.has_voters(numbers))
         with Load(cluster, keys=50) as load:
             load.await_acked(5)
             for i in range(RESTARTS):
@@ -36,7 +29,7 @@ def test_restarts_that_nobody_stops() -> None:
                 load.await_acked(5)
                 cluster.net.start(cluster.node(number))
                 cluster.await_ready(number)
-                eventually("only the living count", lambda: seats(cluster, numbers))
+                eventually("only the living count", lambda: cluster.has_voters(numbers))
                 load.await_acked(5)
                 time.sleep(max(0, began + EVERY_S - time.monotonic()))
             check(cluster, load)
@@ -54,7 +47,7 @@ def test_two_of_three_end_and_are_stopped_on_chain() -> None:
     nothing that it has is lost, and that others may have had more is counted."""
     with Cluster(3) as cluster:
         first, *others = cluster.numbers
-        eventually("all count", lambda: seats(cluster, cluster.numbers))
+        eventually("all count", lambda: cluster.has_voters(cluster.numbers))
         with cluster.connect_known(first) as conn:
             conn.call("Put", key=b"of/three", value=b"1", durability=QUORUM)
             key = conn.call("Derive", path=b"p").key
@@ -75,7 +68,7 @@ def test_two_of_three_end_and_are_stopped_on_chain() -> None:
         for number in others:
             cluster.net.start(cluster.node(number))
         cluster.await_ready()
-        eventually("all count again", lambda: seats(cluster, cluster.numbers))
+        eventually("all count again", lambda: cluster.has_voters(cluster.numbers))
         for number in cluster.numbers:
             assert cluster.ask(number, lambda conn: conn.call("Derive", path=b"p").key) == key
             assert [cluster.value(number, k) for k in (b"of/three", b"of/one", b"here")] == [
@@ -117,7 +110,7 @@ def test_a_thousand_past_instances_change_nothing() -> None:
             load.await_acked(20)
             cluster.net.add_nodes()
             cluster.await_ready(3)
-            eventually("three count", lambda: seats(cluster, cluster.numbers))
+            eventually("three count", lambda: cluster.has_voters(cluster.numbers))
             load.await_acked(20)
             check(cluster, load)
         assert cluster.resets() == 0
