@@ -5,9 +5,16 @@ of JSON with one:
     {"method": "Get", "request": {...}, "timeoutMs": 1000}    messages are in protobuf's JSON
     {"response": {...}}   or   {"code": 5, "message": "..."}
 
-An SDK's driver adds retryable, retryAfterMs, maybeExecuted and mayMiss to an error, answers List with
-all pages, and cancels its call at SIGUSR2. A stock client's also takes the methods Identity (use the
-certificates in "dir" from now on), Load (write without end, four at a time) and Count (how those went).
+An SDK's driver adds retryable, retryAfterMs, maybeExecuted, mayMiss, conditionFailed, version and
+lockLost to an error. It responds to List with all pages, and cancels its call at SIGUSR2. It also takes
+these compound methods, whose arguments are beside "method":
+
+    Increment (key, ttlMs, attempts)           updates a decimal counter: {"value", "calls"}
+    Acquire, TryAcquire (key, ttlMs, skewMs)   {"token", "remainingMs"}, or {"busy": true}
+    Renew, Release, Lease                      the same, for the latest lock; Lease only reports
+
+A stock client's driver also takes the methods Identity (use the certificates in "dir" from now on), Load
+(write without end, four at a time) and Count (how those went).
 """
 import base64
 import contextlib
@@ -78,6 +85,7 @@ def agent(node: harness.Node, socket: Path) -> Iterator[Path]:
 class Driver:
     def __init__(self, process: "subprocess.Popen[str]") -> None:
         self.process = process
+        self.unread = b""  # Buffered here, because select does not see into a file object's buffer.
 
     def say(self, **line: Any) -> None:
         print(json.dumps(line, default=lambda data: base64.b64encode(data).decode()),
@@ -85,8 +93,13 @@ class Driver:
 
     def hear(self) -> Any:
         assert self.process.stdout
-        assert select.select([self.process.stdout], [], [], DEADLINE_S)[0], "no line came in time"
-        return json.loads(self.process.stdout.readline())
+        while b"\n" not in self.unread:
+            assert select.select([self.process.stdout], [], [], DEADLINE_S)[0], "no line came in time"
+            data = os.read(self.process.stdout.fileno(), 1 << 20)
+            assert data, "the process has exited"
+            self.unread += data
+        line, self.unread = self.unread.split(b"\n", 1)
+        return json.loads(line)
 
     def begin(self, method: str, request: Any = None, seconds: float = DEADLINE_S, **more: Any) -> None:
         self.say(method=method, request=request or {}, timeoutMs=int(seconds * 1000), **more)

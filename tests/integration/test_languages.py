@@ -19,6 +19,7 @@ import pytest
 
 import harness
 import sdk_cases
+import sdk_scripts
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
                      ROOT, UNAVAILABLE, Node, eventually)
 from sdk_drivers import Driver, Workshop, agent, blocks, ctl, first_key, running, shell
@@ -27,7 +28,10 @@ SDKS = ["python", "asyncio", "typescript", "go"]
 STOCK = ["grpcio", "grpc-js", "grpc-go"]
 UNKNOWN, ABORTED = 2, 10
 NOBODY = 65534
-WRITES = ["Put", "Delete", "BatchPut"]
+WRITES: dict[str, dict[str, Any]] = {
+    **dict.fromkeys(["Put", "Delete", "BatchPut"], {"durability": "DURABILITY_QUORUM"}),
+    "PutIf": {"condition": "CONDITION_ABSENT", "or_same": True, "ttl_ms": "1500"},
+    "DeleteIf": {"condition": "CONDITION_NONE"}}
 
 
 @pytest.fixture(scope="module")
@@ -136,12 +140,17 @@ def test_options_arrive_and_errors_say_what_to_repeat(sdk: Driver, scripted: Dri
         (PERMISSION_DENIED, {"stamp": {"hlc": 1}}, "", "maybeExecuted"),
         (NOT_FOUND, {"mayMiss": True}, "", "")]
     for code, details, of_read, of_write in rows:
-        for method in ["Get", *WRITES]:
-            request = {"durability": "DURABILITY_QUORUM"} if method in WRITES else {}
-            error = play(method, request, code=code, message="100 % «so»", details=details)
+        for method in ["Get", "GetLatest", *WRITES]:
+            error = play(method, WRITES.get(method, {}), code=code, message="100 % «so»", details=details)
             assert verdict(error) == (code, of_write if method in WRITES else of_read)
             assert error.items() >= {"message": "100 % «so»", "mayMiss": "mayMiss" in details,
                                      "retryAfterMs": details.get("retryAfterMs", 0)}.items()
+
+
+def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver) -> None:
+    """One test runs all scripts, because starting the two processes is the slow part."""
+    for script in sdk_scripts.SCRIPTS:
+        script(sdk_scripts.Stage(sdk, scripted))
 
 
 def test_calls_end_when_cancelled_and_at_their_deadline(sdk: Driver, scripted: Driver) -> None:

@@ -108,12 +108,21 @@ func (s *agentSocket) call(ctx context.Context, method string, request, response
 	if err == nil {
 		return nil
 	}
-	return errorOf(err, isWrite(request) && agent.Addr != nil, len(trailers) > 0)
+	e := errorOf(err, isWrite(request) && agent.Addr != nil, len(trailers) > 0)
+	if e.Code == codes.FailedPrecondition && comparesVersion(request) {
+		e.kind = conditionFailed
+	}
+	return e
+}
+
+func comparesVersion(request any) bool {
+	conditional, ok := request.(interface{ GetCondition() pb.Condition })
+	return ok && conditional.GetCondition() == pb.Condition_CONDITION_VERSION
 }
 
 func isWrite(request any) bool {
 	switch request.(type) {
-	case *pb.PutRequest, *pb.DeleteRequest, *pb.BatchPutRequest:
+	case *pb.PutRequest, *pb.DeleteRequest, *pb.BatchPutRequest, *pb.PutIfRequest, *pb.DeleteIfRequest:
 		return true
 	}
 	return false

@@ -19,19 +19,44 @@ type Error struct {
 	RetryAfter    time.Duration // How long to wait before the call is made again.
 	MaybeExecuted bool          // The write may have happened all the same.
 	MayMiss       bool          // The node may lack an earlier write of this application.
+	// With ErrConditionFailed: the key's current version. Zero if the key holds no value, or if an older
+	// node responded.
+	Version Version
+
+	kind errorKind
 }
+
+// errorKind distinguishes errors that the code alone does not.
+type errorKind int
+
+const (
+	conditionFailed errorKind = iota + 1
+	lockLost
+)
 
 // For errors.Is, which also knows context.Canceled and context.DeadlineExceeded.
 var (
 	ErrNotFound      error = &Error{Code: codes.NotFound, Message: "the key holds no value"}
 	ErrAlreadyExists error = &Error{Code: codes.AlreadyExists, Message: "the key holds a value"}
+	// ErrConditionFailed matches every failed condition, ErrAlreadyExists included. Nothing was written.
+	ErrConditionFailed error = &Error{Code: codes.FailedPrecondition, kind: conditionFailed,
+		Message: "the condition does not hold"}
+	// ErrLockLost means that another holder may have acquired the lock.
+	ErrLockLost error = &Error{Code: codes.FailedPrecondition, kind: lockLost,
+		Message: "the lock was lost: it expired, or another client deleted or replaced it"}
 )
 
 func (e *Error) Error() string { return "novakms: " + e.Message }
 
-// Is says whether target stands for the same code.
+// Is says whether target stands for the same code, or for ErrConditionFailed and ErrLockLost the same cause.
 func (e *Error) Is(target error) bool {
 	if other, ok := target.(*Error); ok {
+		switch target {
+		case ErrConditionFailed:
+			return e.kind == conditionFailed || e.Code == codes.AlreadyExists
+		case ErrLockLost:
+			return e.kind == lockLost
+		}
 		return e.Code == other.Code
 	}
 	return target == context.Canceled && e.Code == codes.Canceled ||
@@ -64,6 +89,7 @@ func errorOf(err error, wrote, answered bool) *Error {
 			e.RetryAfter = time.Duration(details.RetryAfterMs) * time.Millisecond
 			e.MaybeExecuted = e.MaybeExecuted || wrote && details.Stamp != nil
 			e.MayMiss = details.MayMiss
+			e.Version = versionOf(details.Version)
 		}
 	}
 	return e

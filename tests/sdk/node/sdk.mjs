@@ -2,7 +2,8 @@
 // Drives the TypeScript SDK.
 import { create, fromJson, toJson } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
-import { Client, KmsError } from "novakms";
+import { Client, ConditionFailedError, KmsError, LockLostError } from "novakms";
+import { StampSchema } from "novakms/v1/frame_pb";
 import { KmsService } from "novakms/v1/kms_pb";
 import { serve } from "./lines.mjs";
 
@@ -11,6 +12,7 @@ const spec = (r) => ({ ...r, length: r.length || undefined, kdf: ["nova-v1", "no
 const item = (r) => ({ ...r, ttlMs: Number(r.ttlMs) || undefined });
 const expiring = (r) => ({ ...r, expiresUnixMs: BigInt(r.expires?.getTime() ?? 0) });
 const failure = (error) => ({ ...error, code: status[error.code], message: error.message });
+const condition = (r) => [undefined, "absent", r.version, "none"][r.condition];
 const items = (results, name) => ({
   items: results.map((r) => (r instanceof KmsError ? { status: failure(r) } : { [name]: r })),
 });
@@ -20,6 +22,10 @@ const calls = {
   Put: (r, o) => kms.put(r.key, r.value, { ...item(r), ...o }),
   Get: async (r, o) => expiring(await kms.read(r.key, { ...r, ...o })),
   Delete: async (r, o) => ({ existed: await kms.delete(r.key, o) }),
+  GetLatest: async (r, o) => expiring(await kms.getLatest(r.key, o)),
+  PutIf: async (r, o) =>
+    expiring(await kms.putIf(r.key, r.value, condition(r), { ...item(r), ...o })),
+  DeleteIf: async (r, o) => ({ existed: await kms.deleteIf(r.key, condition(r), o) }),
   BatchDerive: async (r, o) => items(await kms.batchDerive(r.items.map(spec), o), "key"),
   BatchGet: async (r, o) => items(await kms.batchGet(r.keys, o), "value"),
   BatchPut: async (r, o) => items(await kms.batchPut(r.entries.map(item), o), "stamp"),
@@ -36,19 +42,52 @@ const calls = {
   },
 };
 
-let controller;
-process.on("SIGUSR2", () => controller.abort());
+let lock;
+const lease = () =>
+  lock ? { token: `${lock.token}`, remainingMs: Math.floor(lock.remainingMs) } : { busy: true };
+const keep = (acquired) => {
+  lock = acquired;
+  return lease();
+};
+const compound = {
+  async Increment(key, o) {
+    let count = 0;
+    const increment = async (current) => {
+      count++;
+      return `${Number(current ?? 0) + 1}`;
+    };
+    return { value: `${(await kms.update(key, increment, o)).value}`, calls: count };
+  },
+  Acquire: (key, o) => kms.acquire(key, o).then(keep),
+  TryAcquire: (key, o) => kms.tryAcquire(key, o).then(keep),
+  Renew: (_, o) => lock.renew(o).then(lease),
+  Release: (_, o) => lock.release(o).then(lease),
+  Lease: lease,
+};
 
-await serve(async ({ method, request, timeoutMs }) => {
+async function single(method, request, options) {
   const { input, output } = KmsService.methods.find(({ name }) => name === method);
   const r = fromJson(input, request);
   const durability = ["local", "one-peer", "quorum"][r.durability];
+  const fields = await calls[method](r, { durability, ...options });
+  return { response: toJson(output, create(output, fields)) };
+}
+
+let controller;
+process.on("SIGUSR2", () => controller.abort());
+
+await serve(async ({ method, request, key, skewMs, ...rest }) => {
   controller = new AbortController();
+  const options = { ...rest, maxClockSkewMs: skewMs, signal: controller.signal };
   try {
-    const fields = await calls[method](r, { durability, timeoutMs, signal: controller.signal });
-    return { response: toJson(output, create(output, fields)) };
+    return await (compound[method]?.(key, options) ?? single(method, request, options));
   } catch (error) {
-    if (error instanceof KmsError) return failure(error);
-    throw error;
+    if (!(error instanceof KmsError)) throw error;
+    return {
+      ...failure(error),
+      conditionFailed: error instanceof ConditionFailedError,
+      lockLost: error instanceof LockLostError,
+      version: error.version && toJson(StampSchema, create(StampSchema, error.version)),
+    };
   }
 });

@@ -19,7 +19,7 @@ def answer(method: str, request: Any, context: Any) -> Any:
     ended = threading.Event()
     context.add_callback(ended.set)
     print(json.dumps({"request": MessageToDict(request, preserving_proto_field_name=True),
-                      "seconds": context.time_remaining()}), flush=True)
+                      "method": method, "seconds": context.time_remaining()}), flush=True)
     script = json.loads(sys.stdin.readline())
     if "hang" in script:
         print(json.dumps({"ended": ended.wait()}), flush=True)

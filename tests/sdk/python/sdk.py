@@ -9,11 +9,12 @@ from typing import Any
 
 import lines
 import novakms
-from novakms.v1 import kms_pb2
+from novakms.v1 import frame_pb2, kms_pb2
 
 KDFS: Any = ["nova-v1", "nova-v2"]
 DURABILITIES = ["local", "one-peer", "quorum"]
 kms: Any = novakms.AsyncClient() if sys.argv[1:] == ["async"] else novakms.Client()
+lock: Any = None
 
 
 async def finish(started: Any) -> Any:
@@ -21,6 +22,18 @@ async def finish(started: Any) -> Any:
     assert task
     asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, task.cancel)
     return [entry async for entry in started] if inspect.isasyncgen(started) else await started
+
+
+def wait_for(result: Any) -> Any:
+    return asyncio.run(finish(result)) if isinstance(kms, novakms.AsyncClient) else result
+
+
+def condition(r: Any) -> Any:
+    return [None, "absent", novakms.Version(r.version.hlc, r.version.writer), "none"][r.condition]
+
+
+def versioned(v: novakms.Versioned) -> dict[str, Any]:
+    return dict(version=vars(v.version), expires_unix_ms=unix_ms(v.expires), may_miss=v.may_miss)
 
 
 def spec(r: Any) -> novakms.KeySpec:
@@ -40,8 +53,7 @@ def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
     def call(function: Any, *arguments: Any, **options: Any) -> Any:
         if hasattr(r, "durability"):
             options["durability"] = DURABILITIES[r.durability]
-        result = function(*arguments, **options, timeout=timeout)
-        return asyncio.run(finish(result)) if isinstance(kms, novakms.AsyncClient) else result
+        return wait_for(function(*arguments, **options, timeout=timeout))
 
     match method:
         case "Derive":
@@ -54,6 +66,14 @@ def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
             return dict(value=read.value, expires_unix_ms=unix_ms(read.expires), may_miss=read.may_miss)
         case "Delete":
             return {"existed": call(kms.delete, r.key)}
+        case "GetLatest":
+            latest = call(kms.get_latest, r.key)
+            return {"value": latest.value, **versioned(latest)}
+        case "PutIf":
+            return versioned(call(kms.put_if, r.key, r.value, condition(r), ttl=r.ttl_ms / 1000 or None,
+                                  or_same=r.or_same))
+        case "DeleteIf":
+            return {"existed": call(kms.delete_if, r.key, condition(r))}
         case "List":
             return {"entries": [dict(key=e.key, value_bytes=e.size, expires_unix_ms=unix_ms(e.expires))
                                 for e in call(kms.list, r.prefix)]}
@@ -68,13 +88,51 @@ def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
     return {**vars(me), "wallet": bytes.fromhex(me.wallet[2:])}
 
 
+def compound(order: Any) -> Any:
+    """Runs an order that consists of several calls. Returns None for any other order."""
+    global lock
+    seconds = {"timeoutMs": "timeout", "ttlMs": "ttl", "skewMs": "max_clock_skew"}
+    options = {seconds[name]: ms / 1000 for name, ms in order.items() if name in seconds}
+    match order["method"]:
+        case "Increment":
+            seen = []
+
+            def increment(current: bytes | None) -> str:
+                seen.append(current)
+                return str(int(current or 0) + 1)
+
+            if "attempts" in order:
+                options["attempts"] = order["attempts"]
+            stored = wait_for(kms.update(order["key"], increment, **options))
+            return {"value": stored.value.decode(), "calls": len(seen)}
+        case "Acquire":
+            lock = wait_for(kms.acquire(order["key"], **options))
+        case "TryAcquire":
+            lock = wait_for(kms.try_acquire(order["key"], **options))
+        case "Renew":
+            wait_for(lock.renew(**options))
+        case "Release":
+            wait_for(lock.release(**options))
+        case method if method != "Lease":
+            return None
+    if lock is None:
+        return {"busy": True}
+    return {"token": str(lock.token), "remainingMs": int(lock.remaining * 1000)}
+
+
 def obey(order: Any) -> Any:
     try:
+        if result := compound(order):
+            return result
         answer = fields(order["method"], lines.request_of(order), order["timeoutMs"] / 1000)
         return {"response": getattr(kms_pb2, order["method"] + "Response")(**answer)}
     except novakms.Error as e:
+        version = getattr(e, "version", None)
         return dict(code=e.code, message=str(e), retryable=e.retryable, maybeExecuted=e.maybe_executed,
-                    retryAfterMs=round(e.retry_after * 1000), mayMiss=e.may_miss)
+                    retryAfterMs=round(e.retry_after * 1000), mayMiss=e.may_miss,
+                    conditionFailed=isinstance(e, novakms.ConditionFailed),
+                    lockLost=isinstance(e, novakms.LockLost),
+                    version=version and frame_pb2.Stamp(**vars(version)))
     except (asyncio.CancelledError, KeyboardInterrupt):
         return {"code": novakms.Code.CANCELLED}
 

@@ -2,10 +2,13 @@
 """Keys and data of an enclave application, from Nova KMS through novakms-agent."""
 from ._calls import Data, Durability, Entry, Identity, Item, Kdf, KeySpec, Value
 from ._client import AsyncClient, Client
-from ._errors import (AlreadyExists, Code, DeadlineExceeded, Error, InvalidArgument, NotFound,
-                      PermissionDenied, ResourceExhausted, Unavailable)
+from ._conditions import Condition, Version, Versioned
+from ._errors import (AlreadyExists, Code, ConditionFailed, DeadlineExceeded, Error, InvalidArgument,
+                      LockLost, NotFound, PermissionDenied, ResourceExhausted, Unavailable)
+from ._lock import AsyncLock, Lock
 from ._version import __version__
 
-__all__ = ["AlreadyExists", "AsyncClient", "Client", "Code", "Data", "DeadlineExceeded", "Durability",
-           "Entry", "Error", "Identity", "InvalidArgument", "Item", "Kdf", "KeySpec", "NotFound",
-           "PermissionDenied", "ResourceExhausted", "Unavailable", "Value", "__version__"]
+__all__ = ["AlreadyExists", "AsyncClient", "AsyncLock", "Client", "Code", "Condition", "ConditionFailed",
+           "Data", "DeadlineExceeded", "Durability", "Entry", "Error", "Identity", "InvalidArgument",
+           "Item", "Kdf", "KeySpec", "Lock", "LockLost", "NotFound", "PermissionDenied",
+           "ResourceExhausted", "Unavailable", "Value", "Version", "Versioned", "__version__"]

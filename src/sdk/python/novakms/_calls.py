@@ -6,8 +6,10 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
 
+from ._conditions import Condition, Version, Versioned, version_of
 from ._errors import Error, InvalidArgument, error_of
 from .v1 import kms_pb2 as pb
+from .v1.frame_pb2 import Stamp
 
 T = TypeVar("T")
 Data = bytes | bytearray | memoryview | str  # Text stands for its UTF-8.
@@ -17,6 +19,7 @@ Durability = Literal["local", "one-peer", "quorum"]
 _KDFS = {"nova-v1": pb.KDF_NOVA_V1, "nova-v2": pb.KDF_NOVA_V2}
 _DURABILITIES = {"local": pb.DURABILITY_LOCAL, "one-peer": pb.DURABILITY_ONE_PEER,
                  "quorum": pb.DURABILITY_QUORUM}
+_CONDITIONS = {"absent": pb.CONDITION_ABSENT, "none": pb.CONDITION_NONE}
 _PAGE_KEYS = 250
 
 
@@ -72,13 +75,17 @@ class Call(Generic[T]):
 
     @property
     def is_write(self) -> bool:
-        return self.method in ("Put", "Delete", "BatchPut")
+        return self.method in ("Put", "Delete", "BatchPut", "PutIf", "DeleteIf")
+
+    @property
+    def compares_version(self) -> bool:
+        return self.method in ("PutIf", "DeleteIf") and self.request.HasField("version")
 
     def read(self, answer: bytes) -> T:
         return self.result(getattr(pb, self.method + "Response").FromString(answer))
 
 
-def _bytes(name: str, data: Data) -> bytes:
+def as_bytes(name: str, data: Data) -> bytes:
     if isinstance(data, str):
         return data.encode()
     if isinstance(data, (bytes, bytearray, memoryview)):
@@ -92,7 +99,7 @@ def _choice(name: str, choices: dict[str, T], word: str) -> T:
     return choices[word]
 
 
-def _ttl_ms(ttl: float | None) -> int:
+def ttl_ms(ttl: float | None) -> int:
     # On the wire 0 means for ever, which a time that has run out must never become.
     if ttl is None:
         return 0
@@ -109,10 +116,25 @@ def _failure(status: pb.ItemStatus) -> Error | None:
     return error_of(status.code, status.message) if status.code else None
 
 
+def _condition(condition: Condition) -> dict[str, Any]:
+    """Returns the request's fields. None is rejected: it could mean "absent" as well as "none"."""
+    if isinstance(condition, Version):
+        return {"condition": pb.CONDITION_VERSION,
+                "version": Stamp(hlc=condition.hlc, writer=condition.writer)}
+    if not isinstance(condition, str) or condition not in _CONDITIONS:
+        raise InvalidArgument('condition: must be a Version, "absent" or "none"')
+    return {"condition": _CONDITIONS[condition]}
+
+
+def _versioned(value: bytes, response: pb.PutIfResponse | pb.GetLatestResponse) -> Versioned:
+    return Versioned(value, version_of(response.version), _moment(response.expires_unix_ms),
+                     response.may_miss)
+
+
 def _derive_request(spec: KeySpec) -> pb.DeriveRequest:
     if not 0 < spec.length < 2 ** 32:
         raise InvalidArgument("length: must be 1 to 1024 bytes")
-    return pb.DeriveRequest(path=_bytes("path", spec.path), context=_bytes("context", spec.context),
+    return pb.DeriveRequest(path=as_bytes("path", spec.path), context=as_bytes("context", spec.context),
                             length=spec.length, kdf=_choice("kdf", _KDFS, spec.kdf))
 
 
@@ -126,7 +148,7 @@ def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf = "nov
 def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability = "local",
         only_new: bool = False, timeout: float | None = None) -> Call[None]:
     """Stores a value, for `ttl` seconds or for ever. With only_new, AlreadyExists if there is one."""
-    request = pb.PutRequest(key=_bytes("key", key), value=_bytes("value", value), ttl_ms=_ttl_ms(ttl),
+    request = pb.PutRequest(key=as_bytes("key", key), value=as_bytes("value", value), ttl_ms=ttl_ms(ttl),
                             durability=_choice("durability", _DURABILITIES, durability),
                             only_new=only_new)
     return Call("Put", request, lambda _: None, timeout)
@@ -139,16 +161,39 @@ def get(key: Data, *, timeout: float | None = None) -> Call[bytes]:
 
 def read(key: Data, *, proven_absence: bool = False, timeout: float | None = None) -> Call[Value]:
     """As get, with what else is known. With proven_absence, NotFound misses no "quorum" write."""
-    return Call("Get", pb.GetRequest(key=_bytes("key", key), proven_absence=proven_absence),
+    return Call("Get", pb.GetRequest(key=as_bytes("key", key), proven_absence=proven_absence),
                 lambda answer: Value(answer.value, _moment(answer.expires_unix_ms), answer.may_miss),
                 timeout)
 
 
 def delete(key: Data, *, durability: Durability = "local", timeout: float | None = None) -> Call[bool]:
     """Deletes a value; gives whether the node held one."""
-    request = pb.DeleteRequest(key=_bytes("key", key),
+    request = pb.DeleteRequest(key=as_bytes("key", key),
                                durability=_choice("durability", _DURABILITIES, durability))
     return Call("Delete", request, lambda answer: bool(answer.existed), timeout)
+
+
+def get_latest(key: Data, *, timeout: float | None = None) -> Call[Versioned]:
+    """A linearizable read: returns the current value and its version, or raises NotFound."""
+    return Call("GetLatest", pb.GetLatestRequest(key=as_bytes("key", key)),
+                lambda response: _versioned(response.value, response), timeout)
+
+
+def put_if(key: Data, value: Data, condition: Condition, *, ttl: float | None = None,
+           or_same: bool = False, timeout: float | None = None) -> Call[Versioned]:
+    """Stores a value if the key has the given Version, if it is "absent", or always ("none").
+    Otherwise raises ConditionFailed. With or_same, also succeeds if the key already holds this value."""
+    request = pb.PutIfRequest(key=as_bytes("key", key), value=as_bytes("value", value),
+                              ttl_ms=ttl_ms(ttl), or_same=or_same, **_condition(condition))
+    return Call("PutIf", request, lambda response: _versioned(request.value, response), timeout)
+
+
+def delete_if(key: Data, condition: Version | Literal["none"], *,
+              timeout: float | None = None) -> Call[bool]:
+    """Deletes a value if the key has the given Version, or always ("none"). Otherwise raises
+    ConditionFailed. Returns whether the key held a value."""
+    request = pb.DeleteIfRequest(key=as_bytes("key", key), **_condition(condition))
+    return Call("DeleteIf", request, lambda response: bool(response.existed), timeout)
 
 
 def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[Entry], bytes]]:
@@ -157,7 +202,7 @@ def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[E
         entries = [Entry(e.key, e.value_bytes, _moment(e.expires_unix_ms)) for e in answer.entries]
         return entries, answer.next_page_token
 
-    request = pb.ListRequest(prefix=_bytes("prefix", prefix), limit=_PAGE_KEYS, page_token=token)
+    request = pb.ListRequest(prefix=as_bytes("prefix", prefix), limit=_PAGE_KEYS, page_token=token)
     return Call("List", request, result, timeout)
 
 
@@ -171,15 +216,15 @@ def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[lis
     """1 to 256 values in one call; for each, in order, the value or its error."""
     if isinstance(keys, str):
         raise TypeError("keys: must be a list of keys, not one str")
-    return Call("BatchGet", pb.BatchGetRequest(keys=[_bytes("key", key) for key in keys]),
+    return Call("BatchGet", pb.BatchGetRequest(keys=[as_bytes("key", key) for key in keys]),
                 lambda answer: [_failure(item.status) or item.value for item in answer.items], timeout)
 
 
 def batch_put(items: Iterable[Item], *, durability: Durability = "local",
               timeout: float | None = None) -> Call[list[Error | None]]:
     """1 to 256 writes in one call, which is no transaction; for each, in order, None or its error."""
-    entries = [pb.BatchPutEntry(key=_bytes("key", item.key), value=_bytes("value", item.value),
-                                ttl_ms=_ttl_ms(item.ttl)) for item in items]
+    entries = [pb.BatchPutEntry(key=as_bytes("key", item.key), value=as_bytes("value", item.value),
+                                ttl_ms=ttl_ms(item.ttl)) for item in items]
     request = pb.BatchPutRequest(entries=entries,
                                  durability=_choice("durability", _DURABILITIES, durability))
     return Call("BatchPut", request, lambda answer: [_failure(i.status) for i in answer.items], timeout)

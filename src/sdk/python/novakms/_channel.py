@@ -23,8 +23,9 @@ from h2.errors import ErrorCodes
 from h2.exceptions import H2Error
 
 from ._calls import Call
-from ._errors import (Code, DeadlineExceeded, Error, PermissionDenied, ResourceExhausted, Unavailable,
-                      error_of)
+from ._conditions import version_of
+from ._errors import (Code, ConditionFailed, DeadlineExceeded, Error, PermissionDenied,
+                      ResourceExhausted, Unavailable, error_of)
 from .v1.frame_pb2 import ErrorDetails
 
 T = TypeVar("T")
@@ -65,15 +66,18 @@ def _connect(path: str) -> socket.socket:
     return sock
 
 
-def _refusal(fields: dict[str, str], is_write: bool) -> Error:
-    error = error_of(int(fields["grpc-status"]), unquote(fields.get("grpc-message", "")))
+def _refusal(fields: dict[str, str], call: Call[Any]) -> Error:
+    error = error_of(int(fields["grpc-status"]), unquote(fields.get("grpc-message", "")),
+                     compares_version=call.compares_version)
     status = Status.FromString(base64.b64decode(fields.get("grpc-status-details-bin", "") + "=="))
     details = ErrorDetails()
     for packed in status.details:
         packed.Unpack(details)
     error.retry_after = details.retry_after_ms / 1000
     error.may_miss = details.may_miss
-    error.maybe_executed = is_write and (error.code in _UNDECIDED or details.HasField("stamp"))
+    error.maybe_executed = call.is_write and (error.code in _UNDECIDED or details.HasField("stamp"))
+    if isinstance(error, ConditionFailed) and details.HasField("version"):
+        error.version = version_of(details.version)
     return error
 
 
@@ -193,7 +197,7 @@ class Channel:
                 if _PREFIX.unpack_from(body) != (0, len(body) - _PREFIX.size):
                     raise ValueError("the answer is not one message")
                 return call.read(body[_PREFIX.size:])
-            error = _refusal(fields, call.is_write)
+            error = _refusal(fields, call)
         except DeadlineExceeded as late:
             late.maybe_executed = call.is_write and connection.has_sent
             raise

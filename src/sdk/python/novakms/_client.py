@@ -7,14 +7,19 @@ import os
 import select
 import threading
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from contextlib import closing
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from . import _calls
 from ._calls import Call, Data, Entry
 from ._channel import Channel, Wait, seconds_left
+from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
+from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
+from ._lock import AsyncLock, Lock
+from ._retry import Retry, Sleep, Steps
+from ._update import ATTEMPTS_DEFAULT, update
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -48,6 +53,9 @@ class _Base:
             raise InvalidArgument("timeout: must be a number of seconds")
         return time.monotonic() + min(timeout, _TIMEOUT_S_MAX)
 
+    def _retry(self, timeout: float | None) -> Retry:
+        return Retry(self._timeout if timeout is None else timeout)
+
     def close(self) -> None:
         """Closes the connections. Calls under way go on to their end."""
         self._is_closed = True
@@ -80,6 +88,9 @@ class Client(_Base):
     get = _blocking(_calls.get)
     read = _blocking(_calls.read)
     delete = _blocking(_calls.delete)
+    get_latest = _blocking(_calls.get_latest)
+    put_if = _blocking(_calls.put_if)
+    delete_if = _blocking(_calls.delete_if)
     batch_derive = _blocking(_calls.batch_derive)
     batch_get = _blocking(_calls.batch_get)
     batch_put = _blocking(_calls.batch_put)
@@ -94,6 +105,32 @@ class Client(_Base):
             if not token:
                 return
 
+    def update(self, key: Data, function: Callable[[bytes | None], Data], *, ttl: float | None = None,
+               attempts: int = ATTEMPTS_DEFAULT, timeout: float | None = None) -> Versioned:
+        """Atomically replaces the value with function(value), or function(None) if there is none.
+
+        The function runs again after a conflict, but at most one of its results is stored. It can
+        raise to abort. When `attempts` or `timeout` run out, the last error is raised. An error with
+        maybe_executed is never retried. As with put, the new value expires only if `ttl` is given."""
+        return self._perform(update(key, function, ttl, attempts, self._retry(timeout)))
+
+    def acquire(self, key: Data, *, ttl: float, max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                timeout: float | None = None) -> Lock:
+        """Waits for the lock `key`. Raises DeadlineExceeded if it is still held after `timeout`.
+
+        The lock expires after `ttl` seconds unless renewed. The holder may rely on it for `ttl` minus
+        `max_clock_skew`, which must be at least the nodes' MAX_CLOCK_SKEW_MS, in seconds."""
+        lease = Lease(key, ttl, max_clock_skew)
+        self._perform(lease.acquire(self._retry(timeout), waits=True))
+        return Lock(lease, self._retry, self._perform)
+
+    def try_acquire(self, key: Data, *, ttl: float, max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                    timeout: float | None = None) -> Lock | None:
+        """As acquire, but returns None if another holder has the lock."""
+        lease = Lease(key, ttl, max_clock_skew)
+        is_acquired = self._perform(lease.acquire(self._retry(timeout), waits=False))
+        return Lock(lease, self._retry, self._perform) if is_acquired else None
+
     def __enter__(self) -> "Client":
         return self
 
@@ -103,6 +140,26 @@ class Client(_Base):
     def _enter_process(self) -> None:
         self._turns = threading.Semaphore(_CALLS_MAX)
         super()._enter_process()
+
+    def _perform(self, steps: Steps[T]) -> T:
+        try:
+            step = next(steps)
+            while True:
+                try:
+                    result = self._step(step)
+                except BaseException as error:
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+        except StopIteration as end:
+            return cast(T, end.value)
+
+    def _step(self, step: Call[Any] | Sleep | Awaitable[Any]) -> Any:
+        if isinstance(step, Call):
+            return self._run(step)
+        if isinstance(step, Sleep):
+            return time.sleep(step.seconds)
+        raise TypeError("function: an async function needs AsyncClient")
 
     def _run(self, call: Call[T]) -> T:
         deadline = self._begin(call)
@@ -153,6 +210,9 @@ class AsyncClient(_Base):
     get = _awaiting(_calls.get)
     read = _awaiting(_calls.read)
     delete = _awaiting(_calls.delete)
+    get_latest = _awaiting(_calls.get_latest)
+    put_if = _awaiting(_calls.put_if)
+    delete_if = _awaiting(_calls.delete_if)
     batch_derive = _awaiting(_calls.batch_derive)
     batch_get = _awaiting(_calls.batch_get)
     batch_put = _awaiting(_calls.batch_put)
@@ -170,11 +230,50 @@ class AsyncClient(_Base):
             if not token:
                 return
 
+    async def update(self, key: Data, function: Callable[[bytes | None], Data | Awaitable[Data]], *,
+                     ttl: float | None = None, attempts: int = ATTEMPTS_DEFAULT,
+                     timeout: float | None = None) -> Versioned:
+        """As Client.update. The function may be async."""
+        return await self._perform(update(key, function, ttl, attempts, self._retry(timeout)))
+
+    async def acquire(self, key: Data, *, ttl: float, max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                      timeout: float | None = None) -> AsyncLock:
+        """As Client.acquire: `async with await kms.acquire(key, ttl=30) as lock`."""
+        lease = Lease(key, ttl, max_clock_skew)
+        await self._perform(lease.acquire(self._retry(timeout), waits=True))
+        return AsyncLock(lease, self._retry, self._perform)
+
+    async def try_acquire(self, key: Data, *, ttl: float,
+                          max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                          timeout: float | None = None) -> AsyncLock | None:
+        """As Client.try_acquire."""
+        lease = Lease(key, ttl, max_clock_skew)
+        is_acquired = await self._perform(lease.acquire(self._retry(timeout), waits=False))
+        return AsyncLock(lease, self._retry, self._perform) if is_acquired else None
+
     async def __aenter__(self) -> "AsyncClient":
         return self
 
     async def __aexit__(self, *_: object) -> None:
         self.close()
+
+    async def _perform(self, steps: Steps[T]) -> T:
+        try:
+            step = next(steps)
+            while True:
+                try:
+                    result = await self._step(step)
+                except BaseException as error:
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+        except StopIteration as end:
+            return cast(T, end.value)
+
+    def _step(self, step: Call[Any] | Sleep | Awaitable[Any]) -> Awaitable[Any]:
+        if isinstance(step, Call):
+            return self._run(step)
+        return asyncio.sleep(step.seconds) if isinstance(step, Sleep) else step
 
     async def _run(self, call: Call[T]) -> T:
         deadline = self._begin(call)

@@ -2,6 +2,8 @@
 """How a call fails, and what the caller may do then (docs/sdk.md, Errors)."""
 import enum
 
+from ._conditions import Version
+
 
 class Code(enum.IntEnum):
     """gRPC's canonical codes."""
@@ -57,9 +59,21 @@ class NotFound(Error, LookupError):
     code = Code.NOT_FOUND
 
 
-class AlreadyExists(Error):
-    """With only_new: the key holds a value, which stays."""
+class ConditionFailed(Error):
+    """The condition of a write was false. Nothing was written."""
+    code = Code.FAILED_PRECONDITION
+    version: Version | None = None
+    """The key's current version. None if the key holds no value, or if an older node responded."""
+
+
+class AlreadyExists(ConditionFailed):
+    """With only_new or the condition "absent": the key holds a value, which stays."""
     code = Code.ALREADY_EXISTS
+
+
+class LockLost(Error):
+    """The lock expired, or was deleted or replaced. Another holder may have acquired it."""
+    code = Code.FAILED_PRECONDITION
 
 
 class PermissionDenied(Error):
@@ -77,11 +91,15 @@ class Unavailable(Error):
     code = Code.UNAVAILABLE
 
 
-_CLASSES = {kind.code: kind for kind in Error.__subclasses__()}
+_CLASSES = {kind.code: kind for kind in (InvalidArgument, DeadlineExceeded, NotFound, AlreadyExists,
+                                         PermissionDenied, ResourceExhausted, Unavailable)}
 
 
-def error_of(number: int, sentence: str) -> Error:
-    """The error of a status code's number."""
+def error_of(number: int, sentence: str, *, compares_version: bool = False) -> Error:
+    """The error of a status code's number. FAILED_PRECONDITION is a failed condition only for a call
+    that compares a version."""
+    if compares_version and number == Code.FAILED_PRECONDITION:
+        return ConditionFailed(sentence)
     code = Code(number) if number in list(Code) else Code.UNKNOWN
     error = _CLASSES.get(code, Error)(sentence)
     error.code = code

@@ -28,7 +28,7 @@ export interface CallOptions {
 }
 
 const State = grpc.connectivityState;
-const WRITES = ["Put", "Delete", "BatchPut"];
+const WRITES = ["Put", "Delete", "BatchPut", "PutIf", "DeleteIf"];
 const TIMEOUT_MS_MAX = 300_000; // As much as a node gives a call.
 const MESSAGE_BYTES_MAX = 4 << 20;
 const WRITABLE_BY_OTHERS = 0o022;
@@ -85,7 +85,7 @@ function change(
 
 export class Channel {
   private readonly path: string;
-  private readonly timeoutMs: number;
+  readonly timeoutMs: number;
   private client?: grpc.Client;
   private isClosed = false;
 
@@ -130,6 +130,7 @@ export class Channel {
         throw noAgent(this.path, "no connection");
       await change(client, state, deadline, signal);
     }
+    const kind = { isWrite: WRITES.includes(method.name), comparesVersion: "version" in fields };
     return new Promise((succeed, fail) => {
       const cancel = () => call.cancel();
       const call = client.makeUnaryRequest(
@@ -140,7 +141,7 @@ export class Channel {
         { deadline },
         (error, answer) => {
           signal?.removeEventListener("abort", cancel);
-          if (error) fail(errorOf(error, WRITES.includes(method.name)));
+          if (error) fail(errorOf(error, kind));
           else succeed(answer as MessageShape<O>);
         },
       );

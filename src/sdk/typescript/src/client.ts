@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The methods: arguments into requests, responses into plain values.
 import { type CallOptions, Channel, type ClientOptions } from "./channel";
+import { type Condition, type Version, versionOf } from "./conditions";
 import { KmsError, codeOf } from "./errors";
+import { Lease, type Lock, type LockOptions } from "./lock";
+import { Retry } from "./retry";
+import { type UpdateOptions, type Updater, update } from "./update";
 import * as pb from "./v1/kms_pb";
 
 /** Text stands for its UTF-8. */
@@ -33,6 +37,13 @@ export interface PutOptions extends WriteOptions {
   onlyNew?: boolean;
 }
 
+export interface PutIfOptions extends CallOptions {
+  /** Without it the value does not expire. */
+  ttlMs?: number;
+  /** Also succeed if the key already holds this value. For retries after an unknown outcome. */
+  orSame?: boolean;
+}
+
 export interface ReadOptions extends CallOptions {
   /** NOT_FOUND misses no "quorum" write. */
   provenAbsence?: boolean;
@@ -49,6 +60,10 @@ export interface Value {
   expires?: Date;
   /** The node may lack an earlier write of this application. */
   mayMiss: boolean;
+}
+
+export interface Versioned extends Value {
+  version: Version;
 }
 
 export interface Entry {
@@ -128,6 +143,21 @@ function moment(unixMs: bigint): Date | undefined {
   return unixMs ? new Date(Number(unixMs)) : undefined;
 }
 
+function conditionFields(condition: Condition) {
+  if (condition === "absent") return { condition: pb.Condition.ABSENT };
+  if (condition === "none") return { condition: pb.Condition.NONE };
+  // Undefined is rejected too: it could mean "absent" as well as "none".
+  const { hlc, writer } = condition ?? {};
+  if (typeof hlc !== "bigint" || BigInt.asUintN(64, hlc) !== hlc || !(writer instanceof Uint8Array))
+    refuse('condition: must be a Version, "absent" or "none"');
+  return { condition: pb.Condition.VERSION, version: { hlc, writer } };
+}
+
+function versioned(value: Buffer, response: pb.PutIfResponse | pb.GetLatestResponse): Versioned {
+  const { version, expiresUnixMs, mayMiss } = response;
+  return { value, version: versionOf(version), expires: moment(expiresUnixMs), mayMiss };
+}
+
 function failure({ status }: { status?: pb.ItemStatus }): KmsError | undefined {
   return status?.code ? new KmsError(codeOf(status.code), status.message) : undefined;
 }
@@ -172,6 +202,78 @@ export class Client {
   async delete(key: Data, options: WriteOptions = {}): Promise<boolean> {
     const request = { key: bytes("key", key), durability: durabilityOf(options) };
     return (await this.channel.call(METHOD.delete, request, options)).existed;
+  }
+
+  /** A linearizable read: returns the current value and its version, or throws NOT_FOUND. */
+  async getLatest(key: Data, options: CallOptions = {}): Promise<Versioned> {
+    const response = await this.channel.call(METHOD.getLatest, { key: bytes("key", key) }, options);
+    return versioned(own(response.value), response);
+  }
+
+  /** Stores a value if the condition holds. Otherwise throws ConditionFailedError. */
+  async putIf(
+    key: Data,
+    value: Data,
+    condition: Condition,
+    options: PutIfOptions = {},
+  ): Promise<Versioned> {
+    const entry = putEntry({ key, value, ttlMs: options.ttlMs });
+    const request = { ...entry, ...conditionFields(condition), orSame: options.orSame };
+    return versioned(own(entry.value), await this.channel.call(METHOD.putIf, request, options));
+  }
+
+  /**
+   * Deletes a value if the condition holds. Otherwise throws ConditionFailedError. Returns whether the
+   * key held a value.
+   */
+  async deleteIf(
+    key: Data,
+    condition: Version | "none",
+    options: CallOptions = {},
+  ): Promise<boolean> {
+    const request = { key: bytes("key", key), ...conditionFields(condition) };
+    return (await this.channel.call(METHOD.deleteIf, request, options)).existed;
+  }
+
+  /**
+   * Atomically replaces the value with the updater's result. The updater runs again after a conflict,
+   * but at most one of its results is stored. It can throw to abort. When the attempts or the time run
+   * out, the last error is thrown. An error with maybeExecuted is never retried.
+   */
+  async update(key: Data, updater: Updater, options: UpdateOptions = {}): Promise<Versioned> {
+    putEntry({ key, value: "", ttlMs: options.ttlMs }); // Reject bad arguments before the updater runs.
+    return update(this, key, updater, options, this.retry(options));
+  }
+
+  /** Waits for the lock `key`. Throws DEADLINE_EXCEEDED if it is still held after the timeout. */
+  async acquire(key: Data, options: LockOptions): Promise<Lock> {
+    const lease = this.lease(key, options);
+    await lease.acquire(options, { waits: true });
+    return lease;
+  }
+
+  /** As acquire, but returns undefined if another holder has the lock. */
+  async tryAcquire(key: Data, options: LockOptions): Promise<Lock | undefined> {
+    const lease = this.lease(key, options);
+    return (await lease.acquire(options, { waits: false })) ? lease : undefined;
+  }
+
+  /** Acquires the lock, runs the body and releases the lock. The body's own error takes precedence. */
+  async withLock<T>(
+    key: Data,
+    options: LockOptions,
+    body: (lock: Lock) => T | Promise<T>,
+  ): Promise<T> {
+    const lock = await this.acquire(key, options);
+    let result: T;
+    try {
+      result = await body(lock);
+    } catch (error) {
+      await lock.release().catch(() => {});
+      throw error;
+    }
+    await lock.release();
+    return result;
   }
 
   /** The keys that start with the prefix, in byte order. The timeout is for each page of them. */
@@ -226,5 +328,13 @@ export class Client {
   /** Closes the connection. Later calls are CANCELLED. */
   close(): void {
     this.channel.close();
+  }
+
+  private retry({ timeoutMs = this.channel.timeoutMs, signal }: CallOptions): Retry {
+    return new Retry(timeoutMs, signal);
+  }
+
+  private lease(key: Data, options: LockOptions): Lease {
+    return new Lease(this, own(bytes("key", key)), { ...options }, (call) => this.retry(call));
   }
 }

@@ -4,6 +4,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { AnySchema, anyUnpack } from "@bufbuild/protobuf/wkt";
 import { type ServiceError, status } from "@grpc/grpc-js";
+import { type Version, versionOf } from "./conditions";
 import { type ErrorDetails, ErrorDetailsSchema } from "./v1/frame_pb";
 
 /** gRPC's canonical codes by name, such as "NOT_FOUND". */
@@ -38,6 +39,26 @@ export class KmsError extends Error {
   }
 }
 
+/** The condition of a write was false: ALREADY_EXISTS or FAILED_PRECONDITION. Nothing was written. */
+export class ConditionFailedError extends KmsError {
+  constructor(
+    code: Code,
+    message: string,
+    /** The key's current version. Undefined if the key holds no value, or if an older node responded. */
+    readonly version?: Version,
+    details: ConstructorParameters<typeof KmsError>[2] = {},
+  ) {
+    super(code, message, details);
+  }
+}
+
+/** The lock expired, or was deleted or replaced. Another holder may have acquired it. */
+export class LockLostError extends KmsError {
+  constructor(message: string) {
+    super("FAILED_PRECONDITION", message);
+  }
+}
+
 export function codeOf(number: number): Code {
   return (status[number] ?? "UNKNOWN") as Code;
 }
@@ -59,7 +80,10 @@ function detailsOf(error: ServiceError): ErrorDetails | undefined {
 }
 
 /** The error of a call that was handed to a connection. */
-export function errorOf(error: ServiceError, isWrite: boolean): KmsError {
+export function errorOf(
+  error: ServiceError,
+  { isWrite, comparesVersion }: { isWrite: boolean; comparesVersion: boolean },
+): KmsError {
   const code = codeOf(error.code);
   // The agent's UNAVAILABLE says that nothing was done. grpc-js's own, without trailers, does not.
   if (code === "UNAVAILABLE" && Object.keys(error.metadata.getMap()).length === 0) {
@@ -69,6 +93,10 @@ export function errorOf(error: ServiceError, isWrite: boolean): KmsError {
   try {
     const details = detailsOf(error);
     const maybeExecuted = isWrite && (UNDECIDED.includes(code) || details?.stamp !== undefined);
+    if (code === "ALREADY_EXISTS" || (code === "FAILED_PRECONDITION" && comparesVersion)) {
+      const version = details?.version && versionOf(details.version);
+      return new ConditionFailedError(code, error.details, version, { ...details, maybeExecuted });
+    }
     return new KmsError(code, error.details, { ...details, maybeExecuted });
   } catch {
     return new KmsError(code, error.details, { maybeExecuted: isWrite });

@@ -2,4 +2,7 @@
 // Keys and data of an enclave application, from Nova KMS through novakms-agent.
 export type { CallOptions, ClientOptions } from "./channel";
 export * from "./client";
-export { type Code, KmsError } from "./errors";
+export type { Condition, Version } from "./conditions";
+export { type Code, ConditionFailedError, KmsError, LockLostError } from "./errors";
+export type { Lock, LockOptions } from "./lock";
+export type { UpdateOptions, Updater } from "./update";

@@ -21,6 +21,11 @@ type order struct {
 	Method, Dir string
 	Request     json.RawMessage
 	TimeoutMs   int64
+
+	// For compound orders.
+	Key           string
+	TTLMs, SkewMs uint64
+	Attempts      int
 }
 
 type object = map[string]any

@@ -5,8 +5,11 @@ package main
 import (
 	"context"
 	"encoding/hex"
+	"encoding/json"
+	"errors"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"novakms"
@@ -15,15 +18,29 @@ import (
 
 func sdk() func(context.Context, order) object {
 	kms := must(novakms.New())
+	state := &compound{kms: kms}
 	return func(ctx context.Context, o order) object {
-		answer, err := single(ctx, kms, o.request())
-		if err == nil {
-			return response(answer)
+		if result, err := state.obey(ctx, o); err != nil {
+			return failure(err.(*novakms.Error))
+		} else if result != nil {
+			return result
 		}
-		e := err.(*novakms.Error)
-		return object{"code": e.Code, "message": e.Message, "retryable": e.Retryable(), "mayMiss": e.MayMiss,
-			"retryAfterMs": e.RetryAfter.Milliseconds(), "maybeExecuted": e.MaybeExecuted}
+		answer, err := single(ctx, kms, o.request())
+		if err != nil {
+			return failure(err.(*novakms.Error))
+		}
+		return response(answer)
 	}
+}
+
+func failure(e *novakms.Error) object {
+	fields := object{"code": e.Code, "message": e.Message, "retryable": e.Retryable(), "mayMiss": e.MayMiss,
+		"retryAfterMs": e.RetryAfter.Milliseconds(), "maybeExecuted": e.MaybeExecuted,
+		"conditionFailed": errors.Is(e, novakms.ErrConditionFailed), "lockLost": errors.Is(e, novakms.ErrLockLost)}
+	if !e.Version.IsZero() {
+		fields["version"] = json.RawMessage(must(protojson.Marshal(stamp(e.Version))))
+	}
+	return fields
 }
 
 func single(ctx context.Context, kms *novakms.Client, request proto.Message) (_ proto.Message, err error) {
@@ -40,6 +57,17 @@ func single(ctx context.Context, kms *novakms.Client, request proto.Message) (_ 
 	case *pb.DeleteRequest:
 		existed, err := kms.Delete(ctx, string(r.Key), &novakms.WriteOptions{Durability: r.Durability})
 		return &pb.DeleteResponse{Existed: existed}, err
+	case *pb.GetLatestRequest:
+		v, err := kms.GetLatest(ctx, string(r.Key))
+		return &pb.GetLatestResponse{
+			Value: v.Value, Version: stamp(v.Version), ExpiresUnixMs: unixMs(v.Expires), MayMiss: v.MayMiss}, err
+	case *pb.PutIfRequest:
+		options := novakms.PutIfOptions{TTL: span(r.TtlMs), OrSame: r.OrSame}
+		v, err := kms.PutIf(ctx, string(r.Key), r.Value, condition(r.Condition, r.Version), &options)
+		return &pb.PutIfResponse{Version: stamp(v.Version), ExpiresUnixMs: unixMs(v.Expires), MayMiss: v.MayMiss}, err
+	case *pb.DeleteIfRequest:
+		existed, err := kms.DeleteIf(ctx, string(r.Key), condition(r.Condition, r.Version))
+		return &pb.DeleteIfResponse{Existed: existed}, err
 	case *pb.ListRequest:
 		all := &pb.ListResponse{}
 		kms.List(ctx, string(r.Prefix))(func(e novakms.Entry, failed error) bool {
@@ -94,6 +122,20 @@ func each[A, B any](all []A, change func(A) B) (changed []B) {
 func deriveOptions(r *pb.DeriveRequest) *novakms.DeriveOptions {
 	return &novakms.DeriveOptions{Context: r.Context, Length: int(r.Length), KDF: r.Kdf}
 }
+
+func condition(kind pb.Condition, version *pb.Stamp) novakms.Condition {
+	switch kind {
+	case pb.Condition_CONDITION_ABSENT:
+		return novakms.Absent
+	case pb.Condition_CONDITION_VERSION:
+		return novakms.Version{HLC: version.Hlc, Writer: *(*[16]byte)(version.Writer)}
+	case pb.Condition_CONDITION_NONE:
+		return novakms.Unconditional
+	}
+	return nil
+}
+
+func stamp(v novakms.Version) *pb.Stamp { return &pb.Stamp{Hlc: v.HLC, Writer: v.Writer[:]} }
 
 func itemStatus(err error) *pb.ItemStatus {
 	if err == nil {

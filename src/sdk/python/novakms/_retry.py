@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Operations that consist of several calls, and the backoff between their attempts.
+
+An operation is a generator, so that one implementation serves threads and asyncio. It yields steps.
+The client performs each step, and sends the result or throws the exception back into the generator."""
+import math
+import random
+import time
+from collections.abc import Awaitable, Generator
+from typing import Any, NamedTuple, TypeVar
+
+from ._calls import Call
+from ._errors import Error, InvalidArgument
+
+T = TypeVar("T")
+_BACKOFF_S_MIN = 0.01
+_BACKOFF_S_MAX = 0.5
+_RESERVE_S_MAX = 1.0
+_JITTER = random.SystemRandom()  # Independent of the application's seed.
+
+
+class Sleep(NamedTuple):
+    seconds: float
+
+
+Steps = Generator[Call[Any] | Sleep | Awaitable[Any], Any, T]
+
+
+class Retry:
+    """The deadline of one operation, and its exponential backoff with jitter."""
+
+    def __init__(self, timeout: float) -> None:
+        if math.isnan(timeout):
+            raise InvalidArgument("timeout: must be a number of seconds")
+        self._deadline = time.monotonic() + timeout
+        # No retry starts this close to the deadline: a write that is cut short has an unknown outcome.
+        self._reserve = min(timeout / 10, _RESERVE_S_MAX)
+        self._backoff = _BACKOFF_S_MIN
+
+    @property
+    def seconds_left(self) -> float:
+        return self._deadline - time.monotonic()
+
+    def pause(self, error: Error) -> Sleep:
+        """Returns the pause before the next attempt. Raises `error` if there is no time for one."""
+        available = self.seconds_left - self._reserve
+        if available <= error.retry_after:
+            raise error
+        seconds = error.retry_after + _JITTER.uniform(0, self._backoff)
+        self._backoff = min(2 * self._backoff, _BACKOFF_S_MAX)
+        return Sleep(min(seconds, available))

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// The deadline of an operation that consists of several calls, and the backoff between its attempts.
+import { setTimeout } from "node:timers/promises";
+import type { CallOptions } from "./channel";
+import { KmsError } from "./errors";
+
+const BACKOFF_MS_MIN = 10;
+const BACKOFF_MS_MAX = 500;
+const RESERVE_MS_MAX = 1000;
+
+export class Retry {
+  private readonly deadline: number;
+  /** No retry starts this close to the deadline: a write that is cut short has an unknown outcome. */
+  private readonly reserveMs: number;
+  private backoffMs = BACKOFF_MS_MIN;
+
+  constructor(
+    timeoutMs: number,
+    private readonly signal?: AbortSignal,
+  ) {
+    if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs))
+      throw new KmsError("INVALID_ARGUMENT", "timeoutMs: must be a number");
+    this.deadline = performance.now() + timeoutMs;
+    this.reserveMs = Math.min(timeoutMs / 10, RESERVE_MS_MAX);
+  }
+
+  /** Returns the options of the next call: the time that is left, up to limitMs. */
+  call(limitMs = Number.POSITIVE_INFINITY): CallOptions {
+    return { timeoutMs: Math.min(this.deadline - performance.now(), limitMs), signal: this.signal };
+  }
+
+  /** Waits with exponential backoff and jitter. Throws the error if there is no time for a retry. */
+  async pause(error: KmsError): Promise<void> {
+    const availableMs = this.deadline - performance.now() - this.reserveMs;
+    if (availableMs <= error.retryAfterMs) throw error;
+    const ms = Math.min(error.retryAfterMs + Math.random() * this.backoffMs, availableMs);
+    this.backoffMs = Math.min(2 * this.backoffMs, BACKOFF_MS_MAX);
+    try {
+      await setTimeout(ms, undefined, { signal: this.signal });
+    } catch {
+      const { maybeExecuted } = error;
+      throw new KmsError("CANCELLED", "the call was cancelled between attempts", { maybeExecuted });
+    }
+  }
+}
