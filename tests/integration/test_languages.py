@@ -141,7 +141,8 @@ def test_options_arrive_and_errors_say_what_to_repeat(sdk: Driver, scripted: Dri
         (NOT_FOUND, {"mayMiss": True}, "", "")]
     for code, details, of_read, of_write in rows:
         for method in ["Get", "GetLatest", *WRITES]:
-            error = play(method, WRITES.get(method, {}), code=code, message="100 % «so»", details=details)
+            request = WRITES.get(method, {})
+            error = play(method, request, code=code, message="100 % «so»", details=details)
             assert verdict(error) == (code, of_write if method in WRITES else of_read)
             assert error.items() >= {"message": "100 % «so»", "mayMiss": "mayMiss" in details,
                                      "retryAfterMs": details.get("retryAfterMs", 0)}.items()
