@@ -12,6 +12,8 @@ import threading
 
 import pytest
 
+import harness
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("NOVA_BUILD_DIR", ROOT / "build")).resolve()
 
@@ -48,6 +50,16 @@ def test_bench_reports_newcomers_and_another_node(tmp_path):
     assert figures["handshakes"]["ratio"] > 0
     assert figures["storm"]["newcomers"] > 0
     assert figures["comeback"]["newcomers"] == 40
+
+
+def test_bench_writes_each_key_once(node, tmp_path):
+    port = str(node.rpc[1])
+    figures = bench(tmp_path, "writes", "--port", port, "--port", port, "--connections", "3",
+                    "--identity", node.dir / "app.key", "--count", "20", "--first-key", "900000")
+    assert figures["writes"]["requests"] == 20
+    with node.connect(harness.Wallet((node.dir / "app.key").read_text())) as conn:
+        keys = [entry.key for entry in conn.call("List", prefix=b"bench/0000009").entries]
+    assert keys == [b"bench/%012d" % n for n in range(900000, 900020)]
 
 
 def test_the_yardstick_has_the_distributions_mbedtls():

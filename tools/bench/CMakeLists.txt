@@ -7,7 +7,7 @@ target_link_libraries(novakms-bare PRIVATE bench_tls)
 add_executable(novakms-bench
   main.c sections.c section_bulk.c section_calls.c section_memory.c section_remote.c
   section_soak.c section_strangers.c
-  contest.c histogram.c load.c process.c talk.c workload.c)
+  contest.c etcd.c histogram.c load.c process.c talk.c workload.c)
 target_link_libraries(novakms-bench PRIVATE bench_tls wire gen_protobuf_c Nghttp2::Nghttp2)
 nova_accelerate(novakms-bench)
 add_dependencies(novakms-bench novakms-bare)

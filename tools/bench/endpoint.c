@@ -29,11 +29,12 @@ static int send_cb(void *ctx, const unsigned char *buf, size_t len) {
 }
 
 RC endpoint_init(struct endpoint *e, int fd, const mbedtls_ssl_config *conf) {
-    *e = (struct endpoint){ .fd = fd };
+    *e = (struct endpoint){ .fd = fd, .is_plain = conf == NULL };
     mbedtls_ssl_init(&e->tls);
     e->in = malloc(ENDPOINT_BUFFER_BYTES);
     e->out = malloc(ENDPOINT_BUFFER_BYTES);
-    if (e->in == NULL || e->out == NULL || mbedtls_ssl_setup(&e->tls, conf) != 0) {
+    if (e->in == NULL || e->out == NULL ||
+        (!e->is_plain && mbedtls_ssl_setup(&e->tls, conf) != 0)) {
         e->fd = -1; /* Stays the caller's. */
         endpoint_close(e);
         return ERR(NOMEM);
@@ -71,7 +72,7 @@ RC endpoint_fill(struct endpoint *e) {
 }
 
 RC endpoint_handshake(struct endpoint *e) {
-    int code = mbedtls_ssl_handshake(&e->tls);
+    int code = e->is_plain ? 0 : mbedtls_ssl_handshake(&e->tls);
     TRY(endpoint_flush(e));
     if (code == MBEDTLS_ERR_SSL_WANT_READ || code == MBEDTLS_ERR_SSL_WANT_WRITE) {
         return ERR(AGAIN);
@@ -94,7 +95,7 @@ RC endpoint_read(struct endpoint *e, uint8_t *buf, size_t bytes, size_t *len) {
     *len = 0;
     int n = 0;
     do {
-        n = mbedtls_ssl_read(&e->tls, buf, bytes);
+        n = e->is_plain ? recv_cb(e, buf, bytes) : mbedtls_ssl_read(&e->tls, buf, bytes);
     } while (is_ticket(n));
     if (n == MBEDTLS_ERR_SSL_WANT_READ) {
         return OK;
@@ -107,7 +108,8 @@ RC endpoint_read(struct endpoint *e, uint8_t *buf, size_t bytes, size_t *len) {
 
 RC endpoint_write(struct endpoint *e, struct span data) {
     while (data.len > 0) {
-        int n = mbedtls_ssl_write(&e->tls, data.ptr, data.len);
+        int n = e->is_plain ? send_cb(e, data.ptr, data.len)
+                            : mbedtls_ssl_write(&e->tls, data.ptr, data.len);
         ENSURE(n != MBEDTLS_ERR_SSL_WANT_WRITE, TOO_BIG);
         ENSURE(n > 0, IO);
         data = (struct span){ data.ptr + n, data.len - (size_t)n };

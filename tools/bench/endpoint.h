@@ -13,7 +13,8 @@
 #define ENDPOINT_BUFFER_BYTES ((size_t)64 * 1024)
 
 struct endpoint {
-    int fd; /* -1 when closed. */
+    int fd;        /* -1 when closed. */
+    bool is_plain; /* No TLS: the buffers hold the data itself. */
     mbedtls_ssl_context tls;
     uint8_t *in; /* Ciphertext that was read and not yet taken: in[in_at..in_len). */
     size_t in_at;
@@ -22,7 +23,8 @@ struct endpoint {
     size_t out_len;
 };
 
-/* Takes fd (nonblocking) unless it fails; copies nothing of conf, which must outlive it. */
+/* Takes fd (nonblocking) unless it fails; copies nothing of conf, which must outlive it.
+ * With conf NULL the connection has no TLS. */
 RC endpoint_init(struct endpoint *e, int fd, const mbedtls_ssl_config *conf);
 /* Closes the socket. Accepts a zeroed or closed endpoint. */
 void endpoint_close(struct endpoint *e);

@@ -109,7 +109,8 @@ static RC watch(const struct load *load, int op, struct load_conn *conn, uint32_
 
 static RC open_conn(struct load *load, struct load_conn *conn) {
     int fd = -1;
-    TRY(connect_to(load->cfg->port, &fd));
+    uint32_t port_idx = (uint32_t)(conn - load->conns) % (load->cfg->other_port_count + 1);
+    TRY(connect_to(port_idx == 0 ? load->cfg->port : load->cfg->other_ports[port_idx - 1], &fd));
     uint32_t wallet_count = load->cfg->wallet_count == 0 ? 1 : load->cfg->wallet_count;
     uint32_t wallet_idx = (uint32_t)(conn - load->conns) % wallet_count;
     struct rc rc = load->cfg->is_upgraded ? upgrade(fd) : OK;

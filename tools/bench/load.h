@@ -13,6 +13,7 @@
 #define LOAD_CONNECTIONS_MAX 16384
 #define LOAD_INFLIGHT_MAX 64
 #define LOAD_WALLETS_MAX 10
+#define LOAD_PORTS_MAX 16
 
 /* For a load that lasts as long as something else. */
 struct load_watcher {
@@ -23,10 +24,14 @@ struct load_watcher {
 
 struct load_cfg {
     uint16_t port; /* On loopback. */
+    /* Borrowed: the other nodes of a cluster. Connections take turns, beginning with port. */
+    const uint16_t *other_ports;
+    uint32_t other_port_count;
     bool
         is_upgraded; /* port is a node's plain one, and each connection becomes one of its TLS port. */
     pid_t server_pid;
-    /* Lent. Connections take turns among them: all connections of one wallet are on one worker. */
+    /* Lent. Connections take turns among them: all connections of one wallet are on one worker.
+     * NULL: no TLS. */
     const mbedtls_ssl_config *tls[LOAD_WALLETS_MAX];
     uint32_t wallet_count; /* 0: 1. */
     uint32_t connection_count;

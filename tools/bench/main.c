@@ -20,16 +20,19 @@ static const char usage[] =
     "  --keys N,N,...    store sizes for Get and Put (default 1000,100000,1000000)\n"
     "  --only SECTION    echo, calls, upgraded, grpc, handshakes, storm, memory, keys; and, only\n"
     "                    when asked for, peers (Redis and gRPC's own server), comeback, soak,\n"
-    "                    bulk, remote; may be repeated\n"
+    "                    bulk, remote, writes; may be repeated\n"
     "  --loads PATTERN   of the calls only those like Get_50x16 or '*_1x1' (default: all)\n"
     "  --against PATH    another nova-kms, which takes turns with it in calls, grpc, handshakes\n"
     "  --clients N       that come back at once, 2 to 16000 (default 10000)\n"
-    "  --connections N   clients of soak and remote, 1 to 512 (default 64)\n"
+    "  --connections N   clients of soak, remote and writes, 1 to 512 (default 64)\n"
     "  --bytes N         what bulk sends over bare TLS (default 67108864)\n"
-    "  --port N          remote: a node on loopback,\n"
+    "  --port N          remote, writes: a node on loopback (writes: may be repeated),\n"
     "  --identity FILE   the wallet that calls it,\n"
-    "  --rate N          calls a second, 1 to 100000 (default 1000),\n"
     "  --value-bytes N   and the size of a value, 1 to 1024 (default 128)\n"
+    "  --rate N          remote: calls a second, 1 to 100000 (default 1000)\n"
+    "  --write KIND      writes: quorum-put (default), put-if, etcd-put or etcd-txn,\n"
+    "  --count N         how many of them, each to another key (default 1000),\n"
+    "  --first-key N     and the number of the first key (default 0)\n"
     "  --json FILE       also writes the results as JSON\n"
     "  --help\n";
 
@@ -65,6 +68,26 @@ static RC parse_only(const char *name, struct bench_cfg *cfg) {
     return ERR(INVALID);
 }
 
+static RC parse_port(const char *text, struct bench_cfg *cfg) {
+    uint64_t port = 0;
+    TRY(parse_number(text, 1, UINT16_MAX, &port));
+    ENSURE(cfg->port_count < LOAD_PORTS_MAX, TOO_BIG);
+    cfg->ports[cfg->port_count++] = (uint16_t)port;
+    return OK;
+}
+
+static RC parse_write(const char *name, struct bench_cfg *cfg) {
+    static const enum workload_kind kinds[] = { WORKLOAD_QUORUM_PUT, WORKLOAD_PUT_IF,
+                                                WORKLOAD_ETCD_PUT, WORKLOAD_ETCD_TXN };
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (span_equal(span_str(name), span_str(workload_name(kinds[i])))) {
+            cfg->write_kind = kinds[i];
+            return OK;
+        }
+    }
+    return ERR(INVALID);
+}
+
 enum option_id {
     OPT_NODE,
     OPT_WINDOW_MS,
@@ -81,6 +104,9 @@ enum option_id {
     OPT_IDENTITY,
     OPT_RATE,
     OPT_VALUE_BYTES,
+    OPT_WRITE,
+    OPT_COUNT,
+    OPT_FIRST_KEY,
     OPT_JSON,
     OPT_HELP
 };
@@ -101,6 +127,9 @@ static const struct option options[] = {
     { "identity", required_argument, NULL, OPT_IDENTITY },
     { "rate", required_argument, NULL, OPT_RATE },
     { "value-bytes", required_argument, NULL, OPT_VALUE_BYTES },
+    { "write", required_argument, NULL, OPT_WRITE },
+    { "count", required_argument, NULL, OPT_COUNT },
+    { "first-key", required_argument, NULL, OPT_FIRST_KEY },
     { "json", required_argument, NULL, OPT_JSON },
     { "help", no_argument, NULL, OPT_HELP },
     { NULL, 0, NULL, 0 },
@@ -134,7 +163,7 @@ static RC parse_option(enum option_id id, const char *value, struct bench_cfg *c
     case OPT_BYTES:
         return parse_number(value, 1, (uint64_t)1 << 40, &cfg->bytes);
     case OPT_PORT:
-        return parse_number(value, 1, UINT16_MAX, &cfg->port);
+        return parse_port(value, cfg);
     case OPT_IDENTITY:
         cfg->identity_path = value;
         return OK;
@@ -142,6 +171,12 @@ static RC parse_option(enum option_id id, const char *value, struct bench_cfg *c
         return parse_number(value, 1, 100000, &cfg->rate);
     case OPT_VALUE_BYTES:
         return parse_number(value, 1, WORKLOAD_VALUE_BYTES_MAX, &cfg->value_bytes);
+    case OPT_WRITE:
+        return parse_write(value, cfg);
+    case OPT_COUNT:
+        return parse_number(value, 1, 10000000, &cfg->write_count);
+    case OPT_FIRST_KEY:
+        return parse_number(value, 0, UINT32_MAX, &cfg->first_key);
     case OPT_JSON:
         cfg->json_path = value;
         return OK;
@@ -181,6 +216,8 @@ int main(int argc, char **argv) {
         .bytes = (uint64_t)64 * 1024 * 1024,
         .rate = 1000,
         .value_bytes = 128,
+        .write_kind = WORKLOAD_QUORUM_PUT,
+        .write_count = 1000,
         .key_counts = { 1000, 100000, 1000000 },
         .key_count_count = 3,
     };

@@ -11,7 +11,7 @@ const struct bench_section bench_sections[BENCH_SECTION_COUNT] = {
     { "storm", true, section_storm },       { "comeback", false, section_comeback },
     { "memory", true, section_memory },     { "keys", true, section_keys },
     { "soak", false, section_soak },        { "bulk", false, section_bulk },
-    { "remote", false, section_remote },
+    { "remote", false, section_remote },    { "writes", false, section_writes },
 };
 
 static const char *rpc_alpn[] = { "novakms/1", NULL };

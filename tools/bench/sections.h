@@ -22,11 +22,15 @@ struct bench_cfg {
     uint64_t rounds;
     uint64_t workers;
     uint64_t connections;
-    uint64_t clients;          /* That come back. */
-    uint64_t bytes;            /* Of the bulk transfer. */
-    uint64_t port;             /* Of a remote node; 0: none. */
-    const char *identity_path; /* Of the wallet that calls it; NULL: none. */
-    uint64_t rate;             /* Calls a second that it gets. */
+    uint64_t clients;               /* That come back. */
+    uint64_t bytes;                 /* Of the bulk transfer. */
+    uint16_t ports[LOAD_PORTS_MAX]; /* Of remote nodes. */
+    uint32_t port_count;
+    enum workload_kind write_kind;
+    uint64_t write_count;
+    uint64_t first_key;
+    const char *identity_path; /* Of the wallet that calls them; NULL: none. */
+    uint64_t rate;             /* Calls a second of the mixed load. */
     uint64_t value_bytes;
     uint64_t key_counts[BENCH_KEY_COUNTS_MAX];
     size_t key_count_count;
@@ -48,7 +52,7 @@ struct bench_section {
     /* Prints its table and adds its figures to out, an object. */
     RC (*run)(struct bench *bench, json_t *out);
 };
-#define BENCH_SECTION_COUNT 13
+#define BENCH_SECTION_COUNT 14
 extern const struct bench_section bench_sections[BENCH_SECTION_COUNT];
 
 /* Runs the sections asked for and writes the JSON. */
@@ -67,6 +71,7 @@ RC section_keys(struct bench *bench, json_t *out);
 RC section_soak(struct bench *bench, json_t *out);
 RC section_bulk(struct bench *bench, json_t *out);
 RC section_remote(struct bench *bench, json_t *out);
+RC section_writes(struct bench *bench, json_t *out);
 
 /* A node, and registered wallets of its sample application. */
 struct bench_node {

@@ -163,7 +163,7 @@ static RC request_grpc(struct talk *talk, struct workload *w, struct writer *out
     TRY(workload_next(w, &call));
     const nghttp2_nv fields[] = {
         FIELD(":method", "POST"),
-        FIELD(":scheme", "https"),
+        FIELD(":scheme", workload_is_etcd(w->kind) ? "http" : "https"),
         FIELD(":path", call.path),
         FIELD(":authority", "localhost"),
         FIELD("content-type", "application/grpc"),

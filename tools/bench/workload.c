@@ -3,13 +3,25 @@
 
 #include <stdio.h>
 
+#include "etcd.h"
 #include "novakms/v1/kms.pb-c.h"
 #include "wire/method.h"
 
 #define BATCH_ITEMS 4
 
 /* Indices of KmsService's methods in kms.proto. */
-enum method_idx { DERIVE, PUT, GET, DELETE, LIST, BATCH_DERIVE, BATCH_GET, BATCH_PUT };
+enum method_idx {
+    DERIVE,
+    PUT,
+    GET,
+    DELETE,
+    LIST,
+    BATCH_DERIVE,
+    BATCH_GET,
+    BATCH_PUT,
+    WHO_AM_I,
+    PUT_IF
+};
 
 /* What the requests of MIXED cycle through. */
 static const enum method_idx mix[] = { PUT, GET,          DERIVE,    PUT,       GET,   LIST,
@@ -20,6 +32,7 @@ struct parts {
     char name[BATCH_ITEMS][WORKLOAD_KEY_BYTES];
     uint8_t value[WORKLOAD_VALUE_BYTES_MAX];
     size_t value_len;
+    Novakms__V1__Durability durability;
 };
 
 const char *workload_name(enum workload_kind kind) {
@@ -32,6 +45,14 @@ const char *workload_name(enum workload_kind kind) {
         return "Put";
     case WORKLOAD_MIXED:
         return "mixed";
+    case WORKLOAD_QUORUM_PUT:
+        return "quorum-put";
+    case WORKLOAD_PUT_IF:
+        return "put-if";
+    case WORKLOAD_ETCD_PUT:
+        return "etcd-put";
+    case WORKLOAD_ETCD_TXN:
+        return "etcd-txn";
     }
     return "?";
 }
@@ -58,6 +79,8 @@ static void fill_parts(const struct workload *w, struct parts *parts) {
         workload_key(w, w->sequence + i, parts->name[i]);
     }
     parts->value_len = w->value_bytes;
+    parts->durability = w->kind == WORKLOAD_QUORUM_PUT ? NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM
+                                                       : NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL;
     memset(parts->value, (int)(w->sequence & 0xff), parts->value_len);
 }
 
@@ -82,7 +105,16 @@ static RC request_put(struct parts *parts, struct workload_call *out) {
     Novakms__V1__PutRequest message = NOVAKMS__V1__PUT_REQUEST__INIT;
     message.key = text_field(parts->name[0]);
     message.value = (ProtobufCBinaryData){ parts->value_len, parts->value };
+    message.durability = parts->durability;
     return pack(PUT, &message, out);
+}
+
+static RC request_put_if(struct parts *parts, struct workload_call *out) {
+    Novakms__V1__PutIfRequest message = NOVAKMS__V1__PUT_IF_REQUEST__INIT;
+    message.key = text_field(parts->name[0]);
+    message.value = (ProtobufCBinaryData){ parts->value_len, parts->value };
+    message.condition = NOVAKMS__V1__CONDITION__CONDITION_ABSENT;
+    return pack(PUT_IF, &message, out);
 }
 
 static RC request_get(struct parts *parts, struct workload_call *out) {
@@ -156,6 +188,7 @@ static const request_fn requests[] = {
     [BATCH_DERIVE] = request_batch_derive,
     [BATCH_GET] = request_batch_get,
     [BATCH_PUT] = request_batch_put,
+    [PUT_IF] = request_put_if,
 };
 
 static enum method_idx method_of(const struct workload *w) {
@@ -163,7 +196,12 @@ static enum method_idx method_of(const struct workload *w) {
     case WORKLOAD_GET:
         return GET;
     case WORKLOAD_PUT:
+    case WORKLOAD_QUORUM_PUT:
+    case WORKLOAD_ETCD_PUT:
         return PUT;
+    case WORKLOAD_PUT_IF:
+    case WORKLOAD_ETCD_TXN:
+        return PUT_IF;
     case WORKLOAD_MIXED:
         return mix[w->sequence % (sizeof(mix) / sizeof(mix[0]))];
     case WORKLOAD_DERIVE:
@@ -178,5 +216,9 @@ RC workload_next(struct workload *w, struct workload_call *out) {
     fill_parts(w, &parts);
     enum method_idx idx = method_of(w);
     w->sequence++;
+    if (workload_is_etcd(w->kind)) {
+        const struct span value = { parts.value, parts.value_len };
+        return etcd_request(idx == PUT_IF, span_str(parts.name[0]), value, out);
+    }
     return requests[idx](&parts, out);
 }

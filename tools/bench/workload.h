@@ -12,6 +12,10 @@ enum workload_kind {
     WORKLOAD_GET,
     WORKLOAD_PUT,
     WORKLOAD_MIXED,
+    WORKLOAD_QUORUM_PUT,
+    WORKLOAD_PUT_IF,   /* If the key is absent. */
+    WORKLOAD_ETCD_PUT, /* The same two writes in etcd's API, for WORKLOAD_GRPC only. */
+    WORKLOAD_ETCD_TXN,
 };
 
 /* Redis has GET and PUT only; the echo gets bytes, whatever the kind. */
@@ -32,6 +36,9 @@ struct workload {
 
 /* "Derive" */
 const char *workload_name(enum workload_kind kind);
+static inline bool workload_is_etcd(enum workload_kind kind) {
+    return kind == WORKLOAD_ETCD_PUT || kind == WORKLOAD_ETCD_TXN;
+}
 /* The key or path of request n. */
 void workload_key(const struct workload *w, uint64_t n, char out[static WORKLOAD_KEY_BYTES]);
 
