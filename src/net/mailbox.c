@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 static struct mail closed_mark; /* As first: no more mail is taken. */
+static _Thread_local const struct mailbox *claimed;
 
 /* What came, oldest first; it is pushed newest first. */
 static struct mail *take_all(struct mailbox *m, struct mail *next_first) {
@@ -47,6 +48,15 @@ static void on_wake(uv_poll_t *poll, int status, int events) {
     run_all(take_all(m, NULL));
 }
 
+static void on_idle(uv_idle_t *idle) {
+    (void)uv_idle_stop(idle);
+    run_all(take_all(idle->data, NULL));
+}
+
+void mailbox_claim(const struct mailbox *m) {
+    claimed = m;
+}
+
 RC mailbox_init(struct mailbox *m, uv_loop_t *loop) {
     m->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     ENSURE(m->fd >= 0, NOMEM);
@@ -54,7 +64,9 @@ RC mailbox_init(struct mailbox *m, uv_loop_t *loop) {
         (void)close(m->fd);
         return ERR(NOMEM);
     }
+    (void)uv_idle_init(loop, &m->idle); /* Cannot fail. */
     m->poll.data = m;
+    m->idle.data = m;
     atomic_init(&m->first, NULL);
     int ret = uv_poll_start(&m->poll, UV_READABLE, on_wake);
     ASSERT(ret == 0); /* Fails only when it is closing. */
@@ -70,7 +82,9 @@ bool mailbox_put(struct mailbox *m, struct mail *mail) {
         mail->next = first;
     } while (!atomic_compare_exchange_weak_explicit(&m->first, &first, mail, memory_order_release,
                                                     memory_order_relaxed));
-    if (first == NULL) { /* Else who put the first one wakes it. */
+    if (first == NULL && m == claimed) {
+        (void)uv_idle_start(&m->idle, on_idle);
+    } else if (first == NULL) { /* Else who put the first one wakes it. */
         const uint64_t one = 1;
         ssize_t n = write(m->fd, &one, sizeof(one));
         (void)n; /* Fails only when it was written 2^64 - 2 times unread. */
@@ -94,5 +108,6 @@ bool mailbox_post(struct mailbox *m, void (*fn)(void *arg), void *arg) {
 void mailbox_close(struct mailbox *m) {
     run_all(take_all(m, &closed_mark));
     uv_close((uv_handle_t *)&m->poll, NULL);
+    uv_close((uv_handle_t *)&m->idle, NULL);
     (void)close(m->fd);
 }

@@ -84,8 +84,16 @@ RC net_thread_init(struct net_thread *t) {
     return rc;
 }
 
+static void thread_main(void *arg) {
+    struct net_thread *t = arg;
+    mailbox_claim(&t->mailbox);
+    t->run(t->arg);
+}
+
 RC net_thread_start(struct net_thread *t, void (*run)(void *arg), void *arg) {
-    ENSURE(uv_thread_create(&t->thread, run, arg) == 0, NOMEM);
+    t->run = run;
+    t->arg = arg;
+    ENSURE(uv_thread_create(&t->thread, thread_main, t) == 0, NOMEM);
     t->is_running = true;
     return OK;
 }

@@ -23,6 +23,8 @@ struct net_thread {
     uv_loop_t loop;
     struct mailbox mailbox;
     uv_thread_t thread;
+    void (*run)(void *arg);
+    void *arg;
     struct mail stop;
     bool is_running;
 };

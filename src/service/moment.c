@@ -5,7 +5,8 @@
 #include "crypto/random.h"
 
 struct store *service_lock_now(const struct service_shared *shared, struct replica_now *now) {
-    if (random_bytes((uint8_t *)&now->random, sizeof(now->random)).err != E_OK) {
+    static _Thread_local struct random_nonces ahead; /* Saves a system call for each section. */
+    if (random_nonce(&ahead, (uint8_t *)&now->random, sizeof(now->random)).err != E_OK) {
         now->random = UINT32_MAX; /* It only spreads retries. */
     }
     struct store *store = service_kv_lock(shared->kv);

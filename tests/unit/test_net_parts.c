@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The server's parts without sockets: kept bytes, deadlines, placement, latency buckets. */
+#include <unistd.h>
+
 #include "rpc/shared.h"
 #include "test.h"
 
@@ -268,6 +270,29 @@ static void test_mailbox(void **state) {
     free(senders);
 }
 
+static void test_mail_from_the_loops_thread(void **state) {
+    (void)state;
+    uv_loop_t loop;
+    struct mailbox mailbox;
+    struct sender *sender = calloc(1, sizeof(*sender));
+    uint64_t signals = 0;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_ok(mailbox_init(&mailbox, &loop));
+    mailbox_claim(&mailbox);
+    sender->mailbox = &mailbox;
+    (void)send_all(sender);
+    assert_int_equal(sender->received, 0);
+    assert_int_equal(read(mailbox.fd, &signals, sizeof(signals)), -1);
+    (void)uv_run(&loop, UV_RUN_NOWAIT);
+    assert_int_equal(sender->received, MAIL_COUNT);
+    assert_false(uv_is_active((uv_handle_t *)&mailbox.idle)); /* Or the loop would spin. */
+    mailbox_claim(NULL);
+    mailbox_close(&mailbox);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    free(sender);
+}
+
 static struct visitor_address address_of(const char *text) {
     return visitor_address_of(span_str(text));
 }
@@ -332,6 +357,7 @@ int main(void) {
         cmocka_unit_test(test_visitors),
         cmocka_unit_test(test_latency),
         cmocka_unit_test(test_mailbox),
+        cmocka_unit_test(test_mail_from_the_loops_thread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
