@@ -19,6 +19,8 @@
 #define FETCH_TIMEOUT_MS 15000u
 #define SNAPSHOT_WAIT_MS 5000u
 #define SNAPSHOT_LOOK_MS 10u
+/* While members keep pulling, the thread looks at what their requests changed this often. */
+#define PULLED_LOOK_MS 10u
 #define HEARD_INTERVALS 3u /* A member's clock counts for so long. */
 
 void cluster_plain(const char *text, char *out, size_t out_bytes) {
@@ -177,11 +179,28 @@ static void trim_shelf(struct cluster *c) {
 
 /* ---- The loop ---- */
 
+/* Returns how long the next look may wait. The first pull after a quiet time wakes the thread. The
+ * following pulls only set a flag, so the thread polls until an interval has passed without one. */
+static uint64_t take_pulled(struct cluster *c) {
+    uint64_t now_ms = uv_now(&c->loop);
+    if (now_ms >= c->pulled_until_ms) {
+        unsigned state = PULLED_WATCHING;
+        if (atomic_compare_exchange_strong(&c->pulled, &state, PULLED_QUIET) ||
+            state == PULLED_QUIET) {
+            return LOOK_MS_MAX;
+        }
+        atomic_store(&c->pulled, PULLED_WATCHING);
+        c->pulled_until_ms = now_ms + PULLED_LOOK_MS;
+    }
+    return c->pulled_until_ms - now_ms;
+}
+
 static void timer_cb(uv_timer_t *timer) {
     struct cluster *c = timer->data;
     if (c->is_ending) {
         return;
     }
+    uint64_t wait_ms_max = take_pulled(c);
     uint64_t at_ms = cluster_pump(c);
     cluster_drop_peers(c, false);
     tell_node(c);
@@ -192,7 +211,7 @@ static void timer_cb(uv_timer_t *timer) {
     uint64_t now_ms = clock_mono_ms();
     uint64_t wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
     uv_update_time(&c->loop);
-    (void)uv_timer_start(timer, timer_cb, wait_ms < LOOK_MS_MAX ? wait_ms : LOOK_MS_MAX, 0);
+    (void)uv_timer_start(timer, timer_cb, wait_ms < wait_ms_max ? wait_ms : wait_ms_max, 0);
 }
 
 void cluster_soon(struct cluster *c) {
@@ -388,6 +407,12 @@ void cluster_set_tls(struct cluster *c, struct tls_config *tls) {
 
 void cluster_wake(struct cluster *c) {
     (void)uv_async_send(&c->woken);
+}
+
+void cluster_note_pulled(struct cluster *c) {
+    if (atomic_exchange(&c->pulled, PULLED_AGAIN) == PULLED_QUIET) {
+        cluster_wake(c);
+    }
 }
 
 void cluster_cancel(struct cluster *c) {

@@ -44,6 +44,8 @@ void cluster_set_members(struct cluster *cluster, const struct wallet *self,
 void cluster_set_tls(struct cluster *cluster, struct tls_config *tls);
 /* What is to be done may have changed. */
 void cluster_wake(struct cluster *cluster);
+/* Like cluster_wake, for each Pull of a member. The thread reacts to a stream of them every 10 ms. */
+void cluster_note_pulled(struct cluster *cluster);
 /* Uses another master secret, which the ring has: received records must open under its keys. With
  * is_replaced the data is set aside, as far as there is memory for it, and the node begins again as a
  * new writer, with what was set aside under this secret before. is_new: this node has just generated

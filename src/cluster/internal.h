@@ -37,13 +37,22 @@ struct cluster_job {
     bool is_done; /* Guarded. */
 };
 
+/* Whether a member's Pull must wake the cluster's thread (cluster_note_pulled). */
+enum cluster_pulled {
+    PULLED_QUIET,    /* Yes. */
+    PULLED_WATCHING, /* No: the thread looks again at pulled_until_ms. */
+    PULLED_AGAIN,    /* No, and a Pull has arrived since the thread last set the state. */
+};
+
 struct cluster {
     struct cluster_cfg cfg;
     struct cluster_questions node_peers;
     struct peer_limits limits;
     uv_loop_t loop;
     uv_async_t woken;
-    uv_timer_t timer; /* When the replica wants to be asked again. */
+    uv_timer_t timer;   /* When the replica wants to be asked again. */
+    atomic_uint pulled; /* enum cluster_pulled. Any thread. */
+    uint64_t pulled_until_ms;
     struct net_budget budget;
     struct net_io *io;
     pthread_t thread;

@@ -237,6 +237,11 @@ static bool share_cb(void *ctx, const struct share_question *ask) {
     return share_ask(node->share, ask);
 }
 
+static void pulled_cb(void *ctx) {
+    const struct node *node = ctx;
+    cluster_note_pulled(node->cluster);
+}
+
 static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     bool is_on_chain = node->cfg->is_on_chain;
     const struct peer_service_cfg cfg = {
@@ -246,7 +251,7 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
         .page_bytes_max = PEER_PAGE_BYTES_MAX,
         .needs_tls13 = config_build_needs_tls13(),
         .share = is_on_chain ? share_cb : NULL,
-        .heard = is_on_chain ? heard_cb : NULL,
+        .heard = is_on_chain ? pulled_cb : NULL,
         .ctx = node,
     };
     return peer_service_init(&node->workers[worker_idx].peer, &cfg);
