@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pull: a page of the change log, read in short sections under the store's lock. */
+#include "base/clock.h"
 #include "cluster/answer_internal.h"
 #include "cluster/record.h"
 #include "service/moment.h"
 
 /* The long poll ends so long before its call's deadline, so that the answer arrives. */
 #define ANSWER_MARGIN_MS 200u
+/* While other nodes' records keep arriving, a long poll looks at them this often. */
+#define MERGED_LOOK_MS 20u
 /* Of a page beside its records and vectors. */
 #define PAGE_OVERHEAD_BYTES 1024u
 /* Of an entry of a vector: two tags, two lengths, writer, hlc. */
@@ -30,7 +33,10 @@ struct pull {
     uint64_t until_ms;
     bool is_again;
     bool is_over;
-    uint64_t seen_last;                      /* What is_due compares with: the log's end */
+    uint64_t paced_until_ms; /* A page is ready, and is delayed until then; 0: not delayed. */
+    bool ignores_merged;     /* Its next look is soon enough for other nodes' records. */
+    uint64_t seen_own;       /* service_kv_own_changes at the last look. */
+    uint64_t seen_last;      /* What is_due compares with: the log's end */
     uint8_t seen_writer[STORE_WRITER_BYTES]; /* and our writer at the last look. */
 };
 
@@ -197,6 +203,29 @@ static struct store *lock_with_room(struct pull *pull, struct replica_now *now) 
     return NULL;
 }
 
+/* Under the lock: decides whether a page that is ready waits for more records. */
+static void pace(struct pull *pull, bool has_page) {
+    struct replica *replica = pull->peer->cfg.shared->replica;
+    const struct service_caller *caller = rpc_call_context(pull->call);
+    uint64_t now_us = clock_mono_us();
+    if (!pull->is_again) {
+        replica_pace_request(replica, &caller->wallet, now_us);
+    }
+    bool may_wait = pull->request.wait_ms > 0 && !pull->is_over;
+    uint64_t until_us =
+        has_page ? replica_pace_page(replica, &caller->wallet, may_wait, now_us) : 0;
+    pull->paced_until_ms = (until_us + 999) / 1000;
+}
+
+/* Under the lock: notes what is_due_cb compares with. */
+static void note_seen(struct pull *pull, const struct store *store, enum replica_answer what) {
+    pull->ignores_merged = what == REPLICA_ANSWER_WAIT_SHORT ||
+                           (pull->is_again && store_log_last(store) != pull->seen_last);
+    pull->seen_own = service_kv_own_changes(pull->peer->cfg.shared->kv);
+    pull->seen_last = store_log_last(store);
+    memcpy(pull->seen_writer, store_writer(store), STORE_WRITER_BYTES);
+}
+
 static bool park(struct pull *pull, uint64_t look_at_ms);
 
 /* Answers or parks the call. False: it is to be answered at once, with is_over. */
@@ -223,10 +252,10 @@ static bool look(struct pull *pull) {
     reading.of.page.heard = pull->heard;
     reading.of.page.heard_count =
         replica_heard_copy(peer->cfg.shared->replica, pull->heard, pull->heard_count_max);
-    pull->seen_last = store_log_last(store);
-    memcpy(pull->seen_writer, store_writer(store), STORE_WRITER_BYTES);
+    note_seen(pull, store, what);
+    pace(pull, what == REPLICA_ANSWER_PAGE);
     struct rc rc = OK;
-    if (what == REPLICA_ANSWER_PAGE) {
+    if (what == REPLICA_ANSWER_PAGE && pull->paced_until_ms == 0) {
         rc = begin_reading(pull, &reading);
         rc = rc.err == E_OK ? read_step(pull, store, &reading) : rc;
     }
@@ -234,12 +263,15 @@ static bool look(struct pull *pull) {
     pull->is_again = true;
     service_kv_unlock(peer->cfg.shared->kv,
                       is_first); /* Its vector may be what a write waits for. */
+    if (pull->paced_until_ms != 0) {
+        return park(pull, pull->paced_until_ms);
+    }
     switch (what) {
     case REPLICA_ANSWER_PAGE:
         read_and_answer(pull, &reading, rc);
         break;
     case REPLICA_ANSWER_WAIT:
-        return park(pull, pull->until_ms);
+        return park(pull, pull->ignores_merged ? now.mono_ms + MERGED_LOOK_MS : pull->until_ms);
     case REPLICA_ANSWER_WAIT_SHORT:
         return park(pull, now.mono_ms + REPLICA_RELAY_MS);
     case REPLICA_ANSWER_RESET:
@@ -273,7 +305,9 @@ static void decide(struct pull *pull) {
 static bool is_due_cb(const struct service_wait *wait, const struct store *store) {
     const struct pull *pull = (const struct pull *)(const void *)wait;
     const struct span then = { pull->seen_writer, STORE_WRITER_BYTES };
-    return store_log_last(store) != pull->seen_last ||
+    bool has_news = service_kv_own_changes(pull->peer->cfg.shared->kv) != pull->seen_own ||
+                    (!pull->ignores_merged && store_log_last(store) != pull->seen_last);
+    return (has_news && pull->paced_until_ms == 0) ||
            !span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES }, then) ||
            atomic_load_explicit(pull->peer->cfg.shared->is_stopping, memory_order_relaxed);
 }

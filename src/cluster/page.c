@@ -76,7 +76,9 @@ static void merge(struct cluster_page *p) {
     while (goes_on) {
         struct replica_now now;
         struct store *store = service_lock_now(shared, &now);
+        uint64_t last = store_log_last(store);
         goes_on = replica_merge(shared->replica, store, &merging, &now);
+        service_kv_note_merged(shared->kv, store_log_last(store) - last);
         service_kv_unlock(shared->kv, !goes_on);
     }
 }

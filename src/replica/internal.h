@@ -195,6 +195,14 @@ struct said {
     uint64_t answered_ms; /* When it answered last, with a page or not; 0: never. */
 };
 
+/* The timing of the pages that a member is sent (pace.c). */
+struct pace {
+    uint64_t sent_us;       /* When the latest page was sent; 0: never. */
+    uint64_t round_trip_us; /* The latest time from a page to the next request; 0: unknown. */
+    bool is_in_flight;      /* No request has followed the latest page. */
+    bool is_delayed;        /* A page is ready and waits. */
+};
+
 struct member {
     struct wallet wallet;
     char *url;
@@ -236,6 +244,7 @@ struct member {
     uint64_t ok_ms;  /* When the last pull ended well; 0: never. */
     uint64_t lag_ms; /* Since when there is a lag; 0: there is none. */
     uint64_t relay_at_ms;
+    struct pace pace;
     bool has_record_alarm;
     char error[REPLICA_ERROR_BYTES];
     struct said said;

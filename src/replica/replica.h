@@ -369,6 +369,15 @@ enum replica_answer replica_serve(struct replica *r, const struct store *s,
                                   const struct replica_serve *serve, const struct replica_now *now,
                                   struct replica_served *out);
 
+/* Under a stream of writes, members that a majority does not need get one page in this time. */
+#define REPLICA_PACE_US 5000u
+/* Notes that a request of the member has arrived. now_us is monotonic and not 0. */
+void replica_pace_request(struct replica *r, const struct wallet *member, uint64_t now_us);
+/* To be called when replica_serve has returned REPLICA_ANSWER_PAGE. Returns 0 if the page is to be sent
+ * now, as it always is without may_wait. Otherwise returns when to serve the request again. */
+uint64_t replica_pace_page(struct replica *r, const struct wallet *member, bool may_wait,
+                           uint64_t now_us);
+
 /* A page while it is read: in sections, each under the lock, while the node writes, merges and
  * collects between them. */
 struct replica_reading {

@@ -14,9 +14,10 @@
 #define COPY_TRIES 3
 
 struct service_kv {
-    pthread_mutex_t mutex; /* Guards store, and nothing else. */
+    pthread_mutex_t mutex; /* Guards store and merged_count. */
     pthread_mutex_t turn;  /* Held by whoever is next to have it. */
     struct store *store;
+    uint64_t merged_count;
     struct store_cfg cfg;
     size_t listener_count; /* Fixed before threads start, as the array. */
     struct listener {
@@ -99,6 +100,14 @@ void service_kv_exchange(struct service_kv *kv, struct store **store) {
     struct store *former = kv->store;
     kv->store = *store;
     *store = former;
+}
+
+void service_kv_note_merged(struct service_kv *kv, uint64_t count) {
+    kv->merged_count += count;
+}
+
+uint64_t service_kv_own_changes(const struct service_kv *kv) {
+    return store_log_last(kv->store) - kv->merged_count; /* May wrap: it is only compared. */
 }
 
 RC service_kv_put(struct service_kv *kv, const struct store_write *w, struct store_written *out) {

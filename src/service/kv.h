@@ -31,6 +31,11 @@ void service_kv_unlock(struct service_kv *kv, bool changed);
  * use, and becomes that one. */
 void service_kv_exchange(struct service_kv *kv, struct store **store);
 
+/* In such a section: notes that merging other nodes' records has advanced the log by count. */
+void service_kv_note_merged(struct service_kv *kv, uint64_t count);
+/* In such a section: returns a number that changes whenever the log advances in any other way. */
+uint64_t service_kv_own_changes(const struct service_kv *kv);
+
 /* store_put and store_delete. */
 RC service_kv_put(struct service_kv *kv, const struct store_write *w, struct store_written *out);
 RC service_kv_delete(struct service_kv *kv, const struct store_write *w, struct store_written *out);
@@ -107,7 +112,7 @@ RC service_kv_list(struct service_kv *kv, const struct service_kv_range *range, 
 bool service_kv_covers(struct service_kv *kv, const struct service_shown *shown);
 
 /* changed(ctx) runs after what the store knows may have grown, on the thread that made it grow and
- * outside the lock: it must only signal, and be quick when nobody waits. Listeners are added before
+ * outside the lock: it may take the lock briefly and signal, and is quick when nobody waits. Listeners are added before
  * threads start. QUOTA over SERVICE_KV_LISTENER_COUNT_MAX. */
 RC service_kv_listen(struct service_kv *kv, void (*changed)(void *ctx), void *ctx);
 

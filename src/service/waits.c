@@ -3,6 +3,8 @@
 
 /* Calls that one section under the store's lock looks at. */
 #define LOOK_STEP 64u
+/* Calls that a thread checks after changing the store. With more, it just wakes their worker. */
+#define CHECK_COUNT_MAX 16u
 
 static void list_init(struct service_link *head) {
     *head = (struct service_link){ head, head };
@@ -48,7 +50,11 @@ static void leave(struct service_wait *wait) {
 
 /* The call ended without our answer: cancelled, timed out, or its connection is gone. */
 static void ended_cb(void *ctx) {
-    leave(ctx);
+    struct service_wait *wait = ctx;
+    struct service_kv *kv = wait->waits->cfg.kv;
+    (void)service_kv_lock(kv);
+    leave(wait);
+    service_kv_unlock(kv, false);
 }
 
 bool service_waits_has_room(const struct service_waits *waits, const struct rpc_call *call) {
@@ -59,13 +65,13 @@ bool service_waits_has_room(const struct service_waits *waits, const struct rpc_
 
 void service_waits_add(struct service_waits *waits, struct service_wait *wait) {
     wait->waits = waits;
-    list_add(&waits->waiting, &wait->link);
     atomic_fetch_add(&waits->count, 1);
     wait->bytes = rpc_call_held_bytes(wait->call);
     waits->bytes += wait->bytes;
     rpc_call_on_end(wait->call, ended_cb, wait);
     /* It may have happened between the caller's look and the count: nobody was told then. */
     const struct store *store = service_kv_lock(waits->cfg.kv);
+    list_add(&waits->waiting, &wait->link);
     bool is_due = wait->is_due(wait, store);
     service_kv_unlock(waits->cfg.kv, false);
     set_timer(waits, is_due ? 0 : wait->until_ms);
@@ -129,10 +135,23 @@ void service_waits_wake(struct service_waits *waits) {
     }
 }
 
+/* On any thread. Most changes end no wait, and waking a worker costs far more than this check. */
+static bool may_be_due(struct service_waits *waits) {
+    const struct store *store = service_kv_lock(waits->cfg.kv);
+    bool may = atomic_load(&waits->count) > CHECK_COUNT_MAX;
+    for (struct service_link *at = waits->waiting.next; !may && at != &waits->waiting;
+         at = at->next) {
+        may = wait_of(at)->is_due(wait_of(at), store);
+    }
+    service_kv_unlock(waits->cfg.kv, false);
+    return may;
+}
+
 /* On any thread. */
 static void store_changed_cb(void *ctx) {
     struct service_waits *waits = ctx;
-    if (atomic_load(&waits->count) > 0) {
+    if (atomic_load(&waits->count) > 0 && !atomic_load(&waits->is_wake_posted) &&
+        may_be_due(waits)) {
         service_waits_wake(waits);
     }
 }

@@ -22,7 +22,7 @@ struct service_worker_cfg {
 };
 
 struct service_waits_cfg {
-    struct service_kv *kv; /* Lent until stop. */
+    struct service_kv *kv; /* Borrowed until stop, and until the last call has ended. */
     struct service_worker_cfg worker;
     uint32_t count_max;
     size_t bytes_max; /* Of the calls' memory together. */
@@ -42,7 +42,8 @@ struct service_wait {
     size_t bytes;
     struct rpc_call *call;
     uint64_t until_ms; /* Monotonic: when the wait is over in any case. */
-    /* Whether what it waits for has happened. Under the store's lock: O(1), no side effects. */
+    /* Whether what it waits for has happened. On any thread, under the store's lock: O(1), no side
+     * effects. */
     bool (*is_due)(const struct service_wait *wait, const struct store *store);
     /* It waits no more: continues the call. is_due as that said at last. */
     void (*resume)(struct service_wait *wait, bool is_due);
@@ -51,7 +52,7 @@ struct service_wait {
 /* Embedded. */
 struct service_waits {
     struct service_waits_cfg cfg;
-    struct service_link waiting;
+    struct service_link waiting; /* Changed only on the loop, and under the store's lock. */
     atomic_uint count;
     size_t bytes; /* Of those that are counted, when each was added. */
     uv_timer_t timer;

@@ -369,11 +369,9 @@ static void test_long_poll(void **state) {
     pull(&w, &a, &gone);
     assert_int_equal(call.answered_count + call.failed_count, 0);
     gone.end_cb(gone.end_ctx);
-    assert_int_equal(w.posted_count, 1); /* A request may be what a write waits for; not these. */
-    w.posted(w.posted_arg);
-    assert_int_equal(call.answered_count, 0);
+    assert_int_equal(w.posted_count, 0); /* A request may be what a write waits for; not these. */
     write_some(&w, 7, 1);
-    assert_int_equal(w.posted_count, 2);
+    assert_int_equal(w.posted_count, 1);
     w.posted(w.posted_arg);
     assert_int_equal(call.answered_count, 1);
     assert_int_equal(call.record_count, 1);
@@ -381,6 +379,38 @@ static void test_long_poll(void **state) {
     assert_int_equal(gone.answered_count + gone.failed_count, 0);
     arena_close(&call.arena);
     arena_close(&gone.arena);
+    close_worker(&w);
+}
+
+static void merge_and_tell(struct worker *w, uint64_t app_id) {
+    merge_apps(w, app_id, 1);
+    (void)service_kv_lock(w->f.shared.kv);
+    service_kv_note_merged(w->f.shared.kv, 1);
+    service_kv_unlock(w->f.shared.kv, true);
+}
+
+/* Of a stream of other nodes' records only the first wakes the worker. An own write still does. */
+static void test_merged_records_wake_once(void **state) {
+    (void)state;
+    struct worker w;
+    struct asker a;
+    struct rpc_call call;
+    open_worker(&w);
+    open_asker(&a, &w);
+    a.request.responder_incarnation = fixture_bytes(a.responder, STORE_WRITER_BYTES);
+    a.request.wait_ms = 50000;
+    pull(&w, &a, &call);
+    merge_and_tell(&w, 7);
+    assert_int_equal(w.posted_count, 1);
+    w.posted(w.posted_arg);
+    merge_and_tell(&w, 8);
+    assert_int_equal(w.posted_count, 1);
+    assert_int_equal(call.answered_count, 0);
+    write_some(&w, 7, 1);
+    assert_int_equal(w.posted_count, 2);
+    w.posted(w.posted_arg);
+    assert_int_equal(call.record_count, 3);
+    arena_close(&call.arena);
     close_worker(&w);
 }
 
@@ -635,6 +665,7 @@ int main(void) {
         cmocka_unit_test(test_bytes_are_bounded),
         cmocka_unit_test(test_long_poll),
         cmocka_unit_test(test_long_poll_ends),
+        cmocka_unit_test(test_merged_records_wake_once),
         cmocka_unit_test(test_long_polls_are_bounded),
         cmocka_unit_test(test_who_may_pull),
         cmocka_unit_test(test_digests),

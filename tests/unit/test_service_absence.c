@@ -54,7 +54,7 @@ static void test_absence_is_proven_first(void **state) {
     assert_false(is_over(&calls[0]));
     assert_int_equal(w.asked_count, 2);
     put_meanwhile(&w, "other", "x"); /* A change that proves nothing. */
-    run_posted(&w);
+    assert_int_equal(w.posted_count, 0);
     assert_false(is_over(&calls[0]));
     answer_members(&w);
     expect_failed(&calls[0], STATUS_NOT_FOUND);

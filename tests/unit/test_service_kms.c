@@ -62,10 +62,10 @@ static void test_wait_ends_when_the_write_is_known(void **state) {
     assert_false(known.may_miss);
     assert_int_equal(unknown.answered_count, 0);
     write_after(&w, hlc);
-    assert_int_equal(w.posted_count, 2);
+    assert_int_equal(w.posted_count, 1); /* The change ends no wait. */
     unknown.end_cb(unknown.end_ctx);
     write_after(&w, hlc);
-    assert_int_equal(w.posted_count, 2); /* Nobody waits any more. */
+    assert_int_equal(w.posted_count, 1); /* Nobody waits any more. */
     close_worker(&w);
 }
 
