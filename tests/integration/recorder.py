@@ -140,7 +140,7 @@ class Recorder:
         with self.lock:
             self.operations.append(op)
             self.calls[key] += 1
-            self.unknown[key] += is_write and op["outcome"] == "unknown"
+            self.unknown[key] += is_write and op["outcome"] in ("unknown", "made")
             self.writes[op["node"]] += is_write and op["outcome"] == "ok"
             is_used_up = (self.calls[key] >= CALLS_PER_KEY_MAX
                           or self.unknown[key] >= UNKNOWN_PER_KEY_MAX

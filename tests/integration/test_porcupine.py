@@ -49,6 +49,7 @@ ALLOWED = {
     "version revealed by a failure": [put("a", "absent", "ok"), put("b", "absent", "present", 4),
                                       put("b", 4, "ok", 5)],
     "retry with or_same": [put("a", "absent", "made"), put("a", "absent", "ok", 3, or_same=True)],
+    "made write applies late": [put("a", "absent", "made"), get(), get("a", 7)],
     "refused write": [put("a", "absent", "refused"), get()],
 }
 FORBIDDEN = {
@@ -67,7 +68,7 @@ FORBIDDEN = {
     "failure reports a stale version": [CREATED, put("b", 1, "ok", 2), put("c", "absent", "present", 1)],
     "failure reports absence": [CREATED, put("b", 1, "ok", 2), put("c", 1, "absent")],
     "refused write applies": [put("a", "absent", "refused"), get("a", 1)],
-    "made write is missing": [put("a", "absent", "made"), get()],
+    "made write loses": [put("a", "absent", "made"), put("b", "absent", "ok", 2)],
     "unknown write applies twice": [put("a", "none", "unknown"), get("a", 1), delete(1, "ok"),
                                     get("a", 2)],
     "unknown write ignores its condition": [CREATED, put("b", "absent", "unknown"), get("b", 2)],

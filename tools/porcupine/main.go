@@ -62,8 +62,8 @@ func load(path string) ([][]operation, error) {
 }
 
 // intervals converts the operations of one key for Porcupine. A refused write is left out, so any
-// trace of it fails the check. A write with an unknown outcome returns after all other operations:
-// it may take effect at any time after its call, and at the very end nobody can observe it.
+// trace of it fails the check. An unacknowledged write returns after all other operations: it may
+// take effect at any time after its call, and at the very end nobody can observe it.
 func intervals(ops []operation) []porcupine.Operation {
 	var endNs int64
 	for _, op := range ops {
@@ -77,7 +77,7 @@ func intervals(ops []operation) []porcupine.Operation {
 			continue
 		}
 		interval := porcupine.Operation{ClientId: op.Client, Input: op, Call: op.CallNs, Return: op.ReturnNs}
-		if op.Outcome == "unknown" {
+		if op.Outcome == "unknown" || op.Outcome == "made" {
 			interval.Return = endNs
 		}
 		history = append(history, interval)

@@ -33,8 +33,8 @@ type operation struct {
 	Value     string  `json:"value"` // The value that a put wrote or a get returned.
 
 	// "ok"; "absent" or "present" if a read or a condition found the key so, or an unconditional
-	// delete found no value; "made" if a write took effect but its response was an error; "unknown"
-	// if it may take effect at any later time; "refused" if it must never take effect.
+	// delete found no value; "made" if a write was decided but not acknowledged, so it must take
+	// effect at some time; "unknown" if it may do so; "refused" if it must never take effect.
 	Outcome string  `json:"outcome"`
 	Version version `json:"version"` // The version in the response.
 	Error   string  `json:"error"`   // For the reader only.
