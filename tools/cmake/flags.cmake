@@ -73,8 +73,23 @@ elseif(NOVA_SANITIZE STREQUAL "")
     target_compile_options(nova_flags INTERFACE -fcf-protection=full)
   endif()
   if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
-    target_compile_options(nova_flags INTERFACE
-      -ftrivial-auto-var-init=zero -fzero-call-used-regs=used-gpr)
+    target_compile_options(nova_flags INTERFACE -fzero-call-used-regs=used-gpr)
+    # -ftrivial-auto-var-init also clears the padding of initialized locals. Debian 12's gcc gets the
+    # offsets wrong behind a large array of structs, and zeroes live data instead.
+    include(CheckCSourceRuns)
+    check_c_source_runs([[
+      struct seat { unsigned char bytes[36]; };
+      struct set { char a; long b; int c; struct seat seats[32]; struct seat d; long e; char f; };
+      int main(void) {
+        static struct set set, full;
+        __builtin_memset(&set, 1, sizeof(set));
+        __builtin_memset(&full, 1, sizeof(full));
+        __builtin_clear_padding(&set);
+        return __builtin_memcmp(set.seats, full.seats, sizeof(set.seats)) != 0;
+      }]] NOVA_CLEARS_ONLY_PADDING)
+    if(NOVA_CLEARS_ONLY_PADDING)
+      target_compile_options(nova_flags INTERFACE -ftrivial-auto-var-init=zero)
+    endif()
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
       # gcc would zero locals with `rep stos`, which takes longer to start than memset to finish.
       target_compile_options(nova_flags INTERFACE -mstringop-strategy=libcall)
