@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bad=0
-pure=(src/wire src/store src/replica src/bootstrap src/auth)
+pure=(src/wire src/store src/replica src/agree src/bootstrap src/auth)
 
 # ban REGEX WHY PATH...: code lines only; comment lines may name what is banned.
 ban() {
@@ -28,7 +28,7 @@ ban "${word}(strncpy|strtod|strtof|scanf|sscanf|fscanf|system|popen|mktemp|tmpna
 ban "$word(localtime|gmtime|asctime|ctime|inet_ntoa|gethostbyname|getservbyname|getpw(nam|uid)|ttyname|setenv|putenv)\(" \
     'not safe with threads' src tools
 ban "$word(memcmp|bcmp)\(" 'secret_equal for secrets, span_equal for public bytes' \
-    src/{agent,auth,bootstrap,cli,client,cluster,crypto,http,identity,keys,net,node,recovery,registry,replica,rpc,service,store,wire}
+    src/{agent,agree,auth,bootstrap,cli,client,cluster,crypto,http,identity,keys,net,node,recovery,registry,replica,rpc,service,store,wire}
 ban '^ {16,}(if|for|while|switch|do) ' 'nesting: at most 3 levels in a function' src tools
 ban 'goto ' 'AUTO and early returns replace goto' src
 

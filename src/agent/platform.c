@@ -117,8 +117,8 @@ static const char *read_fields(struct http_exchange *x, enum nova_call_kind kind
         return nova_fault_text(fault)->text;
     }
     if (kind == NOVA_DERIVE) {
-        bool is_reserved = span_has_prefix(text_trim(out->path), SPAN_LIT(NOVA_WALLET_PREFIX));
-        return is_reserved ? "paths under " NOVA_WALLET_PREFIX " are reserved by the platform"
+        bool is_reserved = span_has_prefix(text_trim(out->path), SPAN_LIT(SERVICE_WALLET_PREFIX));
+        return is_reserved ? "paths under " SERVICE_WALLET_PREFIX " are reserved by the platform"
                            : NULL;
     }
     if (service_is_blank(out->key)) {

@@ -51,6 +51,7 @@ RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *c
         .pull = peer_pull,
         .get_digest = peer_get_digest,
         .fetch_master_secret = peer_fetch,
+        .vote = peer_vote,
     };
     const struct service_waits_cfg waits = {
         .kv = cfg->shared->kv,

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "auth/limiter.h"
-#include "cluster/message.h"
+#include "cluster/message_vote.h"
 #include "crypto/envelope.h"
 #include "service/kms_methods.h"
 #include "service/waits.h"
@@ -49,6 +49,7 @@ struct peer_service_cfg {
     const struct service_shared *shared; /* Lent until close. */
     struct service_worker_cfg worker;
     struct peer_limits limits;
+    struct peer_vote_check vote_check; /* Called on this loop. */
     uint32_t page_bytes_max;
     bool needs_tls13; /* TLS 1.2 shows the peers' wallets on the wire. */
     /* Takes in a request (copied), which is answered by peer_service_shared on this loop. False:

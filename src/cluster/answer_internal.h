@@ -37,3 +37,5 @@ void peer_get_digest(Novakms__V1__PeerService_Service *service,
 void peer_fetch(Novakms__V1__PeerService_Service *service,
                 const Novakms__V1__FetchMasterSecretRequest *in,
                 Novakms__V1__FetchMasterSecretResponse_Closure closure, void *closure_data);
+void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__VoteRequest *in,
+               Novakms__V1__VoteResponse_Closure closure, void *closure_data);

@@ -202,6 +202,8 @@ static void timer_cb(uv_timer_t *timer) {
     }
     uint64_t wait_ms_max = take_pulled(c);
     uint64_t at_ms = cluster_pump(c);
+    uint64_t votes_at_ms = cluster_pump_votes(c);
+    at_ms = votes_at_ms < at_ms ? votes_at_ms : at_ms;
     cluster_drop_peers(c, false);
     tell_node(c);
     compare_clocks(c);

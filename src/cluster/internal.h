@@ -64,7 +64,7 @@ struct cluster {
     struct cluster_page
         *pages;        /* That came and are not done with; the first is being dealt with. */
     size_t page_bytes; /* Of them all. */
-    bool is_merging;   /* In the pool, which uses scratch, and keys under their mutex. */
+    bool is_merging;   /* In the pool, which uses scratch and keys under their mutex. */
     pthread_mutex_t keys_mutex;
     struct keys_apps *keys;
     struct shelf shelf;
@@ -134,8 +134,18 @@ uint64_t cluster_pump(struct cluster *c);
 void cluster_pull(struct cluster *c, const struct replica_todo *todo);
 /* Tells the replica that a pull has failed. */
 void cluster_pull_failed(struct cluster *c, uint32_t ticket, bool is_starting, const char *reason);
+/* Returns why no call can be made to the peer now, or NULL. Accepts NULL. */
+const char *cluster_unreachable(const struct cluster *c, const struct peer *peer);
+
+/* ---- vote.c ---- */
+
+/* Advances conditional writes and sends their requests. Returns when to call it again (monotonic). */
+uint64_t cluster_pump_votes(struct cluster *c);
 
 /* ---- page.c ---- */
+
+/* Returns true if the record's value decrypts under its app's key and name. */
+bool cluster_is_genuine(struct cluster *c, const struct store_remote *record);
 
 /* In the closure of a pull: takes its answer, which is dealt with when those before it are. */
 void cluster_take_page(struct peer *peer, uint32_t ticket, const Novakms__V1__PullResponse *in);

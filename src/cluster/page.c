@@ -61,8 +61,14 @@ static void check_records(struct cluster *c, struct peer_page *page) {
         page->records[i].is_forged = is_forged(c, record);
         used = record->sealed.len > used ? record->sealed.len : used;
     }
-    (void)pthread_mutex_unlock(&c->keys_mutex);
     secret_wipe(c->scratch, used < c->scratch_bytes ? used : c->scratch_bytes);
+    (void)pthread_mutex_unlock(&c->keys_mutex);
+}
+
+bool cluster_is_genuine(struct cluster *c, const struct store_remote *record) {
+    struct replica_record one = { .remote = *record };
+    check_records(c, &(struct peer_page){ .records = &one, .count = 1 });
+    return !one.is_forged;
 }
 
 static void merge(struct cluster_page *p) {
@@ -92,6 +98,7 @@ static void work_cb(uv_work_t *work) {
 static void make_writer(uint8_t writer[static STORE_WRITER_BYTES]) {
     struct rc rc = random_bytes(writer, STORE_WRITER_BYTES);
     ASSERT(rc.err == E_OK);
+    store_writer_tag(writer);
 }
 
 void cluster_empty_store(struct store *store) {

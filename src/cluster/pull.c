@@ -90,8 +90,7 @@ static RC make_request(struct cluster *c, uint32_t ticket, struct replica_reques
     return rc;
 }
 
-/* Why nothing can be asked of it now. */
-static const char *unreachable(const struct cluster *c, const struct peer *peer) {
+const char *cluster_unreachable(const struct cluster *c, const struct peer *peer) {
     if (peer == NULL) {
         return "there is no connection to it";
     }
@@ -141,7 +140,7 @@ static RC send_pull(struct cluster *c, struct peer *peer, uint32_t ticket) {
 
 void cluster_pull(struct cluster *c, const struct replica_todo *todo) {
     struct peer *peer = cluster_find(c, &todo->wallet);
-    const char *why = unreachable(c, peer);
+    const char *why = cluster_unreachable(c, peer);
     if (why != NULL) {
         cluster_pull_failed(c, todo->ticket, false, why);
         return;
@@ -218,7 +217,7 @@ static void send_digest(struct cluster *c, struct op *op, uint64_t after_app_id)
 
 static void start_digest(struct cluster *c, const struct replica_todo *todo) {
     struct peer *peer = cluster_find(c, &todo->wallet);
-    struct op *op = unreachable(c, peer) == NULL ? op_make(peer, todo->ticket) : NULL;
+    struct op *op = cluster_unreachable(c, peer) == NULL ? op_make(peer, todo->ticket) : NULL;
     if (op == NULL) {
         digest_failed(c, todo->ticket);
         return;

@@ -75,6 +75,22 @@ static json_t *silent_object(const struct http_node *node) {
     return json_pack("{s:I,s:s}", "count", (json_int_t)count, "stop", stop);
 }
 
+static enum replica_agreement read_agreement(const struct http_node *node,
+                                             struct agree_stats *stats) {
+    const struct store *store = service_kv_lock(node->shared->kv);
+    enum replica_agreement agreement = replica_agreement(node->shared->replica, store);
+    agree_stats(node->shared->agree, stats);
+    service_kv_unlock(node->shared->kv, false);
+    return agreement;
+}
+
+static json_t *conditional_object(const struct http_node *node, const struct status *no_quorum) {
+    struct agree_stats stats;
+    const char *reason = replica_agreement_reason(read_agreement(node, &stats));
+    reason = reason == NULL && no_quorum->code != STATUS_OK ? no_quorum->text : reason;
+    return json_pack("{s:b,s:s?}", "available", reason == NULL, "reason", reason);
+}
+
 json_t *http_cluster_object(const struct http_node *node, const struct service_snapshot *now) {
     struct replica_stats stats;
     bool in_service = false;
@@ -91,7 +107,7 @@ json_t *http_cluster_object(const struct http_node *node, const struct service_s
     read_quorum(node, &no_quorum);
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     char registry[WALLET_TEXT_BYTES];
-    return json_pack("{s:I,s:s,s:I,s:I,s:o,s:b,s:I,s:s,s:I,s:I,s:I,s:o}", "kms_app_id",
+    return json_pack("{s:I,s:s,s:I,s:I,s:o,s:b,s:I,s:s,s:I,s:I,s:I,s:o,s:o}", "kms_app_id",
                      (json_int_t)cfg->kms_app_id, "registry_address",
                      wallet_format(&cfg->kms_registry, registry), "total_instances",
                      (json_int_t)now->member_count, "unusable_instances",
@@ -99,7 +115,8 @@ json_t *http_cluster_object(const struct http_node *node, const struct service_s
                      "in_service", (int)in_service, "seats", (json_int_t)stats.seat_count,
                      "no_quorum", no_quorum.text, "reachable", (json_int_t)stats.reachable_count,
                      "durability_resets", (json_int_t)stats.durability_reset_count, "resets",
-                     (json_int_t)stats.reset_count, "members", members);
+                     (json_int_t)stats.reset_count, "conditional_writes",
+                     conditional_object(node, &no_quorum), "members", members);
 }
 
 /* ---- /metrics ---- */
@@ -204,6 +221,32 @@ static void write_durability(const struct service_durability_stats *stats, struc
                          &stats->waits);
 }
 
+static void write_conditional(const struct http_node *node, struct http_text *body) {
+    struct agree_stats stats;
+    struct store_stats store;
+    bool is_on = read_agreement(node, &stats) == REPLICA_AGREEMENT_ON;
+    service_kv_stats(node->shared->kv, &store);
+    const uint64_t *counts = stats.outcome_counts;
+    WRITE_PAIRS(body, "conditional_operations_total",
+                "Conditional writes and linearizable reads, by outcome.",
+                { "read", counts[AGREE_FOUND] }, { "written", counts[AGREE_WRITTEN] },
+                { "refused", counts[AGREE_REFUSED] }, { "unavailable", counts[AGREE_UNAVAILABLE] },
+                { "unknown", counts[AGREE_UNKNOWN] });
+    const struct http_sample samples[] = {
+        { "conditional_writes_enabled", "gauge",
+          "Whether this node has data, a voter set, and no member of an older release.", is_on },
+        { "conditional_retries_total", "counter", "Voting rounds that ended without a result.",
+          stats.retry_count },
+        { "conditional_finished_total", "counter",
+          "Proposals that this node completed under a later ballot.", stats.finished_count },
+        { "conditional_pending_proposals", "gauge",
+          "Accepted proposals whose record is not known to have arrived.", stats.pending_count },
+        { "conditional_mixed_writes_total", "counter",
+          "Plain writes that replaced the result of a conditional write.", store.mixed_count },
+    };
+    http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
+}
+
 static void write_secrets(const struct http_node *node, struct http_text *body) {
     struct http_secret_stats stats = { 0 };
     node->secret_stats(node->ctx, &stats);
@@ -222,5 +265,6 @@ void http_write_replication(const struct http_node *node, struct http_text *body
     write_results(&stats, body);
     write_lag(node, body);
     write_durability(node->shared->durability_stats, body);
+    write_conditional(node, body);
     write_secrets(node, body);
 }

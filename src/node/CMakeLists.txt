@@ -31,7 +31,7 @@ endif()
 nova_room(node
   SOURCES args.c authority.c config.c driver.c hash_tx.c node.c on_chain.c post.c signals.c tasks.c tls.c
     watch.c web.c ${build_sources}
-  ROOMS takeover nova http recovery cluster service rpc net registry identity backup keys auth bootstrap replica store
+  ROOMS takeover nova http recovery cluster service rpc net registry identity backup keys auth bootstrap agree replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 if(NOVA_KMS_PRODUCTION)

@@ -40,6 +40,14 @@
 /* Beyond MAX_STORE_BYTES an eighth of it is kept for this many apps that hold little. */
 #define RESERVE_PART 8u
 #define SHARE_COUNT 1024u
+/* Conditional writes: see struct agree_cfg. */
+#define BALLOT_MS_MAX 2500u
+#define PROPOSAL_CLEANUP_MS 2000u
+#define PROMISE_SLOT_COUNT 16384u
+#define PROPOSAL_HISTORY_COUNT 8192u
+#define CONDITIONAL_CALL_COUNT_MAX 4096u
+#define PROPOSAL_COUNT_MAX 8192u
+#define PROPOSAL_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /* ---- Making the parts ---- */
 
@@ -62,6 +70,7 @@ static RC make_store(struct node *node) {
     };
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
     TRY(random_bytes(cfg.writer, sizeof(cfg.writer)));
+    store_writer_tag(cfg.writer);
     struct rc rc = service_kv_init(&node->kv, &cfg);
     secret_wipe(&cfg, sizeof(cfg));
     return rc;
@@ -94,6 +103,23 @@ static RC make_replica(struct node *node) {
             node->cfg->is_on_chain ? (uint32_t)config->registry_cache_ttl_s * 1000 : 0,
     };
     return replica_init(&node->replica, &cfg);
+}
+
+static RC make_agree(struct node *node) {
+    uint32_t skew_ms = (uint32_t)node->cfg->config->clock_skew_max_ms;
+    struct agree_cfg cfg = {
+        .clock_skew_ms = skew_ms,
+        .ballot_ms = skew_ms / 2 < BALLOT_MS_MAX ? skew_ms / 2 : BALLOT_MS_MAX,
+        .cleanup_ms = PROPOSAL_CLEANUP_MS,
+        .slot_count = PROMISE_SLOT_COUNT,
+        .history_count = PROPOSAL_HISTORY_COUNT,
+        .op_count_max = CONDITIONAL_CALL_COUNT_MAX,
+        .pending_count_max = PROPOSAL_COUNT_MAX,
+        .pending_bytes_max = PROPOSAL_BYTES_MAX,
+        .batch_count_max = AGREE_BATCH_COUNT_MAX,
+    };
+    TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
+    return agree_init(&node->agree, &cfg);
 }
 
 /* A node of its own has no other member: it has all data from the beginning. */
@@ -206,9 +232,11 @@ static RC make_parts(struct node *node, struct registry **source) {
     service_clock_init(&node->clock, config->clock_skew_max_ms, clock_mono_ms(), clock_unix_ms());
     TRY(make_store(node));
     TRY(make_replica(node));
+    TRY(make_agree(node));
     node->shared = (struct service_shared){
         .kv = node->kv,
         .replica = node->replica,
+        .agree = node->agree,
         .is_stopping = &node->is_stopping,
         .is_data_held = &node->is_data_held,
         .readiness = &node->readiness,
@@ -242,12 +270,18 @@ static void pulled_cb(void *ctx) {
     cluster_note_pulled(node->cluster);
 }
 
+static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct arena *arena) {
+    return service_kms_is_genuine(ctx, record, arena);
+}
+
 static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     bool is_on_chain = node->cfg->is_on_chain;
     const struct peer_service_cfg cfg = {
         .shared = &node->shared,
         .worker = { loop, node_post_run, &node->post, worker_idx },
         .limits = peer_limits_of(service_kv_cfg(node->kv), PEER_PAGE_BYTES_MAX),
+        .vote_check = { service_kv_cfg(node->kv)->sealed_bytes_max, is_genuine_cb,
+                        node->workers[worker_idx].kms },
         .page_bytes_max = PEER_PAGE_BYTES_MAX,
         .needs_tls13 = config_build_needs_tls13(),
         .share = is_on_chain ? share_cb : NULL,
@@ -595,6 +629,7 @@ static struct rc close_node(struct node *node) {
     backup_service_close(&node->backup_service);
     recovery_close(&node->recovery);
     service_status_close(&node->status);
+    agree_close(&node->agree);
     replica_close(&node->replica);
     service_kv_close(&node->kv);
     keys_ring_close(&node->keys);

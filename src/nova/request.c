@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "nova/request.h"
 
+#include "service/kms_methods.h"
+
 ProtobufCBinaryData nova_request_data(struct span s) {
     return (ProtobufCBinaryData){ s.len, (uint8_t *)(uintptr_t)s.ptr }; /* It is only read. */
 }
@@ -21,7 +23,8 @@ const char *nova_request_make(enum nova_call_kind kind, const struct nova_fields
         out->put.value = nova_request_data(fields->value);
         out->put.ttl_ms = fields->ttl_ms;
         out->put.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
-        out->put.only_new = span_has_prefix(fields->key, SPAN_LIT(NOVA_WALLET_PREFIX));
+        /* The node enforces this too, but the agent may send the request to an older release. */
+        out->put.only_new = span_has_prefix(fields->key, SPAN_LIT(SERVICE_WALLET_PREFIX));
         out->put.or_same = out->put.only_new; /* Clients send it again when the answer was lost. */
         return "Put";
     case NOVA_GET:

@@ -5,9 +5,6 @@
 #include "nova/fields.h"
 #include "novakms/v1/kms.pb-c.h"
 
-/* Wallets that applications have made: nobody can make them again. */
-#define NOVA_WALLET_PREFIX "wallet/eth/app/"
-
 union nova_request {
     ProtobufCMessage base;
     Novakms__V1__DeriveRequest derive;

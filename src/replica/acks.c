@@ -126,14 +126,17 @@ bool replica_is_drained(const struct replica *r, const struct store *s,
     struct store_known known;
     struct rc rc = store_known_copy(s, entries, count, &known);
     struct store_stamp stamp = { 0 };
+    struct store_stamp ballot = store_ballot_stamp(store_writer(s), 0);
     if (rc.err == E_OK) {
         stamp.hlc = known_own_hlc(&known, store_writer(s));
+        ballot.hlc = known_own_hlc(&known, ballot.writer);
     }
     memcpy(stamp.writer, store_writer(s), sizeof(stamp.writer));
     free(entries);
     for (size_t i = 0; i < r->count; i++) {
         const struct member *m = &r->members[i];
-        if (member_is_reachable(r, m, now->mono_ms) && !has_acked(m, &stamp)) {
+        if (member_is_reachable(r, m, now->mono_ms) &&
+            !(has_acked(m, &stamp) && has_acked(m, &ballot))) {
             return false;
         }
     }

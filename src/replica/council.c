@@ -213,7 +213,8 @@ uint64_t council_own_pulled(const struct replica *r) {
     for (uint32_t i = 0; i < c->count; i++) {
         const struct member *m = seat_owner(r, &c->seats[i]);
         bool has = seat_is_own(r, &c->seats[i]) || (m != NULL && m->clean.council >= c->number &&
-                                                    id_equal(m->clean.by, c->seats[i].boot));
+                                                    id_equal(m->clean.by, c->seats[i].boot) &&
+                                                    voters_pass_follows_handover(r, i, m));
         pulled |= has ? UINT64_C(1) << i : 0;
     }
     return pulled;
@@ -284,7 +285,7 @@ static bool next_hold(const struct replica *r, const struct council_question *q)
     return holds;
 }
 
-static bool is_living(const struct replica *r, const struct member *m) {
+bool member_is_living(const struct replica *r, const struct member *m) {
     return m->said.in_service && member_heard_ms(m) != 0 && !member_is_silent(r, m);
 }
 
@@ -294,7 +295,7 @@ static bool living_hold(const struct replica *r, const struct council_question *
     struct count count = { .seats = 1, .yes = q->own ? 1 : 0 };
     for (size_t i = 0; i < r->count; i++) {
         const struct member *m = &r->members[i];
-        if (is_living(r, m)) {
+        if (member_is_living(r, m)) {
             count.seats++;
             count.yes += q->holds(m, m->boots.present, q->arg) ? 1 : 0;
         }
@@ -328,7 +329,7 @@ void council_note_old(struct replica *r) {
     size_t living_count = 0;
     size_t pulled_count = 0;
     for (size_t i = 0; i < r->count; i++) {
-        living_count += is_living(r, &r->members[i]) ? 1 : 0;
+        living_count += member_is_living(r, &r->members[i]) ? 1 : 0;
         pulled_count += r->members[i].clean.turn > r->vote.old_turn ? 1 : 0;
     }
     uint64_t keep_ms = r->cfg.silent_keep_ms;
@@ -372,7 +373,11 @@ bool council_is_unknown_to_all(const struct replica *r) {
 }
 
 bool council_is_mixed(const struct replica *r) {
-    bool is_mixed = r->council.number == COUNCIL_AMONG_LISTED || council_has_heard_old(r);
+    return r->council.number == COUNCIL_AMONG_LISTED || council_knows_of_old(r);
+}
+
+bool council_knows_of_old(const struct replica *r) {
+    bool is_mixed = council_has_heard_old(r);
     for (uint32_t i = 0; i < r->council.count && !is_mixed; i++) {
         const struct spoke *s = council_said_by(r, &r->council.seats[i]);
         is_mixed = s != NULL && s->is_mixed;

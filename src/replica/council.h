@@ -33,6 +33,8 @@ bool council_is_mixed(const struct replica *r);
 /* Whether this node has heard such members, and the registry still lists them; or what the last of them
  * agreed on with a majority of those listed may still be missing here. */
 bool council_has_heard_old(const struct replica *r);
+/* Returns true if council_has_heard_old holds here, or for a seat that has said so. */
+bool council_knows_of_old(const struct replica *r);
 /* Whether the member can get a seat: not while there are such members that it has not heard. Who starts
  * may ask it alone, and must be told of them. */
 bool council_can_seat(const struct replica *r, const struct member *m);
@@ -50,6 +52,8 @@ bool council_has_own_former(const struct replica *r);
 uint64_t council_former_number(const struct wallet *wallet, const struct replica_state *state);
 /* Whether the member has that by now, and had not when it was pulled last. */
 bool council_has_news(const struct replica *r, const struct member *m);
+/* Returns true if the member is in service and was heard recently. */
+bool member_is_living(const struct replica *r, const struct member *m);
 /* Whether a boot of the member has a seat. */
 bool council_has(const struct replica *r, const struct member *m);
 /* How many others must answer a read. */
@@ -94,11 +98,21 @@ bool council_is_present(const struct member *m, const uint8_t boot[static STORE_
 /* What the owner of a seat said last of this council; NULL: nothing. */
 const struct spoke *council_said_by(const struct replica *r, const struct replica_seat *seat);
 
+/* ---- voters.c ---- */
+
+/* Returns true if the last clean pass from the seat's owner was requested after its handover, or if
+ * that seat owes no handover. */
+bool voters_pass_follows_handover(const struct replica *r, uint32_t seat_idx,
+                                  const struct member *m);
+
 /* ---- vote.c ---- */
 
 /* Takes in what a member says, in a request or an answer. */
 void council_hear(struct replica *r, struct member *m, const struct replica_state *state,
                   const struct replica_now *now);
+/* Returns true if this incarnation has a seat, even one that may have been taken away meanwhile: its
+ * promises still hold. */
+bool council_has_vote(const struct replica *r);
 /* Votes, proposes and founds. */
 void council_step(struct replica *r, const struct replica_now *now);
 /* It belongs to the master secret, which is another one now. */

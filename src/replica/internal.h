@@ -284,6 +284,10 @@ struct vote {
     uint64_t ballot;     /* Our own; 0: none. */
     uint32_t ballot_count; /* Of our own, for the present council. */
     uint64_t pulled; /* The seats that this boot has pulled to the end since it knows of them. */
+    uint64_t epoch;  /* Counts the councils that this node has entered. */
+    uint64_t loss_epoch; /* Of the last that was founded because its predecessor was lost. */
+    /* By seat: when its handover to this council was complete, by replica.turn; 0: not yet. */
+    uint64_t handed_turn[REPLICA_SEAT_COUNT_MAX];
     bool is_under_way;
     bool begins_anew; /* All that counted before a recovery is gone, and data is served again. */
     bool

@@ -116,10 +116,10 @@ static enum news find_news(const struct store *s, const struct member *m,
     for (size_t i = 0; i < known->count; i++) {
         const struct store_known_entry *e = &known->entries[i];
         if (vector_hlc(m->shown.asked, e->writer) >= e->hlc ||
-            id_equal(e->writer, q->state.incarnation)) {
+            store_writer_is_of(e->writer, q->state.incarnation)) {
             continue;
         }
-        if (id_equal(e->writer, store_writer(s))) {
+        if (store_writer_is_of(e->writer, store_writer(s))) {
             return NEWS_OWN;
         }
         news = NEWS_RELAYED;

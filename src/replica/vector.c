@@ -98,7 +98,7 @@ static const char *entry_fault(const struct replica *r, const struct store *s,
     }
     struct store_stamp stamp = { .hlc = e->hlc };
     memcpy(stamp.writer, e->writer, sizeof(stamp.writer));
-    if (id_equal(e->writer, store_writer(s)) && !store_covers(s, &stamp)) {
+    if (store_writer_is_of(e->writer, store_writer(s)) && !store_covers(s, &stamp)) {
         return "known claims more of this node's own writes than there are";
     }
     return NULL;

@@ -30,6 +30,11 @@ static void enter(struct replica *r) {
     r->vote.lost_turn = 0;
     r->vote.is_seat_void = false;
     r->vote.pulled = 0;
+    r->vote.epoch++;
+    if (r->council.number > COUNCIL_AT_BIRTH && id_is_zero(r->council.changed.boot)) {
+        r->vote.loss_epoch = r->vote.epoch;
+    }
+    memset(r->vote.handed_turn, 0, sizeof(r->vote.handed_turn));
     r->vote.council_ms = r->now_ms;
     r->vote.listed_ms = 0;
     r->vote.news_ms = r->now_ms;
@@ -55,8 +60,7 @@ static bool has_own_seat(const struct replica *r) {
 
 /* ---- Votes ---- */
 
-/* Also with a seat that may have been taken away meanwhile: what it has promised holds. */
-static bool has_vote(const struct replica *r) {
+bool council_has_vote(const struct replica *r) {
     bool has = false;
     for (uint32_t i = 0; i < r->council.count && r->has_own && !has; i++) {
         has = id_equal(r->council.seats[i].boot, r->own);
@@ -76,7 +80,7 @@ static bool may_promise(const struct replica *r, const struct spoke *s) {
 /* A proposal is taken over, if no later one was promised; one who has no seat only notes it. */
 static void learn_votes(struct replica *r) {
     struct replica_council *c = &r->council;
-    bool votes = has_vote(r);
+    bool votes = council_has_vote(r);
     for (uint32_t i = 0; i < c->count; i++) {
         const struct spoke *s = council_said_by(r, &c->seats[i]);
         if (s == NULL) {

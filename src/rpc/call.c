@@ -144,7 +144,8 @@ static void fail_call(struct rpc_call *call, const struct status *why, uint32_t 
     }
     struct status done;
     status_set(&done, invites_again(why->code) ? STATUS_UNKNOWN : why->code,
-               "the call was executed, but not answered: %s", why->text);
+               "the call %s executed, but not answered: %s",
+               call->done.has_stamp ? "was" : "may have been", why->text);
     rpc_call_fail(call, &done, &call->done);
 }
 
@@ -362,6 +363,10 @@ size_t rpc_call_answer_bytes_max(const struct rpc_call *call) {
 void rpc_call_set_executed(struct rpc_call *call, const struct rpc_error_details *details) {
     call->is_executed = true;
     call->done = *details;
+}
+
+void rpc_call_clear_executed(struct rpc_call *call) {
+    call->is_executed = false;
 }
 
 bool rpc_call_recheck(struct rpc_call *call) {

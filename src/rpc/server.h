@@ -227,6 +227,8 @@ size_t rpc_call_answer_bytes_max(const struct rpc_call *call);
  * large. The codes with which a client tries again (UNAVAILABLE, RESOURCE_EXHAUSTED, ABORTED)
  * become UNKNOWN. Before the answer, and before the service waits with it. */
 void rpc_call_set_executed(struct rpc_call *call, const struct rpc_error_details *details);
+/* Undoes rpc_call_set_executed: what the call had started is now certain to have no effect. */
+void rpc_call_clear_executed(struct rpc_call *call);
 /* For calls that do later what they are asked for, just before it: whether the authority still lets
  * the caller (is_recheck). False: it was answered with the reason, and must not be touched. */
 bool rpc_call_recheck(struct rpc_call *call);

@@ -8,6 +8,10 @@
 static inline struct span service_span(ProtobufCBinaryData data) {
     return (struct span){ data.data, data.len };
 }
+/* Borrows bytes as a field of a message, which only reads them. */
+static inline ProtobufCBinaryData service_bytes(struct span bytes) {
+    return (ProtobufCBinaryData){ bytes.len, (uint8_t *)(uintptr_t)bytes.ptr };
+}
 
 /* Whether UTF-8 text is empty or only white space (Unicode's White_Space, and the separators U+001C
  * to U+001F, which the existing nodes count as such). */

@@ -28,9 +28,8 @@ RC service_stamp_out(struct arena *arena, const struct store_stamp *stamp,
     return OK;
 }
 
-/* Why the store refused a write. */
-static void explain_refusal(const struct service_worker *worker, const struct service_call *call,
-                            enum store_refusal refusal, struct status *why) {
+void service_explain_refusal(const struct service_worker *worker, const struct service_call *call,
+                             enum store_refusal refusal, struct status *why) {
     const struct store_cfg *cfg = service_kv_cfg(worker->shared->kv);
     switch (refusal) {
     case STORE_REFUSED_APP_BYTES:
@@ -90,9 +89,8 @@ static void explain_refusal(const struct service_worker *worker, const struct se
     }
 }
 
-/* Gives *out in the arena: nonce, ciphertext, tag. */
-static RC seal_value(struct service_worker *worker, struct service_call *call, struct span key,
-                     struct span value, struct span *out) {
+RC service_seal_value(struct service_worker *worker, struct service_call *call, struct span key,
+                      struct span value, struct span *out) {
     UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     const struct keys_app *keys = NULL;
@@ -108,15 +106,16 @@ static RC seal_value(struct service_worker *worker, struct service_call *call, s
 
 /* What the write's own stamp must follow. One that was shown and did not turn up may be invented: by
  * half of what other nodes take, at most, it moves this node's clock ahead of theirs. */
-static struct store_stamp stamp_to_follow(const struct service_worker *worker,
-                                          const struct service_call *call) {
+struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
+                                           const struct service_call *call) {
     struct store_stamp stamp = *service_shown_max(&call->shown);
     uint64_t ahead_ms = service_kv_cfg(worker->shared->kv)->clock_skew_ms / 2;
     uint64_t hlc_max = (call->now_unix_ms + ahead_ms) << STORE_HLC_LOGICAL_BITS;
     if (call->may_miss && stamp.hlc > hlc_max) {
         stamp.hlc = hlc_max;
     }
-    return stamp;
+    /* The writes of a batch may come from both of this node's writers. */
+    return stamp.hlc < call->written.stamp.hlc ? call->written.stamp : stamp;
 }
 
 /* Boots do not come back: if it is the same one, it was so all the time. */
@@ -133,10 +132,10 @@ bool service_put_one(struct service_worker *worker, struct service_call *call,
         .key = put->key,
         .ttl_ms = put->ttl_ms,
         .now_unix_ms = call->now_unix_ms,
-        .seen = stamp_to_follow(worker, call),
+        .seen = service_stamp_to_follow(worker, call),
         .only_new = put->only_new,
     };
-    struct rc rc = seal_value(worker, call, put->key, put->value, &write.sealed);
+    struct rc rc = service_seal_value(worker, call, put->key, put->value, &write.sealed);
     if (rc.err != E_OK) {
         (void)service_fail_internal(call, rc);
         *why = call->why;
@@ -145,7 +144,7 @@ bool service_put_one(struct service_worker *worker, struct service_call *call,
     struct store_written written = { 0 };
     rc = service_kv_put(worker->shared->kv, &write, &written);
     if (rc.err != E_OK) {
-        explain_refusal(worker, call, written.refusal, why);
+        service_explain_refusal(worker, call, written.refusal, why);
         return false;
     }
     note_boot(&call->written, &written.stamp);
@@ -176,6 +175,11 @@ bool service_check_call(const struct service_worker *worker, struct service_call
         (void)service_explain_hold(worker->shared, &call->why);
         return false;
     }
+    return service_check_shown(worker, call, seen, wrote);
+}
+
+bool service_check_shown(const struct service_worker *worker, struct service_call *call,
+                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
     const struct service_stamp_cfg cfg = {
         .now_unix_ms = call->now_unix_ms,
         .skew_max_ms = service_kv_cfg(worker->shared->kv)->clock_skew_ms,
@@ -199,7 +203,7 @@ enum service_outcome service_settle(struct service_worker *worker, struct servic
                    "the node was told to drop its data during the call; write it again");
         return SERVICE_FAILED;
     }
-    if (written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL) {
+    if (written->count == 0 || written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL) {
         return SERVICE_ANSWERED;
     }
     const struct store *store = service_kv_lock(shared->kv);
@@ -209,6 +213,7 @@ enum service_outcome service_settle(struct service_worker *worker, struct servic
         return SERVICE_ANSWERED;
     }
     if (!call->is_over) {
+        call->awaits_acks = true;
         return SERVICE_WAITS;
     }
     status_set(&call->why, STATUS_DEADLINE_EXCEEDED,
@@ -239,110 +244,59 @@ static bool check_put(const struct service_worker *worker, struct service_call *
            service_check_durability(worker->shared, in->durability, why);
 }
 
-/* Before a write that needs to know whether the key holds a value: ANSWERED when it does, or when it
- * is proven that it does not. */
-static enum service_outcome settle_absence(struct service_worker *worker, struct service_call *call,
-                                           struct span key) {
-    bool is_proven = service_has_proof(worker, call);
-    if (is_proven ||
-        service_kv_holds(worker->shared->kv, call->caller->app_id, key, call->now_unix_ms)) {
-        return SERVICE_ANSWERED;
-    }
-    return service_seek_proof(worker, call);
-}
-
-/* Whether the key holds what is to be put, for as long; then *stamp is the one it has. */
-static bool holds_same(struct service_worker *worker, struct service_call *call,
-                       const Novakms__V1__PutRequest *in, struct store_stamp *stamp) {
-    const struct service_kv_query query = {
-        .app_id = call->caller->app_id,
-        .key = service_span(in->key),
-        .now_unix_ms = call->now_unix_ms,
-        .sealed_bytes_max = in->value.len + SERVICE_SEAL_BYTES,
-    };
-    struct service_kv_value value = { 0 };
-    struct status why;
-    if (service_get_one(worker, call, &query, &value, &why).err != E_OK) {
-        return false;
-    }
-    ProtobufCBinaryData held = service_plain(&value);
-    *stamp = value.stamp;
-    return (value.expires_unix_ms == 0) == (in->ttl_ms == 0) && held.len == in->value.len &&
-           secret_equal(held.data, in->value.data, held.len);
-}
-
-/* The store has refused a value for a key that holds one. The same value counts as this call's own, if
- * no newer one can be missing here. */
-static enum service_outcome take_same(struct service_worker *worker, struct service_call *call,
-                                      const Novakms__V1__PutRequest *in,
-                                      struct store_stamp *stamp) {
-    const struct status refusal = call->why;
-    if (!holds_same(worker, call, in, stamp)) {
-        call->why = refusal;
-        return SERVICE_FAILED;
-    }
-    if (!service_has_proof(worker, call)) {
-        enum service_outcome outcome = service_seek_proof(worker, call);
-        if (outcome != SERVICE_ANSWERED) {
-            return outcome;
+static enum service_outcome put_now(struct service_worker *worker, struct service_call *call,
+                                    const Novakms__V1__PutRequest *in, struct store_stamp *stamp) {
+    const struct service_put put = { service_span(in->key), service_span(in->value), in->ttl_ms,
+                                     in->only_new != 0, in->only_new != 0 && in->or_same != 0 };
+    call->is_write = true;
+    if (!service_agreement_is_write(call->agreements)) {
+        if (!check_put(worker, call, in)) {
+            return SERVICE_FAILED;
+        }
+        if (!service_has_caught_up(worker, call)) {
+            return SERVICE_WAITS;
         }
     }
-    if (!holds_same(worker, call, in, stamp)) { /* Of what was missing, something has come. */
-        call->why = refusal;
-        return SERVICE_FAILED;
-    }
-    return SERVICE_ANSWERED;
-}
-
-static enum service_outcome put_now(struct service_worker *worker, struct service_call *call,
-                                    const Novakms__V1__PutRequest *in) {
-    const struct service_put put = { service_span(in->key), service_span(in->value), in->ttl_ms,
-                                     in->only_new != 0 };
-    struct store_stamp stamp = STORE_STAMP_NONE;
-    call->is_write = true;
-    if (!check_put(worker, call, in)) {
-        return SERVICE_FAILED;
-    }
-    if (!service_has_caught_up(worker, call)) {
-        return SERVICE_WAITS;
-    }
-    enum service_outcome outcome =
-        put.only_new ? settle_absence(worker, call, put.key) : SERVICE_ANSWERED;
-    if (outcome != SERVICE_ANSWERED) {
-        return outcome;
-    }
-    if (!service_put_one(worker, call, &put, &stamp, &call->why)) {
-        bool may_be_same = in->or_same && call->why.code == STATUS_ALREADY_EXISTS;
-        outcome = may_be_same ? take_same(worker, call, in, &stamp) : SERVICE_FAILED;
-    }
-    if (outcome != SERVICE_ANSWERED) {
-        return outcome;
-    }
     call->written.durability = in->durability;
-    service_note_written(call, &stamp);
+    if (put.only_new || service_is_wallet(put.key)) {
+        return service_create(worker, call, &put, stamp);
+    }
+    if (!service_put_one(worker, call, &put, stamp, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    service_note_written(call, stamp);
     return SERVICE_ANSWERED;
 }
 
 enum service_outcome service_put(struct service_worker *worker, struct service_call *call,
                                  const Novakms__V1__PutRequest *in, Novakms__V1__PutResponse *out) {
-    enum service_outcome outcome = SERVICE_ANSWERED;
+    struct store_stamp stamp = call->written.stamp;
     if (call->written.count == 0) {
-        outcome = put_now(worker, call, in);
+        SERVICE_TRY(put_now(worker, call, in, &stamp));
     }
-    if (outcome == SERVICE_ANSWERED) {
-        outcome = service_settle(worker, call);
-    }
-    if (outcome != SERVICE_ANSWERED) {
-        return outcome;
-    }
+    SERVICE_TRY(service_settle(worker, call));
     out->may_miss = call->may_miss;
-    struct rc rc = service_stamp_out(call->arena, &call->written.stamp, &out->stamp);
+    struct rc rc = service_stamp_out(call->arena, &stamp, &out->stamp);
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
 }
 
+static enum service_outcome delete_wallet(struct service_worker *worker, struct service_call *call,
+                                          struct span key, struct store_stamp *stamp) {
+    struct service_value value = { 0 };
+    SERVICE_TRY(service_delete_agreed(worker, call, key, NULL, &value));
+    call->written.existed = value.is_found;
+    *stamp = value.stamp;
+    return SERVICE_ANSWERED;
+}
+
 static enum service_outcome delete_now(struct service_worker *worker, struct service_call *call,
-                                       const Novakms__V1__DeleteRequest *in) {
+                                       const Novakms__V1__DeleteRequest *in,
+                                       struct store_stamp *stamp) {
+    const struct span key = service_span(in->key);
     call->is_write = true;
+    if (service_agreement_is_write(call->agreements)) {
+        return delete_wallet(worker, call, key, stamp);
+    }
     if (!service_check_key(service_span(in->key), &call->why) ||
         !service_check_call(worker, call, in->seen, in->wrote) ||
         !service_check_durability(worker->shared, in->durability, &call->why)) {
@@ -351,46 +305,43 @@ static enum service_outcome delete_now(struct service_worker *worker, struct ser
     if (!service_has_caught_up(worker, call)) {
         return SERVICE_WAITS;
     }
-    enum service_outcome outcome =
-        in->proven_absence ? settle_absence(worker, call, service_span(in->key)) : SERVICE_ANSWERED;
-    if (outcome != SERVICE_ANSWERED) {
-        return outcome;
+    if (service_is_wallet(key) && !service_is_mixed_release(worker, call)) {
+        return delete_wallet(worker, call, key, stamp);
+    }
+    if (in->proven_absence) {
+        SERVICE_TRY(service_settle_absence(worker, call, key));
     }
     const struct store_write write = {
         .app_id = call->caller->app_id,
         .key = service_span(in->key),
         .now_unix_ms = call->now_unix_ms,
-        .seen = stamp_to_follow(worker, call),
+        .seen = service_stamp_to_follow(worker, call),
     };
     struct store_written written = { 0 };
     struct rc rc = service_kv_delete(worker->shared->kv, &write, &written);
     if (rc.err != E_OK) {
-        explain_refusal(worker, call, written.refusal, &call->why);
+        service_explain_refusal(worker, call, written.refusal, &call->why);
         return SERVICE_FAILED;
     }
     note_boot(&call->written, &written.stamp);
     call->written.durability = in->durability;
     call->written.existed = written.existed;
     service_note_written(call, &written.stamp);
+    *stamp = written.stamp;
     return SERVICE_ANSWERED;
 }
 
 enum service_outcome service_delete(struct service_worker *worker, struct service_call *call,
                                     const Novakms__V1__DeleteRequest *in,
                                     Novakms__V1__DeleteResponse *out) {
-    enum service_outcome outcome = SERVICE_ANSWERED;
+    struct store_stamp stamp = call->written.stamp;
     if (call->written.count == 0) {
-        outcome = delete_now(worker, call, in);
+        SERVICE_TRY(delete_now(worker, call, in, &stamp));
     }
-    if (outcome == SERVICE_ANSWERED) {
-        outcome = service_settle(worker, call);
-    }
-    if (outcome != SERVICE_ANSWERED) {
-        return outcome;
-    }
+    SERVICE_TRY(service_settle(worker, call));
     out->may_miss = call->may_miss;
     out->existed = call->written.existed;
-    struct rc rc = service_stamp_out(call->arena, &call->written.stamp, &out->stamp);
+    struct rc rc = service_stamp_out(call->arena, &stamp, &out->stamp);
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
 }
 
@@ -408,6 +359,18 @@ static RC open_value(struct service_worker *worker, struct service_call *call, s
     return xaes_open(&keys->seal, value->sealed, writer_span(&aad), sealed, body);
 }
 
+bool service_open_value(struct service_worker *worker, struct service_call *call, struct span key,
+                        const struct service_kv_value *value, struct status *why) {
+    struct rc rc = open_value(worker, call, key, value);
+    if (rc.err == E_BAD_AUTH || rc.err == E_TRUNCATED) {
+        status_set(why, STATUS_DATA_LOSS, "key: its stored value does not decrypt");
+    } else if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        *why = call->why;
+    }
+    return rc.err == E_OK;
+}
+
 RC service_get_one(struct service_worker *worker, struct service_call *call,
                    const struct service_kv_query *query, struct service_kv_value *value,
                    struct status *why) {
@@ -419,19 +382,26 @@ RC service_get_one(struct service_worker *worker, struct service_call *call,
         status_set(why, STATUS_NOT_FOUND, "key: holds no value");
         return rc;
     }
-    if (rc.err == E_OK) {
-        rc = open_value(worker, call, query->key, value);
-    }
-    if (rc.err == E_OK) {
-        return OK;
-    }
-    if (rc.err == E_BAD_AUTH || rc.err == E_TRUNCATED) {
-        status_set(why, STATUS_DATA_LOSS, "key: its stored value does not decrypt");
-    } else {
+    if (rc.err != E_OK) {
         (void)service_fail_internal(call, rc);
         *why = call->why;
+        return ERR(DENIED);
     }
-    return ERR(DENIED);
+    return service_open_value(worker, call, query->key, value, why) ? OK : ERR(DENIED);
+}
+
+static enum service_outcome get_wallet(struct service_worker *worker, struct service_call *call,
+                                       struct span key, Novakms__V1__GetResponse *out) {
+    struct service_value value = { 0 };
+    SERVICE_TRY(service_read(worker, call, key, SERVICE_READ_SURE_ABSENCE, &value));
+    if (!value.is_found) {
+        return service_fail_not_found(call, &value.stamp);
+    }
+    out->value = service_bytes(value.plain);
+    out->expires_unix_ms = value.expires_unix_ms;
+    out->may_miss = call->may_miss;
+    struct rc rc = service_stamp_out(call->arena, &value.stamp, &out->stamp);
+    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
 }
 
 enum service_outcome service_get(struct service_worker *worker, struct service_call *call,
@@ -445,6 +415,9 @@ enum service_outcome service_get(struct service_worker *worker, struct service_c
     if (!service_check_key(query.key, &call->why) ||
         !service_check_call(worker, call, in->seen, in->wrote)) {
         return SERVICE_FAILED;
+    }
+    if (service_is_wallet(query.key)) {
+        return get_wallet(worker, call, query.key, out);
     }
     if (!call->may_miss) { /* Once it has waited in vain, it goes on without. */
         query.shown = call->shown;

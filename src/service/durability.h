@@ -10,14 +10,15 @@
 #include "replica/replica.h"
 #include "service/kv.h"
 
-/* What a call has written, by one writer. */
+/* What a call has written on this node. */
 struct service_written {
     uint32_t count;           /* Writes made; 0: nothing yet. */
     struct store_stamp stamp; /* The greatest of them: who knows it knows them all. */
     bool existed;
     uint8_t boot[STORE_WRITER_BYTES]; /* This node's, when it knew of what the caller had shown. */
     bool is_torn; /* Another boot has written: the node was told to drop its data meanwhile. */
-    void *kept;   /* Of a batch: its answer so far, in the arena. */
+    bool may_be_written; /* By a conditional write, which `count` may not include. */
+    void *kept;          /* Of a batch: its answer so far, in the arena. */
     Novakms__V1__Durability durability;
     uint32_t ack_count; /* When it was looked at last. */
     uint64_t at_ms;     /* Monotonic: when it was written. */

@@ -2,8 +2,21 @@
 /* What the files of the methods share; not for other rooms. */
 #pragma once
 
+#include "service/agreement.h"
 #include "service/kms_methods.h"
 
+/* Returns the outcome from the calling function unless it is ANSWERED. */
+#define SERVICE_TRY(expr)                       \
+    do {                                        \
+        enum service_outcome outcome_ = (expr); \
+        if (outcome_ != SERVICE_ANSWERED) {     \
+            return outcome_;                    \
+        }                                       \
+    } while (0)
+
+/* Fails the call with NOT_FOUND and the stamp of the tombstone that was read, or none. */
+enum service_outcome service_fail_not_found(struct service_call *call,
+                                            const struct store_stamp *stamp);
 /* Turns a failure that is not the caller's into the call's status. */
 enum service_outcome service_fail_internal(struct service_call *call, struct rc rc);
 /* Says why data is held back. Gives whether that is for a takeover of earlier nodes. */
@@ -24,9 +37,23 @@ struct service_put {
     struct span value;
     uint64_t ttl_ms;
     bool only_new;
+    bool or_same;
 };
 bool service_put_one(struct service_worker *worker, struct service_call *call,
                      const struct service_put *put, struct store_stamp *stamp, struct status *why);
+
+/* Sets *why to the reason for which the store refused a write. */
+void service_explain_refusal(const struct service_worker *worker, const struct service_call *call,
+                             enum store_refusal refusal, struct status *why);
+/* Encrypts a value into the arena: nonce, ciphertext, tag. NOMEM, CRYPTO, DENIED. */
+RC service_seal_value(struct service_worker *worker, struct service_call *call, struct span key,
+                      struct span value, struct span *out);
+/* Decrypts a value in place, for service_plain. Returns false and sets *why on error. */
+bool service_open_value(struct service_worker *worker, struct service_call *call, struct span key,
+                        const struct service_kv_value *value, struct status *why);
+/* Returns the stamp that the call's next write must exceed. */
+struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
+                                           const struct service_call *call);
 
 /* Whether it is proven that nothing is missing here that was on a quorum when the call began to
  * ask. To be called before the store is read. */
@@ -56,5 +83,77 @@ static inline ProtobufCBinaryData service_plain(const struct service_kv_value *v
  * well formed by this node's clock and skew. Fills call->shown. */
 bool service_check_call(const struct service_worker *worker, struct service_call *call,
                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote);
+/* Only checks the stamps, and fills call->shown. */
+bool service_check_shown(const struct service_worker *worker, struct service_call *call,
+                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote);
 /* Before a write: whether this node knows of what the caller showed, or has waited for it long enough. */
 bool service_has_caught_up(const struct service_worker *worker, struct service_call *call);
+
+/* The functions below return ANSWERED, FAILED with call->why set, or WAITS. After WAITS the method is
+ * called again and repeats the same function call. Spans in their results live in the arena. */
+
+/* The state of a key that was read, or the value that was written. */
+struct service_value {
+    bool is_found; /* After a write: the key held a value before. */
+    struct span plain;
+    struct store_stamp version;
+    struct store_stamp stamp; /* Without a value: of the tombstone, or none. */
+    uint64_t expires_unix_ms;
+};
+
+/* ---- agreement.c ---- */
+
+/* Returns true if the cluster has a node of a release without conditional writes, and the call has not
+ * started one. The caller then behaves as that release does. */
+bool service_is_mixed_release(const struct service_worker *worker, const struct service_call *call);
+/* Runs a linearizable operation. `what->sealed` is the plaintext; after_hlc and give_up_at_ms are set
+ * here. *is_written tells a write from a failed condition. After a write the caller must still call
+ * service_settle. */
+enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,
+                                   const struct agree_call *what, struct service_value *out,
+                                   bool *is_written);
+
+/* ---- conditional.c ---- */
+
+/* Puts if the key holds no value (put->only_new), else if it has `version` (not NULL), else in any case.
+ * Fails with ALREADY_EXISTS or FAILED_PRECONDITION. The caller must still call service_settle. */
+enum service_outcome service_put_agreed(struct service_worker *worker, struct service_call *call,
+                                        const struct service_put *put,
+                                        const struct store_stamp *version,
+                                        struct service_value *out);
+/* Deletes if the key has `version`, or in any case with NULL. Otherwise as service_put_agreed. */
+enum service_outcome service_delete_agreed(struct service_worker *worker, struct service_call *call,
+                                           struct span key, const struct store_stamp *version,
+                                           struct service_value *out);
+/* Returns true if the value is what the put would store, for or_same. */
+bool service_is_same_value(const struct service_put *put, const struct service_value *value);
+
+/* ---- create.c ---- */
+
+/* A put with only_new, or a put of a wallet key. The caller must still call service_settle. */
+enum service_outcome service_create(struct service_worker *worker, struct service_call *call,
+                                    const struct service_put *put, struct store_stamp *stamp);
+/* Returns ANSWERED once the key holds a value here, or it is proven that it holds none. */
+enum service_outcome service_settle_absence(struct service_worker *worker,
+                                            struct service_call *call, struct span key);
+
+/* ---- wallet.c ---- */
+
+static inline bool service_is_wallet(struct span key) {
+    return span_has_prefix(key, SPAN_LIT(SERVICE_WALLET_PREFIX));
+}
+/* How current a read must be. */
+enum service_freshness {
+    SERVICE_READ_LOCAL,
+    SERVICE_READ_SURE_ABSENCE, /* A value is read locally, but an absence needs a majority. */
+    SERVICE_READ_LATEST,
+};
+/* Reads any key with SURE_ABSENCE or LATEST. A wallet's address follows from its private key, if the key
+ * is stored. A missing value is no failure. */
+enum service_outcome service_read(struct service_worker *worker, struct service_call *call,
+                                  struct span key, enum service_freshness freshness,
+                                  struct service_value *out);
+/* Makes a put of a wallet key create-only, and fails if it is an address that does not belong to the
+ * stored private key. Leaves other puts as they are. */
+enum service_outcome service_guard_wallet(struct service_worker *worker, struct service_call *call,
+                                          struct service_put *put);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "service/agreement.h"
 
 struct service_kms {
     Novakms__V1__KmsService_Service service; /* First: the generated code passes its address. */
@@ -12,6 +13,8 @@ struct service_kms {
     struct service_kms_cfg cfg;
     struct service_waits waits;
 };
+
+enum awaited { AWAITS_SHOWN, AWAITS_ABSENCE, AWAITS_AGREEMENT, AWAITS_ACKS };
 
 /* One call. On the stack of its stub; copied into the call's arena if it must wait. */
 struct run {
@@ -25,12 +28,13 @@ struct run {
     bool may_miss;
     bool is_over;
     bool is_unproven;
-    bool awaits_absence; /* Not for what is shown. */
+    enum awaited awaited;
     uint64_t absence_moment;
     uint64_t app_id; /* When it began to wait. */
     bool is_write;
     struct service_shown shown;
     struct service_written written;
+    struct service_agreement *agreements;
 };
 
 static bool park(struct run *run, const struct service_call *call);
@@ -40,14 +44,18 @@ static void fill_call(const struct run *run, struct service_call *call) {
     call->caller = rpc_call_context(run->call);
     call->arena = rpc_call_arena(run->call);
     call->now_unix_ms = service_clock_unix_ms(clock, uv_now(run->kms->cfg.worker.loop));
+    call->deadline_at_ms = rpc_call_deadline_at_ms(run->call);
     call->answer_bytes_max = rpc_call_answer_bytes_max(run->call);
     call->may_miss = run->may_miss;
     call->is_over = run->is_over;
     call->is_unproven = run->is_unproven;
     call->absence_moment = run->absence_moment;
     call->awaits_absence = false;
+    call->awaits_acks = false;
     call->written = run->written;
+    call->agreements = run->agreements;
     call->stamp = STORE_STAMP_NONE;
+    call->version = STORE_STAMP_NONE;
     call->shown = (struct service_shown){ 0 };
     call->is_write = false;
 }
@@ -68,13 +76,18 @@ static struct rpc_error_details details_of(const struct service_call *call,
         details.stamp_hlc = stamp->hlc;
         memcpy(details.stamp_writer, stamp->writer, STORE_WRITER_BYTES);
     }
+    if (!store_stamp_is_none(&call->version)) {
+        details.has_version = true;
+        details.version_hlc = call->version.hlc;
+        memcpy(details.version_writer, call->version.writer, STORE_WRITER_BYTES);
+    }
     return details;
 }
 
 static void fail(const struct run *run, struct service_call *call) {
     log_fault(run, call);
     bool is_written = call->written.count > 0;
-    if (is_written && call->why.code == STATUS_UNAVAILABLE) {
+    if ((is_written || call->written.may_be_written) && call->why.code == STATUS_UNAVAILABLE) {
         call->why.code = STATUS_UNKNOWN; /* The other says that nothing was done. */
     }
     const struct rpc_error_details details =
@@ -90,7 +103,7 @@ static void say_executed(const struct run *run, const struct service_call *call)
 
 static void answer(const struct run *run, const struct service_call *call,
                    const ProtobufCMessage *out) {
-    if (call->written.count > 0) {
+    if (call->written.count > 0 || call->written.may_be_written) {
         say_executed(run, call);
     }
     run->closure(out, run->call);
@@ -128,7 +141,7 @@ static void answer(const struct run *run, const struct service_call *call,
 SERVICE_METHOD_MAP(METHOD)
 #undef METHOD
 
-/* ---- Waiting for a write that this node has not heard of yet, or for acknowledgements ---- */
+/* ---- Waiting ---- */
 
 static const struct run *run_of(const struct service_wait *wait) {
     return (const struct run *)(const void *)wait;
@@ -144,6 +157,11 @@ static bool is_proven(const struct service_wait *wait, const struct store *store
     (void)store;
     replica_prove_absence(run->kms->worker.shared->replica, run->absence_moment, &absence);
     return absence.is_proven;
+}
+
+static bool is_agreed(const struct service_wait *wait, const struct store *store) {
+    (void)store;
+    return agree_result(run_of(wait)->agreements->op) != NULL;
 }
 
 static bool has_acks(const struct service_wait *wait, const struct store *store) {
@@ -172,28 +190,58 @@ static bool may_go_on(const struct run *run) {
     return false;
 }
 
-/* A wait before anything was done is over. */
+static void ask_members(const struct service_kms *kms) {
+    if (kms->cfg.ask_members != NULL) {
+        kms->cfg.ask_members(kms->cfg.ctx);
+    }
+}
+
+static bool may_have_written(const struct run *run) {
+    return run->written.count > 0 || run->written.may_be_written;
+}
+
+static void end_agreement(struct run *run, bool is_due) {
+    service_agreement_collect(run->kms->worker.shared, rpc_call_arena(run->call), run->agreements,
+                              &run->written);
+    if (!may_have_written(run)) {
+        rpc_call_clear_executed(run->call);
+    }
+    if (!is_due) {
+        ask_members(run->kms); /* Other operations may have waited for this one. */
+    }
+}
+
 static void end_wait(struct run *run, bool is_due) {
-    if (run->awaits_absence) {
-        run->is_unproven = !is_due;
-    } else {
+    switch (run->awaited) {
+    case AWAITS_SHOWN:
         run->may_miss = !is_due;
+        break;
+    case AWAITS_ABSENCE:
+        run->is_unproven = !is_due;
+        break;
+    case AWAITS_AGREEMENT:
+        end_agreement(run, is_due);
+        break;
+    case AWAITS_ACKS:
+        run->is_over = true;
+        break;
     }
 }
 
 static void resume_cb(struct service_wait *wait, bool is_due) {
     struct run *run = (struct run *)(void *)wait;
-    const struct service_written *written = &run->written;
-    if (written->count > 0) {
-        run->is_over = true;
+    end_wait(run, is_due);
+    if (run->awaited == AWAITS_ACKS) {
         service_durability_count(run->kms->worker.shared->durability_stats,
-                                 uv_now(run->kms->cfg.worker.loop) - written->at_ms, is_due);
-    } else if (may_go_on(run)) {
-        end_wait(run, is_due);
-    } else {
-        return;
+                                 uv_now(run->kms->cfg.worker.loop) - run->written.at_ms, is_due);
     }
-    run->run(run);
+    if (may_have_written(run) || may_go_on(run)) {
+        run->run(run);
+    }
+}
+
+static void abandon_cb(struct service_wait *wait) {
+    end_agreement((struct run *)(void *)wait, false);
 }
 
 static uint64_t left_ms_of(const struct run *run, uint64_t now_ms) {
@@ -222,27 +270,41 @@ static uint64_t until_known(const struct run *run, const struct service_call *ca
     return until_ms < last_ms && !call->awaits_absence ? until_ms : last_ms;
 }
 
+static enum awaited awaited_by(const struct service_call *call) {
+    if (service_agreement_is_open(call->agreements)) {
+        return AWAITS_AGREEMENT;
+    }
+    if (call->awaits_absence) {
+        return AWAITS_ABSENCE;
+    }
+    return call->awaits_acks ? AWAITS_ACKS : AWAITS_SHOWN;
+}
+
 /* False: it does not wait, and the method must be called again; it will not wait for the same. A
- * write may wait twice: for what its caller showed, then for acknowledgements. */
+ * call may wait several times: a write for what its caller showed, then for acknowledgements. */
 static bool park(struct run *run, const struct service_call *call) {
+    static bool (*const is_due[])(const struct service_wait *wait, const struct store *store) = {
+        [AWAITS_SHOWN] = knows_shown,
+        [AWAITS_ABSENCE] = is_proven,
+        [AWAITS_AGREEMENT] = is_agreed,
+        [AWAITS_ACKS] = has_acks,
+    };
     struct service_kms *kms = run->kms;
     uint64_t now_ms = uv_now(kms->cfg.worker.loop);
-    bool is_written = call->written.count > 0;
     run->written = call->written;
     run->written.at_ms = now_ms;
-    run->awaits_absence = call->awaits_absence;
+    run->agreements = call->agreements;
     run->absence_moment = call->absence_moment;
-    uint64_t until_ms = is_written ? until_answer(run, now_ms) : until_known(run, call, now_ms);
+    run->awaited = awaited_by(call);
+    bool is_agreeing = run->awaited == AWAITS_AGREEMENT;
+    uint64_t until_ms = is_agreeing || run->awaited == AWAITS_ACKS ? until_answer(run, now_ms)
+                                                                   : until_known(run, call, now_ms);
     struct run *parked = NULL;
     if (until_ms > now_ms) {
         parked = arena_take(rpc_call_arena(run->call), sizeof(*parked));
     }
     if (parked == NULL || !service_waits_has_room(&kms->waits, run->call)) {
-        if (is_written) {
-            run->is_over = true;
-        } else {
-            end_wait(run, false);
-        }
+        end_wait(run, false);
         return false;
     }
     *parked = *run;
@@ -252,17 +314,16 @@ static bool park(struct run *run, const struct service_call *call) {
     parked->wait = (struct service_wait){
         .call = run->call,
         .until_ms = until_ms,
-        .is_due = is_written             ? has_acks
-                  : call->awaits_absence ? is_proven
-                                         : knows_shown,
+        .is_due = is_due[run->awaited],
         .resume = resume_cb,
+        .abandon = is_agreeing ? abandon_cb : NULL,
     };
-    if (is_written) {
+    if (may_have_written(run) || (is_agreeing && service_agreement_is_write(run->agreements))) {
         say_executed(run, call);
     }
     service_waits_add(&kms->waits, &parked->wait);
-    if (parked->awaits_absence && kms->cfg.ask_members != NULL) {
-        kms->cfg.ask_members(kms->cfg.ctx);
+    if (is_agreeing || run->awaited == AWAITS_ABSENCE) {
+        ask_members(kms);
     }
     return true;
 }
@@ -304,6 +365,15 @@ ProtobufCService *service_kms_service(struct service_kms *kms) {
 
 void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]) {
     keys_apps_use(kms->worker.keys, hash);
+}
+
+bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
+                            struct arena *arena) {
+    const struct keys_app *keys = NULL;
+    uint8_t *scratch = arena_take(arena, record->sealed.len);
+    return scratch != NULL && record->app_id != 0 &&
+           keys_apps_get(kms->worker.keys, record->app_id, &keys).err == E_OK &&
+           service_seal_is_good(&keys->seal, record, scratch);
 }
 
 void service_kms_stop(struct service_kms *kms) {

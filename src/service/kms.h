@@ -28,7 +28,7 @@ struct service_kms_cfg {
      * otherwise, and longer ones. For applications that have done so. */
     bool takes_old_paths;
     uint32_t key_count; /* Apps whose keys are kept; 0: SERVICE_KEYS_PER_WORKER. */
-    /* A call waits for what the members are to be asked: replica_next has something to do. NULL:
+    /* A call waits for what the members are to be asked: replica_next or agree_step has work. NULL:
      * there are none. */
     void (*ask_members)(void *ctx);
     void *ctx;
@@ -42,6 +42,10 @@ ProtobufCService *service_kms_service(struct service_kms *kms);
 /* On the loop: calls use keys of the master secret with this hash from now on. Keys derived before
  * are wiped. */
 void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]);
+/* On the loop: returns true if the record's value decrypts under its app's key and name. Decrypts it into
+ * the arena. */
+bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
+                            struct arena *arena);
 /* On the loop, or when it does not run any more: closes the timer. */
 void service_kms_stop(struct service_kms *kms);
 /* Takes *kms once the loop has closed its handles: wipes the keys, frees, sets NULL. Accepts a

@@ -17,6 +17,13 @@ enum service_outcome service_fail_internal(struct service_call *call, struct rc 
     return SERVICE_FAILED;
 }
 
+enum service_outcome service_fail_not_found(struct service_call *call,
+                                            const struct store_stamp *stamp) {
+    status_set(&call->why, STATUS_NOT_FOUND, "key: holds no value");
+    call->stamp = *stamp;
+    return SERVICE_FAILED;
+}
+
 RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
                        const struct keys_app **out) {
     ENSURE(!auth_app_is_reserved(call->caller->app_id), DENIED);

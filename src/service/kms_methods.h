@@ -6,6 +6,7 @@
 
 #include <novakms/v1/kms.pb-c.h>
 
+#include "agree/agree.h"
 #include "auth/facts.h"
 #include "base/arena.h"
 #include "base/status.h"
@@ -29,11 +30,14 @@
 #define SERVICE_BATCH_COUNT_MAX 256u
 /* Of all keys of a batch together: the longest take a worker some milliseconds. */
 #define SERVICE_BATCH_KEY_BYTES_MAX 32768u
+/* Keys of the wallets that applications generate. Nobody can generate them again. */
+#define SERVICE_WALLET_PREFIX "wallet/eth/app/"
 
 /* Set up before the workers start, unchanged while they run. */
 struct service_shared {
     struct service_kv *kv;
     struct replica *replica;   /* Guarded by kv's lock. */
+    struct agree *agree;       /* Guarded by the same lock. */
     atomic_bool *is_stopping;  /* Long polls end at once. */
     atomic_bool *is_data_held; /* Data calls are refused (replica_is_held). NULL: never. */
     const struct service_readiness *readiness; /* Whether a write that has waited may be made. */
@@ -69,17 +73,21 @@ struct service_caller {
 enum service_outcome {
     SERVICE_ANSWERED, /* The response is filled; its parts are in the arena. */
     SERVICE_FAILED,   /* why is set. */
-    /* Call again when this node knows of what is shown, or with may_miss set when the wait is over.
-     * When awaits_absence is set: when that is proven (replica_prove_absence), or with is_unproven
-     * set. When written.count is set: when enough members have acknowledged it
-     * (service_is_durable), or with is_over set. */
+    /* Call the method again:
+     * - if service_agreement_is_open, after service_agreement_collect;
+     * - with awaits_absence, when replica_prove_absence succeeds, or with is_unproven set;
+     * - with awaits_acks, when service_is_durable holds, or with is_over set;
+     * - otherwise when this node has the writes in `shown`, or with may_miss set. */
     SERVICE_WAITS,
 };
+
+struct service_agreement; /* service/agreement.h */
 
 struct service_call {
     const struct service_caller *caller; /* Lent. */
     struct arena *arena;                 /* Lent; lives until the answer was sent. */
     uint64_t now_unix_ms;
+    uint64_t deadline_at_ms; /* Monotonic. */
     size_t answer_bytes_max; /* Of the packed response. */
     bool may_miss;    /* The wait for what is shown is over: go on all the same, and say so. */
     bool is_over;     /* The wait for acknowledgements is over, */
@@ -87,13 +95,17 @@ struct service_call {
     /* Out. */
     struct status why;
     struct store_stamp stamp;   /* Of the delete that NOT_FOUND read, or none. */
+    struct store_stamp version; /* Of the value that made a condition fail, or none. */
     struct service_shown shown; /* What SERVICE_WAITS waits for, */
     bool is_write;              /* before it writes. */
-    bool awaits_absence;        /* It waits for the proof. */
+    bool awaits_absence;        /* It waits for the proof, */
+    bool awaits_acks;           /* or for the acknowledgements of what it has written. */
     /* In and out: the moment since which members must have been pulled. 0: none was asked. */
     uint64_t absence_moment;
     /* In and out: what the call has written. It is not written again when the call goes on. */
     struct service_written written;
+    /* In and out: the call's conditional writes and linearizable reads, newest first; or NULL. */
+    struct service_agreement *agreements;
 };
 
 /* One for each method: fills *out, which was initialised with its INIT macro. */

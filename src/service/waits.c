@@ -55,6 +55,9 @@ static void ended_cb(void *ctx) {
     (void)service_kv_lock(kv);
     leave(wait);
     service_kv_unlock(kv, false);
+    if (wait->abandon != NULL) {
+        wait->abandon(wait);
+    }
 }
 
 bool service_waits_has_room(const struct service_waits *waits, const struct rpc_call *call) {

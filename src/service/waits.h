@@ -47,6 +47,8 @@ struct service_wait {
     bool (*is_due)(const struct service_wait *wait, const struct store *store);
     /* It waits no more: continues the call. is_due as that said at last. */
     void (*resume)(struct service_wait *wait, bool is_due);
+    /* The call has ended otherwise, and is not resumed. Its arena is still valid. May be NULL. */
+    void (*abandon)(struct service_wait *wait);
 };
 
 /* Embedded. */

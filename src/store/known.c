@@ -37,8 +37,21 @@ size_t store_floor_count(const struct store *s) {
     return count;
 }
 
+uint64_t store_horizon_hlc(const struct store *s) {
+    const struct writers *w = &s->writers;
+    return w->floor_top_hlc > w->rest_hlc ? w->floor_top_hlc : w->rest_hlc;
+}
+
 bool store_is_after_collected(const struct store *s, const struct store_stamp *stamp) {
-    return stamp->hlc > s->writers.floor_top_hlc && stamp->hlc > s->writers.rest_hlc;
+    return stamp->hlc > store_horizon_hlc(s);
+}
+
+bool known_is_unissued(const struct store *s, const struct store_stamp *stamp) {
+    if (!store_writer_is_of(stamp->writer, store_writer(s))) {
+        return false;
+    }
+    return store_writer_is_ballot(stamp->writer) ? !store_covers(s, stamp)
+                                                 : stamp->hlc > s->last_hlc;
 }
 
 uint64_t store_floor_rise_count(const struct store *s) {
@@ -91,10 +104,11 @@ struct added {
 
 static RC check_entry(const struct store *s, const struct store_known_entry *e,
                       uint64_t now_unix_ms) {
-    const struct writers *w = &s->writers;
+    struct store_stamp stamp = { .hlc = e->hlc };
+    memcpy(stamp.writer, e->writer, sizeof(stamp.writer));
     ENSURE(!id_is_zero(e->writer), INVALID);
     ENSURE(!store_hlc_is_future(e->hlc, now_unix_ms, s->cfg.clock_skew_ms), FUTURE);
-    ENSURE(writers_find(w, e->writer) != w->own_idx || e->hlc <= s->last_hlc, INVALID);
+    ENSURE(!known_is_unissued(s, &stamp), INVALID);
     return OK;
 }
 

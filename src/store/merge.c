@@ -8,15 +8,13 @@ static bool writer_is_none(const struct store_stamp *stamp) {
                       (struct span){ none, sizeof(none) });
 }
 
-static RC check_stamps(const struct store *s, const struct store_remote *r) {
+static RC check_stamps(const struct store_remote *r) {
     ENSURE(!store_stamp_is_none(&r->stamp), MALFORMED);
     ENSURE(!writer_is_none(&r->stamp), MALFORMED);
     if (!store_stamp_is_none(&r->replaced)) {
         ENSURE(!writer_is_none(&r->replaced), MALFORMED);
         ENSURE(store_stamp_compare(&r->replaced, &r->stamp) < 0, MALFORMED);
     }
-    bool own = writers_find(&s->writers, r->stamp.writer) == s->writers.own_idx;
-    ENSURE(!own || r->stamp.hlc <= s->last_hlc, MALFORMED);
     return OK;
 }
 
@@ -68,7 +66,8 @@ static struct rc refuse(struct store *s, struct store_merged *out, enum store_re
  * written. */
 static bool is_conflict(const struct store *s, const struct store_stamp *winner_replaced,
                         const struct store_stamp *winner, const struct store_record *loser) {
-    if (store_stamp_compare(winner_replaced, &loser->stamp) >= 0) {
+    if (store_writer_is_ballot(winner->writer) || /* A majority ordered it. */
+        store_stamp_compare(winner_replaced, &loser->stamp) >= 0) {
         return false;
     }
     bool mortal = loser->state == STORE_TOMBSTONE || loser->ttl_ms != 0;
@@ -108,7 +107,7 @@ static bool wins(struct store *s, const struct store_remote *r, const struct rec
 
 static RC check_remote(const struct store *s, const struct store_remote *r, uint64_t now_unix_ms) {
     TRY(check_shape(s, r));
-    TRY(check_stamps(s, r));
+    TRY(check_stamps(r));
     return check_time(s, r, now_unix_ms);
 }
 
@@ -120,9 +119,8 @@ void store_merge_ahead(const struct store *s, struct store_remote *r) {
     }
 }
 
-RC store_merge(struct store *s, const struct store_remote *r, uint64_t now_unix_ms,
-               struct store_merged *out) {
-    *out = (struct store_merged){ 0 };
+static RC join_record(struct store *s, const struct store_remote *r, uint64_t now_unix_ms,
+                      struct store_merged *out) {
     struct rc rc = check_remote(s, r, now_unix_ms);
     if (rc.err != E_OK) {
         return refuse(s, out, refusal_of(r, rc.err), rc);
@@ -153,4 +151,35 @@ RC store_merge(struct store *s, const struct store_remote *r, uint64_t now_unix_
     s->conflict_count += merged.conflict ? 1 : 0;
     *out = merged;
     return OK;
+}
+
+RC store_merge(struct store *s, const struct store_remote *r, uint64_t now_unix_ms,
+               struct store_merged *out) {
+    *out = (struct store_merged){ 0 };
+    if (known_is_unissued(s, &r->stamp)) {
+        return refuse(s, out, STORE_REFUSED_MALFORMED, ERR(MALFORMED));
+    }
+    return join_record(s, r, now_unix_ms, out);
+}
+
+RC store_commit(struct store *s, const struct store_remote *r, uint64_t now_unix_ms) {
+    struct writers *w = &s->writers;
+    ENSURE(store_is_after_collected(s, &r->stamp), AGAIN);
+    ASSERT(store_writer_is_ballot(r->stamp.writer));
+    ASSERT(known_is_unissued(s, &r->stamp));
+    /* The plain writer keeps its place in the vector, even before its first write. */
+    uint32_t listed_count = w->listed_count + (w->at[w->own_idx].known_hlc == 0 ? 1U : 0);
+    bool is_listed = w->at[writers_find(w, r->stamp.writer)].known_hlc != 0;
+    ENSURE(is_listed || listed_count < w->listed_count_max, QUOTA);
+    uint32_t idx = writers_take(w, r->stamp.writer);
+    ENSURE(idx != 0, QUOTA);
+    struct store_merged merged = { 0 };
+    struct rc rc = join_record(s, r, now_unix_ms, &merged);
+    if (rc.err == E_OK) {
+        writers_raise_known(w, idx, r->stamp.hlc);
+        /* Long polls watch the log's end, and must deliver the new vector even without a record. */
+        s->log.last_position += merged.outcome == STORE_MERGE_APPLIED ? 0 : 1;
+    }
+    writers_release(w, idx);
+    return rc;
 }

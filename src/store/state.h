@@ -72,6 +72,7 @@ struct store {
     struct sums sums;           /* Of all apps' records. */
     uint64_t last_hlc;          /* The latest stamp given by us. */
     uint64_t conflict_count;
+    uint64_t mixed_count;
     uint64_t emptied_count;
     uint64_t removed_count;
     uint64_t refused_counts[STORE_REFUSAL_COUNT];
@@ -160,6 +161,11 @@ struct record *due_first(struct tree_node *root, uint64_t now_unix_ms);
 
 /* Frees expired values' bytes, at most step_max of them. Returns how many it looked at. */
 size_t collect_expired(struct store *s, uint64_t now_unix_ms, size_t step_max);
+
+/* ---- known.c ---- */
+
+/* Returns true if the stamp is of one of this store's two writers, which has not issued it. */
+bool known_is_unissued(const struct store *s, const struct store_stamp *stamp);
 
 /* ---- recent.c ---- */
 

@@ -125,6 +125,7 @@ void store_stats(const struct store *s, struct store_stats *out) {
                               .app_bytes_peak = s->app_count == 0 ? 0 : app_charge(s, s->heap[0]),
                               .writer_count = s->writers.entry_count,
                               .conflict_count = s->conflict_count,
+                              .mixed_count = s->mixed_count,
                               .removed_count = s->removed_count };
     show_sums(&s->sums, out);
     memcpy(out->refused_counts, s->refused_counts, sizeof(out->refused_counts));

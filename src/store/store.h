@@ -125,6 +125,9 @@ RC store_put(struct store *s, const struct store_write *w, struct store_written 
 /* The same, leaving a tombstone; also for a key this replica has never seen, because another may
  * hold it. */
 RC store_delete(struct store *s, const struct store_write *w, struct store_written *out);
+/* Checks a write as store_put does, or as store_delete does if w->sealed is empty, without making it.
+ * May free expired values. Fills out->refusal and out->existed. Returns the errors of store_put. */
+RC store_admit(struct store *s, const struct store_write *w, struct store_written *out);
 
 enum store_state { STORE_LIVE, STORE_EXPIRED, STORE_TOMBSTONE };
 
@@ -133,12 +136,21 @@ struct store_record {
     struct span key;
     struct span sealed; /* Empty for a tombstone, and for an expired value whose bytes are freed. */
     struct store_stamp stamp;
-    struct store_stamp replaced; /* What its writer had under this key, or none. */
+    struct store_stamp replaced; /* What its writer had under this key, or none. Under the stamp of
+                                  * a ballot writer: the version, if that is not the stamp. */
     uint64_t ttl_ms;             /* 0 means never. */
     uint64_t expires_unix_ms;    /* 0 means never. */
     enum store_state state;      /* At the given time; log pages do not look at the time. */
     uint64_t position;           /* In the change log. */
 };
+
+/* Returns the version that conditions compare. A value keeps its version when another node completes
+ * its conditional write under a new stamp. */
+static inline struct store_stamp store_record_version(const struct store_record *r) {
+    bool is_restamped =
+        store_writer_is_ballot(r->stamp.writer) && !store_stamp_is_none(&r->replaced);
+    return is_restamped ? r->replaced : r->stamp;
+}
 
 /* Lends *out until the next call that changes s. NOT_FOUND when there is no live value: then *out
  * still tells the stamp of the tombstone or the expired value, or is all zero. */
@@ -254,6 +266,14 @@ void store_merge_ahead(const struct store *s, struct store_remote *r);
 RC store_merge(struct store *s, const struct store_remote *r, uint64_t now_unix_ms,
                struct store_merged *out);
 
+/* Stores a decided conditional write. r->stamp is of this store's ballot writer and above all its
+ * earlier commits. Raises that writer's entry in the version vector in the same step, also if the key
+ * already has a greater stamp. Copies key and value. Returns the errors of store_merge, and AGAIN if
+ * the stamp is not above the garbage-collection horizon. Changes nothing on error. */
+RC store_commit(struct store *s, const struct store_remote *r, uint64_t now_unix_ms);
+
+/* Returns the garbage-collection horizon: a record with this hlc or less may have been collected. */
+uint64_t store_horizon_hlc(const struct store *s);
 /* Whether nothing that is as late was ever collected, here or where the floor came from. False when it
  * cannot be told, because the vector was shortened past the stamp. */
 bool store_is_after_collected(const struct store *s, const struct store_stamp *stamp);
@@ -377,6 +397,7 @@ struct store_stats {
     uint64_t app_bytes_peak;  /* Of the namespace that has the most, as its limit counts them. */
     uint64_t writer_count;
     uint64_t conflict_count; /* Since the start, as all below. */
+    uint64_t mixed_count;    /* Plain writes that replaced the result of a conditional write. */
     uint64_t removed_count;
     uint64_t refused_counts[STORE_REFUSAL_COUNT]; /* Merges, by enum store_refusal. */
 };

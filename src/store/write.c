@@ -44,7 +44,7 @@ static uint64_t max_u64(uint64_t a, uint64_t b) {
 static RC next_stamp(const struct store *s, const struct store_write *w, const struct record *r,
                      struct store_written *out) {
     uint64_t own_hlc = max_u64(s->last_hlc, r == NULL ? 0 : r->hlc);
-    own_hlc = max_u64(own_hlc, max_u64(s->writers.floor_top_hlc, s->writers.rest_hlc));
+    own_hlc = max_u64(own_hlc, store_horizon_hlc(s));
     uint64_t after_hlc = max_u64(own_hlc, w->seen.hlc);
     struct rc rc = store_hlc_next(w->now_unix_ms, after_hlc, s->cfg.clock_skew_ms, &out->stamp.hlc);
     if (rc.err != E_OK) {
@@ -113,7 +113,8 @@ static struct store_stamp stamp_of(const struct store *s, const struct record *r
     return shown.stamp;
 }
 
-static RC write_change(struct store *s, const struct store_write *w, struct change *c,
+/* Looks up the key, and checks only_new and the quotas. */
+static RC admit_change(struct store *s, const struct store_write *w, struct change *c,
                        struct store_written *out) {
     c->app = app_find(s, w->app_id);
     c->hash = c->app == NULL ? 0 : app_hash(c->app, w->key);
@@ -122,7 +123,13 @@ static RC write_change(struct store *s, const struct store_write *w, struct chan
     out->existed = r != NULL && record_state(r, w->now_unix_ms) == STORE_LIVE;
     REFUSE_UNLESS(c->tombstone || !w->only_new || !out->existed, EXISTS, EXISTS);
     TRY(check_counts(s, c, out));
-    TRY(check_bytes(s, w, c, out));
+    return check_bytes(s, w, c, out);
+}
+
+static RC write_change(struct store *s, const struct store_write *w, struct change *c,
+                       struct store_written *out) {
+    TRY(admit_change(s, w, c, out));
+    const struct record *r = c->record;
     TRY(next_stamp(s, w, r, out));
     c->stamp = out->stamp;
     c->replaced = stamp_of(s, r);
@@ -131,6 +138,7 @@ static RC write_change(struct store *s, const struct store_write *w, struct chan
         out->stamp = STORE_STAMP_NONE;
         return refuse(out, STORE_REFUSED_MEMORY, rc);
     }
+    s->mixed_count += store_writer_is_ballot(c->replaced.writer) ? 1 : 0;
     s->last_hlc = c->stamp.hlc;
     writers_raise_known(&s->writers, s->writers.own_idx, c->stamp.hlc);
     return OK;
@@ -151,4 +159,16 @@ RC store_delete(struct store *s, const struct store_write *w, struct store_writt
     TRY(check_both(s, w, out));
     struct change c = { .app_id = w->app_id, .key = w->key, .tombstone = true };
     return write_change(s, w, &c, out);
+}
+
+RC store_admit(struct store *s, const struct store_write *w, struct store_written *out) {
+    *out = (struct store_written){ 0 };
+    struct change c = {
+        .app_id = w->app_id, .key = w->key, .sealed = w->sealed, .tombstone = w->sealed.len == 0
+    };
+    TRY(check_both(s, w, out));
+    if (!c.tombstone) {
+        TRY(check_put(s, w, out));
+    }
+    return admit_change(s, w, &c, out);
 }

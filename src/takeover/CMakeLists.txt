@@ -1,4 +1,4 @@
 nova_room(takeover
   SOURCES book.c client.c enclave.c kept.c message.c page.c progress.c record.c rounds.c secret.c stage.c takeover.c web.c
-  ROOMS nova http cluster service rpc net registry identity keys auth bootstrap replica store crypto base
+  ROOMS nova http cluster service rpc net registry identity keys auth bootstrap agree replica store crypto base
   LIBRARIES Jansson::Jansson Curl::Curl MbedTLS::mbedcrypto Uv::Uv Threads::Threads)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a member may send, unpacked as the node does and taken in: the first byte says which
  * message. */
-#include "cluster/message.h"
+#include "cluster/message_vote.h"
 #include "fuzz.h"
 
 #define MEMORY_BYTES_MAX ((size_t)1 << 20)
@@ -81,6 +81,38 @@ static void check_digests(const Novakms__V1__GetDigestResponse *in, struct arena
     }
 }
 
+static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct arena *arena) {
+    (void)ctx, (void)arena;
+    return record->sealed.ptr[record->sealed.len - 1] != 0;
+}
+
+static void check_proposal(const struct agree_proposal *p) {
+    ASSERT(p->key.len > 0 && p->key.len <= STORE_KEY_BYTES_MAX);
+    ASSERT(p->parent_hlc < p->version.hlc && p->version.hlc <= p->ballot);
+}
+
+/* The same bytes are read as a request and as a response. */
+static void check_vote(struct span bytes, ProtobufCAllocator *allocator, struct arena *arena) {
+    static const struct peer_vote_check check = { 64, is_genuine_cb, NULL };
+    struct agree_request request;
+    struct agree_response response;
+    struct status why = { 0 };
+    const Novakms__V1__VoteRequest *asked =
+        novakms__v1__vote_request__unpack(allocator, bytes.len, bytes.ptr);
+    bool is_good = asked != NULL && peer_vote_request_in(asked, &check, arena, &request, &why);
+    for (size_t i = 0; is_good && i < request.ask_count; i++) {
+        if (request.asks[i].phase == AGREE_ACCEPT) {
+            check_proposal(&request.asks[i].proposal);
+        }
+    }
+    const Novakms__V1__VoteResponse *told =
+        novakms__v1__vote_response__unpack(allocator, bytes.len, bytes.ptr);
+    is_good = told != NULL && peer_vote_response_in(told, &check, arena, &response, &why);
+    for (size_t i = 0; is_good && i < response.handover.count; i++) {
+        check_proposal(&response.handover.proposals[i]);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (size == 0) {
         return 0;
@@ -88,7 +120,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena;
     arena_init(&arena, MEMORY_BYTES_MAX);
     ProtobufCAllocator allocator = { take, give_back, &arena };
-    if (data[0] % 3 == 0) {
+    if (data[0] >= 0x80) {
+        check_vote((struct span){ data + 1, size - 1 }, &allocator, &arena);
+    } else if (data[0] % 3 == 0) {
         const Novakms__V1__PullRequest *in =
             novakms__v1__pull_request__unpack(&allocator, size - 1, data + 1);
         if (in != NULL) {

@@ -1,13 +1,15 @@
 # The simulator: the pure rooms of a whole cluster in one process.
-set(sources chain.c check.c client.c disaster.c driver.c fault.c hostile.c net.c node.c peer.c
-  queue.c reading.c restore.c tally.c world.c)
+set(sources chain.c check.c client.c conditional.c disaster.c driver.c fault.c hostile.c linear.c net.c
+  node.c peer.c queue.c reading.c restore.c tally.c vote.c world.c)
 
 # Two pieces of later rooms that nodes' decisions need; they are as pure.
 add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/service/clock.c
   ${CMAKE_SOURCE_DIR}/src/recovery/choose.c)
 target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
   ${CMAKE_BINARY_DIR}/rooms/service ${CMAKE_BINARY_DIR}/rooms/recovery)
-target_link_libraries(sim_parts PUBLIC auth backup bootstrap replica store base PRIVATE nova_warnings)
+target_link_libraries(sim_parts PUBLIC agree auth backup bootstrap replica store base PRIVATE nova_warnings)
+# vote.c observes every commit of a conditional write.
+target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
 
 add_library(sim_main OBJECT main.c)
 target_link_libraries(sim_main PRIVATE sim_parts nova_warnings)

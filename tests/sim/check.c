@@ -602,6 +602,13 @@ bool check_converged(struct world *w, char why[static 200]) {
         if (!m->is_old && !has_agreed(w, m, why)) {
             return false;
         }
+        struct agree_stats votes;
+        agree_stats(m->agree, &votes);
+        if (votes.pending_count > 0 &&
+            replica_agreement(m->replica, m->store) == REPLICA_AGREEMENT_ON) {
+            (void)snprintf(why, 200, "n%u has pending proposals", m->idx);
+            return false;
+        }
         if (m != first && !is_same(w, first, m, why)) {
             return false;
         }

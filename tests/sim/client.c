@@ -19,7 +19,12 @@ void cell_key(unsigned cell, char key[static 8]) {
 }
 
 void write_bytes(const struct world *w, const struct write *write, uint8_t *out) {
-    size_t idx = (size_t)((write->origin != NULL ? write->origin : write) - w->writes);
+    const struct write *first = write->origin != NULL ? write->origin : write;
+    size_t idx = (size_t)(first - w->writes);
+    if (!store_stamp_is_none(&first->version)) {
+        linear_value(write->cell, (size_t)first->operation, out);
+        return;
+    }
     memset(out, 0, write->sealed_len);
     out[0] = write->cell;
     out[1] = (uint8_t)idx;
@@ -38,7 +43,7 @@ void client_init(struct world *w) {
     w->client_count = 2 + rng_below(&w->rng, 2);
     for (size_t i = 0; i < w->client_count; i++) {
         w->clients[i] =
-            (struct client){ .app_id = is_shared ? 1 : 1 + i % APP_COUNT,
+            (struct client){ .app_id = is_shared ? 1 : 1 + i % (APP_COUNT - 1),
                              .machine = (uint8_t)rng_below(&w->rng, (uint32_t)w->machine_count),
                              .write = -1 };
         again(w, &w->clients[i], 5000 + rng_below(&w->rng, 2000));

@@ -25,6 +25,7 @@ struct message *message_take(struct world *w) {
 }
 
 void message_give(struct world *w, struct message *message) {
+    vote_release(message->vote);
     message->next = w->free_messages;
     w->free_messages = message;
 }
@@ -48,6 +49,7 @@ struct message *message_copy(struct world *w, const struct message *from) {
     struct message *next = to->next;
     memcpy(to, from, offsetof(struct message, records));
     to->next = next;
+    vote_share(to->vote);
     memcpy(to->records, from->records, from->record_count * sizeof(from->records[0]));
     memcpy(to->bytes, from->bytes, from->record_count * sizeof(from->bytes[0]));
     move_known(&to->request.known, from, to);

@@ -23,9 +23,13 @@ struct replica_now node_now(struct world *w, const struct machine *m) {
                                  .random = (uint32_t)rng_u64(&w->rng) };
 }
 
-void node_new_writer(struct world *w, uint8_t writer[static STORE_WRITER_BYTES]) {
+static void new_writer(struct world *w, const struct machine *m,
+                       uint8_t writer[static STORE_WRITER_BYTES]) {
     rng_fill(&w->rng, writer, STORE_WRITER_BYTES);
     writer[0] |= 1;
+    if (!m->is_old && !m->is_previous) {
+        store_writer_tag(writer);
+    }
     w->boot_count++;
 }
 
@@ -53,7 +57,7 @@ static void open_store(struct world *w, struct machine *m) {
         cfg.writer_count_max = 3 + rng_below(&w->rng, 6);
     }
     rng_fill(&w->rng, cfg.hash_key, sizeof(cfg.hash_key));
-    node_new_writer(w, cfg.writer);
+    new_writer(w, m, cfg.writer);
     struct rc rc = store_init(&m->store, &cfg);
     ASSERT(rc.err == E_OK);
 }
@@ -121,6 +125,8 @@ void node_boot(struct world *w, struct machine *m) {
         w->old_percent < 100 && m->boot > 1 && (!m->is_old || rng_once_in(&w->rng, 2));
     m->is_old = !is_upgraded && rng_below(&w->rng, 100) < w->old_percent;
     m->is_old = m->is_old && !w->disaster.is_lost; /* It knows of no hold. */
+    m->is_previous =
+        !m->is_old && m->boot == 1 && rng_below(&w->rng, 100) < w->conditional.previous_percent;
     m->state_since_ms = w->now_ms;
     m->mono_base_ms = 2 * HEAD_STALL_MS + rng_below(&w->rng, 1000000);
     m->is_serving = false;
@@ -152,6 +158,7 @@ void node_boot(struct world *w, struct machine *m) {
     service_clock_init(&m->clock, SKEW_MS, node_mono_ms(w, m), wall_ms(w, m));
     open_store(w, m);
     open_replica(w, m);
+    vote_open(w, m);
     open_view(w, m);
     open_bootstrap(m);
     m->wake_at_ms = UINT64_MAX;
@@ -167,12 +174,14 @@ void node_crash(struct world *w, struct machine *m) {
     node_tally(w, m);
     check_losing(w, m);
     peer_drop_all(w, m);
+    conditional_crash(w, m);
     m->is_up = false;
     m->is_serving = false;
     m->was_in_service = false;
     m->secret = 0;
     m->last_wall_ms = wall_ms(w, m);
     store_close(&m->store);
+    agree_close(&m->agree);
     replica_close(&m->replica);
     auth_view_close(&m->view);
     disaster_note_crash(w);
@@ -181,7 +190,7 @@ void node_crash(struct world *w, struct machine *m) {
 void node_lose_state(struct world *w, struct machine *m,
                      uint8_t writer[static STORE_WRITER_BYTES]) {
     check_losing(w, m);
-    node_new_writer(w, writer);
+    new_writer(w, m, writer);
     note_writer(m, writer);
     m->state_since_ms = w->now_ms;
     m->was_away = false;
@@ -329,6 +338,7 @@ static void note_council(struct world *w, struct machine *m) {
     struct replica_now now = { .unix_ms = node_unix_ms(w, m) };
     replica_own_state(m->replica, m->store, &now, &state);
     const struct replica_council *c = &state.council;
+    linear_note_voters(w, m, c);
     if (c->number == m->council) {
         return;
     }
@@ -443,6 +453,7 @@ void node_wake(struct world *w, struct machine *m) {
     uint64_t pull_ms = FAR_MS;
     peer_pump(w, m, &pull_ms);
     node_judge(w, m);
+    vote_pump(w, m);
     if (m->is_draining && drain(w, m)) {
         return;
     }

@@ -132,8 +132,8 @@ void peer_pump(struct world *w, struct machine *m, uint64_t *next_ms) {
 
 /* ---- Answering ---- */
 
-static struct message *answer_to(struct world *w, const struct message *request,
-                                 enum message_kind kind) {
+struct message *peer_answer_to(struct world *w, const struct message *request,
+                               enum message_kind kind) {
     struct message *answer = message_take(w);
     answer->kind = kind;
     answer->from = request->to;
@@ -144,7 +144,8 @@ static struct message *answer_to(struct world *w, const struct message *request,
 }
 
 void peer_refuse(struct world *w, const struct message *request, bool is_starting) {
-    struct message *answer = answer_to(w, request, MESSAGE_REFUSAL);
+    struct message *answer = peer_answer_to(
+        w, request, request->kind == MESSAGE_VOTE ? MESSAGE_VOTE_ANSWER : MESSAGE_REFUSAL);
     answer->is_starting = is_starting;
     world_count(w, TALLY_PULL_REFUSED);
     net_send(w, answer);
@@ -182,7 +183,7 @@ static void tell_heard(const struct machine *m, struct message *page) {
 /* Takes request. True when it is to be asked again at the next change, and takes it back. */
 static bool serve(struct world *w, struct machine *m, struct message *request, bool is_again,
                   bool is_over) {
-    struct message *answer = answer_to(w, request, MESSAGE_PAGE);
+    struct message *answer = peer_answer_to(w, request, MESSAGE_PAGE);
     const struct replica_serve ask_for = { .wallet = &request->from_wallet,
                                            .request = &request->request,
                                            .is_again = is_again,
@@ -256,6 +257,7 @@ static void take_pull(struct world *w, struct machine *m, struct message *reques
         park(w, m, request);
     }
     client_check_acks(w, m);
+    conditional_poll(w, m);
     node_hurry(w, m);
 }
 
@@ -266,7 +268,7 @@ static void take_digest(struct world *w, struct machine *m, struct message *requ
         message_give(w, request);
         return;
     }
-    struct message *answer = answer_to(w, request, MESSAGE_DIGEST_ANSWER);
+    struct message *answer = peer_answer_to(w, request, MESSAGE_DIGEST_ANSWER);
     answer->state = state_of(w, m);
     message_give(w, request);
     struct rc rc = store_known_copy(m->store, answer->entries, KNOWN_COUNT_MAX, &answer->known);
@@ -523,10 +525,14 @@ static void take_refusal(struct world *w, struct machine *m, struct message *ans
 
 /* ---- Arrival ---- */
 
+static bool is_request(const struct message *message) {
+    return message->kind == MESSAGE_PULL || message->kind == MESSAGE_DIGEST ||
+           message->kind == MESSAGE_VOTE;
+}
+
 /* True when a request is not even looked at. */
 static bool turn_away(struct world *w, struct machine *m, struct message *message) {
-    bool is_request = message->kind == MESSAGE_PULL || message->kind == MESSAGE_DIGEST;
-    if (!is_request) {
+    if (!is_request(message)) {
         return false;
     }
     if (!wallet_equal(&message->to_wallet, &m->wallet) ||
@@ -542,7 +548,7 @@ static bool turn_away(struct world *w, struct machine *m, struct message *messag
 void peer_receive(struct world *w, struct message *message) {
     struct machine *m = &w->machines[message->to];
     if (!m->is_up) {
-        if (message->kind == MESSAGE_PULL || message->kind == MESSAGE_DIGEST) {
+        if (is_request(message)) {
             peer_refuse(w, message, false); /* Nobody listens there. */
         }
         message_give(w, message);
@@ -576,6 +582,12 @@ void peer_receive(struct world *w, struct message *message) {
         break;
     case MESSAGE_REFUSAL:
         take_refusal(w, m, message);
+        break;
+    case MESSAGE_VOTE:
+        vote_take_request(w, m, message);
+        break;
+    case MESSAGE_VOTE_ANSWER:
+        vote_take_response(w, m, message);
         break;
     }
 }

@@ -15,7 +15,10 @@ enum event_kind {
     EVENT_SERVE,      /* a: machine. Parked requests are asked again. */
     EVENT_PARKED_END, /* a: machine, b: serial number of a parked request. */
     EVENT_START,      /* a: machine. It boots. */
-    EVENT_STUMBLE,    /* a: machine, which has just booted. It crashes again. */
+    EVENT_STUMBLE,    /* a: machine, which has just booted or committed. It crashes. */
+    EVENT_VOTE_STEP,  /* a: machine. A timer of its agree module is due. */
+    EVENT_VOTE_OVER,  /* a: machine, b: ticket. The response has taken too long. */
+    EVENT_CONTENDER,  /* a: client of conditional writes. */
     EVENT_BLOCK,
     EVENT_FAULT,
     EVENT_CLIENT, /* a: client. */

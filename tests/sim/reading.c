@@ -38,6 +38,12 @@ void peer_deliver(struct world *w, struct machine *m, struct message *answer) {
                     (struct event){ .kind = EVENT_MESSAGE, .of = answer });
         return;
     }
+    if (!w->is_healed && answer->record_count > 0 && !w->links[answer->from][answer->to].is_cut &&
+        rng_below(&w->rng, 100) < w->conditional.late_page_percent) {
+        world_after(w, rng_below(&w->rng, CALL_MS / 4),
+                    (struct event){ .kind = EVENT_MESSAGE, .of = answer });
+        return;
+    }
     net_send(w, answer);
 }
 

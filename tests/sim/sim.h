@@ -6,6 +6,7 @@
 
 #include "auth/view.h"
 #include "bootstrap/bootstrap.h"
+#include "conditional.h"
 #include "queue.h"
 #include "replica/replica.h"
 #include "service/clock.h"
@@ -15,7 +16,7 @@
 /* ---- Sizes ---- */
 
 #define MACHINE_COUNT_MAX 9
-#define APP_COUNT 3
+#define APP_COUNT 4 /* The last one makes conditional writes. */
 #define KEY_COUNT 5
 #define CELL_COUNT (APP_COUNT * KEY_COUNT)
 #define WRITE_COUNT_MAX 400    /* Of clients. */
@@ -32,7 +33,6 @@
 #define CALL_COUNT_MAX 48
 #define PARKED_COUNT_MAX 48
 #define PIN_COUNT_MAX 48
-#define SECRET_COUNT_MAX 32
 #define KMS_APP_ID 7
 
 /* ---- Spans, in simulated milliseconds ---- */
@@ -80,6 +80,8 @@ struct write {
     uint32_t resets_before;     /* durability_resets when it was acknowledged. */
     uint32_t held_once;         /* Machines that crashed or dropped their state with it. */
     const struct write *origin; /* What a backup has brought back with this one; or NULL. */
+    struct store_stamp version; /* Of a conditional write; else none. */
+    int operation;              /* Of a conditional put. */
 };
 
 /* ---- Chain ---- */
@@ -142,6 +144,8 @@ enum message_kind {
     MESSAGE_DIGEST,
     MESSAGE_DIGEST_ANSWER,
     MESSAGE_REFUSAL, /* Of either. */
+    MESSAGE_VOTE,
+    MESSAGE_VOTE_ANSWER,
 };
 
 /* A deep copy of what a call carries. Pointers inside point into it. */
@@ -157,6 +161,7 @@ struct message {
     bool is_held;            /* By a peer that hangs. */
     bool is_starting;        /* REFUSAL: the responder is not in service. */
     struct message *origin;  /* PAGE, until its records are read: the request. */
+    struct vote *vote;       /* VOTE and VOTE_ANSWER. */
     size_t read_bytes;       /* Of the records read, as the log counts them. */
     uint64_t seen_last;      /* The log's end and the floor after the last section. */
     uint64_t seen_rise_count;
@@ -241,6 +246,7 @@ struct machine {
     bool is_clock_bad; /* Booted so: nothing but a restart mends it. */
     bool is_small;     /* The same of one with little memory. */
     bool is_old;       /* Of the first release: it knows of no council. */
+    bool is_previous;  /* Of the release with councils and without conditional writes. */
     uint64_t hung_until_ms;
     enum chain_fault chain_fault;
     uint64_t chain_fault_until_ms;
@@ -267,6 +273,8 @@ struct machine {
     uint64_t drain_until_ms;
     struct store *store;
     struct replica *replica;
+    struct agree *agree;
+    uint64_t vote_at_ms; /* When agree is stepped next. */
     struct bootstrap bootstrap;
     struct auth_view *view;
     struct service_clock clock;
@@ -372,7 +380,7 @@ struct world {
     size_t machine_count;
     struct client clients[CLIENT_COUNT_MAX];
     size_t client_count;
-    struct write writes[WRITE_COUNT_MAX + RESTORED_COUNT_MAX];
+    struct write writes[WRITE_COUNT_MAX + COMMIT_COUNT_MAX + RESTORED_COUNT_MAX];
     size_t write_count;
     struct message *free_messages;
     size_t message_count;
@@ -394,6 +402,7 @@ struct world {
     /* The greatest stamp of each cell that any node has collected, by master secret. */
     struct store_stamp collected[SECRET_COUNT_MAX][CELL_COUNT];
     struct disaster disaster;
+    struct conditional conditional;
     struct tallies tallies;
 };
 
@@ -458,7 +467,6 @@ void node_wake(struct world *w, struct machine *m);
 /* Makes it do what is due, now. */
 void node_hurry(struct world *w, struct machine *m);
 void node_judge(struct world *w, struct machine *m);
-void node_new_writer(struct world *w, uint8_t writer[static STORE_WRITER_BYTES]);
 /* Its store is about to be emptied; gives the writer that it goes on as. */
 void node_lose_state(struct world *w, struct machine *m, uint8_t writer[static STORE_WRITER_BYTES]);
 /* Something changed here that others wait for. */
@@ -486,6 +494,9 @@ void peer_receive(struct world *w, struct message *message);
 void peer_call_over(struct world *w, struct machine *m, uint32_t ticket);
 void peer_serve_parked(struct world *w, struct machine *m);
 void peer_parked_end(struct world *w, struct machine *m, uint32_t serial);
+/* Returns an empty response to the request. */
+struct message *peer_answer_to(struct world *w, const struct message *request,
+                               enum message_kind kind);
 /* The request that message is will not be looked at further; the answer says so. */
 void peer_refuse(struct world *w, const struct message *request, bool is_starting);
 void peer_merge(struct world *w, struct machine *m, uint32_t ticket);

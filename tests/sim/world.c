@@ -144,6 +144,15 @@ static void happen_in(struct world *w, struct machine *m, const struct event *ev
     case EVENT_STUMBLE:
         fault_stumble(w, m);
         break;
+    case EVENT_VOTE_STEP:
+        if (m->vote_at_ms == w->now_ms) {
+            vote_pump(w, m);
+        }
+        break;
+    case EVENT_VOTE_OVER:
+        vote_time_out(w, m, event->b);
+        break;
+    case EVENT_CONTENDER:
     case EVENT_MESSAGE:
     case EVENT_START:
     case EVENT_BLOCK:
@@ -187,6 +196,11 @@ static void happen(struct world *w, const struct event *event) {
     case EVENT_DISASTER:
         disaster_step(w);
         break;
+    case EVENT_CONTENDER:
+        conditional_step(w, &w->conditional.contenders[event->a]);
+        break;
+    case EVENT_VOTE_STEP:
+    case EVENT_VOTE_OVER:
     case EVENT_STUMBLE:
     case EVENT_WAKE:
     case EVENT_TASK:
@@ -255,6 +269,7 @@ void world_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     fault_init(w);
     chain_begin(w);
     client_init(w);
+    conditional_init(w);
     uint64_t hash = seed;
     struct event event;
     while (!w->is_over && queue_take(&w->queue, &event)) {

@@ -13,7 +13,8 @@ static struct pull pull;
 static struct how {
     uint32_t leave_ms; /* As nodes are configured, as the next. */
     uint32_t silent_keep_ms;
-    unsigned old; /* Those that are of the first release, which knows no council. */
+    unsigned old;    /* Those that are of the first release, which knows no council. */
+    unsigned tagged; /* The nodes that support conditional writes. */
 } how;
 
 static inline void boot(size_t idx, uint8_t writer, bool is_new) {
@@ -23,6 +24,11 @@ static inline void boot(size_t idx, uint8_t writer, bool is_new) {
     cfg.leave_ms = how.leave_ms;
     cfg.silent_keep_ms = how.silent_keep_ms;
     node_boot(n, (uint8_t)idx, writer);
+    if ((how.tagged >> idx & 1) != 0) {
+        uint8_t tagged[STORE_WRITER_BYTES] = { writer };
+        store_writer_tag(tagged);
+        store_reset(n->store, tagged);
+    }
     replica_close(&n->replica);
     assert_ok(replica_init(&n->replica, &cfg));
     replica_set_secret(n->replica, fixture_hash, is_new);

@@ -59,6 +59,9 @@ void rpc_call_set_executed(struct rpc_call *call, const struct rpc_error_details
     call->is_executed = true;
     call->done = *details;
 }
+void rpc_call_clear_executed(struct rpc_call *call) {
+    call->is_executed = false;
+}
 bool rpc_call_recheck(struct rpc_call *call) {
     call->recheck_count++;
     if (call->is_refused) {

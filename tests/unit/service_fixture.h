@@ -2,6 +2,7 @@
 /* One worker of the service over a real store, on a clock that the test sets. */
 #pragma once
 
+#include "agree_fixture.h"
 #include "service/kms_methods.h"
 #include "test.h"
 
@@ -97,6 +98,7 @@ static inline void fixture_open_replica(struct fixture *f) {
     };
     assert_ok(replica_init(&f->replica, &cfg));
     f->shared.replica = f->replica;
+    f->shared.agree = agree_fixture_open(FIXTURE_SKEW_MS);
     f->shared.is_stopping = &f->is_stopping;
     service_readiness_init(&f->readiness);
     (void)service_readiness_set(&f->readiness, SERVICE_GATE_STARTING, NULL);
@@ -163,6 +165,7 @@ static inline void fixture_close(struct fixture *f) {
     arena_close(&f->arena);
     keys_apps_close(&f->worker.keys);
     keys_apps_close(&f->worker.keys);
+    agree_close(&f->shared.agree);
     replica_close(&f->replica);
     service_readiness_close(&f->readiness);
     service_kv_close(&f->shared.kv);

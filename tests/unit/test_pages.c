@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "agree_fixture.h"
 #include "http/http.h"
 #include "http/metrics.h"
 #include "http/pages.h"
@@ -104,6 +105,7 @@ static void open_replica(struct site *site) {
     assert_ok(replica_set_members(site->replica, &self, &other, 1, &now));
     site->shared = (struct service_shared){ .kv = site->kv,
                                             .replica = site->replica,
+                                            .agree = agree_fixture_open(5000),
                                             .clock = &site->clock,
                                             .durability_stats = &site->durability_stats };
     service_durability_count(&site->durability_stats, 2, true);
@@ -182,6 +184,7 @@ static void close_site(struct site *site) {
     recovery_close(&site->recovery);
     service_status_close(&site->status);
     service_status_close(&site->status);
+    agree_close(&site->shared.agree);
     replica_close(&site->replica);
     service_kv_close(&site->kv);
     service_readiness_close(&site->readiness);

@@ -547,6 +547,231 @@ void   novakms__v1__fetch_master_secret_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__fetch_master_secret_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__proposal__init
+                     (Novakms__V1__Proposal         *message)
+{
+  static const Novakms__V1__Proposal init_value = NOVAKMS__V1__PROPOSAL__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__proposal__get_packed_size
+                     (const Novakms__V1__Proposal *message)
+{
+  assert(message->base.descriptor == &novakms__v1__proposal__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__proposal__pack
+                     (const Novakms__V1__Proposal *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__proposal__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__proposal__pack_to_buffer
+                     (const Novakms__V1__Proposal *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__proposal__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__Proposal *
+       novakms__v1__proposal__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__Proposal *)
+     protobuf_c_message_unpack (&novakms__v1__proposal__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__proposal__free_unpacked
+                     (Novakms__V1__Proposal *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__proposal__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__ask__init
+                     (Novakms__V1__Ask         *message)
+{
+  static const Novakms__V1__Ask init_value = NOVAKMS__V1__ASK__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__ask__get_packed_size
+                     (const Novakms__V1__Ask *message)
+{
+  assert(message->base.descriptor == &novakms__v1__ask__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__ask__pack
+                     (const Novakms__V1__Ask *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__ask__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__ask__pack_to_buffer
+                     (const Novakms__V1__Ask *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__ask__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__Ask *
+       novakms__v1__ask__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__Ask *)
+     protobuf_c_message_unpack (&novakms__v1__ask__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__ask__free_unpacked
+                     (Novakms__V1__Ask *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__ask__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__answer__init
+                     (Novakms__V1__Answer         *message)
+{
+  static const Novakms__V1__Answer init_value = NOVAKMS__V1__ANSWER__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__answer__get_packed_size
+                     (const Novakms__V1__Answer *message)
+{
+  assert(message->base.descriptor == &novakms__v1__answer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__answer__pack
+                     (const Novakms__V1__Answer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__answer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__answer__pack_to_buffer
+                     (const Novakms__V1__Answer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__answer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__Answer *
+       novakms__v1__answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__Answer *)
+     protobuf_c_message_unpack (&novakms__v1__answer__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__answer__free_unpacked
+                     (Novakms__V1__Answer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__answer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__vote_request__init
+                     (Novakms__V1__VoteRequest         *message)
+{
+  static const Novakms__V1__VoteRequest init_value = NOVAKMS__V1__VOTE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__vote_request__get_packed_size
+                     (const Novakms__V1__VoteRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__vote_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__vote_request__pack
+                     (const Novakms__V1__VoteRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__vote_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__vote_request__pack_to_buffer
+                     (const Novakms__V1__VoteRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__vote_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__VoteRequest *
+       novakms__v1__vote_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__VoteRequest *)
+     protobuf_c_message_unpack (&novakms__v1__vote_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__vote_request__free_unpacked
+                     (Novakms__V1__VoteRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__vote_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__vote_response__init
+                     (Novakms__V1__VoteResponse         *message)
+{
+  static const Novakms__V1__VoteResponse init_value = NOVAKMS__V1__VOTE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__vote_response__get_packed_size
+                     (const Novakms__V1__VoteResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__vote_response__pack
+                     (const Novakms__V1__VoteResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__vote_response__pack_to_buffer
+                     (const Novakms__V1__VoteResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__VoteResponse *
+       novakms__v1__vote_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__VoteResponse *)
+     protobuf_c_message_unpack (&novakms__v1__vote_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__vote_response__free_unpacked
+                     (Novakms__V1__VoteResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[10] =
 {
   {
@@ -1640,16 +1865,554 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_response__desc
   (ProtobufCMessageInit) novakms__v1__fetch_master_secret_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__peer_service__method_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__proposal__field_descriptors[7] =
+{
+  {
+    "app_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, app_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ballot",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, ballot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sealed",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, sealed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, version),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "parent_hlc",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, parent_hlc),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expires_unix_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Proposal, expires_unix_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__proposal__field_indices_by_name[] = {
+  0,   /* field[0] = app_id */
+  2,   /* field[2] = ballot */
+  6,   /* field[6] = expires_unix_ms */
+  1,   /* field[1] = key */
+  5,   /* field[5] = parent_hlc */
+  3,   /* field[3] = sealed */
+  4,   /* field[4] = version */
+};
+static const ProtobufCIntRange novakms__v1__proposal__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor novakms__v1__proposal__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.Proposal",
+  "Proposal",
+  "Novakms__V1__Proposal",
+  "novakms.v1",
+  sizeof(Novakms__V1__Proposal),
+  7,
+  novakms__v1__proposal__field_descriptors,
+  novakms__v1__proposal__field_indices_by_name,
+  1,  novakms__v1__proposal__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__proposal__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue novakms__v1__ask__phase__enum_values_by_number[3] =
+{
+  { "READ", "NOVAKMS__V1__ASK__PHASE__READ", 0 },
+  { "PREPARE", "NOVAKMS__V1__ASK__PHASE__PREPARE", 1 },
+  { "ACCEPT", "NOVAKMS__V1__ASK__PHASE__ACCEPT", 2 },
+};
+static const ProtobufCIntRange novakms__v1__ask__phase__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex novakms__v1__ask__phase__enum_values_by_name[3] =
+{
+  { "ACCEPT", 2 },
+  { "PREPARE", 1 },
+  { "READ", 0 },
+};
+const ProtobufCEnumDescriptor novakms__v1__ask__phase__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "novakms.v1.Ask.Phase",
+  "Phase",
+  "Novakms__V1__Ask__Phase",
+  "novakms.v1",
+  3,
+  novakms__v1__ask__phase__enum_values_by_number,
+  3,
+  novakms__v1__ask__phase__enum_values_by_name,
+  1,
+  novakms__v1__ask__phase__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__ask__field_descriptors[4] =
+{
+  {
+    "phase",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Ask, phase),
+    &novakms__v1__ask__phase__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "proposal",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Ask, proposal),
+    &novakms__v1__proposal__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "known",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Ask, known),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt_hlc",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Ask, attempt_hlc),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__ask__field_indices_by_name[] = {
+  3,   /* field[3] = attempt_hlc */
+  2,   /* field[2] = known */
+  0,   /* field[0] = phase */
+  1,   /* field[1] = proposal */
+};
+static const ProtobufCIntRange novakms__v1__ask__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__ask__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.Ask",
+  "Ask",
+  "Novakms__V1__Ask",
+  "novakms.v1",
+  sizeof(Novakms__V1__Ask),
+  4,
+  novakms__v1__ask__field_descriptors,
+  novakms__v1__ask__field_indices_by_name,
+  1,  novakms__v1__ask__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__ask__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue novakms__v1__answer__fate__enum_values_by_number[3] =
+{
+  { "FORGOTTEN", "NOVAKMS__V1__ANSWER__FATE__FORGOTTEN", 0 },
+  { "NO_CHILD", "NOVAKMS__V1__ANSWER__FATE__NO_CHILD", 1 },
+  { "HAS_CHILD", "NOVAKMS__V1__ANSWER__FATE__HAS_CHILD", 2 },
+};
+static const ProtobufCIntRange novakms__v1__answer__fate__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex novakms__v1__answer__fate__enum_values_by_name[3] =
+{
+  { "FORGOTTEN", 0 },
+  { "HAS_CHILD", 2 },
+  { "NO_CHILD", 1 },
+};
+const ProtobufCEnumDescriptor novakms__v1__answer__fate__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "novakms.v1.Answer.Fate",
+  "Fate",
+  "Novakms__V1__Answer__Fate",
+  "novakms.v1",
+  3,
+  novakms__v1__answer__fate__enum_values_by_number,
+  3,
+  novakms__v1__answer__fate__enum_values_by_name,
+  1,
+  novakms__v1__answer__fate__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__answer__field_descriptors[7] =
+{
+  {
+    "granted",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, granted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outranked_by",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, outranked_by),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, record),
+    &novakms__v1__stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "live",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, live),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "collected",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, collected),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fate",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, fate),
+    &novakms__v1__answer__fate__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pending",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Answer, pending),
+    &novakms__v1__proposal__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__answer__field_indices_by_name[] = {
+  4,   /* field[4] = collected */
+  5,   /* field[5] = fate */
+  0,   /* field[0] = granted */
+  3,   /* field[3] = live */
+  1,   /* field[1] = outranked_by */
+  6,   /* field[6] = pending */
+  2,   /* field[2] = record */
+};
+static const ProtobufCIntRange novakms__v1__answer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor novakms__v1__answer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.Answer",
+  "Answer",
+  "Novakms__V1__Answer",
+  "novakms.v1",
+  sizeof(Novakms__V1__Answer),
+  7,
+  novakms__v1__answer__field_descriptors,
+  novakms__v1__answer__field_indices_by_name,
+  1,  novakms__v1__answer__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__answer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__vote_request__field_descriptors[3] =
+{
+  {
+    "state",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoteRequest, state),
+    &novakms__v1__peer_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "asks",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__VoteRequest, n_asks),
+    offsetof(Novakms__V1__VoteRequest, asks),
+    &novakms__v1__ask__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "handover_after",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoteRequest, handover_after),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__vote_request__field_indices_by_name[] = {
+  1,   /* field[1] = asks */
+  2,   /* field[2] = handover_after */
+  0,   /* field[0] = state */
+};
+static const ProtobufCIntRange novakms__v1__vote_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__vote_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.VoteRequest",
+  "VoteRequest",
+  "Novakms__V1__VoteRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__VoteRequest),
+  3,
+  novakms__v1__vote_request__field_descriptors,
+  novakms__v1__vote_request__field_indices_by_name,
+  1,  novakms__v1__vote_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__vote_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__vote_response__field_descriptors[6] =
+{
+  {
+    "state",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoteResponse, state),
+    &novakms__v1__peer_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "served",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoteResponse, served),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "answers",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__VoteResponse, n_answers),
+    offsetof(Novakms__V1__VoteResponse, answers),
+    &novakms__v1__answer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "handover_promised",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoteResponse, handover_promised),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "handover_proposals",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__VoteResponse, n_handover_proposals),
+    offsetof(Novakms__V1__VoteResponse, handover_proposals),
+    &novakms__v1__proposal__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "handover_next",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__VoteResponse, handover_next),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__vote_response__field_indices_by_name[] = {
+  2,   /* field[2] = answers */
+  5,   /* field[5] = handover_next */
+  3,   /* field[3] = handover_promised */
+  4,   /* field[4] = handover_proposals */
+  1,   /* field[1] = served */
+  0,   /* field[0] = state */
+};
+static const ProtobufCIntRange novakms__v1__vote_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor novakms__v1__vote_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.VoteResponse",
+  "VoteResponse",
+  "Novakms__V1__VoteResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__VoteResponse),
+  6,
+  novakms__v1__vote_response__field_descriptors,
+  novakms__v1__vote_response__field_indices_by_name,
+  1,  novakms__v1__vote_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__vote_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor novakms__v1__peer_service__method_descriptors[4] =
 {
   { "Pull", &novakms__v1__pull_request__descriptor, &novakms__v1__pull_response__descriptor },
   { "GetDigest", &novakms__v1__get_digest_request__descriptor, &novakms__v1__get_digest_response__descriptor },
   { "FetchMasterSecret", &novakms__v1__fetch_master_secret_request__descriptor, &novakms__v1__fetch_master_secret_response__descriptor },
+  { "Vote", &novakms__v1__vote_request__descriptor, &novakms__v1__vote_response__descriptor },
 };
 const unsigned novakms__v1__peer_service__method_indices_by_name[] = {
   2,        /* FetchMasterSecret */
   1,        /* GetDigest */
-  0         /* Pull */
+  0,        /* Pull */
+  3         /* Vote */
 };
 const ProtobufCServiceDescriptor novakms__v1__peer_service__descriptor =
 {
@@ -1658,7 +2421,7 @@ const ProtobufCServiceDescriptor novakms__v1__peer_service__descriptor =
   "PeerService",
   "Novakms__V1__PeerService",
   "novakms.v1",
-  3,
+  4,
   novakms__v1__peer_service__method_descriptors,
   novakms__v1__peer_service__method_indices_by_name
 };
@@ -1685,6 +2448,14 @@ void novakms__v1__peer_service__fetch_master_secret(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__peer_service__descriptor);
   service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__peer_service__vote(ProtobufCService *service,
+                                     const Novakms__V1__VoteRequest *input,
+                                     Novakms__V1__VoteResponse_Closure closure,
+                                     void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__peer_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__peer_service__init (Novakms__V1__PeerService_Service *service,
                                       Novakms__V1__PeerService_ServiceDestroy destroy)

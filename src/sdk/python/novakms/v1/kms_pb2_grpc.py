@@ -153,7 +153,8 @@ class KmsServiceServicer(object):
         write was not made and never will be.
         UNKNOWN, DEADLINE_EXCEEDED
         the write may have been made, or may still take effect. With details.stamp it
-        was made. Retry only with or_same and a value that is unique to the caller.
+        is decided, but not on a majority yet. Retry only with or_same and a value that
+        is unique to the caller.
         UNIMPLEMENTED        the node is of an older release. The write was not made.
 
         Stores a value if the condition holds. A majority has the value before the call returns.

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What an operation does next: which round it starts, and what it concludes from the answers.
+ *
+ * An operation reports a record, or builds on it, only when a majority of the voters has that record in
+ * its store. A write therefore takes effect when its record reaches a majority, and a read can ignore
+ * pending proposals. A write cannot: it first completes the highest one, as Paxos requires. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "agree/internal.h"
+
+static bool is_same(const struct store_stamp *x, const struct store_stamp *y) {
+    return store_stamp_compare(x, y) == 0;
+}
+
+static bool should_write(const struct agree_call *call, const struct store_record *record) {
+    const struct store_stamp version = store_record_version(record);
+    bool is_live = record->state == STORE_LIVE;
+    if (call->kind == AGREE_GET) {
+        return false;
+    }
+    if (call->condition == AGREE_IF_VERSION) {
+        return is_live && is_same(&version, &call->version);
+    }
+    return call->condition == AGREE_ALWAYS || !is_live;
+}
+
+/* Clocks differ, so an expiry is decided like a delete before it is reported. That does not apply to a
+ * plain value: the tombstone could overwrite a concurrent plain write. */
+static bool should_expire(const struct store_record *record) {
+    return record->state == STORE_EXPIRED && store_writer_is_ballot(record->stamp.writer);
+}
+
+/* An operation that will probably not write starts with a Read, which displaces no other proposer. */
+static bool begin(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+    const struct store_record record = key_record(env, op->call.app_id, op->call.key);
+    struct slot *slot = slot_of(a, op->hash);
+    if (!op->is_cleanup && !has_attempt(op) && !should_write(&op->call, &record) &&
+        !should_expire(&record)) {
+        round_begin(a, env, op, AGREE_READ);
+        return true;
+    }
+    if (slot->owner != NULL && slot->owner != op) {
+        return false;
+    }
+    slot->owner = op;
+    round_begin(a, env, op, AGREE_PREPARE);
+    return true;
+}
+
+static void report_found(struct agree *a, struct agree_op *op, const struct store_record *record) {
+    op->result = (struct agree_result){ .stamp = record->stamp };
+    if (record->state == STORE_LIVE) {
+        op->value = malloc(record->sealed.len);
+        if (op->value == NULL) {
+            op_fail(a, op, "the node is out of memory");
+            return;
+        }
+        memcpy(op->value, record->sealed.ptr, record->sealed.len);
+        op->result.has_value = true;
+        op->result.sealed = (struct span){ op->value, record->sealed.len };
+        op->result.version = store_record_version(record);
+        op->result.expires_unix_ms = record->expires_unix_ms;
+    }
+    op_complete(a, op, AGREE_FOUND);
+}
+
+static void report_written(struct agree *a, struct agree_op *op, const struct store_stamp *stamp,
+                           bool is_durable) {
+    op->result = (struct agree_result){ .has_value = op->attempt.had_value,
+                                        .is_durable = is_durable,
+                                        .version = op->attempt.proposal.version,
+                                        .stamp = *stamp,
+                                        .expires_unix_ms = op->attempt.proposal.expires_unix_ms };
+    op_complete(a, op, AGREE_WRITTEN);
+}
+
+/* Returns a delete that follows the record. Its version is the open ballot. */
+static struct agree_proposal successor_of(const struct agree_env *env, const struct agree_op *op,
+                                          const struct store_record *record) {
+    return (struct agree_proposal){ .app_id = op->call.app_id,
+                                    .key = op->call.key,
+                                    .version =
+                                        store_ballot_stamp(store_writer(env->store), op->ballot),
+                                    .parent_hlc = store_record_version(record).hlc };
+}
+
+static void propose_own(struct agree *a, const struct agree_env *env, struct agree_op *op,
+                        const struct store_record *record) {
+    const struct agree_call *call = &op->call;
+    struct agree_proposal p = successor_of(env, op, record);
+    p.sealed = call->sealed;
+    p.expires_unix_ms = call->ttl_ms == 0 ? 0 : env->now.unix_ms + call->ttl_ms;
+    bool had_value = record->state == STORE_LIVE;
+    const struct store_write write = { .app_id = call->app_id,
+                                       .key = call->key,
+                                       .sealed = call->sealed,
+                                       .ttl_ms = call->ttl_ms,
+                                       .now_unix_ms = env->now.unix_ms };
+    struct store_written admitted;
+    if (store_admit(env->store, &write, &admitted).err != E_OK) {
+        op->result = (struct agree_result){ .refusal = admitted.refusal };
+        op_complete(a, op, AGREE_REFUSED);
+    } else if (!pending_has_room(a, env, &p)) {
+        round_retry(a, env, op);
+    } else {
+        op->attempt = (struct attempt){ p, a->voters.epoch, had_value };
+        round_propose(a, env, op, &p);
+    }
+}
+
+/* An earlier Accept of this operation did not report a majority, but another node may have completed it.
+ * Returns true if the attempt has provably lost, so that the operation starts afresh. */
+static bool resolve_attempt(struct agree *a, const struct agree_env *env, struct agree_op *op,
+                            const struct store_record *record) {
+    const struct attempt *attempt = &op->attempt;
+    const struct store_stamp version = store_record_version(record);
+    if (is_same(&version, &attempt->proposal.version) || op->round.has_child) {
+        report_written(a, op, &record->stamp, true);
+        return false;
+    }
+    /* With no record the key is unchanged, unless this very version may have been collected. */
+    bool may_be_collected = !store_is_after_collected(env->store, &attempt->proposal.version);
+    if (version.hlc == attempt->proposal.parent_hlc && !may_be_collected) {
+        round_propose(a, env, op, &attempt->proposal);
+        return false;
+    }
+    /* Had the attempt won, a majority of this voter set would have accepted its successor. */
+    if (store_writer_is_ballot(record->stamp.writer) && attempt->epoch == a->voters.epoch &&
+        record->stamp.hlc > attempt->proposal.version.hlc &&
+        op->round.no_child_count >= round_majority(a)) {
+        op->attempt = (struct attempt){ 0 };
+        return true;
+    }
+    op_fail(a, op, "the key changed while the write was in doubt");
+    return false;
+}
+
+/* A majority has the record, and none of it has reported a later state. */
+static void conclude(struct agree *a, const struct agree_env *env, struct agree_op *op,
+                     const struct store_record *record) {
+    if (has_attempt(op) && !resolve_attempt(a, env, op, record)) {
+        return;
+    }
+    bool writes = should_write(&op->call, record);
+    if (!writes && !should_expire(record)) {
+        report_found(a, op, record);
+    } else if (op->round.ask.phase == AGREE_READ) {
+        round_end(a, env, op, 0);
+    } else if (writes) {
+        propose_own(a, env, op, record);
+    } else {
+        const struct agree_proposal tombstone = successor_of(env, op, record);
+        round_propose(a, env, op, &tombstone);
+    }
+}
+
+/* A majority has answered a Read or a Prepare. Returns false if the operation has to wait. */
+static bool evaluate(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+    struct round *round = &op->round;
+    /* Paxos phase 2a: the highest proposal may be decided, so this ballot must carry it on. */
+    if (op->found != NULL && op->found->proposal.ballot > round->top.hlc &&
+        !proposal_is_obsolete(env, &op->found->proposal)) {
+        round_propose(a, env, op, &op->found->proposal);
+        return true;
+    }
+    if (op->is_cleanup) {
+        op_complete(a, op, AGREE_FOUND);
+        return true;
+    }
+    const struct store_record record = key_record(env, op->call.app_id, op->call.key);
+    if (round->top_count >= round_majority(a) && is_same(&record.stamp, &round->top)) {
+        conclude(a, env, op, &record);
+        return true;
+    }
+    /* The record is still spreading. Wait briefly for the other answers or a pull, then ask again. */
+    if (!round->is_in_grace) {
+        round->is_in_grace = true;
+        op->due_at_ms = min_u64(op->due_at_ms, env->now.mono_ms + round_backoff_ms(env, op));
+    }
+    return false;
+}
+
+static bool advance_round(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+    const struct round *round = &op->round;
+    uint32_t majority = round_majority(a);
+    bool has_majority = round->granted_count >= majority;
+    if (has_majority && round->ask.phase == AGREE_ACCEPT) {
+        op->state = OP_DECIDED;
+        return true;
+    }
+    if (round->is_void || round->refused_count > a->voters.count - majority ||
+        env->now.mono_ms >= op->ballot_ends_at_ms) {
+        round_retry(a, env, op);
+        return true;
+    }
+    if (has_majority && evaluate(a, env, op)) {
+        return true;
+    }
+    if (env->now.mono_ms < op->due_at_ms) {
+        return false;
+    }
+    round_end(a, env, op, 0); /* The grace period was its backoff. */
+    op->retry_count++;
+    a->stats.retry_count++;
+    return true;
+}
+
+bool op_advance(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+    if (op->state == OP_DONE || op->state == OP_DECIDED) {
+        return false;
+    }
+    if (a->agreement != REPLICA_AGREEMENT_ON) {
+        op_fail(a, op, replica_agreement_reason(a->agreement));
+        return true;
+    }
+    if (!has_attempt(op) && env->now.mono_ms >= op->call.give_up_at_ms) {
+        agree_give_up(a, op);
+        return true;
+    }
+    if (op->state == OP_ASKING) {
+        return advance_round(a, env, op);
+    }
+    return env->now.mono_ms >= op->due_at_ms && begin(a, env, op);
+}
+
+/* The record's stamp is the ballot, so records are ordered like decisions. A ballot may be ahead of the
+ * expiry; the value then lives for another millisecond, and never expires early. */
+static struct store_remote record_for(const struct agree_env *env, const struct agree_proposal *p) {
+    struct store_remote r = { .app_id = p->app_id,
+                              .key = p->key,
+                              .sealed = p->sealed,
+                              .stamp = store_ballot_stamp(store_writer(env->store), p->ballot),
+                              .tombstone = p->sealed.len == 0 };
+    if (!is_same(&p->version, &r.stamp)) {
+        r.replaced = p->version;
+    }
+    if (!r.tombstone && p->expires_unix_ms != 0) {
+        uint64_t stamp_unix_ms = store_stamp_unix_ms(&r.stamp);
+        uint64_t ttl_ms = max_u64(p->expires_unix_ms, stamp_unix_ms + 1) - stamp_unix_ms;
+        r.ttl_ms = min_u64(ttl_ms, STORE_TTL_MS_MAX);
+    }
+    return r;
+}
+
+/* If the commit fails, the proposal stays pending on the voters, and a later ballot completes it. */
+static void commit(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+    const struct agree_proposal *p = &op->round.ask.proposal;
+    const struct store_remote record = record_for(env, p);
+    /* Peers assume that this node issues no stamp that is older than the clock skew. */
+    bool is_late = env->now.mono_ms >= op->ballot_ends_at_ms + a->cfg.ballot_ms;
+    if (is_late || store_commit(env->store, &record, env->now.unix_ms).err != E_OK) {
+        round_retry(a, env, op);
+        return;
+    }
+    a->has_changed = true;
+    a->stats.finished_count += store_stamp_is_none(&record.replaced) ? 0 : 1;
+    if (is_same(&p->version, &op->attempt.proposal.version)) {
+        report_written(a, op, &record.stamp, false);
+    } else if (op->is_cleanup) {
+        op_complete(a, op, AGREE_FOUND);
+    } else {
+        round_end(a, env, op, 0);
+    }
+}
+
+/* In ballot order: the version vector covers all earlier ballots of this node with each commit, and peers
+ * never fetch a record that their vector covers. */
+bool op_commit_decided(struct agree *a, const struct agree_env *env) {
+    bool has_any = false;
+    while (a->ballots != NULL && a->ballots->state == OP_DECIDED) {
+        commit(a, env, a->ballots);
+        has_any = true;
+    }
+    return has_any;
+}

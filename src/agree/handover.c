@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Moves the voters' state to the next voter set. Before a node votes in a new set, it imports the promises
+ * and pending proposals of a read quorum of the previous set. Each of those nodes has already stopped
+ * voting in the previous set, so that set can decide nothing that the new one does not know. */
+#include "agree/internal.h"
+
+/* A promise is at most twice the skew ahead of its voter's clock, which may be ahead of this one. */
+#define PROMISE_SKEWS_MAX 3u
+
+RC handover_read(const struct agree *a, uint64_t after, struct arena *arena,
+                 struct agree_handover *out) {
+    *out = (struct agree_handover){ .promised = a->promised_top };
+    out->proposals = arena_take(arena, a->cfg.batch_count_max * sizeof(*out->proposals));
+    ENSURE(out->proposals != NULL, NOMEM);
+    size_t bytes = 0;
+    uint64_t last = after;
+    for (const struct pending *at = a->pendings; at != NULL; at = at->next) {
+        if (at->sequence <= after) {
+            continue;
+        }
+        bytes += proposal_bytes(&at->proposal);
+        if (out->count == a->cfg.batch_count_max ||
+            (out->count > 0 && bytes > AGREE_BATCH_BYTES_MAX)) {
+            out->next = last;
+            break;
+        }
+        out->proposals[out->count] = at->proposal;
+        TRY(proposal_move(&out->proposals[out->count], arena));
+        out->count++;
+        last = at->sequence;
+    }
+    return OK;
+}
+
+RC handover_import(struct agree *a, const struct agree_env *env, uint32_t seat_idx,
+                   const struct agree_handover *page) {
+    /* A voter with a broken clock must not block every key. */
+    uint64_t unix_ms_max = env->now.unix_ms + PROMISE_SKEWS_MAX * (uint64_t)a->cfg.clock_skew_ms;
+    uint64_t promised = min_u64(page->promised, unix_ms_max << STORE_HLC_LOGICAL_BITS);
+    /* Without the promise, an abandoned high ballot could outrank a later decision. */
+    voter_raise_floor(a, promised);
+    for (size_t i = 0; i < page->count; i++) {
+        const struct agree_proposal *p = &page->proposals[i];
+        if (p->ballot <= promised && !proposal_is_obsolete(env, p)) {
+            /* The limits do not apply: the proposal may be decided. Only a faulty voter exceeds this. */
+            ENSURE(a->stats.pending_count / REPLICA_SEAT_COUNT_MAX < a->cfg.pending_count_max,
+                   QUOTA);
+            TRY(pending_put(a, env, p));
+        }
+    }
+    a->links[seat_idx].handover_after = page->next;
+    if (page->next == 0) {
+        replica_note_handover(env->replica, seat_idx);
+    }
+    return OK;
+}

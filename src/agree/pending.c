@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The proposals that this voter has accepted and whose records have not reached its store: at most one
+ * per key. Their memory is bounded by refusing an Accept, never by eviction. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include "agree/internal.h"
+
+/* One application may use this fraction of each limit. */
+#define APP_SHARE 4u
+
+uint64_t key_hash(const struct agree *a, uint64_t app_id, struct span key) {
+    const struct siphash_key app_key = { a->hash_key.k0 ^ app_id, a->hash_key.k1 };
+    return siphash(&app_key, key);
+}
+
+struct store_record key_record(const struct agree_env *env, uint64_t app_id, struct span key) {
+    struct store_record record;
+    struct rc rc = store_get(env->store, app_id, key, env->now.unix_ms, &record);
+    if (rc.err != E_OK && store_stamp_is_none(&record.stamp)) {
+        record.state = STORE_TOMBSTONE;
+    }
+    return record;
+}
+
+static void copy_bytes(struct agree_proposal *p, uint8_t *to) {
+    memcpy(to, p->key.ptr, p->key.len);
+    if (p->sealed.len > 0) {
+        memcpy(to + p->key.len, p->sealed.ptr, p->sealed.len);
+    }
+    p->key.ptr = to;
+    p->sealed.ptr = to + p->key.len;
+}
+
+struct pending *pending_copy(const struct agree_proposal *p) {
+    struct pending *copy = malloc(sizeof(*copy) + proposal_bytes(p));
+    if (copy != NULL) {
+        *copy = (struct pending){ .proposal = *p };
+        copy_bytes(&copy->proposal, copy->bytes);
+    }
+    return copy;
+}
+
+RC proposal_move(struct agree_proposal *p, struct arena *arena) {
+    uint8_t *bytes = arena_take(arena, proposal_bytes(p));
+    ENSURE(bytes != NULL, NOMEM);
+    copy_bytes(p, bytes);
+    return OK;
+}
+
+/* Below the horizon the record that replaced the proposal may be a tombstone that was collected. */
+bool proposal_is_obsolete(const struct agree_env *env, const struct agree_proposal *p) {
+    return p->ballot <= store_horizon_hlc(env->store) ||
+           p->ballot <= key_record(env, p->app_id, p->key).stamp.hlc;
+}
+
+struct pending *pending_find(const struct agree *a, uint64_t hash, const struct agree_proposal *p) {
+    struct pending *at = slot_of(a, hash)->pendings;
+    while (at != NULL &&
+           (at->proposal.app_id != p->app_id || !span_equal(at->proposal.key, p->key))) {
+        at = at->chain;
+    }
+    return at;
+}
+
+static void drop(struct agree *a, struct pending *pending) {
+    struct pending **at = &slot_of(a, pending->hash)->pendings;
+    while (*at != pending) {
+        at = &(*at)->chain;
+    }
+    *at = pending->chain;
+    DL_DELETE(a->pendings, pending);
+    a->stats.pending_count--;
+    a->pending_bytes -= proposal_bytes(&pending->proposal);
+    free(pending);
+}
+
+void pending_sweep(struct agree *a, const struct agree_env *env, bool is_full) {
+    for (struct pending *at = a->pendings, *next = NULL; at != NULL; at = next) {
+        next = at->next;
+        if (proposal_is_obsolete(env, &at->proposal)) {
+            drop(a, at);
+        } else if (!is_full) {
+            return;
+        }
+    }
+}
+
+void pending_clear(struct agree *a) {
+    for (struct pending *at = a->pendings, *next = NULL; at != NULL; at = next) {
+        next = at->next;
+        drop(a, at);
+    }
+}
+
+static bool is_within(const struct agree *a, size_t count, size_t bytes, unsigned share) {
+    return count <= a->cfg.pending_count_max / share && bytes <= a->cfg.pending_bytes_max / share;
+}
+
+bool pending_has_room(struct agree *a, const struct agree_env *env,
+                      const struct agree_proposal *p) {
+    size_t bytes = proposal_bytes(p);
+    pending_sweep(a, env, false);
+    if (is_within(a, a->stats.pending_count + 1, a->pending_bytes + bytes, APP_SHARE)) {
+        return true;
+    }
+    pending_sweep(a, env, true);
+    /* A full voter must still be able to complete the proposals that fill it. */
+    const struct pending *replaced = pending_find(a, key_hash(a, p->app_id, p->key), p);
+    if (replaced != NULL && proposal_bytes(&replaced->proposal) >= bytes) {
+        return true;
+    }
+    size_t app_count = 1;
+    size_t app_bytes = bytes;
+    for (const struct pending *at = a->pendings; at != NULL; at = at->next) {
+        app_count += at->proposal.app_id == p->app_id ? 1 : 0;
+        app_bytes += at->proposal.app_id == p->app_id ? proposal_bytes(&at->proposal) : 0;
+    }
+    return is_within(a, a->stats.pending_count + 1, a->pending_bytes + bytes, 1) &&
+           (app_count == 1 || is_within(a, app_count, app_bytes, APP_SHARE));
+}
+
+RC pending_put(struct agree *a, const struct agree_env *env, const struct agree_proposal *p) {
+    uint64_t hash = key_hash(a, p->app_id, p->key);
+    struct pending *old = pending_find(a, hash, p);
+    if (old != NULL && old->proposal.ballot >= p->ballot) {
+        return OK;
+    }
+    struct pending *copy = pending_copy(p);
+    ENSURE(copy != NULL, NOMEM);
+    if (old != NULL) {
+        drop(a, old);
+    }
+    copy->hash = hash;
+    copy->sequence = ++a->last_sequence;
+    copy->cleanup_at_ms =
+        env->now.mono_ms + a->cfg.cleanup_ms + env->now.random % a->cfg.cleanup_ms;
+    copy->chain = slot_of(a, hash)->pendings;
+    slot_of(a, hash)->pendings = copy;
+    DL_APPEND(a->pendings, copy);
+    a->stats.pending_count++;
+    a->pending_bytes += proposal_bytes(p);
+    return OK;
+}

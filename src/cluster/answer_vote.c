@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PeerService.Vote: this node's voter answers a member's proposer. */
+#include "cluster/answer_internal.h"
+#include "service/moment.h"
+
+static RC serve(const struct peer_service *peer, const struct agree_incoming *incoming,
+                struct arena *arena, struct agree_response *response) {
+    const struct service_shared *shared = peer->cfg.shared;
+    struct agree_env env = { .replica = shared->replica };
+    env.store = service_lock_now(shared, &env.now);
+    uint64_t epoch = replica_voters_epoch(shared->replica);
+    struct rc rc = agree_serve(shared->agree, &env, incoming, arena, response);
+    bool has_new_voters = replica_voters_epoch(shared->replica) != epoch;
+    service_kv_unlock(shared->kv, has_new_voters);
+    if (has_new_voters && peer->cfg.heard != NULL) {
+        peer->cfg.heard(peer->cfg.ctx);
+    }
+    return rc;
+}
+
+void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__VoteRequest *in,
+               Novakms__V1__VoteResponse_Closure closure, void *closure_data) {
+    const struct peer_service *peer = (struct peer_service *)service;
+    struct rpc_call *call = rpc_call_from(closure_data);
+    if (!peer_pass(peer, call)) {
+        return;
+    }
+    const struct service_caller *caller = rpc_call_context(call);
+    struct arena *arena = rpc_call_arena(call);
+    struct agree_incoming incoming = { .from = caller->wallet };
+    struct status why;
+    if (!peer_vote_request_in(in, &peer->cfg.vote_check, arena, &incoming.request, &why)) {
+        rpc_call_fail(call, &why, NULL);
+        return;
+    }
+    struct agree_response response;
+    Novakms__V1__VoteResponse out = NOVAKMS__V1__VOTE_RESPONSE__INIT;
+    if (serve(peer, &incoming, arena, &response).err != E_OK ||
+        peer_vote_response_out(&response, arena, &out).err != E_OK) {
+        peer_fail_nomem(call);
+        return;
+    }
+    closure(&out, call);
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Converts between the messages of PeerService.Vote and the structs of agree/exchange.h. Any thread. */
+#pragma once
+
+#include "agree/exchange.h"
+#include "cluster/message.h"
+
+/* How to check the values in an incoming message. */
+struct peer_vote_check {
+    size_t sealed_bytes_max;
+    /* Returns true if the record's value decrypts. Only app_id, key and sealed are set. */
+    bool (*is_genuine)(void *ctx, const struct store_remote *record, struct arena *arena);
+    void *ctx;
+};
+
+/* These check every field, and return false with *why set. Spans in *out borrow from the message; arrays
+ * are in the arena. */
+bool peer_vote_request_in(const Novakms__V1__VoteRequest *in, const struct peer_vote_check *check,
+                          struct arena *arena, struct agree_request *out, struct status *why);
+bool peer_vote_response_in(const Novakms__V1__VoteResponse *in, const struct peer_vote_check *check,
+                           struct arena *arena, struct agree_response *out, struct status *why);
+
+/* These fill an initialized message, which borrows from the struct and the arena. NOMEM. */
+RC peer_vote_request_out(const struct agree_request *request, struct arena *arena,
+                         Novakms__V1__VoteRequest *out);
+RC peer_vote_response_out(const struct agree_response *response, struct arena *arena,
+                          Novakms__V1__VoteResponse *out);

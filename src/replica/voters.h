@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the protocol for conditional writes (agree/agree.h) needs to know about the voter set, which the
+ * replica maintains and calls the council. Pure. The caller holds the replica's lock. */
+#pragma once
+
+#include "replica/replica.h"
+
+/* Whether the cluster can decide conditional writes. */
+enum replica_agreement {
+    REPLICA_AGREEMENT_ON,
+    REPLICA_AGREEMENT_OLD_RELEASE, /* A voter or serving member is of a release without them. */
+    REPLICA_AGREEMENT_NO_VOTERS,   /* The cluster has no voter set yet. */
+    REPLICA_AGREEMENT_NO_DATA,     /* This node is starting, or is awaiting a restore. */
+};
+/* Returns the present state. */
+enum replica_agreement replica_agreement(const struct replica *r, const struct store *s);
+/* Returns a static message that says why conditional writes are unavailable; NULL for ON. */
+const char *replica_agreement_reason(enum replica_agreement agreement);
+
+struct replica_voters {
+    uint64_t epoch; /* Changes whenever the voter set does. */
+    uint32_t
+        count; /* All voters, including those that have exited. A development node is its own. */
+    const struct replica_seat *seats; /* Borrowed until the next call that changes the replica. */
+    uint32_t own_idx;                 /* `count` if this node cannot vote now. */
+    bool has_seat;                    /* True also while this node cannot vote yet. */
+    uint64_t loss_epoch;    /* The last epoch whose set was founded after a lost majority; or 0. */
+    uint32_t handover_mask; /* Bit n: voter n has not handed its proposals over to this node. */
+};
+/* Fills *out. A node votes only if it has the previous voter set's data and proposals. */
+void replica_voters(const struct replica *r, struct replica_voters *out);
+/* Returns only the epoch. */
+uint64_t replica_voters_epoch(const struct replica *r);
+
+/* Takes in the voter set from a member's message. Returns true if the sender is a member with the same
+ * master secret, and both nodes now have the same voter set. */
+bool replica_hear_voters(struct replica *r, const struct wallet *sender,
+                         const struct replica_state *state, const struct replica_now *now);
+/* Records that voter `seat_idx` has handed over all its proposals. The replica pulls from that voter
+ * again: a proposal may have moved into the voter's store before the handover reached it. */
+void replica_note_handover(struct replica *r, uint32_t seat_idx);

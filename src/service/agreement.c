@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "service/agreement.h"
+
+#include "service/checks.h"
+#include "service/internal.h"
+#include "service/moment.h"
+
+bool service_is_mixed_release(const struct service_worker *worker,
+                              const struct service_call *call) {
+    if (call->agreements != NULL) {
+        return false;
+    }
+    const struct store *store = service_kv_lock(worker->shared->kv);
+    enum replica_agreement agreement = replica_agreement(worker->shared->replica, store);
+    service_kv_unlock(worker->shared->kv, false);
+    return agreement == REPLICA_AGREEMENT_OLD_RELEASE;
+}
+
+void service_agreement_collect(const struct service_shared *shared, struct arena *arena,
+                               struct service_agreement *open, struct service_written *written) {
+    (void)service_kv_lock(shared->kv);
+    agree_give_up(shared->agree, open->op);
+    service_kv_unlock(shared->kv, false);
+    /* A complete operation belongs to its caller alone, so the value is copied outside the lock. */
+    open->result = *agree_result(open->op);
+    const struct span sealed = open->result.sealed;
+    if (sealed.len > 0) {
+        open->value.sealed = arena_take(arena, sealed.len);
+        open->value.sealed_len = sealed.len;
+        if (open->value.sealed != NULL) {
+            memcpy(open->value.sealed, sealed.ptr, sealed.len);
+        } else {
+            open->result =
+                (struct agree_result){ .outcome = AGREE_UNAVAILABLE,
+                                       .reason = "the node is out of memory for this call" };
+        }
+    }
+    open->result.sealed = SPAN_EMPTY;
+    agree_end(shared->agree, &open->op);
+    enum agree_outcome outcome = open->result.outcome;
+    written->may_be_written =
+        written->may_be_written || outcome == AGREE_WRITTEN || outcome == AGREE_UNKNOWN;
+}
+
+static struct service_agreement *find(const struct service_call *call,
+                                      const struct agree_call *what) {
+    struct service_agreement *at = call->agreements;
+    while (at != NULL && (at->kind != what->kind || !span_equal(at->key, what->key))) {
+        at = at->next;
+    }
+    return at;
+}
+
+/* Returns false with call->why set if the operation cannot start. */
+static bool begin_locked(const struct service_shared *shared, struct service_call *call,
+                         struct agree_call *what, struct service_agreement *made) {
+    struct agree_env env = { .replica = shared->replica };
+    env.store = service_lock_now(shared, &env.now);
+    /* With half of its time left, a client can still try another node. */
+    uint64_t now_ms = env.now.mono_ms;
+    what->give_up_at_ms =
+        now_ms + 1 + (call->deadline_at_ms > now_ms ? call->deadline_at_ms - now_ms : 0) / 2;
+    bool has_majority = replica_can_agree(shared->replica, &call->why);
+    struct rc rc = has_majority ? agree_begin(shared->agree, &env, what, &made->op) : OK;
+    bool is_done = made->op != NULL && agree_result(made->op) != NULL;
+    service_kv_unlock(shared->kv, is_done);
+    if (rc.err == E_QUOTA) {
+        status_set(&call->why, STATUS_UNAVAILABLE,
+                   "too many conditional calls are in progress on this node; try again");
+    } else if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+    }
+    bool has_begun = made->op != NULL;
+    if (is_done) {
+        service_agreement_collect(shared, call->arena, made, &call->written);
+    }
+    return has_begun;
+}
+
+static bool begin(struct service_worker *worker, struct service_call *call,
+                  const struct agree_call *plain) {
+    struct agree_call what = *plain;
+    what.app_id = call->caller->app_id;
+    what.after_hlc = service_stamp_to_follow(worker, call).hlc;
+    struct service_agreement *made = arena_take(call->arena, sizeof(*made) + what.key.len);
+    struct rc rc = made == NULL ? ERR(NOMEM) : OK;
+    if (made != NULL && what.kind == AGREE_PUT) {
+        rc = service_seal_value(worker, call, what.key, plain->sealed, &what.sealed);
+    }
+    if (made == NULL || rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        return false;
+    }
+    uint8_t *key = (uint8_t *)(made + 1);
+    memcpy(key, what.key.ptr, what.key.len);
+    *made = (struct service_agreement){ .next = call->agreements,
+                                        .kind = what.kind,
+                                        .key = { key, what.key.len } };
+    if (!begin_locked(worker->shared, call, &what, made)) {
+        return false;
+    }
+    call->agreements = made;
+    return true;
+}
+
+static enum service_outcome report(struct service_worker *worker, struct service_call *call,
+                                   struct service_agreement *done, struct service_value *out) {
+    const struct agree_result *result = &done->result;
+    *out = (struct service_value){ .is_found = result->has_value,
+                                   .version = result->version,
+                                   .stamp = result->stamp,
+                                   .expires_unix_ms = result->expires_unix_ms };
+    switch (result->outcome) {
+    case AGREE_FOUND:
+        if (!result->has_value) {
+            return SERVICE_ANSWERED;
+        }
+        done->is_plain =
+            done->is_plain || service_open_value(worker, call, done->key, &done->value, &call->why);
+        if (done->is_plain) {
+            out->plain = service_span(service_plain(&done->value));
+            return SERVICE_ANSWERED;
+        }
+        break;
+    case AGREE_WRITTEN:
+        if (!result->is_durable) {
+            call->written.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
+            service_note_written(call, &result->stamp);
+        }
+        return SERVICE_ANSWERED;
+    case AGREE_REFUSED:
+        service_explain_refusal(worker, call, result->refusal, &call->why);
+        break;
+    case AGREE_UNAVAILABLE:
+        status_set(&call->why, STATUS_UNAVAILABLE, "%s: %s",
+                   done->kind == AGREE_GET ? "cannot read the latest value" : "nothing was written",
+                   result->reason);
+        break;
+    case AGREE_UNKNOWN:
+        status_set(&call->why, STATUS_UNKNOWN,
+                   "the write may have taken effect, or may still do so: %s", result->reason);
+        break;
+    }
+    return SERVICE_FAILED;
+}
+
+enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,
+                                   const struct agree_call *what, struct service_value *out,
+                                   bool *is_written) {
+    struct service_agreement *known = find(call, what);
+    if (known == NULL) {
+        if (!begin(worker, call, what)) {
+            return SERVICE_FAILED;
+        }
+        known = call->agreements;
+    }
+    if (service_agreement_is_open(known)) {
+        return SERVICE_WAITS;
+    }
+    *is_written = known->result.outcome == AGREE_WRITTEN;
+    return report(worker, call, known, out);
+}
