@@ -82,6 +82,17 @@ def test_errors_keep_their_details(agent: Agent) -> None:
     assert stamp.SerializeToString() in dict(error.trailing_metadata())["grpc-status-details-bin"]
 
 
+def test_conditional_writes_keep_their_versions(agent: Agent) -> None:
+    version = agent.call("PutIf", key=b"c", value=b"v", condition="CONDITION_ABSENT").version
+    assert agent.call("GetLatest", key=b"c").version == version
+    error = agent.begin("PutIf", key=b"c", value=b"w", condition="CONDITION_ABSENT").exception()
+    assert error.code().name == "ALREADY_EXISTS"
+    details = harness.frame_pb.ErrorDetails(version=version).SerializeToString()
+    assert details in dict(error.trailing_metadata())["grpc-status-details-bin"]
+    deleted = agent.call("DeleteIf", key=b"c", condition="CONDITION_VERSION", version=version)
+    assert deleted.existed and not deleted.may_miss
+
+
 @pytest.mark.parametrize("stamp", [{"hlc": 2 ** 63, "writer": bytes(16)}, {"hlc": 1, "writer": b"x"}])
 def test_a_wrong_stamp_spoils_only_its_call(agent: Agent, stamp: dict[str, Any]) -> None:
     assert "seen" in agent.begin("Put", key=b"s", value=b"v", seen=stamp).exception().details()
@@ -220,13 +231,15 @@ def test_the_enclave_signs_once_it_is_there_and_again_in_time(make_node: Any) ->
 # --- deaths ------------------------------------------------------------------------------------------
 
 class Tap(socketserver.ThreadingTCPServer):
-    """The way to a node. It holds back the answers of a connection that has carried a LARGE request."""
+    """The way to a node. It holds back the answers of a connection that has carried a LARGE request.
+    With cuts, it closes that connection when the first such response arrives."""
 
     daemon_threads = True
 
-    def __init__(self, node: Any, holds: bool = True) -> None:
+    def __init__(self, node: Any, holds: bool = True, cuts: bool = False) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.node, self.holds, self.is_holding = node, holds, threading.Event()
+        self.cuts, self.cut_count = cuts, 0
         self.address = f"127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
@@ -245,6 +258,9 @@ class Tap(socketserver.ThreadingTCPServer):
                     far.sendall(data)
                 elif sent < len(LARGE) or not self.holds:
                     request.sendall(data)
+                elif self.cuts:
+                    self.cut_count += 1
+                    return
                 else:
                     self.is_holding.set()
 
@@ -285,6 +301,32 @@ def test_a_node_is_killed_during_a_write(pair: Agent, tap: Tap) -> None:
         call.result()
     with fails("NOT_FOUND"):  # The other node answers, and the write was not repeated there.
         pair.call("Get", key=b"once")
+
+
+@pytest.mark.parametrize("name, fields", [("PutIf", {"condition": "CONDITION_ABSENT"}),
+                                          ("Put", {"only_new": True})])
+def test_a_conditional_write_is_not_retried(node: Node, name: str, fields: dict[str, Any]) -> None:
+    request = {"key": name.encode(), "value": LARGE, **fields}
+    with Tap(node, cuts=True) as tap, Agent("--dev-dir", node.dir, "--server", tap.address) as agent:
+        with fails("UNKNOWN", "may still take effect"):
+            agent.call(name, **request)
+        assert tap.cut_count == 1
+        tap.cuts = tap.holds = False
+        with fails("ALREADY_EXISTS"):
+            agent.call(name, **request)
+        agent.call(name, **request, or_same=True)
+
+
+def test_a_wallet_survives_a_lost_response(node: Node) -> None:
+    wallet = {"key": "wallet/eth/app/lost/blob", "value": b64(LARGE)}
+    with Tap(node, cuts=True) as tap:
+        with Agent("--dev-dir", node.dir, "--server", tap.address, "--platform-port", 0) as agent:
+            status, message = post(agent, "kv/put", wallet)
+            assert status == 500 and "may still take effect" in message and tap.cut_count == 1
+            tap.cuts = tap.holds = False
+            assert post(agent, "kv/put", {**wallet, "value": b64(b"other")})[0] == 503
+            assert post(agent, "kv/put", wallet) == (200, {"success": True})
+            assert post(agent, "kv/get", {"key": wallet["key"]})[1]["value"] == wallet["value"]
 
 
 def test_the_only_node_is_killed_and_comes_back(node: Node, tap: Tap) -> None:

@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import os
+import pathlib
 import re
 import signal
 import socket
@@ -19,6 +20,7 @@ import h2_client as h2
 import harness
 from h2_client import HEALTH, KMS, REFLECTION, STATUS, Client, frame, message, string
 from harness import INVALID_ARGUMENT, NOT_FOUND, RESOURCE_EXHAUSTED, UNIMPLEMENTED, Node, Wallet
+from sdk_drivers import blocks, shell
 
 Connect = Callable[..., Client]
 SERVING, NOT_SERVING, SERVICE_UNKNOWN = (message(bytes([8, n])) for n in (1, 2, 3))
@@ -72,6 +74,26 @@ def test_keys_and_data_are_those_of_frames(connect: Connect, app: Wallet, kms: A
     deleted = kms.call("Delete", key=b"k")
     answer = client.call(KMS + "Get", body("Get", key=b"k"))
     assert answer.status[0] == NOT_FOUND and details(answer).stamp == deleted.stamp
+
+
+def test_a_failed_condition_has_the_version(connect: Connect, app: Wallet, kms: Any) -> None:
+    client = connect(app)
+    version = kms.call("PutIf", key=b"c", condition=harness.IF_ABSENT).version
+    answer = client.call(KMS + "PutIf", body("PutIf", key=b"c", condition=harness.IF_ABSENT))
+    assert answer.status[0] == harness.ALREADY_EXISTS
+    assert details(answer) == harness.frame_pb.ErrorDetails(version=version)
+
+
+def test_the_manuals_conditional_writes(node: Node, tmp_path: pathlib.Path) -> None:
+    """With grpcurl, which knows the messages only from reflection."""
+    (tmp_path / "kms").symlink_to(node.dir)
+    certificates, grpcurl = blocks("docs/grpc.md", "sh")
+    example, = blocks("docs/grpc.md", "bash")
+    create = example.splitlines()[0]
+    script = f"{certificates}{grpcurl.splitlines()[0]}\n{example}{create}\n! {create} 2>&1"
+    printed, error = shell(script, tmp_path).split("AlreadyExists")
+    assert '"existed": true' in printed
+    assert re.findall(r'"version": {\s*"hlc": "(\d+)"', printed)[-1] in error
 
 
 def test_inside_an_upgraded_connection(node: Node, app: Wallet) -> None:
@@ -221,7 +243,8 @@ def test_reflection(connect: Connect, app: Wallet, path: str) -> None:
     for _ in range(2):
         assert [fields(service, 1)[0] for service in ask(7, b"", 6)] == [
             b"novakms.v1.KmsService", b"novakms.v1.NodeService", b"grpc.health.v1.Health"]
-        for name in (b"KmsService", b"KmsService.Derive", b"Kdf", b"PutRequest.value"):
+        for name in (b"KmsService", b"KmsService.Derive", b"Kdf", b"PutRequest.value",
+                     b"KmsService.PutIf", b"Condition"):
             assert files(4, b"novakms.v1." + name) == ["novakms/v1/kms.proto", "novakms/v1/frame.proto"]
         assert files(3, b"novakms/v1/node.proto") == ["novakms/v1/node.proto"]
         assert ask(6, b"novakms.v1.Stamp", 5) == [b"novakms.v1.Stamp"]
