@@ -12,6 +12,7 @@ import socket
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -78,9 +79,10 @@ def app(node: Node) -> harness.Wallet:
 
 @pytest.mark.parametrize("client,case", [
     pytest.param(client, case, id="%s: %s" % (client, case["name"]))
-    for client in [*SDKS, *STOCK, "novakmsctl"] for case in sdk_cases.CASES])
+    for client in [*SDKS, *STOCK, "novakmsctl"]
+    for case in sdk_cases.CASES + sdk_cases.CONDITIONAL_CASES])
 def test_the_table(callers: Any, kms: harness.Conn, client: str, case: Any) -> None:
-    sdk_cases.run(case, callers[client], kms)
+    sdk_cases.run(case, callers[client], kms, reads_details=client not in STOCK)
 
 
 def test_all_show_the_wallet(callers: Any, app: harness.Wallet) -> None:
@@ -94,6 +96,59 @@ def test_all_show_the_wallet(callers: Any, app: harness.Wallet) -> None:
     'cd "$ROOT/tests/sdk/go" && go test -count=1 -vet=off ./native'], ids=["python", "typescript", "go"])
 def test_what_is_a_languages_own(shop: Workshop, agent_socket: Path, script: str) -> None:
     shell(script, shop.dir, NOVAKMS_SOCKET=agent_socket)
+
+
+# --- update and locks, shared by all languages -------------------------------------------------------
+
+def in_all_sdks(callers: Any, work: Any) -> list[Any]:
+    """Runs work(call) with every SDK at once, 25 times each. Returns all results."""
+    with ThreadPoolExecutor(len(SDKS)) as pool:
+        return sum(pool.map(lambda name: [work(callers[name]) for _ in range(25)], SDKS), [])
+
+
+def test_concurrent_updates_count_every_number_once(callers: Any) -> None:
+    results = in_all_sdks(callers, lambda call: call("Increment", key="counter", attempts=1000))
+    assert sorted(int(result["value"]) for result in results) == list(range(1, len(results) + 1))
+
+
+def test_a_lock_has_one_holder_and_its_tokens_grow(callers: Any) -> None:
+    holders: list[int] = []
+    tokens: list[int] = []
+
+    def hold(call: Any) -> None:
+        token = call("Acquire", key="contended", ttlMs=3_600_000)["token"]
+        holders.append(token)
+        assert call("Renew")["token"] == token
+        tokens.append(int(token))
+        assert holders == [token]
+        holders.clear()
+        assert call("Release") == {"token": token, "remainingMs": 0}
+
+    in_all_sdks(callers, hold)
+    assert tokens == sorted(set(tokens))
+
+
+@pytest.mark.parametrize("name", SDKS)
+def test_a_held_lock_is_refused_to_others(callers: Any, name: str) -> None:
+    holder, other = callers[SDKS[SDKS.index(name) - 1]], callers[name]
+    lock = {"key": "held/" + name, "ttlMs": 3_600_000}
+    first = holder("TryAcquire", **lock)
+    assert other("TryAcquire", **lock) == {"busy": True}
+    assert other("Acquire", **lock, seconds=0.1)["code"] == DEADLINE_EXCEEDED
+    assert holder("Renew")["token"] == first["token"]
+
+
+def test_an_expired_lock_goes_to_the_next_holder(callers: Any, kms: harness.Conn) -> None:
+    tokens = {name: callers[name]("Acquire", key="brief/" + name, ttlMs=1001, skewMs=1)["token"]
+              for name in SDKS}
+    for name, step in zip(SDKS, ["Renew", "Release"] * 2):
+        key = b"brief/" + name.encode()
+        taken = eventually("the lock's expiry", lambda: callers["grpc-go"](
+            "PutIf", {"key": key, "value": b"next", "condition": "CONDITION_ABSENT"}).get("response"))
+        assert int(taken["version"]["hlc"]) > int(tokens[name])
+        assert callers[name]("Lease")["remainingMs"] == 0
+        assert callers[name](step)["lockLost"]
+        assert kms.call("GetLatest", key=key).value == b"next"
 
 
 # --- an agent in trouble -----------------------------------------------------------------------------
@@ -261,6 +316,14 @@ def test_the_readmes_examples(shop: Workshop, node: Node, agent_socket: Path, la
         source, = blocks(page, language)
         printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket)
         assert printed.split()[0] == first_key(node)
+
+
+def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) -> None:
+    setup = ("import novakms, unittest.mock\n"
+             "kms, payouts, ledger = novakms.Client(timeout=120), [5], unittest.mock.Mock()\n")
+    check = "print(counter.value.decode(), ledger.write.call_args.kwargs['fencing_token'] == lock.token)"
+    source = "".join([setup, *blocks("docs/sdk.md", "python"), check])
+    assert shop.run_example("python", source, NOVAKMS_SOCKET=agent_socket) == "1 True\n"
 
 
 def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:

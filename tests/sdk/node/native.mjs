@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { chmodSync, mkdtempSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
-import { Client } from "novakms";
+import { Client, KmsError, LockLostError } from "novakms";
 
 const kms = new Client({ timeoutMs: 120_000 });
 
@@ -43,6 +43,46 @@ test("a signal is let go after a call, and one that has fired keeps a write from
     maybeExecuted: false,
   });
   assert.equal(String(await kms.get(Buffer.from("🔑"))), "first");
+});
+
+test("a version shares no memory with its value", async () => {
+  const stored = await kms.putIf("node/once", "secret", "absent");
+  const latest = await kms.getLatest("node/once");
+  assert.deepEqual(latest, stored);
+  assert.equal(latest.version.writer.buffer.byteLength, 16);
+  await assert.rejects(kms.deleteIf("node/once", { ...latest.version, hlc: 1 }), {
+    code: "INVALID_ARGUMENT",
+  });
+});
+
+test("an updater that fails is not run again", async () => {
+  const seen = [];
+  const updater = (current) => {
+    seen.push(current);
+    throw new KmsError("UNAVAILABLE", "from a nested call");
+  };
+  await assert.rejects(kms.update("node/never", updater), /nested/);
+  assert.deepEqual(seen, [undefined]);
+  await assert.rejects(
+    kms.update("node/never", () => {}),
+    { code: "INVALID_ARGUMENT" },
+  );
+  await assert.rejects(kms.getLatest("node/never"), { code: "NOT_FOUND" });
+});
+
+test("withLock releases its lock", async () => {
+  const locked = (body) => kms.withLock("node/lock", { ttlMs: 3_600_000 }, body);
+  const lose = () => kms.deleteIf("node/lock", "none");
+  const fail = () => Promise.reject(new RangeError());
+  const renewals = await locked((lock) => Promise.all([lock.renew(), lock.renew(), lock.renew()]));
+  assert.equal(renewals.length, 3);
+  await assert.rejects(locked(fail), RangeError);
+  await assert.rejects(kms.getLatest("node/lock"), { code: "NOT_FOUND" });
+  await assert.rejects(locked(lose), LockLostError);
+  await assert.rejects(
+    locked(() => lose().then(fail)),
+    RangeError,
+  );
 });
 
 test("a socket that others could replace is refused", async () => {

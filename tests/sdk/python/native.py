@@ -7,6 +7,7 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 import novakms
 
@@ -71,6 +72,46 @@ class Native(unittest.TestCase):
         self.kms.put("ключ", "secret")
         self.assertEqual(self.kms.get(bytearray("ключ".encode())), b"secret")
         self.assertNotIn("secret", repr([self.kms.read("ключ"), novakms.Item("k", "secret")]))
+
+    def test_a_failed_condition_has_classes_and_crosses_processes(self) -> None:
+        stored = self.kms.put_if("python/once", "secret", "absent")
+        self.assertEqual(self.kms.get_latest("python/once"), stored)
+        self.assertNotIn("secret", repr(stored))
+        with self.assertRaises(novakms.AlreadyExists) as caught:
+            self.kms.put_if("python/once", "other", "absent")
+        self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).version, stored.version)
+
+    def test_a_function_that_fails_is_not_run_again(self) -> None:
+        function = mock.Mock(side_effect=novakms.Unavailable("from a nested call"))
+        self.assertRaises(novakms.Unavailable, self.kms.update, "python/never", function)
+        function.assert_called_once_with(None)
+        self.assertRaises(TypeError, self.kms.update, "python/never", lambda _: None)
+        self.assertRaises(novakms.NotFound, self.kms.get_latest, "python/never")
+
+    def test_a_block_releases_its_lock(self) -> None:
+        with self.assertRaises(ZeroDivisionError), self.kms.acquire("python/lock", ttl=3600):
+            raise ZeroDivisionError
+        self.assertRaises(novakms.NotFound, self.kms.get_latest, "python/lock")
+        with self.assertRaises(novakms.LockLost), self.kms.acquire("python/lock", ttl=3600):
+            self.kms.delete_if("python/lock", "none")
+        with self.assertRaises(ZeroDivisionError), self.kms.acquire("python/lock", ttl=3600):
+            self.kms.delete_if("python/lock", "none")
+            raise ZeroDivisionError
+
+    def test_threads_renew_one_lock(self) -> None:
+        with self.kms.acquire("python/shared", ttl=3600) as lock, ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda _: lock.renew(), range(20)))
+
+    def test_tasks_renew_one_lock_and_update_with_an_async_function(self) -> None:
+        async def main() -> None:
+            kms = novakms.AsyncClient(timeout=120)
+            async with await kms.acquire("python/async", ttl=3600) as lock:
+                await asyncio.gather(*(lock.renew() for _ in range(4)))
+                await kms.update("python/derived", lambda _: kms.derive(PATHS[0]))
+
+        asyncio.run(main())
+        self.assertRaises(novakms.NotFound, self.kms.get_latest, "python/async")
+        self.assertEqual(self.kms.get("python/derived"), self.keys[0])
 
     def test_errors_have_classes_and_cross_processes(self) -> None:
         self.assertRaises(novakms.NotFound, self.kms.get, "absent")

@@ -78,3 +78,35 @@ func TestNumbersDoNotComeToMeanSomethingElse(t *testing.T) {
 		t.Error("a nanosecond became for ever")
 	}
 }
+
+func TestAFunctionThatFailsIsNotRunAgain(t *testing.T) {
+	kms, ctx := open(t)
+	nested, calls := &novakms.Error{Code: codes.Unavailable}, 0
+	_, err := kms.Update(ctx, "go/never", func([]byte, bool) ([]byte, error) { calls++; return nil, nested }, nil)
+	if err != nested || calls != 1 {
+		t.Error(err, calls)
+	}
+	_, err = kms.GetLatest(ctx, "go/never")
+	expect(t, err, novakms.ErrNotFound)
+}
+
+func TestGoroutinesRenewOneLock(t *testing.T) {
+	kms, ctx := open(t)
+	lock, err := kms.Acquire(ctx, "go/lock", time.Hour, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var group sync.WaitGroup
+	for n := 0; n < 20; n++ {
+		group.Add(1)
+		go func() {
+			defer group.Done()
+			expect(t, lock.Renew(ctx), nil)
+			if lock.Remaining() == 0 {
+				t.Error("the lease is over")
+			}
+		}()
+	}
+	group.Wait()
+	expect(t, lock.Release(ctx), nil)
+}
