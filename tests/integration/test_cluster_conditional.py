@@ -11,7 +11,8 @@ import pytest
 
 from cluster import Cluster
 from harness import (ALREADY_EXISTS, ALWAYS, DEADLINE_EXCEEDED, FAILED_PRECONDITION, IF_ABSENT,
-                     IF_VERSION, NOT_FOUND, UNAVAILABLE, UNKNOWN, CallError, Conn, eventually, fails)
+                     IF_VERSION, NOT_FOUND, UNAVAILABLE, UNKNOWN, CallError, Conn, eventually, fails,
+                     kms_pb)
 
 # A healthy cluster may return these errors too, if the machine is overloaded.
 TRANSIENT = (UNAVAILABLE, UNKNOWN, DEADLINE_EXCEEDED)
@@ -120,6 +121,24 @@ def test_two_counters_hand_out_distinct_values(conns: list[Conn]) -> None:
 def create(conn: Conn, key: bytes, value: bytes, ttl_ms: int = 0) -> Any:
     """Returns the response or the final error."""
     return settled(conn, "PutIf", key=key, value=value, ttl_ms=ttl_ms, condition=IF_ABSENT, or_same=True)
+
+
+def test_a_batch_waits_for_each_wallet_key(conns: list[Conn]) -> None:
+    key, address = b"wallet/eth/app/batch/private_key", b"wallet/eth/app/batch/address"
+    pairs = [(b"before", b"1"), (key, b"k" * 32), (key, b"x"), (address, b"wrong"), (b"after", b"2")]
+    entries = [kms_pb.BatchPutEntry(key=k, value=v) for k, v in pairs]
+    items = conns[0].call("BatchPut", entries=entries).items
+    assert [item.status.code for item in items] == [0, 0, ALREADY_EXISTS, ALREADY_EXISTS, 0]
+    items = conns[1].call("BatchGet", keys=[key + b"-missing", key, address], wrote=items[4].stamp).items
+    assert [(item.status.code, len(item.value)) for item in items] == [(NOT_FOUND, 0), (0, 32), (0, 42)]
+
+
+def test_the_largest_values_are_decided(conns: list[Conn]) -> None:
+    keys = [b"large-%d" % index for index in range(3)]
+    value = b"v" * 1048576
+    sent = [conns[0].send_call("PutIf", key=key, value=value, condition=IF_ABSENT) for key in keys]
+    for key, call in zip(keys, sent):
+        assert call().version == latest(conns[2], key).version
 
 
 def test_a_node_without_a_majority_refuses(cluster: Cluster, conns: list[Conn]) -> None:
