@@ -95,31 +95,40 @@ void pending_clear(struct agree *a) {
     }
 }
 
-static bool is_within(const struct agree *a, size_t count, size_t bytes, unsigned share) {
-    return count <= a->cfg.pending_count_max / share && bytes <= a->cfg.pending_bytes_max / share;
+/* Proposals, and the bytes of their keys and values. */
+struct usage {
+    size_t count;
+    size_t bytes;
+};
+
+static bool is_within(struct usage usage, struct usage limit, unsigned share) {
+    return usage.count <= limit.count / share && usage.bytes <= limit.bytes / share;
 }
 
 bool pending_has_room(struct agree *a, const struct agree_env *env,
                       const struct agree_proposal *p) {
-    size_t bytes = proposal_bytes(p);
+    /* Voters that are full of different proposals could never complete any of them. A proposal from an
+     * earlier ballot may therefore use the room of all voters together. */
+    size_t factor = p->ballot > p->version.hlc ? a->voters.count : 1;
+    const struct usage limit = { factor * a->cfg.pending_count_max,
+                                 factor * a->cfg.pending_bytes_max };
+    struct usage app = { 1, proposal_bytes(p) };
     pending_sweep(a, env, false);
-    if (is_within(a, a->stats.pending_count + 1, a->pending_bytes + bytes, APP_SHARE)) {
+    if (is_within((struct usage){ a->stats.pending_count + 1, a->pending_bytes + app.bytes }, limit,
+                  APP_SHARE)) {
         return true;
     }
     pending_sweep(a, env, true);
-    /* A full voter must still be able to complete the proposals that fill it. */
     const struct pending *replaced = pending_find(a, key_hash(a, p->app_id, p->key), p);
-    if (replaced != NULL && proposal_bytes(&replaced->proposal) >= bytes) {
+    if (replaced != NULL && proposal_bytes(&replaced->proposal) >= app.bytes) {
         return true;
     }
-    size_t app_count = 1;
-    size_t app_bytes = bytes;
+    const struct usage all = { a->stats.pending_count + 1, a->pending_bytes + app.bytes };
     for (const struct pending *at = a->pendings; at != NULL; at = at->next) {
-        app_count += at->proposal.app_id == p->app_id ? 1 : 0;
-        app_bytes += at->proposal.app_id == p->app_id ? proposal_bytes(&at->proposal) : 0;
+        app.count += at->proposal.app_id == p->app_id ? 1 : 0;
+        app.bytes += at->proposal.app_id == p->app_id ? proposal_bytes(&at->proposal) : 0;
     }
-    return is_within(a, a->stats.pending_count + 1, a->pending_bytes + bytes, 1) &&
-           (app_count == 1 || is_within(a, app_count, app_bytes, APP_SHARE));
+    return is_within(all, limit, 1) && (app.count == 1 || is_within(app, limit, APP_SHARE));
 }
 
 RC pending_put(struct agree *a, const struct agree_env *env, const struct agree_proposal *p) {

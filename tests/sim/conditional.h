@@ -32,6 +32,7 @@ struct version {
     struct store_stamp id;
     int operation; /* -1 for a tombstone. */
     uint64_t expires_unix_ms;
+    bool may_be_dropped; /* Its successor may follow its parent instead. */
 };
 
 struct key_history {

@@ -4,7 +4,8 @@
  * - the committed versions form one chain, in which each write's condition holds for its predecessor;
  * - a write is in the chain at most once, and not at all if its response said that it had no effect;
  * - each response shows a state of the chain that is at least as new as any shown before its request.
- * An operation with an unknown outcome stays open for ever. */
+ * An operation with an unknown outcome stays open for ever. It may also be committed and then dropped, if
+ * no response has shown it for the retention of tombstones. */
 #include "sim.h"
 
 #define VALUE_MARK 0x80u
@@ -75,12 +76,26 @@ static bool may_be_absent(const struct world *w, const struct version *version) 
             version->expires_unix_ms <= EPOCH_MS + w->now_ms + SKEW_MS);
 }
 
-static bool may_follow(const struct world *w, const struct operation *operation,
-                       const struct version *parent) {
+static bool holds_for(const struct world *w, const struct operation *operation,
+                      const struct version *parent) {
     if (operation->condition == AGREE_IF_VERSION) {
         return parent != NULL && is_same(&parent->id, &operation->expected);
     }
     return operation->condition == AGREE_ALWAYS || may_be_absent(w, parent);
+}
+
+static const struct version *before(const struct key_history *key, const struct version *version) {
+    return version == key->versions ? NULL : version - 1;
+}
+
+/* Returns true if the operation's condition holds for the parent, or for a version before dropped ones. */
+static bool may_follow(const struct world *w, const struct operation *operation,
+                       const struct version *parent) {
+    const struct key_history *key = &w->conditional.keys[operation->cell % KEY_COUNT];
+    while (!holds_for(w, operation, parent) && parent != NULL && parent->may_be_dropped) {
+        parent = before(key, parent);
+    }
+    return holds_for(w, operation, parent);
 }
 
 void linear_value(unsigned cell, size_t operation_idx, uint8_t out[static OPERATION_VALUE_BYTES]) {
@@ -101,7 +116,8 @@ void linear_request(struct world *w, const struct machine *m, struct operation *
 
 static bool is_delete_wanted(const struct world *w, unsigned cell, const struct version *parent) {
     const struct conditional *all = &w->conditional;
-    bool is_wanted = parent != NULL && parent->operation >= 0 && may_be_absent(w, parent);
+    bool is_wanted = parent != NULL && (parent->may_be_dropped ||
+                                        (parent->operation >= 0 && may_be_absent(w, parent)));
     for (size_t i = 0; i < all->operation_count && !is_wanted; i++) {
         const struct operation *operation = &all->operations[i];
         is_wanted = operation->cell == cell && operation->kind == AGREE_DELETE &&
@@ -113,8 +129,13 @@ static bool is_delete_wanted(const struct world *w, unsigned cell, const struct 
 
 static void extend_chain(struct world *w, const struct write *write) {
     struct key_history *key = history_of(w, write->cell);
-    const struct version *parent =
+    struct version *parent =
         key->version_count == 0 ? NULL : &key->versions[key->version_count - 1];
+    /* No response has shown it, and the garbage-collection horizon may have passed its proposal. */
+    if (parent != NULL && rank_of(parent, true) > key->rank &&
+        store_stamp_unix_ms(&parent->id) + RETENTION_MS <= EPOCH_MS + w->now_ms + SKEW_MS) {
+        parent->may_be_dropped = true;
+    }
     REQUIRE(w, parent == NULL || parent->id.hlc < write->version.hlc,
             "cell %u: version %llx is decided after a higher one", write->cell,
             hex(write->version.hlc));
@@ -227,10 +248,11 @@ static uint64_t rank_of_written(struct world *w, struct operation *operation,
     if (operation->kind == AGREE_PUT) {
         return is_same(&operation->version, &version->id) ? rank_of(version, true) : UINT64_MAX;
     }
-    const struct version *parent = version == key->versions ? NULL : version - 1;
+    const struct version *parent = before(key, version);
     bool had_value = parent != NULL && parent->operation >= 0;
+    bool knows_parent = parent == NULL || !parent->may_be_dropped;
     bool is_right = version->operation < 0 && may_follow(w, operation, parent) &&
-                    (result->has_value ? had_value : may_be_absent(w, parent));
+                    (!knows_parent || (result->has_value ? had_value : may_be_absent(w, parent)));
     operation->version = version->id;
     return is_right ? rank_of(version, false) : UINT64_MAX;
 }

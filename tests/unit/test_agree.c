@@ -283,6 +283,27 @@ static void test_a_full_voter_refuses_accept(void **state) {
     }
 }
 
+/* Both voters fill their share with proposals of their own, and refuse each other's. */
+static void test_full_voters_complete_their_proposals(void **state) {
+    (void)state;
+    struct agree_op *ops[48];
+    open_nodes(2, ALL, ALL);
+    for (size_t i = 0; i < 48; i++) {
+        const char key[] = { (char)('A' + i), '\0' };
+        const struct agree_env env = env_of(i % 2);
+        const struct agree_call call = create_call(key, "v");
+        assert_ok(agree_begin(agrees[i % 2], &env, &call, &ops[i]));
+    }
+    exchange(0, ALL);
+    exchange(1, ALL);
+    exchange(0, 0);
+    exchange(1, 0);
+    run(ALL, 30000);
+    for (size_t i = 0; i < 48; i++) {
+        expect(i % 2, ops[i], AGREE_WRITTEN, NULL);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, close_nodes)
 
 int main(void) {
@@ -298,6 +319,7 @@ int main(void) {
         TEST(test_an_older_release_suspends_conditional_writes),
         TEST(test_one_application_gets_half_of_the_operations),
         TEST(test_a_full_voter_refuses_accept),
+        TEST(test_full_voters_complete_their_proposals),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
