@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include "keys/apps.h"
+#include "keys/wallets.h"
 #include "test.h"
 #include "vectors.h"
 
@@ -250,12 +251,27 @@ static void test_apps_change_the_secret(void **state) {
     keys_ring_close(&ring);
 }
 
+/* The SHA-256 of "abc" begins with ba7816bf8f01cfea (FIPS 180-2, B.1). */
+static void test_conflict_name(void **state) {
+    (void)state;
+    const struct span key = SPAN_LIT("wallet/eth/app/main/address");
+    const struct span want = SPAN_LIT("wallet/eth/conflict/ba7816bf8f01cfea/main/address");
+    uint8_t bytes[64];
+    struct writer out = { bytes, 0, want.len - 1 };
+    assert_err(keys_wallet_conflict_name(key, SPAN_LIT("abc"), &out), TOO_BIG);
+    assert_err(keys_wallet_conflict_name(SPAN_LIT("wallet/x"), SPAN_LIT("abc"), &out), INVALID);
+    out.bytes = want.len;
+    assert_ok(keys_wallet_conflict_name(key, SPAN_LIT("abc"), &out));
+    assert_true(span_equal(writer_span(&out), want));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_hash),     cmocka_unit_test(test_count),
-        cmocka_unit_test(test_derive),   cmocka_unit_test(test_full),
-        cmocka_unit_test(test_threads),  cmocka_unit_test(test_apps_with_eviction),
-        cmocka_unit_test(test_apps_fit), cmocka_unit_test(test_apps_change_the_secret),
+        cmocka_unit_test(test_hash),          cmocka_unit_test(test_count),
+        cmocka_unit_test(test_derive),        cmocka_unit_test(test_full),
+        cmocka_unit_test(test_threads),       cmocka_unit_test(test_apps_with_eviction),
+        cmocka_unit_test(test_apps_fit),      cmocka_unit_test(test_apps_change_the_secret),
+        cmocka_unit_test(test_conflict_name),
     };
     return cmocka_run_group_tests_name("keys", tests, NULL, NULL);
 }
