@@ -93,10 +93,10 @@ static RC check_kept(const struct backup_bring *bring, const struct store *s, st
 
 /* ---- Opening ---- */
 
-static RC count_records(struct reader r, size_t *count) {
+static RC count_records(struct reader r, uint16_t version, size_t *count) {
     struct backup_record record;
     for (*count = 0; r.len > 0; (*count)++) {
-        TRY(backup_record_read(&r, &record));
+        TRY(backup_record_read(&r, version, &record));
     }
     return OK;
 }
@@ -110,11 +110,11 @@ RC backup_open(const struct xaes_key *key, const struct backup_header *header,
     ENSURE(room != NULL, NOMEM);
     TRY(backup_body_open(key, chunk, room, &plain));
     struct reader r = { plain.ptr, plain.len };
-    TRY(count_records(r, &out->left_count));
+    TRY(count_records(r, header->version, &out->left_count));
     out->records = arena_take(arena, out->left_count * sizeof(out->records[0]));
     ENSURE(out->records != NULL, NOMEM);
     for (size_t i = 0; i < out->left_count; i++) {
-        TRY(backup_record_read(&r, &out->records[i]));
+        TRY(backup_record_read(&r, header->version, &out->records[i]));
     }
     out->tag = (struct span){ backup_head_tag(chunk->head), XAES_TAG_BYTES };
     return OK;

@@ -104,13 +104,12 @@ static RC take_lock(const struct backup_file *file, struct status *why) {
 
 RC backup_file_create(struct backup_file *file, const char *path,
                       const struct backup_header *header, struct status *why) {
-    uint8_t bytes[BACKUP_HEADER_BYTES];
-    *file = (struct backup_file){ .path = path, .header = *header, .len = sizeof(bytes) };
-    backup_header_write(header, bytes);
+    uint8_t bytes[BACKUP_HEADER_BYTES_MAX];
+    const struct span encoded = backup_header_write(header, bytes);
+    *file = (struct backup_file){ .path = path, .header = *header, .len = encoded.len };
     file->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
     struct rc rc = file->fd < 0 ? fail_io(file, "written", why) : take_lock(file, why);
-    if (rc.err == E_OK && (ftruncate(file->fd, 0) != 0 ||
-                           write_at(file, 0, (struct span){ bytes, sizeof(bytes) }).err != E_OK)) {
+    if (rc.err == E_OK && (ftruncate(file->fd, 0) != 0 || write_at(file, 0, encoded).err != E_OK)) {
         rc = fail_io(file, "written", why);
     }
     if (rc.err != E_OK) {
@@ -120,7 +119,7 @@ RC backup_file_create(struct backup_file *file, const char *path,
 }
 
 static RC read_header(struct backup_file *file, uint64_t size, struct status *why) {
-    uint8_t bytes[BACKUP_HEADER_BYTES];
+    uint8_t bytes[BACKUP_HEADER_BYTES_MAX];
     char shown[FILE_SHOWN_BYTES];
     file->len = size < sizeof(bytes) ? size : sizeof(bytes);
     if (read_at(file, 0, bytes, (size_t)file->len).err != E_OK) {
@@ -131,6 +130,7 @@ static RC read_header(struct backup_file *file, uint64_t size, struct status *wh
     if (rc.err != E_OK) {
         status_lead(why, "%s ", file_shown(file->path, shown));
     }
+    file->len = backup_header_len(&file->header);
     return rc;
 }
 

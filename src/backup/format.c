@@ -8,8 +8,14 @@
 
 #define FLAG_LATE 1u
 #define FLAG_END 2u
+#define HEADER_UNPROVEN 1u
+#define RECORD_TOMBSTONE 1u
+#define RECORD_REPLACED 2u
 
-_Static_assert(sizeof(MAGIC) - 1 + 2 + BACKUP_ID_BYTES + BACKUP_HASH_BYTES == BACKUP_HEADER_BYTES,
+#define RECORD_1_BYTES (2 + 4 + 8 + 8)
+#define STAMP_BYTES (8 + STORE_WRITER_BYTES)
+
+_Static_assert(sizeof(MAGIC) - 1 + 2 + BACKUP_ID_BYTES + BACKUP_HASH_BYTES == BACKUP_HEADER_1_BYTES,
                "the header has nothing else");
 
 static void must(struct rc rc) {
@@ -18,36 +24,62 @@ static void must(struct rc rc) {
 
 /* ---- The header ---- */
 
-void backup_header_write(const struct backup_header *header,
-                         uint8_t out[static BACKUP_HEADER_BYTES]) {
-    struct writer w = { out, 0, BACKUP_HEADER_BYTES };
+size_t backup_header_len(const struct backup_header *header) {
+    return header->version == BACKUP_VERSION_1 ? BACKUP_HEADER_1_BYTES : BACKUP_HEADER_BYTES_MAX;
+}
+
+struct span backup_header_write(const struct backup_header *header,
+                                uint8_t out[static BACKUP_HEADER_BYTES_MAX]) {
+    struct writer w = { out, 0, BACKUP_HEADER_BYTES_MAX };
+    ASSERT(header->version == BACKUP_VERSION_1 || header->version == BACKUP_VERSION_2);
     must(write_span(&w, SPAN_LIT(MAGIC)));
-    must(write_u16(&w, BACKUP_VERSION));
+    must(write_u16(&w, header->version));
     must(write_span(&w, (struct span){ header->id, sizeof(header->id) }));
     must(write_span(&w, (struct span){ header->secret_hash, sizeof(header->secret_hash) }));
+    if (header->version == BACKUP_VERSION_2) {
+        must(write_span(&w, (struct span){ header->history, sizeof(header->history) }));
+        must(write_u8(&w, header->is_unproven ? HEADER_UNPROVEN : 0));
+    }
+    return writer_span(&w);
+}
+
+static RC read_array(struct reader *r, uint8_t *out, size_t len) {
+    struct span bytes = SPAN_EMPTY;
+    TRY(read_span(r, len, &bytes));
+    return span_copy(bytes, out, len);
+}
+
+static RC read_header_fields(struct reader *r, struct backup_header *out, uint8_t *flags) {
+    TRY(read_array(r, out->id, sizeof(out->id)));
+    TRY(read_array(r, out->secret_hash, sizeof(out->secret_hash)));
+    if (out->version == BACKUP_VERSION_1) {
+        return OK;
+    }
+    TRY(read_array(r, out->history, sizeof(out->history)));
+    return read_u8(r, flags);
 }
 
 RC backup_header_read(struct span file, struct backup_header *out, struct status *why) {
     struct reader r = { file.ptr, file.len };
     struct span magic = SPAN_EMPTY;
-    struct span id = SPAN_EMPTY;
-    struct span hash = SPAN_EMPTY;
-    uint16_t version = 0;
+    uint8_t flags = 0;
     *out = (struct backup_header){ 0 };
     if (read_span(&r, sizeof(MAGIC) - 1, &magic).err != E_OK ||
-        !span_equal(magic, SPAN_LIT(MAGIC)) || read_u16(&r, &version).err != E_OK) {
+        !span_equal(magic, SPAN_LIT(MAGIC)) || read_u16(&r, &out->version).err != E_OK) {
         return FAIL(why, MALFORMED, "is not a backup of Nova KMS");
     }
-    if (version != BACKUP_VERSION) {
-        return FAIL(why, MALFORMED, "has version %u, and this program reads version %u", version,
-                    BACKUP_VERSION);
+    if (out->version != BACKUP_VERSION_1 && out->version != BACKUP_VERSION_2) {
+        return FAIL(why, MALFORMED, "has version %u, and this program reads versions 1 and 2",
+                    (unsigned)out->version);
     }
-    if (read_span(&r, sizeof(out->id), &id).err != E_OK ||
-        read_span(&r, sizeof(out->secret_hash), &hash).err != E_OK) {
+    if (read_header_fields(&r, out, &flags).err != E_OK) {
         return FAIL(why, MALFORMED, "ends in its header");
     }
-    TRY(span_copy(id, out->id, sizeof(out->id)));
-    return span_copy(hash, out->secret_hash, sizeof(out->secret_hash));
+    if ((flags & ~HEADER_UNPROVEN) != 0) {
+        return FAIL(why, MALFORMED, "has a damaged header");
+    }
+    out->is_unproven = flags != 0;
+    return OK;
 }
 
 /* ---- Chunks ---- */
@@ -98,18 +130,14 @@ static void write_head(const struct backup_head *head, struct writer *w) {
 static RC read_head(struct reader r, struct backup_head *out) {
     uint64_t *const numbers[] = { &out->next,    &out->last,      &out->begun_unix_ms,
                                   &out->unix_ms, &out->app_count, &out->record_count };
-    struct span previous = SPAN_EMPTY;
-    struct span writer = SPAN_EMPTY;
     uint8_t flags = 0;
     TRY(read_u64(&r, &out->number));
     TRY(read_u8(&r, &flags));
     ENSURE((flags & ~(FLAG_LATE | FLAG_END)) == 0, MALFORMED);
     out->is_late = (flags & FLAG_LATE) != 0;
     out->is_end = (flags & FLAG_END) != 0;
-    TRY(read_span(&r, sizeof(out->previous), &previous));
-    TRY(span_copy(previous, out->previous, sizeof(out->previous)));
-    TRY(read_span(&r, sizeof(out->writer), &writer));
-    TRY(span_copy(writer, out->writer, sizeof(out->writer)));
+    TRY(read_array(&r, out->previous, sizeof(out->previous)));
+    TRY(read_array(&r, out->writer, sizeof(out->writer)));
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         TRY(read_u64(&r, numbers[i]));
     }
@@ -118,22 +146,20 @@ static RC read_head(struct reader r, struct backup_head *out) {
 
 RC backup_head_seal(const struct xaes_key *key, const struct backup_header *header,
                     const struct backup_head *head, uint8_t out[static BACKUP_HEAD_BYTES]) {
-    uint8_t aad[BACKUP_HEADER_BYTES];
+    uint8_t aad[BACKUP_HEADER_BYTES_MAX];
     uint8_t plain[BACKUP_HEAD_PLAIN_BYTES];
     struct writer w = { plain, 0, sizeof(plain) };
-    backup_header_write(header, aad);
     write_head(head, &w);
-    return seal(key, (struct span){ aad, sizeof(aad) }, writer_span(&w), out);
+    return seal(key, backup_header_write(header, aad), writer_span(&w), out);
 }
 
 RC backup_head_open(const struct xaes_key *key, const struct backup_header *header,
                     struct span sealed, struct backup_head *out) {
-    uint8_t aad[BACKUP_HEADER_BYTES];
+    uint8_t aad[BACKUP_HEADER_BYTES_MAX];
     uint8_t plain[BACKUP_HEAD_PLAIN_BYTES];
     *out = (struct backup_head){ 0 };
     ENSURE(sealed.len == BACKUP_HEAD_BYTES, TRUNCATED);
-    backup_header_write(header, aad);
-    TRY(unseal(key, (struct span){ aad, sizeof(aad) }, sealed, plain));
+    TRY(unseal(key, backup_header_write(header, aad), sealed, plain));
     return read_head((struct reader){ plain, sizeof(plain) }, out);
 }
 
@@ -150,19 +176,61 @@ RC backup_body_open(const struct xaes_key *key, const struct backup_chunk *chunk
 
 /* ---- Records ---- */
 
-RC backup_record_write(struct writer *w, const struct backup_record *record) {
-    size_t bytes = BACKUP_RECORD_BYTES + record->key.len + record->sealed.len;
+size_t backup_record_len(uint16_t version, const struct backup_record *record) {
+    size_t len = RECORD_1_BYTES + record->key.len + record->sealed.len;
+    if (version == BACKUP_VERSION_1) {
+        return len;
+    }
+    return len + 1 + (store_stamp_is_none(&record->replaced) ? STAMP_BYTES : 2 * STAMP_BYTES);
+}
+
+static RC write_stamp(struct writer *w, const struct store_stamp *stamp) {
+    TRY(write_u64(w, stamp->hlc));
+    return write_span(w, (struct span){ stamp->writer, sizeof(stamp->writer) });
+}
+
+static RC read_stamp(struct reader *r, struct store_stamp *out) {
+    TRY(read_u64(r, &out->hlc));
+    TRY(read_array(r, out->writer, sizeof(out->writer)));
+    ENSURE(!store_stamp_is_none(out), MALFORMED);
+    return OK;
+}
+
+/* Writes the fields that version 2 has in place of the expiry time. */
+static RC write_replicated(struct writer *w, const struct backup_record *record) {
+    bool has_replaced = !store_stamp_is_none(&record->replaced);
+    TRY(write_u64(w, record->ttl_ms));
+    TRY(write_u8(w, (uint8_t)((record->tombstone ? RECORD_TOMBSTONE : 0) |
+                              (has_replaced ? RECORD_REPLACED : 0))));
+    TRY(write_stamp(w, &record->stamp));
+    return has_replaced ? write_stamp(w, &record->replaced) : OK;
+}
+
+static RC read_replicated(struct reader *r, struct backup_record *out) {
+    uint8_t flags = 0;
+    TRY(read_u64(r, &out->ttl_ms));
+    TRY(read_u8(r, &flags));
+    ENSURE((flags & ~(RECORD_TOMBSTONE | RECORD_REPLACED)) == 0, MALFORMED);
+    ENSURE(out->ttl_ms <= STORE_UNIX_MS_MAX, MALFORMED);
+    TRY(read_stamp(r, &out->stamp));
+    out->tombstone = (flags & RECORD_TOMBSTONE) != 0;
+    out->expires_unix_ms = out->ttl_ms == 0 ? 0 : store_stamp_unix_ms(&out->stamp) + out->ttl_ms;
+    return (flags & RECORD_REPLACED) != 0 ? read_stamp(r, &out->replaced) : OK;
+}
+
+RC backup_record_write(struct writer *w, uint16_t version, const struct backup_record *record) {
     ENSURE(record->key.len <= UINT16_MAX && record->sealed.len <= UINT32_MAX, TOO_BIG);
-    ENSURE(w->bytes - w->len >= bytes, TOO_BIG);
+    ENSURE(w->bytes - w->len >= backup_record_len(version, record), TOO_BIG);
     TRY(write_u16(w, (uint16_t)record->key.len));
     TRY(write_u32(w, (uint32_t)record->sealed.len));
     TRY(write_u64(w, record->app_id));
-    TRY(write_u64(w, record->expires_unix_ms));
+    TRY(version == BACKUP_VERSION_1 ? write_u64(w, record->expires_unix_ms)
+                                    : write_replicated(w, record));
     TRY(write_span(w, record->key));
     return write_span(w, record->sealed);
 }
 
-RC backup_record_read(struct reader *r, struct backup_record *out) {
+RC backup_record_read(struct reader *r, uint16_t version, struct backup_record *out) {
     struct reader at = *r;
     uint16_t key_len = 0;
     uint32_t sealed_len = 0;
@@ -170,7 +238,8 @@ RC backup_record_read(struct reader *r, struct backup_record *out) {
     TRY(read_u16(&at, &key_len));
     TRY(read_u32(&at, &sealed_len));
     TRY(read_u64(&at, &out->app_id));
-    TRY(read_u64(&at, &out->expires_unix_ms));
+    TRY(version == BACKUP_VERSION_1 ? read_u64(&at, &out->expires_unix_ms)
+                                    : read_replicated(&at, out));
     TRY(read_span(&at, key_len, &out->key));
     TRY(read_span(&at, sealed_len, &out->sealed));
     *r = at;

@@ -23,25 +23,39 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "crypto/xaes.h"
+#include "store/stamp.h"
 
-#define BACKUP_VERSION 1u
+/* Version 1 holds live values only. Version 2 holds replicated records with their timestamps, and its
+ * header names the history of the data. */
+#define BACKUP_VERSION_1 1u
+#define BACKUP_VERSION_2 2u
+#define BACKUP_HISTORY_BYTES 16
 #define BACKUP_ID_BYTES 32
 #define BACKUP_HASH_BYTES 32
 #define BACKUP_WRITER_BYTES 16
 
 /* ---- The header ---- */
 
-#define BACKUP_HEADER_BYTES (16 + BACKUP_ID_BYTES + BACKUP_HASH_BYTES)
+#define BACKUP_HEADER_1_BYTES (16 + BACKUP_ID_BYTES + BACKUP_HASH_BYTES)
+#define BACKUP_HEADER_BYTES_MAX (BACKUP_HEADER_1_BYTES + BACKUP_HISTORY_BYTES + 1)
 
-/* What a file begins with, in the clear. It is bound to every head. */
+/* The start of a file. It is not encrypted, but every head authenticates it. */
 struct backup_header {
+    uint16_t version;                       /* BACKUP_VERSION_1 or BACKUP_VERSION_2. */
     uint8_t id[BACKUP_ID_BYTES];            /* Random. */
     uint8_t secret_hash[BACKUP_HASH_BYTES]; /* Of the master secret. */
+    /* Version 2 only; zero in version 1. */
+    uint8_t
+        history[BACKUP_HISTORY_BYTES]; /* Changes when the cluster loses its data. Zero: unknown. */
+    bool is_unproven; /* The node did not prove that it had every acknowledged QUORUM write. */
 };
-void backup_header_write(const struct backup_header *header,
-                         uint8_t out[static BACKUP_HEADER_BYTES]);
-/* Reads the first BACKUP_HEADER_BYTES of a file. MALFORMED with a sentence that begins with a verb: "is
- * not a backup of Nova KMS". */
+/* Returns the length of the header in the file. */
+size_t backup_header_len(const struct backup_header *header);
+/* Encodes the header into out, and returns the bytes used. */
+struct span backup_header_write(const struct backup_header *header,
+                                uint8_t out[static BACKUP_HEADER_BYTES_MAX]);
+/* Reads the header from the start of a file, and ignores what follows. MALFORMED, with a message that
+ * begins with a verb: "is not a backup of Nova KMS". */
 RC backup_header_read(struct span file, struct backup_header *out, struct status *why);
 
 /* ---- Chunks ---- */
@@ -99,16 +113,23 @@ RC backup_body_open(const struct xaes_key *key, const struct backup_chunk *chunk
 
 /* ---- Records ---- */
 
-/* What one takes beside its key and its value. */
-#define BACKUP_RECORD_BYTES (2 + 4 + 8 + 8)
+/* The most that a record needs beside its key and its value, in any version. */
+#define BACKUP_RECORD_BYTES_MAX (2 + 4 + 8 + 8 + 1 + 2 * (8 + STORE_WRITER_BYTES))
 
 struct backup_record {
     uint64_t app_id;
     struct span key;
-    struct span sealed;       /* As the store has it. Empty: the key holds no value any more. */
-    uint64_t expires_unix_ms; /* 0: never. */
+    struct span sealed; /* Encrypted, as in the store. Empty: the key was deleted or has expired. */
+    uint64_t expires_unix_ms; /* 0: never. In version 2 it follows from stamp and ttl_ms. */
+    /* Version 2 only, as in struct store_remote; zero in version 1. */
+    struct store_stamp stamp;
+    struct store_stamp replaced;
+    uint64_t ttl_ms;
+    bool tombstone;
 };
-/* TOO_BIG when there is no room: nothing is written. */
-RC backup_record_write(struct writer *w, const struct backup_record *record);
-/* Lends from the reader. TRUNCATED. */
-RC backup_record_read(struct reader *r, struct backup_record *out);
+/* Returns the number of bytes that backup_record_write writes. */
+size_t backup_record_len(uint16_t version, const struct backup_record *record);
+/* TOO_BIG if the record does not fit; then nothing is written. */
+RC backup_record_write(struct writer *w, uint16_t version, const struct backup_record *record);
+/* *out borrows from the reader. TRUNCATED, MALFORMED. */
+RC backup_record_read(struct reader *r, uint16_t version, struct backup_record *out);

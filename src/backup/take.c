@@ -4,7 +4,8 @@
 #include "auth/rules.h"
 
 _Static_assert(BACKUP_WRITER_BYTES == STORE_WRITER_BYTES, "a head names a store's writer");
-_Static_assert(BACKUP_RECORD_BYTES <= STORE_RECORD_BYTES, "a section is not longer than it counts");
+_Static_assert(BACKUP_RECORD_BYTES_MAX <= STORE_RECORD_BYTES,
+               "a section is not longer than it counts");
 
 /* ---- Reading ---- */
 
@@ -38,7 +39,7 @@ static RC follow(struct backup_take *take, const struct store *s,
 
 RC backup_take_begin(struct backup_take *take, const struct store *s,
                      const struct backup_cursor *cursor, uint64_t now_unix_ms, struct status *why) {
-    *take = (struct backup_take){ 0 };
+    *take = (struct backup_take){ .version = cursor->version };
     if (cursor->head != NULL) {
         return follow(take, s, cursor, now_unix_ms, why);
     }
@@ -52,10 +53,10 @@ static bool is_dead(const struct store_record *record, uint64_t now_unix_ms) {
            (record->expires_unix_ms != 0 && record->expires_unix_ms <= now_unix_ms);
 }
 
-/* Of keys without a value only those matter that may have had one in an earlier chunk. */
+/* Version 2 holds every record. Version 1 holds a dead record only to cancel a value in an earlier chunk. */
 static RC add(struct backup_take *take, const struct store_record *record, bool is_late,
               uint64_t now_unix_ms) {
-    bool is_gone = is_dead(record, now_unix_ms);
+    bool is_gone = take->version == BACKUP_VERSION_1 && is_dead(record, now_unix_ms);
     if (is_gone && !is_late) {
         return OK;
     }
@@ -64,10 +65,14 @@ static RC add(struct backup_take *take, const struct store_record *record, bool 
         .key = record->key,
         .sealed = is_gone ? SPAN_EMPTY : record->sealed,
         .expires_unix_ms = is_gone ? 0 : record->expires_unix_ms,
+        .stamp = record->stamp,
+        .replaced = record->replaced,
+        .ttl_ms = record->ttl_ms,
+        .tombstone = record->state == STORE_TOMBSTONE,
     };
-    struct rc rc = backup_record_write(&take->body, &out);
+    struct rc rc = backup_record_write(&take->body, take->version, &out);
     if (rc.err == E_TOO_BIG) {
-        take->wanted_bytes = BACKUP_RECORD_BYTES + out.key.len + out.sealed.len;
+        take->wanted_bytes = backup_record_len(take->version, &out);
     }
     return rc;
 }

@@ -11,6 +11,7 @@
 #define BACKUP_SECTION_BYTES ((size_t)64 * 1024)
 /* What a chunk follows. */
 struct backup_cursor {
+    uint16_t version;               /* Of the file. */
     const struct backup_head *head; /* NULL: it is the first. */
     const uint8_t *tag;             /* XAES_TAG_BYTES, of the sealed head. */
     uint64_t
@@ -19,6 +20,7 @@ struct backup_cursor {
 
 /* A chunk while it is filled. */
 struct backup_take {
+    uint16_t version;
     struct backup_head head;
     struct writer body;  /* Records, in the caller's memory. */
     size_t wanted_bytes; /* After TOO_BIG: of the record that has no room. */

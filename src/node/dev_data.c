@@ -69,7 +69,7 @@ static RC write_chunks(struct dev_data *data, struct backup_file *file, const st
 
 static RC write_file(struct dev_data *data, struct status *why) {
     const uint8_t *hash = data->shared->secret_hash;
-    struct backup_header header;
+    struct backup_header header = { .version = BACKUP_VERSION_1 };
     AUTO(backup_file_close) struct backup_file file = { 0 };
     AUTO(xaes_key_close) struct xaes_key key;
     TRY(random_bytes(header.id, sizeof(header.id)));

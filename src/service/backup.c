@@ -9,6 +9,7 @@
 static RC begin(struct service_kv *kv, const struct service_backup *backup,
                 struct backup_take *take, struct status *why) {
     struct backup_cursor cursor = backup->cursor;
+    cursor.version = backup->header->version;
     cursor.age_max_ms = service_kv_cfg(kv)->tombstone_retention_ms / AGE_PART;
     const struct store *store = service_kv_lock(kv);
     struct rc rc = backup_take_begin(take, store, &cursor, backup->now_unix_ms, why);

@@ -19,6 +19,22 @@ struct backup_call backup_call_begin(void *service, void *closure_data);
 /* Ends a call that went wrong. */
 void backup_call_fail(struct backup_call *c, struct rc rc);
 
+/* Checks that the caller is the owner, or has the owner's permission to take backups. */
+RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
+                           const Novakms__V1__SignedUntil *permission);
+/* Sets the id, the secret's hash and the key for a new file. */
+RC backup_call_new_file(struct backup_call *c);
+/* Sets the header and the key of an existing file. DENIED if the file is of another master secret. */
+RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in);
+/* Decrypts a head of that file. MALFORMED. */
+RC backup_call_open_head(struct backup_call *c, struct span sealed, struct backup_head *out);
+void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out);
+
+/* ReadBackup. */
+void backup_read(Novakms__V1__BackupService_Service *service,
+                 const Novakms__V1__ReadBackupRequest *in,
+                 Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data);
+
 /* What somebody shows of a whole file. */
 struct backup_shown {
     const Novakms__V1__SignedUntil *pass;

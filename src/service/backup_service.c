@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who calls, of which file; ReadBackup and ShowBackup. */
+/* Who calls, of which file; ShowBackup. */
 #include "backup/pass.h"
 #include "base/log.h"
 #include "crypto/random.h"
@@ -53,6 +53,14 @@ static RC check_owner(struct backup_call *c, const struct backup_shown *file) {
     return backup_pass_restore(&shown, &judge, c->header.id, file->app_id, &c->why);
 }
 
+RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
+                           const Novakms__V1__SignedUntil *permission) {
+    const struct backup_pass pass = { signed_of(own), signed_of(permission) };
+    struct backup_judge judge;
+    TRY(judge_of(c, &judge));
+    return backup_pass_take(&pass, &judge, &c->why);
+}
+
 /* ---- The file ---- */
 
 /* The secret in use: it stays that until the call ends. */
@@ -69,7 +77,13 @@ static RC derive_key(struct backup_call *c) {
                        (struct span){ c->header.id, sizeof(c->header.id) }, &c->key);
 }
 
-static RC read_header(struct backup_call *c, ProtobufCBinaryData in) {
+RC backup_call_new_file(struct backup_call *c) {
+    TRY(random_bytes(c->header.id, sizeof(c->header.id)));
+    TRY(find_secret(c, c->header.secret_hash));
+    return derive_key(c);
+}
+
+RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in) {
     uint8_t hash[SERVICE_HASH_BYTES];
     struct rc rc = backup_header_read(service_span(in), &c->header, &c->why);
     if (rc.err != E_OK) {
@@ -86,8 +100,7 @@ static RC read_header(struct backup_call *c, ProtobufCBinaryData in) {
     return derive_key(c);
 }
 
-/* A head of the file. */
-static RC open_head(struct backup_call *c, struct span sealed, struct backup_head *out) {
+RC backup_call_open_head(struct backup_call *c, struct span sealed, struct backup_head *out) {
     return backup_head_open(&c->key, &c->header, sealed, out).err == E_OK
                ? OK
                : FAIL(&c->why, MALFORMED, "the backup is damaged");
@@ -102,99 +115,20 @@ bool backup_is_held(const struct backup_call *c) {
     return is_held;
 }
 
-/* ---- ReadBackup ---- */
-
-/* A new file. */
-static RC make_header(struct backup_call *c) {
-    TRY(random_bytes(c->header.id, sizeof(c->header.id)));
-    TRY(find_secret(c, c->header.secret_hash));
-    return derive_key(c);
-}
-
-static RC check_taker(struct backup_call *c, const Novakms__V1__ReadBackupRequest *in) {
-    const struct backup_pass pass = { signed_of(in->pass), signed_of(in->permission) };
-    struct backup_judge judge;
-    TRY(judge_of(c, &judge));
-    TRY(backup_pass_take(&pass, &judge, &c->why));
-    if (backup_is_held(c)) {
-        (void)service_explain_hold(c->service->cfg.shared, &c->why);
-        return ERR(UNAVAILABLE);
-    }
-    return OK;
-}
-
-static RC read_chunks(struct backup_call *c, const Novakms__V1__ReadBackupRequest *in,
-                      struct service_backup *backup) {
-    struct backup_head before;
-    const struct span head = service_span(in->head);
-    TRY(check_taker(c, in));
-    TRY(in->header.len == 0 ? make_header(c) : read_header(c, in->header));
-    *backup = (struct service_backup){ .key = &c->key,
-                                       .header = &c->header,
-                                       .now_unix_ms = c->now_unix_ms };
-    if (head.len > 0) {
-        TRY(open_head(c, head, &before));
-        backup->cursor.head = &before;
-        backup->cursor.tag = backup_head_tag(head);
-    }
-    return service_backup_take(c->service->cfg.shared->kv, backup, rpc_call_arena(c->call),
-                               &c->why);
-}
-
-static ProtobufCBinaryData lend(struct span in) {
-    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
-}
-
-static void fill_summary(const struct backup_head *head, Novakms__V1__BackupSummary *out) {
+void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out) {
     novakms__v1__backup_summary__init(out);
     out->unix_ms = head->unix_ms;
     out->apps = head->app_count;
     out->records = head->record_count;
 }
 
-static uint64_t log_last(const struct backup_call *c) {
-    struct service_kv *kv = c->service->cfg.shared->kv;
-    const struct store *store = service_kv_lock(kv);
-    uint64_t last = store_log_last(store);
-    service_kv_unlock(kv, false);
-    return last;
-}
-
-static void read_backup(Novakms__V1__BackupService_Service *service,
-                        const Novakms__V1__ReadBackupRequest *in,
-                        Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data) {
-    struct backup_call c = backup_call_begin(service, closure_data);
-    struct service_backup backup;
-    uint8_t header[BACKUP_HEADER_BYTES];
-    struct rc rc = read_chunks(&c, in, &backup);
-    xaes_key_close(&c.key);
-    if (rc.err != E_OK) {
-        backup_call_fail(&c, rc);
-        return;
-    }
-    Novakms__V1__ReadBackupResponse out = NOVAKMS__V1__READ_BACKUP_RESPONSE__INIT;
-    Novakms__V1__BackupSummary summary;
-    fill_summary(&backup.head, &summary);
-    if (in->header.len == 0) {
-        backup_header_write(&c.header, header);
-        out.header = (ProtobufCBinaryData){ sizeof(header), header };
-    }
-    out.chunks = lend(backup.chunks);
-    out.is_whole = backup.is_whole;
-    out.done = backup.head.next;
-    out.total = log_last(&c);
-    out.summary = &summary;
-    rpc_call_trust(c.call);
-    closure(&out, closure_data);
-}
-
 /* ---- ShowBackup ---- */
 
 RC backup_call_open(struct backup_call *c, const struct backup_shown *shown,
                     struct backup_head *end) {
-    TRY(read_header(c, shown->header));
+    TRY(backup_call_read_header(c, shown->header));
     TRY(check_owner(c, shown));
-    TRY(open_head(c, service_span(shown->end), end));
+    TRY(backup_call_open_head(c, service_span(shown->end), end));
     return end->is_end ? OK : FAIL(&c->why, INVALID, "the backup is not whole");
 }
 
@@ -212,7 +146,7 @@ static void show_backup(Novakms__V1__BackupService_Service *service,
     }
     Novakms__V1__ShowBackupResponse out = NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT;
     Novakms__V1__BackupSummary summary;
-    fill_summary(&end, &summary);
+    backup_summary_fill(&end, &summary);
     out.summary = &summary;
     out.is_data_held = backup_is_held(&c);
     rpc_call_trust(c.call);
@@ -225,7 +159,7 @@ void backup_service_init(struct backup_service *service, const struct backup_ser
     *service = (struct backup_service){ .cfg = *cfg };
     service->service = (Novakms__V1__BackupService_Service){
         .base = NOVAKMS__V1__BACKUP_SERVICE__BASE_INIT,
-        .read_backup = read_backup,
+        .read_backup = backup_read,
         .show_backup = show_backup,
         .restore_backup = backup_restore,
     };

@@ -80,14 +80,14 @@ static void test_answer(void **state) {
     const struct answer_row *row = *state;
     char path[] = "/tmp/novakms-ctl-backup-XXXXXX";
     char part[sizeof(path) + 5];
-    uint8_t header[BACKUP_HEADER_BYTES];
+    uint8_t header[BACKUP_HEADER_BYTES_MAX];
     uint8_t chunk[BACKUP_FRAME_BYTES + 1] = { 0, 0, 0, 1 };
     const struct ctl_options o = { .operands = { path } };
     Novakms__V1__BackupSummary summary = NOVAKMS__V1__BACKUP_SUMMARY__INIT;
     (void)close(mkstemp(path));
     (void)unlink(path);
     (void)snprintf(part, sizeof(part), "%s.part", path);
-    backup_header_write(&(struct backup_header){ 0 }, header);
+    (void)backup_header_write(&(struct backup_header){ .version = BACKUP_VERSION_2 }, header);
     novakms__v1__read_backup_response__init(&the_answer);
     the_answer.header = (ProtobufCBinaryData){ row->has_header ? sizeof(header) : 0, header };
     the_answer.chunks = (ProtobufCBinaryData){ row->has_chunk ? sizeof(chunk) : 0, chunk };

@@ -90,15 +90,14 @@ static ProtobufCBinaryData lend(struct span in) {
 static Novakms__V1__ReadBackupResponse *ask(struct taking *t, struct arena *arena,
                                             struct novakms_result **result) {
     Novakms__V1__ReadBackupRequest request = NOVAKMS__V1__READ_BACKUP_REQUEST__INIT;
-    uint8_t header[BACKUP_HEADER_BYTES];
+    uint8_t header[BACKUP_HEADER_BYTES_MAX];
     struct backup_chunk chunk;
     struct status why;
     request.pass = &t->pass.message;
     request.permission = t->is_permitted ? &t->permission.message : NULL;
     if (t->file.count > 0 &&
         backup_file_read(&t->file, t->file.count - 1, arena, &chunk, &why).err == E_OK) {
-        backup_header_write(&t->file.header, header);
-        request.header = (ProtobufCBinaryData){ sizeof(header), header };
+        request.header = lend(backup_header_write(&t->file.header, header));
         request.head = lend(chunk.head);
     }
     return (Novakms__V1__ReadBackupResponse *)ctl_backup_call(t->client, "ReadBackup",

@@ -24,7 +24,7 @@ struct restoring {
     struct novakms *client;
     struct backup_file file;
     struct arena end_arena;
-    uint8_t header[BACKUP_HEADER_BYTES];
+    uint8_t header[BACKUP_HEADER_BYTES_MAX];
     struct backup_chunk end;
     struct ctl_signed pass;
     uint8_t id[RESTORE_ID_BYTES];
@@ -63,7 +63,7 @@ static enum ctl_exit open_file(struct restoring *r) {
         ctl_complain("%s.", why.text);
         return CTL_OTHER;
     }
-    backup_header_write(&r->file.header, r->header);
+    (void)backup_header_write(&r->file.header, r->header);
     return CTL_DONE;
 }
 
@@ -127,7 +127,7 @@ static Novakms__V1__ShowBackupResponse *ask_show(struct restoring *r,
                                                  struct novakms_result **result) {
     Novakms__V1__ShowBackupRequest request = NOVAKMS__V1__SHOW_BACKUP_REQUEST__INIT;
     request.pass = &r->pass.message;
-    request.header = (ProtobufCBinaryData){ sizeof(r->header), r->header };
+    request.header = (ProtobufCBinaryData){ backup_header_len(&r->file.header), r->header };
     request.end = lend(r->end.head);
     request.app_id = r->o->app_id;
     return (Novakms__V1__ShowBackupResponse *)ctl_backup_call(r->client, "ShowBackup",
@@ -191,7 +191,7 @@ static Novakms__V1__RestoreBackupResponse *
 give_part(struct restoring *r, const struct backup_chunk *part, struct novakms_result **result) {
     Novakms__V1__RestoreBackupRequest request = NOVAKMS__V1__RESTORE_BACKUP_REQUEST__INIT;
     request.pass = &r->pass.message;
-    request.header = (ProtobufCBinaryData){ sizeof(r->header), r->header };
+    request.header = (ProtobufCBinaryData){ backup_header_len(&r->file.header), r->header };
     request.end = lend(r->end.head);
     request.restore_id = (ProtobufCBinaryData){ sizeof(r->id), r->id };
     request.head = lend(part->head);
