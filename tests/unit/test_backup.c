@@ -321,7 +321,7 @@ static void expect_again(const struct store *s, const struct backup_head *head, 
     static const uint8_t tag[XAES_TAG_BYTES];
     struct backup_take take;
     struct status why = { 0 };
-    const struct backup_cursor cursor = { head, tag, AGE_MAX_MS };
+    const struct backup_cursor cursor = { BACKUP_VERSION_1, head, tag, AGE_MAX_MS };
     assert_err(backup_take_begin(&take, s, &cursor, now, &why), AGAIN);
     assert_int_equal(why.code, STATUS_ABORTED);
     assert_non_null(strstr(why.text, text));
