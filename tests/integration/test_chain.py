@@ -80,11 +80,16 @@ def test_behind_a_light_client_without_the_past(chain, make_live_node):
         helios.close()
 
 
+def own_entries(kms):
+    return [(node.instance_id, node.url) for node in kms.call("NodeService/ListNodes").nodes if node.is_self]
+
+
 def test_membership_is_lost_and_won(chain, make_live_node):
     node = make_live_node()
     node.await_ready()
     key = check_serves(node)
     with node.connect_app() as kms:
+        [(first_id, url)] = own_entries(kms)
         kms.call("Derive", path=b"p", length=32)
         chain.set_app_status(KMS_APP, chains.INACTIVE)
         reason = node.await_reason("app is INACTIVE")
@@ -103,9 +108,13 @@ def test_membership_is_lost_and_won(chain, make_live_node):
     node.await_reason("the registered instanceUrl is not NODE_URL")
     chain.stop_instance(node.odyn.wallet)
     node.register()
-    node.await_ready()
-    # The secret was held all the while.
     with node.connect_app() as kms:
+        # The node reads its own entry sooner than the member list. Until the list has caught up, a
+        # ready node can still learn of the stopped instances and leave service for a moment.
+        node.eventually("the member list has the new instance", lambda: any(
+            entry_id > first_id and entry_url == url for entry_id, entry_url in own_entries(kms)))
+        node.await_ready()
+        # The secret was held all the while.
         assert kms.call("WhoAmI").app_id == SAMPLE_APP
         assert kms.call("Derive", path=b"p", length=32).key == key
     assert "adopted" in node.output() and node.output().count("bootstrap.secret") == 1
