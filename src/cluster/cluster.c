@@ -353,6 +353,7 @@ static void adopt(struct cluster *c, struct cluster_job *job) {
     bool was_away = shelf_age_ms(&c->shelf, secret->hash, now_ms) >
                     service_kv_cfg(shared->kv)->tombstone_retention_ms;
     struct store *other = secret->is_replaced ? cluster_make_store(c, secret->hash) : NULL;
+    bool has_former_data = other != NULL && !store_knows_nothing(other);
     struct store *store = service_kv_lock(shared->kv);
     if (other != NULL) {
         service_kv_exchange(shared->kv, &other);
@@ -360,8 +361,8 @@ static void adopt(struct cluster *c, struct cluster_job *job) {
         cluster_empty_store(store);
     }
     replica_set_secret(shared->replica, secret->hash, secret->is_new);
-    if (was_away) {
-        replica_note_away(shared->replica);
+    if (has_former_data) {
+        replica_note_former_data(shared->replica, was_away);
     }
     service_kv_unlock(shared->kv, true);
     if (other != NULL) {

@@ -2,6 +2,7 @@
 /* Pages that came: one after the other, each in short sections under the store's lock. Opening and
  * merging the records of a large page takes as long as receiving them, so a thread of the pool does
  * it while the cluster's own receives the next page. */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include <utlist.h>
@@ -128,7 +129,6 @@ struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KE
 static void begin_again(struct cluster *c, const struct wallet *wallet, const char *why) {
     const struct service_shared *shared = c->cfg.shared;
     char text[WALLET_TEXT_BYTES];
-    LOG(WARN, "replication.reset", "peer=%s reason=\"%s\"", wallet_format(wallet, text), why);
     c->is_ready = false;
     status_set(&c->why, STATUS_UNAVAILABLE, "the data is being fetched again");
     c->cfg.reason_cb(c->cfg.ctx, c->why.text);
@@ -136,8 +136,10 @@ static void begin_again(struct cluster *c, const struct wallet *wallet, const ch
     uint8_t writer[STORE_WRITER_BYTES];
     make_writer(writer);
     struct store *store = service_lock_now(shared, &now);
-    replica_begin_again(shared->replica, store, writer, &now);
+    const struct store_kept kept = replica_begin_again(shared->replica, store, writer, &now);
     service_kv_unlock(shared->kv, true);
+    LOG(WARN, "replication.reset", "peer=%s reason=\"%s\" kept_records=%" PRIu64,
+        wallet_format(wallet, text), why, kept.count);
 }
 
 /* The next pages are asked for before this one is merged, so that the member reads them

@@ -24,17 +24,12 @@ void shelf_close(struct shelf *shelf) {
     }
 }
 
-/* What it holds then, others have: it came on the pages of a pass that did not end, and may be older than
- * what they will have deleted and forgotten. Nothing would say so when it is back (R1). */
-static bool knows_nothing(const struct store *store) {
-    const struct store_stamp least = { .hlc = 1 };
-    return store_known_count(store) == 0 && !store_covers(store, &least);
-}
-
 void shelf_put(struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES],
                struct store **store, uint64_t now_ms) {
     uint64_t bytes = bytes_of(*store);
-    if (bytes == 0 || knows_nothing(*store)) {
+    /* With an empty vector, its records came from an unfinished pass. They may be older than what the
+     * members will have collected, and nothing would say so when the store is back (R1). */
+    if (bytes == 0 || store_knows_nothing(*store)) {
         store_close(store);
         return;
     }

@@ -28,10 +28,6 @@ bool rest_covers(const struct store *s, uint64_t hlc) {
     return store_covers(s, &stamp);
 }
 
-bool knows_nothing(const struct store *s) {
-    return store_known_count(s) == 0 && !rest_covers(s, 1);
-}
-
 void note_returned_boot(struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
                         const struct store_known *known) {
     struct departed *d = &m->returned;
@@ -227,7 +223,9 @@ void replica_collect(struct replica *r, struct store *s, size_t step_max,
     if (is_allowed) {
         raise_floor(r, s, now->unix_ms);
     }
-    if (can_forget) {
+    /* A restore merges records under their original stamps, which a shortened vector would cover. */
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    if (can_forget && !replica_is_held(r, hold)) {
         compact(r, s, now);
     }
 }

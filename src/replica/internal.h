@@ -226,7 +226,6 @@ struct member {
     uint64_t since_unix_ms; /* What boots.present stamped and is not here is later; 0: unknown. */
     bool is_complete; /* In our incarnation, and since a member left last, boots.present was pulled
                        * to the end while in service. */
-    bool has_served;  /* And it served data when it was. */
 
     uint8_t newcomer[STORE_WRITER_BYTES]; /* Its first incarnation that was given a page, while this
                                            * node knew that none had been in service. */
@@ -301,6 +300,20 @@ struct hold {
     uint8_t secret_hash[REPLICA_HASH_BYTES];
 };
 
+/* The best evidence that the store holds the cluster's data (hold.c). Later values are stronger. */
+enum source {
+    SOURCE_NONE,
+    SOURCE_OWN,     /* This node made the secret, has its former data back, or ended a hold. */
+    SOURCE_MEMBER,  /* A complete copy from a member of a release that knows no holds. */
+    SOURCE_SERVING, /* A complete copy from a member that served data. */
+};
+
+/* The records that the last reset kept (reset.c). */
+struct kept {
+    uint64_t first_hlc;     /* The lowest among them; 0: there are none. */
+    uint64_t collected_hlc; /* A member has collected up to here, so the next reset keeps less. */
+};
+
 /* How long a start insists on enough members (start.c). */
 struct start {
     bool is_set;
@@ -325,8 +338,12 @@ struct replica {
     struct replica_council council;
     struct vote vote;
     struct hold hold;
-    uint64_t now_ms;       /* Of the latest call that said so. */
-    uint64_t absence_turn; /* When a read wanted to know last that nothing is missing. */
+    enum source source;
+    struct kept kept;
+    uint64_t first_members_ms; /* When replica_set_members was first called. */
+    bool has_been_unlisted;    /* Its entry in the registry was removed or replaced at some time. */
+    uint64_t now_ms;           /* Of the latest call that said so. */
+    uint64_t absence_turn;     /* When a read wanted to know last that nothing is missing. */
     bool is_whole;    /* It has had all of enough others since it began, and since a member left. */
     bool is_changing; /* The members changed so lately that others may not have seen it. */
     uint64_t changed_ms;
@@ -405,8 +422,20 @@ bool boots_is_present(const struct boots *b, const uint8_t id[static STORE_WRITE
 /* Says in a message whether data is held back under the secret with that hash. */
 void hold_tell(const struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                struct replica_state *out);
-/* Ends the hold when a member was pulled to the end that serves data. */
+/* A member in that state was pulled to the end. */
+void hold_note_pass(struct replica *r, const struct replica_state *state);
+/* Returns true if the node would start a hold on entering service. */
+bool hold_is_due(const struct replica *r);
+/* The node enters service. Starts a hold if it has no member's complete data. */
+void hold_if_incomplete(struct replica *r);
+/* Ends the hold once the node has the complete data of a member that serves data. */
 void hold_update(struct replica *r);
+
+/* ---- reset.c ---- */
+
+/* Returns true if the records that the last reset kept are all later than a member's floor. Otherwise the
+ * next reset drops those that are not. */
+bool kept_survives(struct replica *r, const struct store_known *floor);
 
 /* ---- shown.c ---- */
 
@@ -435,8 +464,6 @@ uint64_t member_had_unix_ms(const struct member *m);
 void note_bound(struct replica *r, const struct member *m, uint64_t now_ms);
 /* Whether our vector covers everything that anybody stamped up to hlc. */
 bool rest_covers(const struct store *s, uint64_t hlc);
-/* Whether our vector is empty. */
-bool knows_nothing(const struct store *s);
 /* A message of this boot of the member has come, which knows that. If the member never answered
  * before it left, the first boot that comes back with something is taken for the one that left. */
 void note_returned_boot(struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],

@@ -327,6 +327,7 @@ static void note_self(struct replica *r, uint64_t id) {
     }
     if (id != r->self_id && r->was_listed) {
         start_again(r);
+        r->has_been_unlisted = true;
     }
     r->self_id = id;
     r->was_listed = r->was_listed || is_listed;
@@ -373,6 +374,7 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
     r->next_idx = 0;
     note_self(r, own_id(self, members, count));
     r->self = self->wallet;
+    r->first_members_ms = r->has_members ? r->first_members_ms : now->mono_ms;
     r->has_members = true;
     r->members_ms = now->mono_ms;
     r->vote.listed_ms = r->vote.listed_ms == 0 ? now->mono_ms : r->vote.listed_ms;

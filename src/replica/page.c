@@ -174,12 +174,12 @@ static bool partial_covers(const struct member *from, const struct replica_page 
 /* R1 for this node itself, before it takes over a floor: what is here must not be older than what
  * was collected there. Its vector says so; while it is empty, those of the members whose pages were
  * merged do. False when memory ends. */
-static bool may_join_floor(const struct replica *r, const struct store *s, const struct member *m,
+static bool may_join_floor(struct replica *r, const struct store *s, const struct member *m,
                            const struct replica_page *page) {
     if (covers_floor(s, &page->floor)) {
         return true;
     }
-    if (!knows_nothing(s)) {
+    if (!store_knows_nothing(s) || !kept_survives(r, &page->floor)) {
         return false;
     }
     AUTO(vector_close) struct vector *floor = NULL;
@@ -343,7 +343,7 @@ static void note_partial(struct replica *r, const struct store *s, struct member
         return; /* The first page's vector is the least. */
     }
     m->has_partial = true;
-    if (knows_nothing(s)) {
+    if (store_knows_nothing(s)) {
         struct rc rc = vector_init(&m->partial, &page->known);
         r->has_orphans = r->has_orphans || rc.err != E_OK;
     }
@@ -472,9 +472,10 @@ static bool join(struct replica *r, struct store *s, struct member *m,
     m->clean.former = has_number > had_number ? has_number : had_number;
     memcpy(m->clean.by, page->state.incarnation, sizeof(m->clean.by));
     m->is_complete = m->task.turn > r->left_turn;
-    m->has_served = page->state.tells_hold && id_is_zero(page->state.hold);
+    hold_note_pass(r, &page->state);
     m->has_admitted = page->newcomer;
-    if (!knows_nothing(s)) { /* Else they may be such as its sender has from a pass half done. */
+    if (!store_knows_nothing(
+            s)) { /* Else they may be such as its sender has from a pass half done. */
         m->has_partial = false;
         vector_close(&m->partial);
     }

@@ -269,7 +269,7 @@ RC replica_pull_request(struct replica *r, const struct store *s, const struct r
     if (!t->is_repair) {
         TRY(store_known_copy(s, ask->entries, ask->entry_count_max, &out->known));
     }
-    if (r->is_mixed && knows_nothing(s)) {
+    if (r->is_mixed && store_knows_nothing(s)) {
         out->known.rest_hlc = 1; /* Not empty, and true: nothing was ever stamped so low. */
     }
     t->is_beyond = !is_ahead && !t->is_anew && !t->is_repair && m->cursor.looks_beyond;

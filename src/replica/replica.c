@@ -61,6 +61,8 @@ static void start_over(struct replica *r) {
     r->was_away = false;
     r->has_orphans = false;
     r->is_mixed = false;
+    r->source = SOURCE_NONE;
+    r->kept = (struct kept){ 0 };
 }
 
 void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
@@ -73,11 +75,13 @@ void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HAS
         memcpy(r->secret_hash, hash, REPLICA_HASH_BYTES);
         r->has_secret = true;
         r->is_founder = is_new;
+        r->source = is_new ? SOURCE_OWN : SOURCE_NONE;
     }
 }
 
-void replica_note_away(struct replica *r) {
-    r->was_away = true;
+void replica_note_former_data(struct replica *r, bool was_away) {
+    r->source = SOURCE_OWN;
+    r->was_away = was_away;
 }
 
 void replica_set_head(struct replica *r, uint64_t head_block) {
@@ -87,13 +91,6 @@ void replica_set_head(struct replica *r, uint64_t head_block) {
 void replica_restart(struct replica *r, const struct replica_now *now) {
     start_over(r);
     start_update(r, now->mono_ms);
-}
-
-void replica_begin_again(struct replica *r, struct store *s,
-                         const uint8_t writer[static STORE_WRITER_BYTES],
-                         const struct replica_now *now) {
-    store_reset(s, writer);
-    replica_restart(r, now);
 }
 
 void replica_own_state(const struct replica *r, const struct store *s,

@@ -112,9 +112,9 @@ size_t replica_seat_owners(const struct replica *r,
  * secret for this cluster just now, so that there is no data anywhere to wait for. */
 void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                         bool is_new);
-/* After replica_set_secret: the store is not empty, but as it was when that secret was in use last, which
- * is longer ago than deletes are remembered. The other members may have gone on without this node (R5). */
-void replica_note_away(struct replica *r);
+/* After replica_set_secret: the store is not empty, but as it was when that secret was last in use. was_away:
+ * that is longer ago than deletes are remembered, so the members may have gone on without this node (R5). */
+void replica_note_former_data(struct replica *r, bool was_away);
 /* A member has given the secret: when that is set, those count that count there, and this node does not
  * start without enough members before it would there. A node that comes into service cut off from them
  * all must not take itself for one of the cluster's first. */
@@ -166,6 +166,12 @@ void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_
 static inline bool replica_hold_is_takeover(const uint8_t id[static REPLICA_HOLD_BYTES]) {
     return span_has_prefix((struct span){ id, REPLICA_HOLD_BYTES },
                            SPAN_LIT(REPLICA_HOLD_TAKEOVER));
+}
+/* So begin the ids of a node that has the secret, but has never received a member's complete data. */
+#define REPLICA_HOLD_SNAPSHOT "snapshot"
+static inline bool replica_hold_is_snapshot(const uint8_t id[static REPLICA_HOLD_BYTES]) {
+    return span_has_prefix((struct span){ id, REPLICA_HOLD_BYTES },
+                           SPAN_LIT(REPLICA_HOLD_SNAPSHOT));
 }
 /* Whether data is held back: there is a hold for the secret in use. Fills id, with zeros if not. */
 bool replica_is_held(const struct replica *r, uint8_t id[static REPLICA_HOLD_BYTES]);
@@ -333,10 +339,11 @@ bool replica_merge(struct replica *r, struct store *s, struct replica_merging *m
 void replica_pull_failed(struct replica *r, uint32_t ticket, bool is_starting, const char *reason,
                          const struct replica_now *now);
 /* After REPLICA_RESET: empties the store, which goes on as `writer` (random, not all zero). All
- * cursors and acknowledgements start again, out of service. */
-void replica_begin_again(struct replica *r, struct store *s,
-                         const uint8_t writer[static STORE_WRITER_BYTES],
-                         const struct replica_now *now);
+ * cursors and acknowledgements start again, out of service. A node that started less than
+ * silent_keep_ms ago keeps the records that no member can have collected yet. Returns what it kept. */
+struct store_kept replica_begin_again(struct replica *r, struct store *s,
+                                      const uint8_t writer[static STORE_WRITER_BYTES],
+                                      const struct replica_now *now);
 
 /* ---- The answering side ---- */
 

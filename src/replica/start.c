@@ -85,6 +85,7 @@ uint64_t start_alone_at_ms(const struct replica *r) {
 static void begin_service(struct replica *r, uint64_t now_ms) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     r->in_service = true;
+    hold_if_incomplete(r);
     r->seat_due_ms = replica_is_held(r, hold) ? 0 : now_ms + r->cfg.seat_silence_ms / 3;
 }
 
@@ -99,6 +100,9 @@ void start_update(struct replica *r, uint64_t now_ms) {
     if (!r->start.is_set) {
         r->start.is_set = true;
         r->start.ms = now_ms;
+    }
+    if (hold_is_due(r) && !r->has_own) {
+        return; /* The id of a hold comes from the incarnation, which replica_next tells. */
     }
     if (has_enough(r)) {
         begin_service(r, now_ms);

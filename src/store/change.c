@@ -262,12 +262,11 @@ void change_postpone(struct store *s, struct record *r, uint64_t at_unix_ms) {
 void change_remove(struct store *s, struct record *r) {
     struct app *app = r->app;
     uint64_t former_charge = app_charge(s, app);
-    ASSERT(r->sealed_len == 0);
     detach(s, r);
+    settle_index(s, r, r->sealed_len > 0, false);
     heap_settle(s, app, former_charge);
     table_remove(&app->table, r);
     free(r->body);
     free(r);
     app_drop_if_empty(s, app);
-    s->removed_count++;
 }

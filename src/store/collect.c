@@ -22,6 +22,7 @@ static bool collect_one(struct store *s, struct record *r, uint64_t now_unix_ms,
     }
     writers_raise_floor(&s->writers, r->writer, r->hlc);
     change_remove(s, r);
+    s->removed_count++;
     return true;
 }
 

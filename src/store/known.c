@@ -25,6 +25,10 @@ bool store_known_covers(const struct store_known *known, const struct store_stam
     return false;
 }
 
+bool store_knows_nothing(const struct store *s) {
+    return s->writers.listed_count == 0 && s->writers.rest_hlc == 0;
+}
+
 size_t store_known_count(const struct store *s) {
     return s->writers.listed_count;
 }

@@ -44,6 +44,14 @@ void recent_add(struct store *s, const struct recent_change *change) {
     recent->count++;
 }
 
+void recent_forget(struct store *s) {
+    for (size_t i = 0; i < recent_count(&s->recent); i++) {
+        note_gone(s, &s->recent.at[i]);
+        writers_release(&s->writers, s->recent.at[i].writer);
+    }
+    recent_clear(&s->recent);
+}
+
 size_t recent_count(const struct recent *recent) {
     return recent->count < recent->count_max ? (size_t)recent->count : recent->count_max;
 }

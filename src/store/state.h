@@ -142,7 +142,7 @@ RC change_apply(struct store *s, const struct change *c);
 void change_empty(struct store *s, struct record *r, uint64_t now_unix_ms);
 /* Moves a record in `dying` to a later look. */
 void change_postpone(struct store *s, struct record *r, uint64_t at_unix_ms);
-/* Forgets a record of the tree `dying`, and its app if that was its last. */
+/* Frees a record, and its app if that was its last. */
 void change_remove(struct store *s, struct record *r);
 
 /* Fills *out from r, sealed bytes and all. */
@@ -175,6 +175,8 @@ RC recent_init(struct recent *recent, uint32_t count_max);
 void recent_close(struct recent *recent);
 /* All writers are forgotten, too. */
 void recent_clear(struct recent *recent);
+/* Forgets all changes as if newer ones had displaced them. The writers stay valid. */
+void recent_forget(struct store *s);
 void recent_add(struct store *s, const struct recent_change *change);
 /* How many are remembered. */
 size_t recent_count(const struct recent *recent);

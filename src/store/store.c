@@ -101,6 +101,31 @@ void store_reset(struct store *s, const uint8_t writer[static STORE_WRITER_BYTES
     writers_reset(&s->writers, writer);
 }
 
+struct store_kept store_reset_keeping(struct store *s,
+                                      const uint8_t writer[static STORE_WRITER_BYTES],
+                                      uint64_t after_hlc) {
+    struct store_kept kept = { 0 };
+    ASSERT(!is_zero(writer, STORE_WRITER_BYTES));
+    recent_forget(s);
+    struct record *r = s->log.oldest;
+    while (r != NULL) {
+        struct record *newer = r->newer;
+        if (r->hlc <= after_hlc) {
+            change_remove(s, r);
+        } else {
+            kept.first_hlc = kept.count == 0 || r->hlc < kept.first_hlc ? r->hlc : kept.first_hlc;
+            kept.last_hlc = r->hlc > kept.last_hlc ? r->hlc : kept.last_hlc;
+            kept.count++;
+        }
+        r = newer;
+    }
+    if (!writers_restart(&s->writers, writer)) {
+        store_reset(s, writer);
+        return (struct store_kept){ 0 };
+    }
+    return kept;
+}
+
 static const char *const refusal_names[] = {
 #define REFUSAL_NAME(name, text) text,
     STORE_REFUSAL_MAP(REFUSAL_NAME)

@@ -200,6 +200,8 @@ struct store_known {
 bool store_covers(const struct store *s, const struct store_stamp *stamp);
 /* The same for somebody else's vector. O(count). */
 bool store_known_covers(const struct store_known *known, const struct store_stamp *stamp);
+/* Returns true if the version vector is empty. */
+bool store_knows_nothing(const struct store *s);
 /* Entries that store_known_copy writes; at most writer_count_max. */
 size_t store_known_count(const struct store *s);
 /* Writes this replica's vector to entries (room for entry_count_max; TOO_BIG if that is less than
@@ -326,6 +328,18 @@ RC store_join_floor(struct store *s, const struct store_known *peer, uint64_t no
  * replica wrote may be gone, so it must not say as its old writer that it has it. Stamps still
  * grow. Log positions go on. Walks everything: for a node out of service. */
 void store_reset(struct store *s, const uint8_t writer[static STORE_WRITER_BYTES]);
+
+/* The records that a reset has kept. All zero if there are none. */
+struct store_kept {
+    uint64_t count;
+    uint64_t first_hlc; /* The lowest among them. */
+    uint64_t last_hlc;  /* The highest. */
+};
+/* Like store_reset, but keeps the records stamped later than after_hlc. The version vector covers none of
+ * them afterwards. Keeps nothing if the table of writers is full. O(n log n). */
+struct store_kept store_reset_keeping(struct store *s,
+                                      const uint8_t writer[static STORE_WRITER_BYTES],
+                                      uint64_t after_hlc);
 
 /* A 128-bit sum over the live records without ttl of (key, stamp): equal on replicas that hold the
  * same, whatever the order they came in. All zero for a namespace that is not there. */

@@ -156,6 +156,29 @@ uint32_t writers_take(struct writers *w, const uint8_t id[static STORE_WRITER_BY
     return idx;
 }
 
+bool writers_restart(struct writers *w, const uint8_t own[static STORE_WRITER_BYTES]) {
+    uint32_t own_idx = writers_take(w, own);
+    if (own_idx == 0) {
+        return false;
+    }
+    uint32_t former_idx = w->own_idx;
+    w->own_idx = own_idx;
+    writers_release(w, former_idx);
+    for (uint32_t idx = 1; idx <= w->used_count; idx++) {
+        struct writer_entry *e = &w->at[idx];
+        if (e->known_hlc != 0 || e->floor_hlc != 0) {
+            e->known_hlc = 0;
+            e->floor_hlc = 0;
+            drop_if_unused(w, idx);
+        }
+    }
+    w->listed_count = 0;
+    w->rest_hlc = 0;
+    w->floor_rest_hlc = 0;
+    w->floor_folded_hlc = 0;
+    return true;
+}
+
 void writers_hold(struct writers *w, uint32_t idx) {
     w->at[idx].use_count += idx != 0 ? 1 : 0;
 }

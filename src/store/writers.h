@@ -45,6 +45,9 @@ RC writers_init(struct writers *w, uint32_t listed_count_max, const struct sipha
 void writers_close(struct writers *w);
 /* Forgets everything but keeps its memory. */
 void writers_reset(struct writers *w, const uint8_t own[static STORE_WRITER_BYTES]);
+/* Like writers_reset, but the writers that records name keep their indexes. Returns false, and changes
+ * nothing, if there is no room for the new writer. */
+bool writers_restart(struct writers *w, const uint8_t own[static STORE_WRITER_BYTES]);
 
 /* Index, or 0. */
 uint32_t writers_find(const struct writers *w, const uint8_t id[static STORE_WRITER_BYTES]);

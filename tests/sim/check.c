@@ -95,6 +95,14 @@ void check_held(struct world *w, struct machine *m, uint64_t app_id, struct span
     TRACE(w, "n%u has write %d", m->idx, (int)(write - w->writes));
 }
 
+void check_all_held(struct world *w, struct machine *m) {
+    for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
+        char key[8];
+        cell_key(cell, key);
+        check_held(w, m, 1 + cell / KEY_COUNT, span_str(key));
+    }
+}
+
 /* Whether m takes the other for one that has left: it was silent for long. */
 static bool is_away(struct world *w, const struct machine *m, const struct machine *other) {
     struct replica_now now = node_now(w, m);
@@ -205,8 +213,22 @@ void check_node(struct world *w, struct machine *m) {
     }
 }
 
+static void note_everywhere(struct world *w, uint32_t secret) {
+    for (size_t i = 0; i < w->write_count; i++) {
+        struct write *write = &w->writes[i];
+        bool is_everywhere = write->secret == secret && !write->is_everywhere;
+        for (size_t n = 0; n < w->machine_count && is_everywhere; n++) {
+            const struct machine *m = &w->machines[n];
+            is_everywhere =
+                !m->is_up || m->secret != secret || store_covers(m->store, &write->stamp);
+        }
+        write->is_everywhere = write->is_everywhere || is_everywhere;
+    }
+}
+
 void check_losing(struct world *w, struct machine *m) {
     check_node(w, m);
+    note_everywhere(w, m->secret);
     for (size_t i = 0; i < w->client_count; i++) {
         if (w->clients[i].write >= 0) {
             struct write *write = &w->writes[w->clients[i].write];
@@ -440,6 +462,16 @@ void check_data_call(struct world *w, const struct machine *m) {
     if (w->disaster.is_lost && m->secret == w->disaster.secret) {
         world_fail(w, "n%u answers for data that was lost, and not brought back yet", m->idx);
     }
+    /* No durability_reset excuses this: only the owner, or a first release that serves an empty store. */
+    for (size_t i = 0; i < w->write_count && w->old_percent == 0 && !w->disaster.has_owner_acted;
+         i++) {
+        const struct write *write = &w->writes[i];
+        if (write->is_everywhere && write->secret == m->secret &&
+            !store_covers(m->store, &write->stamp)) {
+            world_fail(w, "n%u answers for data without write %zu, which every node had", m->idx,
+                       i);
+        }
+    }
 }
 
 /* A start that went on without enough others may serve without what was brought back, and who hears of it too. */
@@ -638,11 +670,7 @@ void check_end(struct world *w) {
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
         if (m->is_up) {
-            for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
-                char key[8];
-                cell_key(cell, key);
-                check_held(w, m, 1 + cell / KEY_COUNT, span_str(key));
-            }
+            check_all_held(w, m);
             check_node(w, m);
             node_tally(w, m);
         }

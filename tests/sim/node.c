@@ -361,6 +361,10 @@ static bool judge_hold(struct world *w, struct machine *m) {
         world_count(w, TALLY_HOLD_ENDED);
         check_released(w, m);
     }
+    if (!m->is_held && is_held && replica_hold_is_snapshot(hold)) {
+        TRACE(w, "n%u has no member's complete data, and awaits a restore", m->idx);
+        world_count(w, TALLY_HOLD_BEGUN);
+    }
     m->is_held = is_held;
     return is_held;
 }

@@ -361,8 +361,10 @@ static void take_reset(struct world *w, struct machine *m, const struct message 
     uint8_t writer[STORE_WRITER_BYTES];
     node_lose_state(w, m, writer);
     struct replica_now now = node_now(w, m);
-    replica_begin_again(m->replica, m->store, writer, &now);
+    const struct store_kept kept = replica_begin_again(m->replica, m->store, writer, &now);
     m->was_in_service = false;
+    world_count_by(w, TALLY_RESET_KEPT, kept.count);
+    check_all_held(w, m);
     node_judge(w, m);
     node_hurry(w, m);
 }

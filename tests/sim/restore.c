@@ -167,6 +167,7 @@ static bool end_hold(struct world *w, struct machine *m) {
     }
     TRACE(w, "n%u serves data again", m->idx);
     replica_end_hold(m->replica);
+    w->disaster.has_owner_acted = true;
     w->disaster.is_lost = false;
     node_hurry(w, m);
     return true;

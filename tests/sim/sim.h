@@ -65,10 +65,11 @@ struct write {
     uint8_t client;
     uint8_t machine;
     bool tombstone;
-    bool is_acked;   /* With what its durability asks for. */
-    bool is_tracked; /* Acknowledged with QUORUM, and under the promise: */
-    bool is_agreed;  /* of members that agree on who counts, whatever the registry lists. */
-    bool was_split;  /* Then a node served without it that counted other members. */
+    bool is_acked;      /* With what its durability asks for. */
+    bool is_tracked;    /* Acknowledged with QUORUM, and under the promise: */
+    bool is_agreed;     /* of members that agree on who counts, whatever the registry lists. */
+    bool was_split;     /* Then a node served without it that counted other members. */
+    bool is_everywhere; /* At some time every node with its master secret had it. */
     uint8_t sealed_len;
     enum durability durability;
     uint32_t boot;
@@ -358,6 +359,7 @@ struct disaster {
     size_t confirmed_count; /* The chain's, then; 0: its hash was about to change. */
     struct copy copy;
     bool is_copy_gone;
+    bool has_owner_acted; /* The owner has ended a hold, and so has accepted a loss. */
     struct restore restore;
     bool has_restored; /* Since the last loss: these writes. */
     size_t restored_first;
@@ -564,6 +566,7 @@ void restore_close(struct world *w);
 
 /* After records were merged or written. */
 void check_held(struct world *w, struct machine *m, uint64_t app_id, struct span key);
+void check_all_held(struct world *w, struct machine *m);
 void check_collected(struct world *w, struct machine *m);
 /* The store is about to be lost. */
 void check_losing(struct world *w, struct machine *m);

@@ -131,6 +131,8 @@
     X(SHARE_GIVEN, "recovery: share given to the collector", 30)                   \
     X(SECRET_JOINED, "recovery: secret joined", 30)                                \
     X(DATA_HELD, "recovery: client told that data is missing", 30)                 \
+    X(HOLD_BEGUN, "recovery: node in service without complete data", 10)           \
+    X(RESET_KEPT, "recovery: records kept by a reset", 3)                          \
     X(HOLD_ENDED, "recovery: data served again", 30)                               \
     X(RESTORED, "recovery: backup restored", 10)                                   \
     X(RESTORE_REFUSED, "recovery: restore refused", 0)                             \

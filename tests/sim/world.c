@@ -64,6 +64,9 @@ static void watch(struct world *w) {
     if ((w->now_ms - w->healed_at_ms) % 4000 == 0) {
         fault_heal_hash(w); /* A transaction of the past may have set it once more. */
     }
+    if (!w->disaster.is_drawn) {
+        restore_step(w); /* The last node with data may have crashed all the same. */
+    }
     if (w->is_collecting) {
         if (check_nothing_dead(w) && check_converged(w, why)) {
             world_count(w, TALLY_COLLECTED_ALL);

@@ -329,7 +329,7 @@ static void test_drops_what_was_set_aside(void **state) {
     replica_set_secret(p.a.replica, other, false);
     shorten(&p.b);
     replica_set_secret(p.a.replica, fixture_hash, false);
-    replica_note_away(p.a.replica);
+    replica_note_former_data(p.a.replica, true);
     assert_int_equal(pull(&p.a, &p.b), REPLICA_RESET);
     assert_int_equal(pull(&p.a, &p.b), REPLICA_TAKE);
     pair_close(&p);

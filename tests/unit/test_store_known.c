@@ -422,6 +422,37 @@ static void test_reset(void **state) {
     store_close(&s);
 }
 
+static void test_reset_keeping(void **state) {
+    (void)state;
+    struct store *s = fixture_open(7);
+    fixture_put(s, "expiring", "v", 5000, NOW);
+    fixture_delete(s, "gone", NOW);
+    uint64_t after_hlc = fixture_put(s, "old", "v", 0, NOW).stamp.hlc;
+    const struct store_stamp first = fixture_put(s, "kept", "v", 0, NOW).stamp;
+    const struct store_stamp last = fixture_delete(s, "deleted", NOW).stamp;
+    assert_ok(store_join_floor(s, &(struct store_known){ .rest_hlc = 5 }, NOW));
+    assert_ok(store_compact_known(s, 6, NOW));
+    const uint8_t writer[STORE_WRITER_BYTES] = { 8 };
+    const struct store_kept kept = store_reset_keeping(s, writer, after_hlc);
+    store_check(s);
+    assert_int_equal(kept.count, 2);
+    assert_int_equal(kept.first_hlc, first.hlc);
+    assert_int_equal(kept.last_hlc, last.hlc);
+    assert_value(s, "kept", NOW, "v");
+    assert_absent(s, "old", NOW);
+    assert_absent(s, "expiring", NOW);
+    assert_true(store_knows_nothing(s));
+    assert_false(store_needs_reset(s, &(struct store_known){ .rest_hlc = 1 }));
+    struct store_stats stats;
+    store_stats(s, &stats);
+    assert_int_equal(stats.key_count, 1);
+    assert_int_equal(stats.tombstone_count, 1);
+    assert_int_equal(stats.removed_count, 0);
+    assert_int_equal(fixture_put(s, "kept", "new", 0, NOW).stamp.writer[0], 8);
+    store_check(s);
+    store_close(&s);
+}
+
 int main(void) {
     struct CMUnitTest tests[64] = {
         cmocka_unit_test(test_covers),
@@ -435,6 +466,7 @@ int main(void) {
         cmocka_unit_test(test_reset_predicate),
         cmocka_unit_test(test_stale),
         cmocka_unit_test(test_reset),
+        cmocka_unit_test(test_reset_keeping),
         cmocka_unit_test(test_join_floor),
         cmocka_unit_test(test_late_page),
         cmocka_unit_test(test_collect_then_write),
