@@ -1077,6 +1077,70 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsShareNotFetched",name="Alice"}', value: 1 }
 
+  - name: NovaKmsNoBackup
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x200"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x200"
+      - series: 'nova_kms_backup_timestamp_seconds{job="nova-kms",instance="a"}'
+        values: "0x200"
+      - series: 'nova_kms_backup_age_seconds{job="nova-kms",instance="a"}'
+        values: "1700000000+60x200"
+      - series: 'nova_kms_backup_permission_expiry_timestamp_seconds{job="nova-kms",instance="a"}'
+        values: "0x200"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 55m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsNoBackup"}', value: 1 }
+
+  - name: NovaKmsBackupOld
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x200"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x200"
+      - series: 'nova_kms_backup_timestamp_seconds{job="nova-kms",instance="a"}'
+        values: "1x200"
+      - series: 'nova_kms_backup_age_seconds{job="nova-kms",instance="a"}'
+        values: "0+60x200"
+      - series: 'nova_kms_backup_timestamp_seconds{job="nova-kms",instance="c"}'
+        values: "1x200"
+      - series: 'nova_kms_backup_age_seconds{job="nova-kms",instance="c"}'
+        values: "9000+60x200"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 60m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsBackupOld"}', value: 1 }
+
+  - name: NovaKmsBackupPermissionExpiring
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x200"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x200"
+      - series: 'nova_kms_backup_permission_expiry_timestamp_seconds{job="nova-kms",instance="a"}'
+        values: "608400x200"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 60m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 80m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsBackupPermissionExpiring"}', value: 1 }
+
   - name: NovaKmsCallsFailing
     interval: 10s
     input_series:

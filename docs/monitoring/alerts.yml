@@ -333,6 +333,33 @@ groups:
           summary: "Custodian {{ $labels.number }}, {{ $labels.name }}, has not fetched the recovery share"
           description: "Without enough shares all keys are lost when all nodes end. The custodian runs: novakmsctl recovery fetch"
 
+  - name: nova-kms-backups
+    rules:
+      - alert: NovaKmsNoBackup
+        expr: max by (job) (nova_kms_backup_timestamp_seconds) == 0
+        for: 1h
+        labels:
+          severity: critical
+        annotations:
+          summary: "The cluster has no backup"
+          description: "If all nodes stop, the data is lost. Schedule novakmsctl backup: docs/backup.md."
+      - alert: NovaKmsBackupOld
+        expr: min by (job) (nova_kms_backup_age_seconds and nova_kms_backup_timestamp_seconds > 0) > 3600
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The last complete backup is {{ $value | humanizeDuration }} old"
+          description: "Read the error output of the scheduled novakmsctl backup."
+      - alert: NovaKmsBackupPermissionExpiring
+        expr: max by (job) (nova_kms_backup_permission_expiry_timestamp_seconds > 0) - time() < 7 * 86400
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The permission to take backups expires within 7 days, or has expired"
+          description: "The owner of KMSRegistry signs a new one with novakmsctl permit."
+
   - name: nova-kms-calls
     rules:
       - alert: NovaKmsCallsFailing

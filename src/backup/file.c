@@ -12,6 +12,7 @@
 #include "base/file.h"
 
 #define PLACES_FIRST 64
+#define ASIDE_COUNT_MAX 1000000u
 
 static struct rc fail_io(const struct backup_file *file, const char *what, struct status *why) {
     char shown[FILE_SHOWN_BYTES];
@@ -93,24 +94,26 @@ static RC find_chunks(struct backup_file *file, uint64_t size) {
 
 /* ---- Life ---- */
 
-/* For as long as it is open. Two that are taken at once would become one that is neither. */
-static RC take_lock(const struct backup_file *file, struct status *why) {
-    char shown[FILE_SHOWN_BYTES];
-    if (flock(file->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) {
-        return OK; /* Not every file system has locks. */
-    }
-    return FAIL(why, EXISTS, "another process works on %s", file_shown(file->path, shown));
+/* Returns false if another process holds the lock, or has renamed the file since it was opened here:
+ * writing to it would then destroy a published backup. */
+static bool take_lock(const struct backup_file *file) {
+    struct stat opened;
+    struct stat named;
+    /* Not every file system has locks. */
+    bool is_free = flock(file->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    return is_free && fstat(file->fd, &opened) == 0 && lstat(file->path, &named) == 0 &&
+           opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
 }
 
-RC backup_file_create(struct backup_file *file, const char *path,
-                      const struct backup_header *header, struct status *why) {
-    uint8_t bytes[BACKUP_HEADER_BYTES_MAX];
-    const struct span encoded = backup_header_write(header, bytes);
-    *file = (struct backup_file){ .path = path, .header = *header, .len = encoded.len };
-    file->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    struct rc rc = file->fd < 0 ? fail_io(file, "written", why) : take_lock(file, why);
-    if (rc.err == E_OK && (ftruncate(file->fd, 0) != 0 || write_at(file, 0, encoded).err != E_OK)) {
+RC backup_file_lock(struct backup_file *file, const char *path, struct status *why) {
+    char shown[FILE_SHOWN_BYTES];
+    struct rc rc = OK;
+    *file = (struct backup_file){ .path = path };
+    file->fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (file->fd < 0) {
         rc = fail_io(file, "written", why);
+    } else if (!take_lock(file)) {
+        rc = FAIL(why, EXISTS, "another process works on %s", file_shown(path, shown));
     }
     if (rc.err != E_OK) {
         backup_file_close(file);
@@ -118,45 +121,59 @@ RC backup_file_create(struct backup_file *file, const char *path,
     return rc;
 }
 
-static RC read_header(struct backup_file *file, uint64_t size, struct status *why) {
+RC backup_file_begin(struct backup_file *file, const struct backup_header *header,
+                     struct status *why) {
     uint8_t bytes[BACKUP_HEADER_BYTES_MAX];
-    char shown[FILE_SHOWN_BYTES];
-    file->len = size < sizeof(bytes) ? size : sizeof(bytes);
-    if (read_at(file, 0, bytes, (size_t)file->len).err != E_OK) {
-        return fail_io(file, "read", why);
+    const struct span encoded = backup_header_write(header, bytes);
+    file->header = *header;
+    file->len = encoded.len;
+    file->size = encoded.len;
+    file->count = 0;
+    file->is_whole = false;
+    if (ftruncate(file->fd, 0) != 0 || write_at(file, 0, encoded).err != E_OK) {
+        return fail_io(file, "written", why);
     }
-    struct rc rc =
-        backup_header_read((struct span){ bytes, (size_t)file->len }, &file->header, why);
-    if (rc.err != E_OK) {
-        status_lead(why, "%s ", file_shown(file->path, shown));
-    }
-    file->len = backup_header_len(&file->header);
-    return rc;
+    return OK;
 }
 
-static RC read_file(struct backup_file *file, struct status *why) {
+static RC read_header(struct backup_file *file, struct status *why) {
+    uint8_t bytes[BACKUP_HEADER_BYTES_MAX];
+    char shown[FILE_SHOWN_BYTES];
+    size_t len = file->size < sizeof(bytes) ? (size_t)file->size : sizeof(bytes);
+    if (read_at(file, 0, bytes, len).err != E_OK) {
+        return fail_io(file, "read", why);
+    }
+    struct rc rc = backup_header_read((struct span){ bytes, len }, &file->header, why);
+    if (rc.err != E_OK) {
+        status_lead(why, "%s ", file_shown(file->path, shown));
+        return rc;
+    }
+    file->len = backup_header_len(&file->header);
+    return OK;
+}
+
+RC backup_file_load(struct backup_file *file, struct status *why) {
     struct stat found;
+    char shown[FILE_SHOWN_BYTES];
     if (fstat(file->fd, &found) != 0) {
         return fail_io(file, "read", why);
     }
-    TRY(read_header(file, (uint64_t)found.st_size, why));
-    struct rc rc = find_chunks(file, (uint64_t)found.st_size);
-    return rc.err == E_OK   ? OK
-           : rc.err == E_IO ? fail_io(file, "read", why)
-                            : fail_damaged(file, why);
+    if (!S_ISREG(found.st_mode)) {
+        return FAIL(why, INVALID, "%s is not a regular file", file_shown(file->path, shown));
+    }
+    file->size = (uint64_t)found.st_size;
+    TRY(read_header(file, why));
+    struct rc rc = find_chunks(file, file->size);
+    if (rc.err == E_IO) {
+        return fail_io(file, "read", why);
+    }
+    return rc.err == E_MALFORMED ? fail_damaged(file, why) : rc;
 }
 
 RC backup_file_open(struct backup_file *file, const char *path, struct status *why) {
     *file = (struct backup_file){ .path = path };
-    file->fd = open(path, O_RDWR | O_CLOEXEC);
-    if (file->fd < 0 && (errno == EACCES || errno == EROFS)) {
-        file->fd = open(path, O_RDONLY | O_CLOEXEC); /* Enough to bring it back. */
-    }
-    if (file->fd < 0) {
-        return fail_io(file, "opened", why);
-    }
-    struct rc rc = take_lock(file, why);
-    rc = rc.err == E_OK ? read_file(file, why) : rc;
+    file->fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    struct rc rc = file->fd < 0 ? fail_io(file, "opened", why) : backup_file_load(file, why);
     if (rc.err != E_OK) {
         backup_file_close(file);
     }
@@ -175,9 +192,12 @@ void backup_file_close(struct backup_file *file) {
 
 RC backup_file_add(struct backup_file *file, struct span chunks, struct status *why) {
     struct reader r = { chunks.ptr, chunks.len };
-    if (write_at(file, file->len, chunks).err != E_OK) {
+    /* An interrupted run may have left half a chunk. */
+    if ((file->size > file->len && ftruncate(file->fd, (off_t)file->len) != 0) ||
+        write_at(file, file->len, chunks).err != E_OK) {
         return fail_io(file, "written", why);
     }
+    file->size = file->len + chunks.len;
     while (r.len > 0) {
         struct backup_chunk chunk;
         size_t before = r.len;
@@ -189,25 +209,79 @@ RC backup_file_add(struct backup_file *file, struct span chunks, struct status *
     return OK;
 }
 
-RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,
-                    struct backup_chunk *out, struct status *why) {
-    ASSERT(idx < file->count);
-    size_t len = (size_t)chunk_len_at(file, idx);
+RC backup_file_read_range(const struct backup_file *file, const struct backup_range *range,
+                          struct arena *arena, struct span *out, struct status *why) {
+    ASSERT(range->first_idx < file->count);
+    size_t len = (size_t)chunk_len_at(file, range->first_idx);
+    for (size_t i = range->first_idx + 1;
+         i < file->count && len + chunk_len_at(file, i) <= range->bytes_max; i++) {
+        len += (size_t)chunk_len_at(file, i);
+    }
     uint8_t *bytes = arena_take(arena, len);
     ENSURE(bytes != NULL, NOMEM);
-    if (read_at(file, file->places[idx], bytes, len).err != E_OK) {
+    if (read_at(file, file->places[range->first_idx], bytes, len).err != E_OK) {
         return fail_io(file, "read", why);
     }
-    struct reader r = { bytes, len };
+    *out = (struct span){ bytes, len };
+    return OK;
+}
+
+RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,
+                    struct backup_chunk *out, struct status *why) {
+    struct span bytes = SPAN_EMPTY;
+    TRY(backup_file_read_range(file, &(struct backup_range){ idx, 0 }, arena, &bytes, why));
+    struct reader r = { bytes.ptr, bytes.len };
     return backup_chunk_read(&r, out).err == E_OK ? OK : fail_damaged(file, why);
 }
 
-RC backup_file_publish(const struct backup_file *file, const char *path, struct status *why) {
+/* ---- Publishing ---- */
+
+RC backup_file_sync(const struct backup_file *file, struct status *why) {
     ASSERT(file->is_whole);
-    /* Of an earlier try, more than this may be behind it. */
-    if (ftruncate(file->fd, (off_t)file->len) != 0 || fsync(file->fd) != 0 ||
-        rename(file->path, path) != 0) {
+    return fsync(file->fd) == 0 ? OK : fail_io(file, "written", why);
+}
+
+/* Makes a rename survive a power loss. A directory that cannot be read or flushed is no error. */
+static bool sync_directory(const char *path) {
+    char dir[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    size_t dir_len = slash == NULL ? 0 : (size_t)(slash + 1 - path);
+    ASSERT(dir_len + sizeof(".") <= sizeof(dir)); /* rename has accepted the path. */
+    memcpy(dir, path, dir_len);
+    memcpy(dir + dir_len, ".", sizeof("."));
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno == EACCES;
+    }
+    bool is_synced = fsync(fd) == 0 || errno == EINVAL;
+    int cause = errno;
+    (void)close(fd);
+    errno = cause;
+    return is_synced;
+}
+
+RC backup_file_publish(const struct backup_file *file, const char *path, struct status *why) {
+    TRY(backup_file_sync(file, why));
+    if (rename(file->path, path) != 0 || !sync_directory(path)) {
         return fail_io(file, "put in its place", why);
+    }
+    return OK;
+}
+
+RC backup_file_set_aside(const char *path, const char *label,
+                         char aside[static BACKUP_ASIDE_PATH_BYTES], struct status *why) {
+    char shown[FILE_SHOWN_BYTES];
+    struct stat found;
+    bool is_taken = true;
+    for (unsigned number = 1; number <= ASIDE_COUNT_MAX && is_taken; number++) {
+        (void)snprintf(aside, BACKUP_ASIDE_PATH_BYTES, "%s.%s-%u", path, label, number);
+        is_taken = lstat(aside, &found) == 0;
+    }
+    errno = is_taken ? EEXIST : errno;
+    if (errno != ENOENT || rename(path, aside) != 0) {
+        aside[0] = '\0';
+        return FAIL(why, IO, "%s could not be renamed: %s", file_shown(path, shown),
+                    strerror(errno));
     }
     return OK;
 }

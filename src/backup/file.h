@@ -3,6 +3,8 @@
  * thread; one owner. All errors have a *why that names the path. */
 #pragma once
 
+#include <limits.h>
+
 #include "backup/format.h"
 #include "base/arena.h"
 
@@ -11,19 +13,26 @@ struct backup_file {
     const char *path; /* Lent. */
     int fd;
     struct backup_header header;
-    uint64_t len; /* Up to the end of its last whole chunk; what is behind that does not count. */
+    uint64_t len;  /* Up to the end of its last whole chunk; what is behind that does not count. */
+    uint64_t size; /* Of the file on disk, including anything after len. */
     uint64_t *places; /* Where its chunks begin. */
     size_t count;
     size_t place_count_max;
     bool is_whole; /* The last one is its end. */
 };
 
-/* Makes an empty one, mode 0600, in the place of what is there. EXISTS: another process writes it; IO. */
-RC backup_file_create(struct backup_file *file, const char *path,
-                      const struct backup_header *header, struct status *why);
-/* Opens one, to read it, or to add to it if it is not whole. EXISTS, as above; NOT_FOUND, MALFORMED, IO,
- * NOMEM. */
+/* Opens a file for reading, and finds its chunks. It takes no lock: a published file is never changed.
+ * NOT_FOUND, and the errors of backup_file_load; the file is closed then. */
 RC backup_file_open(struct backup_file *file, const char *path, struct status *why);
+/* Opens a file for writing, and locks it until close. Creates it with mode 0600 if it does not exist, and
+ * does not follow a link. EXISTS: another process is writing it; IO. */
+RC backup_file_lock(struct backup_file *file, const char *path, struct status *why);
+/* Reads the header and finds the chunks of a file whose path and fd are set. MALFORMED: if len is 0 the
+ * header is unreadable, otherwise a chunk is damaged. INVALID: it is not a regular file. IO, NOMEM. */
+RC backup_file_load(struct backup_file *file, struct status *why);
+/* Replaces the content of a writable file with a header. IO. */
+RC backup_file_begin(struct backup_file *file, const struct backup_header *header,
+                     struct status *why);
 void backup_file_close(struct backup_file *file);
 
 /* Adds whole chunks, as a node gives them. MALFORMED: they are none. IO: what is written does not
@@ -32,5 +41,21 @@ RC backup_file_add(struct backup_file *file, struct span chunks, struct status *
 /* Reads a chunk into the arena. IO, NOMEM. */
 RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,
                     struct backup_chunk *out, struct status *why);
-/* Puts a whole one where others look for it: on the disk first, then in the place of what is at path. */
+struct backup_range {
+    size_t first_idx;
+    size_t bytes_max; /* The first chunk is read even if it is larger. */
+};
+/* Reads consecutive chunks into the arena, as they are in the file. IO, NOMEM. */
+RC backup_file_read_range(const struct backup_file *file, const struct backup_range *range,
+                          struct arena *arena, struct span *out, struct status *why);
+
+/* Flushes a complete file to disk. IO. */
+RC backup_file_sync(const struct backup_file *file, struct status *why);
+/* Flushes a complete file, renames it to path, and flushes the directory. IO. */
 RC backup_file_publish(const struct backup_file *file, const char *path, struct status *why);
+
+#define BACKUP_ASIDE_PATH_BYTES (PATH_MAX + 32)
+/* Renames a file to PATH.LABEL-N, with the lowest N that is free, and returns that name in aside. label
+ * has at most 16 bytes. IO. */
+RC backup_file_set_aside(const char *path, const char *label,
+                         char aside[static BACKUP_ASIDE_PATH_BYTES], struct status *why);

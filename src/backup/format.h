@@ -49,6 +49,10 @@ struct backup_header {
         history[BACKUP_HISTORY_BYTES]; /* Changes when the cluster loses its data. Zero: unknown. */
     bool is_unproven; /* The node did not prove that it had every acknowledged QUORUM write. */
 };
+static inline bool backup_history_is_known(const uint8_t history[static BACKUP_HISTORY_BYTES]) {
+    static const uint8_t zero[BACKUP_HISTORY_BYTES] = { 0 };
+    return !span_equal((struct span){ history, sizeof(zero) }, (struct span){ zero, sizeof(zero) });
+}
 /* Returns the length of the header in the file. */
 size_t backup_header_len(const struct backup_header *header);
 /* Encodes the header into out, and returns the bytes used. */
@@ -96,6 +100,23 @@ void backup_frame_write(struct span head, size_t body_len, uint8_t out[static BA
 /* The tag by which the next head names this one. */
 static inline const uint8_t *backup_head_tag(struct span head) {
     return head.ptr + head.len - XAES_TAG_BYTES;
+}
+
+/* How far a file has been written or read. Zero is its start. */
+struct backup_position {
+    bool has_head;
+    struct backup_head head;     /* Of the last chunk, */
+    uint8_t tag[XAES_TAG_BYTES]; /* and the tag of that head. */
+};
+static inline void backup_position_set(struct backup_position *position,
+                                       const struct backup_head *head, struct span sealed_head) {
+    position->has_head = true;
+    position->head = *head;
+    memcpy(position->tag, backup_head_tag(sealed_head), sizeof(position->tag));
+}
+/* Returns the number of chunks before the position. */
+static inline uint64_t backup_position_count(const struct backup_position *position) {
+    return position->has_head ? position->head.number + 1 : 0;
 }
 
 /* Seals a head, with a random nonce. IO. */

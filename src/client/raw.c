@@ -48,6 +48,14 @@ void client_set_order(struct novakms *client, const struct client_order *order) 
     client->wrote = order->wrote;
 }
 
+uint32_t client_server_count(const struct novakms *client) {
+    return client_servers_count(client, 0);
+}
+
+void client_skip_server(struct novakms *client) {
+    client->preferred_idx = (client->preferred_idx + 1) % NOVAKMS_SERVER_COUNT_MAX;
+}
+
 uint64_t client_chain_id(const struct novakms *client) {
     return client->chain_id;
 }

@@ -37,6 +37,11 @@ struct client_order {
 struct client_order client_order(const struct novakms *client);
 void client_set_order(struct novakms *client, const struct client_order *order);
 
+/* Returns the number of servers that calls may go to. */
+uint32_t client_server_count(const struct novakms *client);
+/* Makes the next call begin with the server after the one that responded last. */
+void client_skip_server(struct novakms *client);
+
 /* The chain whose wallets it means. */
 uint64_t client_chain_id(const struct novakms *client);
 

@@ -248,6 +248,8 @@ static void write_node(struct page *page) {
         write_about(page, "TLS identity until", html_date(page->arena, now->tls_not_after_unix_s));
     }
     write_about(page, "Recovery", http_recovery_line(front->recovery, page->arena));
+    write_about(page, "Last backup",
+                http_backup_line(&front->last_backup, now->unix_ms, page->arena));
     if (front->cfg->chain_id != 0) {
         (void)snprintf(line, sizeof(line), "App %" PRIu64 " on chain %" PRIu64,
                        front->cfg->kms_app_id, front->cfg->chain_id);

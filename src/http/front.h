@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "http/backups.h"
 #include "http/replication.h"
 #include "http/text.h"
 #include "recovery/recovery.h"
@@ -17,6 +18,7 @@ struct http_front {
     const struct recovery_view *recovery;
     uint64_t now_ms; /* Monotonic. */
     uint64_t store_bytes_max;
+    struct service_last_backup last_backup;
     const struct auth_instance *instances; /* As the registry has the members. */
     size_t instance_count;
     const struct http_member *others; /* The members beside this node. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/status.h"
+#include "http/backups.h"
 #include "http/custody.h"
 #include "http/process.h"
 #include "http/replication.h"
@@ -212,4 +213,6 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     write_auth(node, body);
     http_write_replication(node, body);
     http_write_recovery(&recovery, body);
+    const struct service_last_backup backup = http_last_backup(node->shared, now);
+    http_write_backup(&backup, now->unix_ms, body);
 }

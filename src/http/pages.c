@@ -209,6 +209,7 @@ static void handle_front(void *ctx, struct http_exchange *x) {
                                 .now = &now,
                                 .now_ms = node->now_ms(),
                                 .store_bytes_max = service_kv_cfg(cfg->kv)->total_bytes_max,
+                                .last_backup = http_last_backup(node->shared, &now),
                                 .silent_count = http_silent_read(node, stop),
                                 .silent_stop = stop };
     if (read_cluster(node, http_exchange_arena(x), &front)) {

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/dev_data.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "backup/file.h"
 #include "base/clock.h"
@@ -49,8 +47,6 @@ static uint64_t log_last(const struct dev_data *data) {
 
 static RC write_chunks(struct dev_data *data, struct backup_file *file, const struct xaes_key *key,
                        struct status *why) {
-    struct backup_head head = { 0 };
-    uint8_t sealed_head[BACKUP_HEAD_BYTES];
     struct service_backup backup = { .key = key, .header = &file->header };
     while (!backup.is_whole) {
         AUTO(arena_close) struct arena arena = { 0 };
@@ -58,12 +54,8 @@ static RC write_chunks(struct dev_data *data, struct backup_file *file, const st
         backup.now_unix_ms = now_unix_ms(data);
         TRY(service_backup_take(data->shared->kv, &backup, &arena, why));
         TRY(backup_file_add(file, backup.chunks, why));
-        TRY(span_copy(backup.sealed_head, sealed_head, sizeof(sealed_head)));
-        head = backup.head;
-        backup.cursor.head = &head;
-        backup.cursor.tag = backup_head_tag((struct span){ sealed_head, sizeof(sealed_head) });
     }
-    data->written_last = head.next;
+    data->written_last = backup.position.head.next;
     return OK;
 }
 
@@ -75,7 +67,8 @@ static RC write_file(struct dev_data *data, struct status *why) {
     TRY(random_bytes(header.id, sizeof(header.id)));
     memcpy(header.secret_hash, hash, sizeof(header.secret_hash));
     TRY(keys_backup(data->shared->keys, hash, (struct span){ header.id, sizeof(header.id) }, &key));
-    TRY(backup_file_create(&file, data->beside, &header, why));
+    TRY(backup_file_lock(&file, data->beside, why));
+    TRY(backup_file_begin(&file, &header, why));
     TRY(write_chunks(data, &file, &key, why));
     return backup_file_publish(&file, data->path, why);
 }
@@ -190,14 +183,11 @@ static RC read_end(struct dev_data *data, struct reading *reading, struct status
 
 /* Under a name that is free, so that nothing is written over it. */
 static RC set_aside(const struct dev_data *data, const struct status *reason, struct status *why) {
-    char aside[PATH_MAX + sizeof(".unreadable-4294967295")];
-    unsigned number = 0;
-    do {
-        number++;
-        (void)snprintf(aside, sizeof(aside), "%s.unreadable-%u", data->path, number);
-    } while (access(aside, F_OK) == 0);
-    if (rename(data->path, aside) != 0) {
-        return FAIL(why, IO, "%s, and could not be renamed: %s", reason->text, strerror(errno));
+    char aside[BACKUP_ASIDE_PATH_BYTES];
+    struct rc rc = backup_file_set_aside(data->path, "unreadable", aside, why);
+    if (rc.err != E_OK) {
+        status_lead(why, "%s, and ", reason->text);
+        return rc;
     }
     LOG(WARN, "node.data", "begins empty kept=\"%s\" reason=\"%s\"", aside, reason->text);
     return OK;

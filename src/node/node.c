@@ -184,6 +184,16 @@ static bool serve_data_cb(void *ctx, struct status *why) {
     return recovery_restored(node->recovery, why);
 }
 
+static struct service_waits *waits_cb(void *ctx, const uv_loop_t *loop) {
+    const struct node *node = ctx;
+    uint32_t idx = 0;
+    while (node->workers[idx].loop != loop) {
+        idx++;
+        ASSERT(idx < node->worker_count);
+    }
+    return service_kms_waits(node->workers[idx].kms);
+}
+
 /* A development node has no chain to read: whoever has its key owns it. */
 static void make_backup_service(struct node *node) {
     const struct backup_service_cfg cfg = {
@@ -191,6 +201,8 @@ static void make_backup_service(struct node *node) {
         .status = node->status,
         .owner = owner_cb,
         .serve_data = serve_data_cb,
+        .waits = waits_cb,
+        .ask_members = node->cfg->is_on_chain ? heard_cb : NULL,
         .ctx = node,
     };
     backup_service_init(&node->backup_service, &cfg);

@@ -3,10 +3,12 @@
  * the recovery. */
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
 #include "recovery/internal.h"
 #include "recovery/resume.h"
+#include "service/backup_records.h"
 #include "service/moment.h"
 
 /* ---- Whether a share can be right ---- */
@@ -154,12 +156,29 @@ bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
 
 /* ---- Data again ---- */
 
+/* Later backups may lack data that earlier ones have, so they must not replace them. */
+static bool begin_history(const struct recovery *r, struct status *why) {
+    uint8_t hash[SERVICE_HASH_BYTES];
+    service_status_master_hash(r->cfg.status, hash);
+    const struct service_own own = { r->cfg.shared, hash,
+                                     service_clock_unix_ms(r->cfg.shared->clock, clock_mono_ms()) };
+    struct rc rc = service_history_renew(&own);
+    if (rc.err != E_OK) {
+        status_set(why, STATUS_UNAVAILABLE, "the new history of the data could not be recorded: %s",
+                   err_name(rc.err));
+    }
+    return rc.err == E_OK;
+}
+
 /* Without the hold the node serves only if it is ready for data: keys must not be gone meanwhile. */
 static bool end_hold(const struct recovery *r, struct span hold, const char *reason,
                      struct status *why) {
     const struct service_shared *shared = r->cfg.shared;
     uint8_t id[REPLICA_HOLD_BYTES];
     struct replica_now now;
+    if (!begin_history(r, why)) {
+        return false;
+    }
     (void)service_lock_now(shared, &now);
     bool is_same =
         replica_is_held(shared->replica, id) && span_equal(hold, (struct span){ id, sizeof(id) });

@@ -5,12 +5,10 @@
 
 #include "auth/rules.h"
 #include "base/hex.h"
-#include "crypto/random.h"
 #include "crypto/sha256.h"
+#include "service/own_records.h"
 
 #define KEY_BYTES (32 + HEX_TEXT_BYTES(SHA256_BYTES) + AGE_RECIPIENT_TEXT_BYTES)
-#define VALUE "1"
-#define SEALED_BYTES (SERVICE_SEAL_BYTES + sizeof(VALUE) - 1)
 
 /* Writes the name of a list of custodians: a hash of how many are needed, and the recipients in order. */
 static RC name_list(const struct custodians *custodians,
@@ -50,40 +48,13 @@ uint32_t marks_read(const struct marks *marks) {
     return read;
 }
 
-static RC seal(const struct marks *marks, const uint8_t *secret_hash, struct span key,
-               uint8_t sealed[static SEALED_BYTES]) {
-    struct kdf_app derive;
-    struct xaes_key data_key;
-    uint8_t bytes[KDF_DATA_KEY_BYTES];
-    uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
-    struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
-    TRY(service_seal_aad(AUTH_APP_ID_CLUSTER, key, &aad));
-    TRY(random_bytes(sealed, XAES_NONCE_BYTES));
-    TRY(keys_ring_derive(marks->shared->keys, secret_hash, AUTH_APP_ID_CLUSTER, &derive));
-    struct rc rc = kdf_data_key(&derive, bytes);
-    if (rc.err == E_OK) {
-        xaes_key_init(&data_key, bytes);
-        xaes_seal(&data_key, sealed, writer_span(&aad), SPAN_LIT(VALUE), sealed + XAES_NONCE_BYTES);
-        xaes_key_close(&data_key);
-    }
-    kdf_app_close(&derive);
-    secret_wipe(bytes, sizeof(bytes));
-    return rc;
-}
-
 RC marks_set(const struct marks *marks, const uint8_t secret_hash[static KEYS_HASH_BYTES],
              uint32_t number) {
     char list[HEX_TEXT_BYTES(SHA256_BYTES)];
     char key[KEY_BYTES];
-    uint8_t sealed[SEALED_BYTES];
-    struct store_written written;
     ASSERT(number >= 1 && number <= marks->custodians->count);
     TRY(name_list(marks->custodians, list));
     write_key(list, &marks->custodians->at[number - 1], key);
-    TRY(seal(marks, secret_hash, span_str(key), sealed));
-    const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
-                                       .key = span_str(key),
-                                       .sealed = { sealed, sizeof(sealed) },
-                                       .now_unix_ms = marks->now_unix_ms };
-    return service_kv_put(marks->shared->kv, &write, &written);
+    const struct service_own own = { marks->shared, secret_hash, marks->now_unix_ms };
+    return service_own_put(&own, span_str(key), SPAN_LIT("1"));
 }

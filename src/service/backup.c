@@ -8,9 +8,12 @@
 
 static RC begin(struct service_kv *kv, const struct service_backup *backup,
                 struct backup_take *take, struct status *why) {
-    struct backup_cursor cursor = backup->cursor;
-    cursor.version = backup->header->version;
-    cursor.age_max_ms = service_kv_cfg(kv)->tombstone_retention_ms / AGE_PART;
+    const struct backup_cursor cursor = {
+        .version = backup->header->version,
+        .head = backup->position.has_head ? &backup->position.head : NULL,
+        .tag = backup->position.tag,
+        .age_max_ms = service_kv_cfg(kv)->tombstone_retention_ms / AGE_PART,
+    };
     const struct store *store = service_kv_lock(kv);
     struct rc rc = backup_take_begin(take, store, &cursor, backup->now_unix_ms, why);
     service_kv_unlock(kv, false);
@@ -57,9 +60,9 @@ RC service_backup_take(struct service_kv *kv, struct service_backup *backup, str
     ENSURE(out.ptr != NULL, NOMEM);
     TRY(backup_take_seal(&take, backup->key, backup->header, &out));
     backup->chunks = writer_span(&out);
-    backup->head = take.head;
-    backup->sealed_head =
-        (struct span){ out.ptr + BACKUP_FRAME_BYTES - BACKUP_HEAD_BYTES, BACKUP_HEAD_BYTES };
+    const struct span head = { out.ptr + BACKUP_FRAME_BYTES - BACKUP_HEAD_BYTES,
+                               BACKUP_HEAD_BYTES };
+    backup_position_set(&backup->position, &take.head, head);
     backup->is_whole = take.is_ended;
     return OK;
 }

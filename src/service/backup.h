@@ -14,15 +14,13 @@
 struct service_backup {
     const struct xaes_key *key; /* Of the file. */
     const struct backup_header *header;
-    struct backup_cursor cursor; /* age_max_ms is set here. */
     uint64_t now_unix_ms;
+    struct backup_position position; /* In and out. It stops before the end of the file. */
     /* Out. */
-    struct span chunks; /* What comes next in the file: a chunk, and behind the last one the end. */
-    struct backup_head head; /* Of the chunk, */
-    struct span sealed_head; /* and the same as it stands there. */
-    bool is_whole;           /* The end is there. */
+    struct span chunks; /* The next chunk of the file, and after the last chunk the end. */
+    bool is_whole;      /* chunks includes the end. */
 };
-/* Fills what comes out, in the arena. AGAIN and INVALID as backup_take_begin; NOMEM, IO. */
+/* Reads the next chunk into the arena. AGAIN and INVALID as backup_take_begin; NOMEM, IO. */
 RC service_backup_take(struct service_kv *kv, struct service_backup *backup, struct arena *arena,
                        struct status *why);
 /* Writes a whole chunk, as backup_bring_write. */

@@ -30,11 +30,6 @@ RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in);
 RC backup_call_open_head(struct backup_call *c, struct span sealed, struct backup_head *out);
 void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out);
 
-/* ReadBackup. */
-void backup_read(Novakms__V1__BackupService_Service *service,
-                 const Novakms__V1__ReadBackupRequest *in,
-                 Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data);
-
 /* What somebody shows of a whole file. */
 struct backup_shown {
     const Novakms__V1__SignedUntil *pass;

@@ -5,7 +5,7 @@
 #include "crypto/random.h"
 #include "keys/backup.h"
 #include "service/backup.h"
-#include "service/backup_internal.h"
+#include "service/backup_job.h"
 #include "service/checks.h"
 #include "service/internal.h"
 
@@ -160,6 +160,8 @@ void backup_service_init(struct backup_service *service, const struct backup_ser
     service->service = (Novakms__V1__BackupService_Service){
         .base = NOVAKMS__V1__BACKUP_SERVICE__BASE_INIT,
         .read_backup = backup_read,
+        .check_backup = backup_check,
+        .confirm_backup = backup_confirm,
         .show_backup = show_backup,
         .restore_backup = backup_restore,
     };

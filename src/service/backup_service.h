@@ -10,6 +10,7 @@
 #include "backup/bring.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
+#include "service/waits.h"
 
 #define BACKUP_RESTORE_ID_BYTES 16
 
@@ -20,6 +21,10 @@ struct backup_service_cfg {
     bool (*owner)(void *ctx, struct wallet *owner, struct status *why);
     /* After a recovery: the data is back, and is served from here on. False with *why: not yet. */
     bool (*serve_data)(void *ctx, struct status *why);
+    /* Returns the waiting calls of the worker that runs this loop. */
+    struct service_waits *(*waits)(void *ctx, const uv_loop_t *loop);
+    /* A call waits for the members: replica_next has work. NULL: there are no members. */
+    void (*ask_members)(void *ctx);
     void *ctx;
 };
 

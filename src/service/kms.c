@@ -363,6 +363,10 @@ ProtobufCService *service_kms_service(struct service_kms *kms) {
     return &kms->service.base;
 }
 
+struct service_waits *service_kms_waits(struct service_kms *kms) {
+    return &kms->waits;
+}
+
 void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]) {
     keys_apps_use(kms->worker.keys, hash);
 }

@@ -39,6 +39,8 @@ struct service_kms_cfg {
 RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg);
 /* Lends the service to register with the server. */
 ProtobufCService *service_kms_service(struct service_kms *kms);
+/* Returns the worker's waiting calls, which other services on that worker share. Borrowed until stop. */
+struct service_waits *service_kms_waits(struct service_kms *kms);
 /* On the loop: calls use keys of the master secret with this hash from now on. Keys derived before
  * are wiped. */
 void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]);

@@ -206,6 +206,18 @@ def test_a_lost_cluster_gets_its_data_back(chain: Chain, cluster: Cluster, custo
     assert [c.has_fetched for c in recovery_of(second).custodians] == [True, True]
 
 
+def test_a_restore_begins_a_new_history(cluster: Cluster, backup: pathlib.Path,
+                                        taker: tuple[pathlib.Path, str], tmp_path: pathlib.Path) -> None:
+    """The restored file stays, because the restore may have been incomplete."""
+    file = tmp_path / "backup"
+    file.write_bytes(backup.read_bytes())
+    words = "backup", file, "--identity", taker[0], "--permission", backup.parent / "permission"
+    for node in cluster.nodes[1:]:
+        node.eventually("it gives a backup", lambda n=node: ctl(n, *words).returncode == DONE)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["backup", "backup.kept-1"]
+    assert (tmp_path / "backup.kept-1").read_bytes() == backup.read_bytes()
+
+
 def dev(node: Node, *words: object) -> Done:
     return subprocess.run([program("novakmsctl"), "--dev-dir", node.dir, *map(str, words)], text=True,
                           capture_output=True, timeout=harness.DEADLINE_S, check=False,

@@ -2,12 +2,17 @@
 """Five real nodes on a chain, under load: killed one after the other, cut off, hung, and removed.
 tools/faults does such things for as long as one likes."""
 import json
+import pathlib
+import re
+import subprocess
+import urllib.request
 
 import pytest
 
 from cluster import QUORUM, Cluster, Load, check
+from devnet_chain import ADMIN_KEY  # Importing cluster has added its directory to the path.
 from harness import (DEADLINE_EXCEEDED, INVALID_ARGUMENT, PERMISSION_DENIED, CallError, Closed, Conn,
-                     Wallet, eventually, fails)
+                     Wallet, eventually, fails, plain_environment, program)
 
 LOCAL = 0
 
@@ -61,6 +66,61 @@ def test_both_sides_of_a_cut_go_on_and_meet(cluster):
             n, b"keep/alone") == b"from the cut side")
         eventually("the write that no quorum had", lambda n=number: cluster.value(
             n, b"keep/alone-too") == b"x")
+    cluster.await_same()
+
+
+def backup(cluster: Cluster, numbers: list[int], file: pathlib.Path,
+           *words: str) -> subprocess.CompletedProcess[str]:
+    """The owner takes it from the first of these nodes that serves it, past the wires."""
+    key = file.parent / "owner.key"
+    key.touch(0o600)
+    key.write_text(ADMIN_KEY[2:])
+    nodes = [cluster.node(number) for number in numbers]
+    return subprocess.run(
+        [program("novakmsctl"), "--server", ",".join(node["listen"] for node in nodes),
+         "--server-wallet", ",".join(node["wallet"] for node in nodes), "--identity", str(key),
+         "--json", "backup", str(file), *words], capture_output=True, text=True, timeout=120,
+        check=False, env=plain_environment())
+
+
+def backup_date(cluster: Cluster, number: int) -> int:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open("http://%s/metrics" % cluster.node(number)["http"], timeout=60) as page:
+        return int(re.findall(r"(?m)^nova_kms_backup_timestamp_seconds (\d+)$", page.read().decode())[0])
+
+
+def test_a_cut_off_node_gives_no_backup(cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    file, part = tmp_path / "backup", tmp_path / "backup.part"
+    cluster.await_voters()
+    cluster.ask(2, lambda conn: conn.call("Put", key=b"keep/large", value=bytes(40000)))
+    done = backup(cluster, [2], file)
+    assert done.returncode == 0, done.stderr
+    before, old = json.loads(done.stdout), file.read_bytes()
+    cluster.order(2, "cut")
+    cluster.ask(1, lambda conn: conn.call("Put", key=b"keep/missed", value=b"x", durability=QUORUM))
+    part.write_bytes(old[:-1])  # The node must not finish an earlier file either.
+    done = backup(cluster, [2], file, "--timeout", "4s")
+    assert done.returncode == 5 and "cannot prove" in done.stderr, done.stderr
+    assert file.read_bytes() == old
+    part.unlink()
+    done = backup(cluster, [2], file, "--unproven")
+    assert done.returncode == 0, done.stderr
+    assert json.loads(done.stdout)["records"] == before["records"] and file.read_bytes() == old
+    done = backup(cluster, [2, 3], file)
+    assert done.returncode == 0, done.stderr
+    after = json.loads(done.stdout)
+    assert (after["records"], after["history"]) == (before["records"] + 1, before["history"])
+    cluster.order(2, "heal")
+
+    def all_know() -> bool:
+        return all(backup_date(cluster, n) == after["unix_ms"] // 1000 for n in cluster.numbers)
+    eventually("every node has the date of the backup", all_know, every_s=0.1)
+    cluster.await_voters()
+    cluster.kill(3)
+    cluster.start(3)
+    cluster.await_ready(3)
+    eventually("the new node has it too", all_know, every_s=0.1)
+    cluster.await_voters()
     cluster.await_same()
 
 

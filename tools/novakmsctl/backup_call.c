@@ -15,6 +15,7 @@
 
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u
+#define TRANSFER_MS 60000u
 
 /* ---- Calls ---- */
 
@@ -48,6 +49,24 @@ ProtobufCMessage *ctl_backup_call(struct novakms *client, const char *method,
     ProtobufCMessage *answer = call(client, &raw, result);
     worked_us = clock_mono_us() - began_us;
     return answer;
+}
+
+ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakms *client,
+                                      const char *method, const ProtobufCMessage *request,
+                                      struct novakms_result **result) {
+    const struct client_raw raw = { .service = &novakms__v1__backup_service__descriptor,
+                                    .method = method,
+                                    .request = request,
+                                    .timeout_ms = o->where.timeout_ms == 0 ? TRANSFER_MS : 0 };
+    return call(client, &raw, result);
+}
+
+bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
+    bool has_more = tried_count < client_server_count(client);
+    if (has_more) {
+        client_skip_server(client);
+    }
+    return has_more;
 }
 
 /* ---- Signatures ---- */

@@ -27,6 +27,14 @@ void ctl_claim_show(const struct backup_claim *claim);
  * (novakms_free). */
 ProtobufCMessage *ctl_backup_call(struct novakms *client, const char *method,
                                   const ProtobufCMessage *request, struct novakms_result **result);
+/* As ctl_backup_call, for methods that the node paces itself: it does not rest, and without --timeout it
+ * allows time for a large message on a slow link. */
+ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakms *client,
+                                      const char *method, const ProtobufCMessage *request,
+                                      struct novakms_result **result);
+/* Makes the next call go to another node, and returns true, if tried_count is less than the number of
+ * nodes. */
+bool ctl_try_next_node(struct novakms *client, uint32_t tried_count);
 
 /* "2026-01-15 10:30:00Z (3 hours ago): 12 apps, 1000 records" */
 #define CTL_SUMMARY_BYTES 160

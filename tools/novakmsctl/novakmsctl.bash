@@ -48,7 +48,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "absent any" -- "$word")
         return
         ;;
-    --identity | --registry | --file | --out | --permission | backup | restore)
+    --identity | --registry | --file | --out | --permission | --check | --unproven | backup | restore)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;

@@ -55,7 +55,8 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
     [CTL_CERTIFICATE] = { "certificate", "--out DIR", 0, 0,
                           "Write client.key, client.crt and server.crt for stock gRPC tools." },
     [CTL_BACKUP] = { "backup", "FILE", 1, 1,
-                     "Write what the cluster holds to FILE, sealed; an interrupted one goes on." },
+                     "Write an encrypted backup of the cluster's data to FILE (- is standard "
+                     "output)." },
     [CTL_RESTORE] = { "restore", "FILE [KEY]...", 1, CTL_OPERAND_COUNT_MAX,
                       "After a recovery, bring a backup back; or an application's KEYs, or all of "
                       "them." },
@@ -200,6 +201,10 @@ static const struct cli_option options[] = {
       "At most N keys. Default all." },
     { "permission", "FILE", NULL, BIT(BACKUP), cli_parse_text, FIELD(permission), "a file",
       "What permit has written for --identity's wallet." },
+    { "check", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(check), "",
+      "Take no backup; have a node verify FILE." },
+    { "unproven", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(unproven), "",
+      "For a last survivor: write FILE.unproven, which may lack acknowledged writes." },
     { "app-id", "N", NULL, BIT(RESTORE), cli_parse_u64, FIELD(app_id),
       "a number from 1 to 18446744073709551615", "Whose keys are restored while data is served." },
     { "recipient", "age1...", NULL, OWNED, cli_parse_text, FIELD(recipient), "an age recipient",

@@ -86,6 +86,8 @@ struct ctl_options {
     uint64_t limit;  /* 0: all. */
     uint64_t app_id; /* 0: not given. */
     const char *permission;
+    bool check;
+    bool unproven;
     const char *chain_rpc[CTL_CHAIN_RPC_COUNT];
     const char *recipient;
     const char *signature;

@@ -50,6 +50,17 @@ void ctl_complain(const char *format, ...) {
     (void)fputc('\n', stderr);
 }
 
+void ctl_warn(const char *format, ...) {
+    char text[2 * PATH_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    (void)fputs("novakmsctl: ", stderr);
+    ctl_print_text(stderr, text);
+    (void)fputc('\n', stderr);
+}
+
 void ctl_free(void *ptr) {
     if (ptr != NULL) {
         secret_wipe(ptr, malloc_usable_size(ptr));

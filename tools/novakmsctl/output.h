@@ -14,6 +14,8 @@
 void ctl_print_text(FILE *file, const char *text);
 /* Writes "novakmsctl: <sentence>" to stderr, and keeps the sentence for ctl_finish. */
 void ctl_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Writes such a line about something that does not fail the command. */
+void ctl_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* given, unless that is CTL_FORMAT_DEFAULT. */
 enum ctl_format ctl_format_or(enum ctl_format given, enum ctl_format otherwise);

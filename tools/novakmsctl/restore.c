@@ -8,6 +8,7 @@
 
 #include "backup/file.h"
 #include "backup_call.h"
+#include "backup_path.h"
 #include "base/clock.h"
 #include "crypto/random.h"
 #include "output.h"
@@ -51,7 +52,7 @@ static ProtobufCBinaryData lend(struct span in) {
 static enum ctl_exit open_file(struct restoring *r) {
     struct status why = { 0 };
     arena_init(&r->end_arena, BACKUP_BODY_BYTES_MAX);
-    struct rc rc = backup_file_open(&r->file, r->o->operands[0], &why);
+    struct rc rc = ctl_backup_open(&r->file, r->o->operands[0], &why);
     if (rc.err == E_OK && !r->file.is_whole) {
         rc = FAIL(&why, MALFORMED, "%s is not whole", r->file.path);
     }

@@ -142,6 +142,186 @@ void   novakms__v1__read_backup_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__read_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__check_backup_request__init
+                     (Novakms__V1__CheckBackupRequest         *message)
+{
+  static const Novakms__V1__CheckBackupRequest init_value = NOVAKMS__V1__CHECK_BACKUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__check_backup_request__get_packed_size
+                     (const Novakms__V1__CheckBackupRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__check_backup_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__check_backup_request__pack
+                     (const Novakms__V1__CheckBackupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__check_backup_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__check_backup_request__pack_to_buffer
+                     (const Novakms__V1__CheckBackupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__check_backup_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__CheckBackupRequest *
+       novakms__v1__check_backup_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__CheckBackupRequest *)
+     protobuf_c_message_unpack (&novakms__v1__check_backup_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__check_backup_request__free_unpacked
+                     (Novakms__V1__CheckBackupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__check_backup_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__check_backup_response__init
+                     (Novakms__V1__CheckBackupResponse         *message)
+{
+  static const Novakms__V1__CheckBackupResponse init_value = NOVAKMS__V1__CHECK_BACKUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__check_backup_response__get_packed_size
+                     (const Novakms__V1__CheckBackupResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__check_backup_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__check_backup_response__pack
+                     (const Novakms__V1__CheckBackupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__check_backup_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__check_backup_response__pack_to_buffer
+                     (const Novakms__V1__CheckBackupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__check_backup_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__CheckBackupResponse *
+       novakms__v1__check_backup_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__CheckBackupResponse *)
+     protobuf_c_message_unpack (&novakms__v1__check_backup_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__check_backup_response__free_unpacked
+                     (Novakms__V1__CheckBackupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__check_backup_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__confirm_backup_request__init
+                     (Novakms__V1__ConfirmBackupRequest         *message)
+{
+  static const Novakms__V1__ConfirmBackupRequest init_value = NOVAKMS__V1__CONFIRM_BACKUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__confirm_backup_request__get_packed_size
+                     (const Novakms__V1__ConfirmBackupRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__confirm_backup_request__pack
+                     (const Novakms__V1__ConfirmBackupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__confirm_backup_request__pack_to_buffer
+                     (const Novakms__V1__ConfirmBackupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ConfirmBackupRequest *
+       novakms__v1__confirm_backup_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ConfirmBackupRequest *)
+     protobuf_c_message_unpack (&novakms__v1__confirm_backup_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__confirm_backup_request__free_unpacked
+                     (Novakms__V1__ConfirmBackupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__confirm_backup_response__init
+                     (Novakms__V1__ConfirmBackupResponse         *message)
+{
+  static const Novakms__V1__ConfirmBackupResponse init_value = NOVAKMS__V1__CONFIRM_BACKUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__confirm_backup_response__get_packed_size
+                     (const Novakms__V1__ConfirmBackupResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__confirm_backup_response__pack
+                     (const Novakms__V1__ConfirmBackupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__confirm_backup_response__pack_to_buffer
+                     (const Novakms__V1__ConfirmBackupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__ConfirmBackupResponse *
+       novakms__v1__confirm_backup_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__ConfirmBackupResponse *)
+     protobuf_c_message_unpack (&novakms__v1__confirm_backup_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__confirm_backup_response__free_unpacked
+                     (Novakms__V1__ConfirmBackupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__confirm_backup_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__backup_summary__init
                      (Novakms__V1__BackupSummary         *message)
 {
@@ -418,7 +598,7 @@ const ProtobufCMessageDescriptor novakms__v1__signed_until__descriptor =
   (ProtobufCMessageInit) novakms__v1__signed_until__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__read_backup_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__read_backup_request__field_descriptors[7] =
 {
   {
     "pass",
@@ -468,17 +648,56 @@ static const ProtobufCFieldDescriptor novakms__v1__read_backup_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version_max",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ReadBackupRequest, version_max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unproven",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ReadBackupRequest, unproven),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes_max",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ReadBackupRequest, bytes_max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__read_backup_request__field_indices_by_name[] = {
+  6,   /* field[6] = bytes_max */
   3,   /* field[3] = head */
   2,   /* field[2] = header */
   0,   /* field[0] = pass */
   1,   /* field[1] = permission */
+  5,   /* field[5] = unproven */
+  4,   /* field[4] = version_max */
 };
 static const ProtobufCIntRange novakms__v1__read_backup_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor novakms__v1__read_backup_request__descriptor =
 {
@@ -488,7 +707,7 @@ const ProtobufCMessageDescriptor novakms__v1__read_backup_request__descriptor =
   "Novakms__V1__ReadBackupRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ReadBackupRequest),
-  4,
+  7,
   novakms__v1__read_backup_request__field_descriptors,
   novakms__v1__read_backup_request__field_indices_by_name,
   1,  novakms__v1__read_backup_request__number_ranges,
@@ -596,6 +815,229 @@ const ProtobufCMessageDescriptor novakms__v1__read_backup_response__descriptor =
   novakms__v1__read_backup_response__field_indices_by_name,
   1,  novakms__v1__read_backup_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__read_backup_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__check_backup_request__field_descriptors[5] =
+{
+  {
+    "pass",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupRequest, pass),
+    &novakms__v1__signed_until__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "permission",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupRequest, permission),
+    &novakms__v1__signed_until__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "header",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupRequest, header),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "head",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupRequest, head),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "chunks",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupRequest, chunks),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__check_backup_request__field_indices_by_name[] = {
+  4,   /* field[4] = chunks */
+  3,   /* field[3] = head */
+  2,   /* field[2] = header */
+  0,   /* field[0] = pass */
+  1,   /* field[1] = permission */
+};
+static const ProtobufCIntRange novakms__v1__check_backup_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor novakms__v1__check_backup_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.CheckBackupRequest",
+  "CheckBackupRequest",
+  "Novakms__V1__CheckBackupRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__CheckBackupRequest),
+  5,
+  novakms__v1__check_backup_request__field_descriptors,
+  novakms__v1__check_backup_request__field_indices_by_name,
+  1,  novakms__v1__check_backup_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__check_backup_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__check_backup_response__field_descriptors[1] =
+{
+  {
+    "summary",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupResponse, summary),
+    &novakms__v1__backup_summary__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__check_backup_response__field_indices_by_name[] = {
+  0,   /* field[0] = summary */
+};
+static const ProtobufCIntRange novakms__v1__check_backup_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor novakms__v1__check_backup_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.CheckBackupResponse",
+  "CheckBackupResponse",
+  "Novakms__V1__CheckBackupResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__CheckBackupResponse),
+  1,
+  novakms__v1__check_backup_response__field_descriptors,
+  novakms__v1__check_backup_response__field_indices_by_name,
+  1,  novakms__v1__check_backup_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__check_backup_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__confirm_backup_request__field_descriptors[4] =
+{
+  {
+    "pass",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ConfirmBackupRequest, pass),
+    &novakms__v1__signed_until__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "permission",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ConfirmBackupRequest, permission),
+    &novakms__v1__signed_until__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "header",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ConfirmBackupRequest, header),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ConfirmBackupRequest, end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__confirm_backup_request__field_indices_by_name[] = {
+  3,   /* field[3] = end */
+  2,   /* field[2] = header */
+  0,   /* field[0] = pass */
+  1,   /* field[1] = permission */
+};
+static const ProtobufCIntRange novakms__v1__confirm_backup_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__confirm_backup_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ConfirmBackupRequest",
+  "ConfirmBackupRequest",
+  "Novakms__V1__ConfirmBackupRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__ConfirmBackupRequest),
+  4,
+  novakms__v1__confirm_backup_request__field_descriptors,
+  novakms__v1__confirm_backup_request__field_indices_by_name,
+  1,  novakms__v1__confirm_backup_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__confirm_backup_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define novakms__v1__confirm_backup_response__field_descriptors NULL
+#define novakms__v1__confirm_backup_response__field_indices_by_name NULL
+#define novakms__v1__confirm_backup_response__number_ranges NULL
+const ProtobufCMessageDescriptor novakms__v1__confirm_backup_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.ConfirmBackupResponse",
+  "ConfirmBackupResponse",
+  "Novakms__V1__ConfirmBackupResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__ConfirmBackupResponse),
+  0,
+  novakms__v1__confirm_backup_response__field_descriptors,
+  novakms__v1__confirm_backup_response__field_indices_by_name,
+  0,  novakms__v1__confirm_backup_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__confirm_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__backup_summary__field_descriptors[3] =
@@ -1009,13 +1451,17 @@ const ProtobufCMessageDescriptor novakms__v1__restore_backup_response__descripto
   (ProtobufCMessageInit) novakms__v1__restore_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__backup_service__method_descriptors[3] =
+static const ProtobufCMethodDescriptor novakms__v1__backup_service__method_descriptors[5] =
 {
   { "ReadBackup", &novakms__v1__read_backup_request__descriptor, &novakms__v1__read_backup_response__descriptor },
   { "ShowBackup", &novakms__v1__show_backup_request__descriptor, &novakms__v1__show_backup_response__descriptor },
   { "RestoreBackup", &novakms__v1__restore_backup_request__descriptor, &novakms__v1__restore_backup_response__descriptor },
+  { "CheckBackup", &novakms__v1__check_backup_request__descriptor, &novakms__v1__check_backup_response__descriptor },
+  { "ConfirmBackup", &novakms__v1__confirm_backup_request__descriptor, &novakms__v1__confirm_backup_response__descriptor },
 };
 const unsigned novakms__v1__backup_service__method_indices_by_name[] = {
+  3,        /* CheckBackup */
+  4,        /* ConfirmBackup */
   0,        /* ReadBackup */
   2,        /* RestoreBackup */
   1         /* ShowBackup */
@@ -1027,7 +1473,7 @@ const ProtobufCServiceDescriptor novakms__v1__backup_service__descriptor =
   "BackupService",
   "Novakms__V1__BackupService",
   "novakms.v1",
-  3,
+  5,
   novakms__v1__backup_service__method_descriptors,
   novakms__v1__backup_service__method_indices_by_name
 };
@@ -1054,6 +1500,22 @@ void novakms__v1__backup_service__restore_backup(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__backup_service__descriptor);
   service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__backup_service__check_backup(ProtobufCService *service,
+                                               const Novakms__V1__CheckBackupRequest *input,
+                                               Novakms__V1__CheckBackupResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__backup_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__backup_service__confirm_backup(ProtobufCService *service,
+                                                 const Novakms__V1__ConfirmBackupRequest *input,
+                                                 Novakms__V1__ConfirmBackupResponse_Closure closure,
+                                                 void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__backup_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__backup_service__init (Novakms__V1__BackupService_Service *service,
                                         Novakms__V1__BackupService_ServiceDestroy destroy)

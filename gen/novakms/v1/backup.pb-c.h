@@ -18,6 +18,10 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Novakms__V1__SignedUntil Novakms__V1__SignedUntil;
 typedef struct Novakms__V1__ReadBackupRequest Novakms__V1__ReadBackupRequest;
 typedef struct Novakms__V1__ReadBackupResponse Novakms__V1__ReadBackupResponse;
+typedef struct Novakms__V1__CheckBackupRequest Novakms__V1__CheckBackupRequest;
+typedef struct Novakms__V1__CheckBackupResponse Novakms__V1__CheckBackupResponse;
+typedef struct Novakms__V1__ConfirmBackupRequest Novakms__V1__ConfirmBackupRequest;
+typedef struct Novakms__V1__ConfirmBackupResponse Novakms__V1__ConfirmBackupResponse;
 typedef struct Novakms__V1__BackupSummary Novakms__V1__BackupSummary;
 typedef struct Novakms__V1__ShowBackupRequest Novakms__V1__ShowBackupRequest;
 typedef struct Novakms__V1__ShowBackupResponse Novakms__V1__ShowBackupResponse;
@@ -66,10 +70,23 @@ struct  Novakms__V1__ReadBackupRequest
    */
   ProtobufCBinaryData header;
   ProtobufCBinaryData head;
+  /*
+   * For a new file: the highest format version that the caller reads. 0 means 1.
+   */
+  uint32_t version_max;
+  /*
+   * For a new file of version 2: skip the proof, and mark the file as unproven.
+   */
+  protobuf_c_boolean unproven;
+  /*
+   * The response may hold this many bytes of chunks; the node returns at most 3 MiB. It always holds at
+   * least one chunk.
+   */
+  uint32_t bytes_max;
 };
 #define NOVAKMS__V1__READ_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__read_backup_request__descriptor) \
-    , NULL, NULL, {0,NULL}, {0,NULL} }
+    , NULL, NULL, {0,NULL}, {0,NULL}, 0, 0, 0 }
 
 
 struct  Novakms__V1__ReadBackupResponse
@@ -100,6 +117,71 @@ struct  Novakms__V1__ReadBackupResponse
 #define NOVAKMS__V1__READ_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__read_backup_response__descriptor) \
     , {0,NULL}, {0,NULL}, 0, 0, 0, NULL }
+
+
+struct  Novakms__V1__CheckBackupRequest
+{
+  ProtobufCMessage base;
+  /*
+   * As in ReadBackup.
+   */
+  Novakms__V1__SignedUntil *pass;
+  Novakms__V1__SignedUntil *permission;
+  ProtobufCBinaryData header;
+  /*
+   * The head of the chunk before `chunks`; empty at the start of the file.
+   */
+  ProtobufCBinaryData head;
+  /*
+   * Complete chunks, as in the file. A connection accepts large requests only after a small one succeeded,
+   * so send none in the first request.
+   */
+  ProtobufCBinaryData chunks;
+};
+#define NOVAKMS__V1__CHECK_BACKUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__check_backup_request__descriptor) \
+    , NULL, NULL, {0,NULL}, {0,NULL}, {0,NULL} }
+
+
+struct  Novakms__V1__CheckBackupResponse
+{
+  ProtobufCMessage base;
+  /*
+   * Set when the end of the file has been verified.
+   */
+  Novakms__V1__BackupSummary *summary;
+};
+#define NOVAKMS__V1__CHECK_BACKUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__check_backup_response__descriptor) \
+    , NULL }
+
+
+struct  Novakms__V1__ConfirmBackupRequest
+{
+  ProtobufCMessage base;
+  /*
+   * As in ReadBackup.
+   */
+  Novakms__V1__SignedUntil *pass;
+  Novakms__V1__SignedUntil *permission;
+  ProtobufCBinaryData header;
+  /*
+   * The file's last head.
+   */
+  ProtobufCBinaryData end;
+};
+#define NOVAKMS__V1__CONFIRM_BACKUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__confirm_backup_request__descriptor) \
+    , NULL, NULL, {0,NULL}, {0,NULL} }
+
+
+struct  Novakms__V1__ConfirmBackupResponse
+{
+  ProtobufCMessage base;
+};
+#define NOVAKMS__V1__CONFIRM_BACKUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__confirm_backup_response__descriptor) \
+     }
 
 
 struct  Novakms__V1__BackupSummary
@@ -260,6 +342,82 @@ Novakms__V1__ReadBackupResponse *
 void   novakms__v1__read_backup_response__free_unpacked
                      (Novakms__V1__ReadBackupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__CheckBackupRequest methods */
+void   novakms__v1__check_backup_request__init
+                     (Novakms__V1__CheckBackupRequest         *message);
+size_t novakms__v1__check_backup_request__get_packed_size
+                     (const Novakms__V1__CheckBackupRequest   *message);
+size_t novakms__v1__check_backup_request__pack
+                     (const Novakms__V1__CheckBackupRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__check_backup_request__pack_to_buffer
+                     (const Novakms__V1__CheckBackupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__CheckBackupRequest *
+       novakms__v1__check_backup_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__check_backup_request__free_unpacked
+                     (Novakms__V1__CheckBackupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__CheckBackupResponse methods */
+void   novakms__v1__check_backup_response__init
+                     (Novakms__V1__CheckBackupResponse         *message);
+size_t novakms__v1__check_backup_response__get_packed_size
+                     (const Novakms__V1__CheckBackupResponse   *message);
+size_t novakms__v1__check_backup_response__pack
+                     (const Novakms__V1__CheckBackupResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__check_backup_response__pack_to_buffer
+                     (const Novakms__V1__CheckBackupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__CheckBackupResponse *
+       novakms__v1__check_backup_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__check_backup_response__free_unpacked
+                     (Novakms__V1__CheckBackupResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ConfirmBackupRequest methods */
+void   novakms__v1__confirm_backup_request__init
+                     (Novakms__V1__ConfirmBackupRequest         *message);
+size_t novakms__v1__confirm_backup_request__get_packed_size
+                     (const Novakms__V1__ConfirmBackupRequest   *message);
+size_t novakms__v1__confirm_backup_request__pack
+                     (const Novakms__V1__ConfirmBackupRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__confirm_backup_request__pack_to_buffer
+                     (const Novakms__V1__ConfirmBackupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ConfirmBackupRequest *
+       novakms__v1__confirm_backup_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__confirm_backup_request__free_unpacked
+                     (Novakms__V1__ConfirmBackupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__ConfirmBackupResponse methods */
+void   novakms__v1__confirm_backup_response__init
+                     (Novakms__V1__ConfirmBackupResponse         *message);
+size_t novakms__v1__confirm_backup_response__get_packed_size
+                     (const Novakms__V1__ConfirmBackupResponse   *message);
+size_t novakms__v1__confirm_backup_response__pack
+                     (const Novakms__V1__ConfirmBackupResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__confirm_backup_response__pack_to_buffer
+                     (const Novakms__V1__ConfirmBackupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__ConfirmBackupResponse *
+       novakms__v1__confirm_backup_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__confirm_backup_response__free_unpacked
+                     (Novakms__V1__ConfirmBackupResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__BackupSummary methods */
 void   novakms__v1__backup_summary__init
                      (Novakms__V1__BackupSummary         *message);
@@ -366,6 +524,18 @@ typedef void (*Novakms__V1__ReadBackupRequest_Closure)
 typedef void (*Novakms__V1__ReadBackupResponse_Closure)
                  (const Novakms__V1__ReadBackupResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__CheckBackupRequest_Closure)
+                 (const Novakms__V1__CheckBackupRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__CheckBackupResponse_Closure)
+                 (const Novakms__V1__CheckBackupResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__ConfirmBackupRequest_Closure)
+                 (const Novakms__V1__ConfirmBackupRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__ConfirmBackupResponse_Closure)
+                 (const Novakms__V1__ConfirmBackupResponse *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__BackupSummary_Closure)
                  (const Novakms__V1__BackupSummary *message,
                   void *closure_data);
@@ -400,6 +570,14 @@ struct Novakms__V1__BackupService_Service
                          const Novakms__V1__RestoreBackupRequest *input,
                          Novakms__V1__RestoreBackupResponse_Closure closure,
                          void *closure_data);
+  void (*check_backup)(Novakms__V1__BackupService_Service *service,
+                       const Novakms__V1__CheckBackupRequest *input,
+                       Novakms__V1__CheckBackupResponse_Closure closure,
+                       void *closure_data);
+  void (*confirm_backup)(Novakms__V1__BackupService_Service *service,
+                         const Novakms__V1__ConfirmBackupRequest *input,
+                         Novakms__V1__ConfirmBackupResponse_Closure closure,
+                         void *closure_data);
 };
 typedef void (*Novakms__V1__BackupService_ServiceDestroy)(Novakms__V1__BackupService_Service *);
 void novakms__v1__backup_service__init (Novakms__V1__BackupService_Service *service,
@@ -410,7 +588,9 @@ void novakms__v1__backup_service__init (Novakms__V1__BackupService_Service *serv
     { NOVAKMS__V1__BACKUP_SERVICE__BASE_INIT,\
       function_prefix__ ## read_backup,\
       function_prefix__ ## show_backup,\
-      function_prefix__ ## restore_backup  }
+      function_prefix__ ## restore_backup,\
+      function_prefix__ ## check_backup,\
+      function_prefix__ ## confirm_backup  }
 void novakms__v1__backup_service__read_backup(ProtobufCService *service,
                                               const Novakms__V1__ReadBackupRequest *input,
                                               Novakms__V1__ReadBackupResponse_Closure closure,
@@ -423,12 +603,24 @@ void novakms__v1__backup_service__restore_backup(ProtobufCService *service,
                                                  const Novakms__V1__RestoreBackupRequest *input,
                                                  Novakms__V1__RestoreBackupResponse_Closure closure,
                                                  void *closure_data);
+void novakms__v1__backup_service__check_backup(ProtobufCService *service,
+                                               const Novakms__V1__CheckBackupRequest *input,
+                                               Novakms__V1__CheckBackupResponse_Closure closure,
+                                               void *closure_data);
+void novakms__v1__backup_service__confirm_backup(ProtobufCService *service,
+                                                 const Novakms__V1__ConfirmBackupRequest *input,
+                                                 Novakms__V1__ConfirmBackupResponse_Closure closure,
+                                                 void *closure_data);
 
 /* --- descriptors --- */
 
 extern const ProtobufCMessageDescriptor novakms__v1__signed_until__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__read_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__read_backup_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__check_backup_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__check_backup_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__confirm_backup_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__confirm_backup_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__backup_summary__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__show_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor;

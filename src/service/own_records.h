@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Small records that the cluster keeps about itself, in the namespace AUTH_APP_ID_CLUSTER. They are
+ * encrypted and replicated like the values of applications, so every node has them. Any thread; the
+ * caller must not hold the store's lock. */
+#pragma once
+
+#include "service/kms_methods.h"
+
+#define SERVICE_OWN_VALUE_BYTES_MAX 64
+
+struct service_own {
+    const struct service_shared *shared;
+    const uint8_t *secret_hash; /* Of the master secret in use: KEYS_HASH_BYTES. */
+    uint64_t now_unix_ms;
+};
+
+/* Writes a value of at most SERVICE_OWN_VALUE_BYTES_MAX bytes. The applications' quotas do not apply.
+ * Returns the errors of store_put; NOT_FOUND for an unknown secret; CRYPTO, IO. */
+RC service_own_put(const struct service_own *own, struct span key, struct span value);
+/* Reads a value; *value lives in the arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
+RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,
+                   struct span *value);
