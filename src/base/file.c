@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
+
 /* A name of its own, as path's with something behind it could be too long. */
 #define BESIDE ".nova-kms.XXXXXX"
 
@@ -147,6 +149,9 @@ RC file_replace(const char *path, struct span content) {
 const char *file_shown(const char *path, char out[static FILE_SHOWN_BYTES]) {
     static const char more[] = "...";
     size_t len = strlen(path);
+    if (text_find(span_str(path), TEXT_AGE_KEY_START).len > 0) {
+        return "(a private key, given in place of a path)";
+    }
     if (len < FILE_SHOWN_BYTES) {
         return path;
     }

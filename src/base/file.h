@@ -15,5 +15,6 @@ RC file_create(const char *path, struct span content);
 RC file_replace(const char *path, struct span content);
 
 #define FILE_SHOWN_BYTES 132
-/* A path for a sentence: of a long one its end, after "...". Gives path, or out. */
+/* A path for a sentence: of a long one its end, after "...". A private key of age is not
+ * shown. Returns path, out or a constant. */
 const char *file_shown(const char *path, char out[static FILE_SHOWN_BYTES]);

@@ -110,6 +110,32 @@ bool text_is(struct span text, const char *word) {
     return at == text.len && word[at] == '\0';
 }
 
+struct span text_find(struct span text, const char *word) {
+    size_t len = strlen(word);
+    for (size_t at = 0; at + len <= text.len; at++) {
+        if (text_is((struct span){ text.ptr + at, len }, word)) {
+            return (struct span){ text.ptr + at, text.len - at };
+        }
+    }
+    return SPAN_EMPTY;
+}
+
+bool text_next_line(struct span *document, struct span *line) {
+    const struct span text = *document;
+    if (text.len == 0) {
+        return false;
+    }
+    size_t len = 0;
+    while (len < text.len && !is_line_end(text.ptr[len])) {
+        len++;
+    }
+    *line = text_trim((struct span){ text.ptr, len });
+    len += len < text.len && text.ptr[len] == '\r' ? 1 : 0;
+    len += len < text.len && text.ptr[len] == '\n' ? 1 : 0;
+    *document = (struct span){ text.ptr + len, text.len - len };
+    return true;
+}
+
 static bool is_separator(uint8_t c) {
     return c == ',' || is_blank(c);
 }

@@ -41,6 +41,14 @@ bool text_is(struct span text, const char *word);
 bool text_next(struct span *list, struct span *item);
 /* Appends such a list with commas only. TOO_BIG; strlen(list) bytes are enough. */
 RC text_write_list(const char *list, struct writer *out);
+/* Cuts the next line off a document, and trims it. A line ends with LF, CRLF or CR. Returns false at
+ * the end of the document. */
+bool text_next_line(struct span *document, struct span *line);
+/* Returns the rest of text from the first occurrence of word, in any letter case; empty if there is
+ * none. */
+struct span text_find(struct span text, const char *word);
+/* The start of a private key of age, which no message may repeat. */
+#define TEXT_AGE_KEY_START "AGE-SECRET-KEY-1"
 /* Whether it begins with 0x or 0X. */
 bool text_has_0x(struct span text);
 /* Reads an address: 0x and 40 hex digits, in whatever letter case. MALFORMED. */

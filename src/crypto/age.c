@@ -342,7 +342,7 @@ static RC open_header(const uint8_t *identity, const struct header *header, stru
     TRY(rc);
     uint8_t mac[SHA256_BYTES];
     TRY(make_mac(keys, header->authentic, mac));
-    ENSURE(secret_equal(mac, header->mac, sizeof(mac)), BAD_AUTH);
+    ENSURE(secret_equal(mac, header->mac, sizeof(mac)), MALFORMED);
     return OK;
 }
 
@@ -358,7 +358,9 @@ static RC open_binary(const uint8_t *identity, uint8_t *bytes, size_t *len) {
     TRY(open_header(identity, &header, &keys));
     TRY(derive_payload(&keys, nonce.ptr));
     uint8_t *content = bytes + (*len - r.len);
-    TRY(chacha_open(keys.derived, chunk_nonce, content, r.len));
+    struct rc rc = chacha_open(keys.derived, chunk_nonce, content, r.len);
+    ENSURE(rc.err != E_BAD_AUTH, MALFORMED); /* The identity was right: the file is damaged. */
+    TRY(rc);
     memmove(bytes, content, r.len - TAG_BYTES);
     *len = r.len - TAG_BYTES;
     return OK;

@@ -31,7 +31,7 @@ RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct a
  * random numbers. */
 RC age_seal(const struct age_recipient *recipient, struct span plain, uint8_t *out, size_t *len);
 /* Opens a file, binary or armored, of one chunk and at most 16 recipients. out has room for file.len, and
- * is not file.ptr. BAD_AUTH: it is for others, or was changed; MALFORMED; TOO_BIG; CRYPTO. On error out is
- * wiped. */
+ * is not file.ptr. BAD_AUTH: no recipient stanza matches the identity; MALFORMED: the file is damaged;
+ * TOO_BIG; CRYPTO. On error out is wiped. */
 RC age_open(const uint8_t identity[static AGE_KEY_BYTES], struct span file, uint8_t *out,
             size_t *len);

@@ -1,29 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "keys/custodians.h"
 
+#include <ctype.h>
+
 #include "base/text.h"
 
-/* A line of the text, without what is around its words. */
-struct line {
-    struct span text;
-    uint32_t number;
-};
-
-/* False at the end of the text. */
-static bool next_line(struct span *text, struct line *line) {
-    if (text->len == 0) {
-        return false;
-    }
-    size_t len = 0;
-    while (len < text->len && text->ptr[len] != '\n') {
-        len++;
-    }
-    line->text = text_trim((struct span){ text->ptr, len });
-    line->number++;
-    len += len < text->len; /* Its end. */
-    *text = (struct span){ text->ptr + len, text->len - len };
-    return true;
-}
+#define RECIPIENT_START "age1"
+/* A word that starts with "age1" and has this many characters is meant to be a recipient. */
+#define RECIPIENT_LIKE_LEN 20
 
 /* Takes the first word off a line. */
 static struct span take_word(struct span *line) {
@@ -68,13 +52,48 @@ static bool is_name(struct span name) {
     return name.len < CUSTODIAN_NAME_BYTES && span_is_utf8(name);
 }
 
+/* Cuts text after the next word that looks like a recipient, even a mistyped one. */
+static bool next_recipient(struct span *text, struct span *word) {
+    while ((*text = text_find(*text, RECIPIENT_START)).len > 0) {
+        *word = (struct span){ text->ptr, 0 };
+        while (word->len < text->len && isalnum(text->ptr[word->len])) {
+            word->len++;
+        }
+        *text = (struct span){ text->ptr + word->len, text->len - word->len };
+        if (word->len >= RECIPIENT_LIKE_LEN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static RC refuse_recipient(struct span word, struct status *why) {
+    const struct span start = SPAN_LIT(RECIPIENT_START);
+    /* The data of Bech32 has no "1", so a second one ends the name of a plugin. */
+    bool is_plugin =
+        span_has_prefix(word, start) && word.len >= AGE_RECIPIENT_TEXT_BYTES &&
+        memchr(word.ptr + start.len, '1', word.len - start.len) != NULL &&
+        text_find((struct span){ word.ptr + 1, word.len - 1 }, RECIPIENT_START).len == 0;
+    if (is_plugin || span_has_prefix(word, SPAN_LIT("ssh-"))) {
+        return FAIL(why, MALFORMED,
+                    "has %s; shares are encrypted only to X25519 keys, as age-keygen makes them",
+                    is_plugin ? "the recipient of an age plugin" : "an SSH key");
+    }
+    return FAIL(why, MALFORMED,
+                "must begin with \"needed\" or a recipient of age, \"age1...\" as age-keygen "
+                "prints it");
+}
+
 static RC read_custodian(struct span recipient, struct span name, struct custodians *out,
                          struct status *why) {
     struct custodian next = { 0 };
+    struct span rest = name;
+    struct span second = SPAN_EMPTY;
     if (age_recipient_read(recipient, &next.recipient).err != E_OK) {
-        return FAIL(why, MALFORMED,
-                    "must begin with \"needed\" or a recipient of age, \"age1...\" as age-keygen "
-                    "prints it");
+        return refuse_recipient(recipient, why);
+    }
+    if (next_recipient(&rest, &second)) {
+        return FAIL(why, MALFORMED, "has two recipients; put each custodian on a separate line");
     }
     if (is_named(out, &next.recipient)) {
         return FAIL(why, MALFORMED, "has the recipient of a line before");
@@ -92,6 +111,11 @@ static RC read_custodian(struct span recipient, struct span name, struct custodi
 }
 
 static RC read_line(struct span line, struct custodians *out, struct status *why) {
+    if (text_find(line, TEXT_AGE_KEY_START).len > 0) {
+        return FAIL(
+            why, MALFORMED,
+            "has a private key; its owner must make a new key, and send only the public key");
+    }
     if (line.len == 0 || line.ptr[0] == '#') {
         return OK;
     }
@@ -100,15 +124,36 @@ static RC read_line(struct span line, struct custodians *out, struct status *why
                                    : read_custodian(word, line, out, why);
 }
 
-static RC read_lines(struct span text, struct custodians *out, struct status *why) {
-    struct line line = { 0 };
-    while (next_line(&text, &line)) {
-        struct rc rc = read_line(line.text, out, why);
+/* age-keygen writes the public key as a comment. Pasted like that, it would name nobody. */
+static RC check_comment(struct span line, struct custodians *listed, struct status *why) {
+    struct span word = SPAN_EMPTY;
+    while (next_recipient(&line, &word)) {
+        struct age_recipient recipient;
+        if (age_recipient_read(word, &recipient).err != E_OK || !is_named(listed, &recipient)) {
+            return FAIL(why, MALFORMED,
+                        "is a comment with a recipient that is not on the list; write it as "
+                        "\"age1... NAME\", or delete it");
+        }
+    }
+    return OK;
+}
+
+static RC each_line(struct span text, struct custodians *out, struct status *why,
+                    struct rc (*line_cb)(struct span, struct custodians *, struct status *)) {
+    struct span line = SPAN_EMPTY;
+    for (uint32_t number = 1; text_next_line(&text, &line); number++) {
+        struct rc rc = line_cb(line, out, why);
         if (rc.err != E_OK) {
-            status_lead(why, "line %u ", line.number);
+            status_lead(why, "line %u ", number);
             return rc;
         }
     }
+    return OK;
+}
+
+static RC read_lines(struct span text, struct custodians *out, struct status *why) {
+    TRY(each_line(text, out, why, read_line));
+    TRY(each_line(text, out, why, check_comment));
     if (out->needed > out->count) {
         return FAIL(why, MALFORMED, "%u custodians are needed, and %u named", out->needed,
                     out->count);

@@ -24,7 +24,7 @@ struct custodians {
 /* src/keys/custodians.txt, as it was built in. */
 extern const struct span custodians_build_text;
 
-/* Reads the text of src/keys/custodians.txt: "needed N", and a line "age1... NAME" for each. Text as
- * editors leave it. A text without either gives none. MALFORMED, and none, with a sentence that names the
- * line. */
+/* Parses the format of src/keys/custodians.txt: "needed N", and a line "age1... NAME" for each custodian.
+ * A text with neither is an empty list. A comment may repeat a listed recipient, but must not contain
+ * another. MALFORMED, with an empty list and a message that names the line. */
 RC custodians_read(struct span text, struct custodians *out, struct status *why);

@@ -46,13 +46,10 @@ static void check_vector(const json_t *row) {
     struct rc rc = OK;
     size_t len = 0;
     uint8_t *out = open_file(identity, (struct span){ file, file_len }, &rc, &len);
-    enum err want = span_equal(expect, SPAN_LIT("success"))        ? E_OK
-                    : span_equal(expect, SPAN_LIT("no match"))     ? E_BAD_AUTH
-                    : span_equal(expect, SPAN_LIT("HMAC failure")) ? E_BAD_AUTH
-                                                                   : E_MALFORMED;
-    /* A chunk that is too short is not tried. */
-    bool is_payload = span_equal(expect, SPAN_LIT("payload failure"));
-    if (rc.err != want && !(is_payload && rc.err == E_BAD_AUTH)) {
+    enum err want = span_equal(expect, SPAN_LIT("success"))    ? E_OK
+                    : span_equal(expect, SPAN_LIT("no match")) ? E_BAD_AUTH
+                                                               : E_MALFORMED;
+    if (rc.err != want) {
         fail_msg("%s: %s", (const char *)vectors_text(row, "name").ptr, err_name(rc.err));
     }
     if (out != NULL) {
@@ -265,7 +262,7 @@ static void test_limits(void **state) {
     assert_err(rc, TOO_BIG);
     file_len = add_recipients(file_len, 15);
     assert_null(open_file(identity, (struct span){ file, file_len }, &rc, &len));
-    assert_err(rc, BAD_AUTH);
+    assert_err(rc, MALFORMED);
     file_len = add_recipients(file_len, 1);
     assert_null(open_file(identity, (struct span){ file, file_len }, &rc, &len));
     assert_err(rc, TOO_BIG);

@@ -6,6 +6,10 @@
 #define BOB "age1t3jexs6ex2umkucncqsev8xqcresx4x3qs4mk35vn7ncp8xnnu5stghtfv"
 #define CAROL "age1gs56r05ykgv0c59k6cvmlgvm5k7m63rxjcm5fh6wzpxeqmyx9els89ffz7"
 #define NAME_OF_63 "123456789012345678901234567890123456789012345678901234567890123"
+#define IN_COMMENT                                                                             \
+    "is a comment with a recipient that is not on the list; write it as \"age1... NAME\", or " \
+    "delete it"
+#define ONLY_X25519 "shares are encrypted only to X25519 keys, as age-keygen makes them"
 
 static struct row {
     const char *name;
@@ -38,6 +42,24 @@ static struct row {
     { "needed_no_number", "needed two\n", 0, 0,
       "line 1 must be \"needed N\", with N from 2 to 16" },
     { "needed_twice", "needed 2\nneeded 2\n", 0, 0, "line 2 says once more how many are needed" },
+    { "cr_line_ends", "# List\rneeded 2\r" ALICE " Alice Example\r" BOB "\r", 2, 2, NULL },
+    { "line_numbers_with_cr", "needed 2\r\n\r" ALICE "\r" ALICE, 0, 0,
+      "line 4 has the recipient of a line before" },
+    { "as_age_keygen_writes_it", "needed 2\n" ALICE "\n" BOB "\n# public key: " CAROL "\n", 0, 0,
+      "line 4 " IN_COMMENT },
+    { "only_comments", "# public key: " ALICE "\n# public key: " BOB, 0, 0, "line 1 " IN_COMMENT },
+    { "mistyped_in_comment", "needed 2\n" ALICE "\n" BOB "\n#" CAROL "x Carol", 0, 0,
+      "line 4 " IN_COMMENT },
+    { "comment_repeats_a_key",
+      "needed 2\n# public key: " ALICE "\n" ALICE " Alice Example\n" BOB "\n# age1... page1", 2, 2,
+      NULL },
+    { "two_on_a_line", "needed 2\n" ALICE " " CAROL "\n" BOB, 0, 0,
+      "line 2 has two recipients; put each custodian on a separate line" },
+    { "private_key", "needed 2\n# AGE-SECRET-KEY-1QQQ\n", 0, 0,
+      "line 2 has a private key; its owner must make a new key, and send only the public key" },
+    { "ssh_key", "ssh-ed25519 AAAA alice\n", 0, 0, "line 1 has an SSH key; " ONLY_X25519 },
+    { "plugin", "age1yubikey1qre47yj6d3qedtkzph2z0hla2n5j766297cr0qhnp2utg4kh4a5eqdjl8d5\n", 0, 0,
+      "line 1 has the recipient of an age plugin; " ONLY_X25519 },
     { "fewer_than_needed", "needed 3\n" ALICE "\n" BOB, 0, 0,
       "3 custodians are needed, and 2 named" },
     { "nobody_needed", ALICE "\n" BOB, 0, 0,

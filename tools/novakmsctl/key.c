@@ -16,6 +16,7 @@
 
 #define FILE_BYTES_MAX 16384u
 #define IDENTITY_START "AGE-SECRET-KEY-"
+#define PLUGIN_START "AGE-PLUGIN-"
 #define RECIPIENT_START "age1"
 #define NONCE_START "NovaKMS:Nonce:1:" /* As recovery.proto has it. */
 
@@ -46,6 +47,14 @@ static bool fill(int fd, const struct secret *room, struct span *out) {
     return false;
 }
 
+/* Returns true if a path that cannot be read looks like a private key, of age or of a wallet. */
+static bool is_key_itself(const char *path) {
+    const struct span text = span_str(path);
+    size_t at = text_has_0x(text) ? 2 : 0;
+    return text_find(text, IDENTITY_START).len > 0 || text_find(text, PLUGIN_START).len > 0 ||
+           strspn(path + at, "0123456789abcdefABCDEF") >= (size_t)2 * AGE_KEY_BYTES;
+}
+
 enum ctl_exit ctl_read_secret(const char *path, struct secret *room, struct span *out) {
     bool is_input = strcmp(path, "-") == 0;
     if (!ctl_lock(room, FILE_BYTES_MAX)) {
@@ -56,6 +65,11 @@ enum ctl_exit ctl_read_secret(const char *path, struct secret *room, struct span
     int cause = errno;
     if (!is_input && fd >= 0) {
         (void)close(fd);
+    }
+    if (!ok && is_key_itself(path)) {
+        ctl_complain("a key is given as the path of its file, not as itself. Remove it from the "
+                     "shell's history.");
+        return CTL_USAGE;
     }
     if (!ok) {
         ctl_complain("%s could not be read: %s.", is_input ? "standard input" : path,
@@ -107,24 +121,14 @@ static void read_comment(struct ctl_key *key, struct span line) {
     }
 }
 
-/* Cuts off the next line. */
-static struct span next_line(struct span *text) {
-    const uint8_t *end = memchr(text->ptr, '\n', text->len);
-    size_t len = end == NULL ? text->len : (size_t)(end - text->ptr);
-    const struct span line = { text->ptr, len };
-    len += end == NULL ? 0 : 1;
-    *text = (struct span){ text->ptr + len, text->len - len };
-    return text_trim(line);
-}
-
 static bool read_identities(struct ctl_key *key, struct span text) {
     const char *why = "";
     if (text_read_document(text, &text, &why).err != E_OK) {
         ctl_complain("%s %s.", key->path, why);
         return false;
     }
-    while (text.len > 0) {
-        struct span line = next_line(&text);
+    struct span line = SPAN_EMPTY;
+    while (text_next_line(&text, &line)) {
         if (starts_with(line, IDENTITY_START)) {
             if (!add_identity(key, line)) {
                 return false;
@@ -151,6 +155,34 @@ static bool read_recipient(struct ctl_key *key, const char *text) {
     return true;
 }
 
+/* Explains a file with which the program age could not open a share either. */
+static bool check_kind(const struct ctl_key *key, struct span text) {
+    const char *fault = NULL;
+    bool is_plugin = text_find(text, PLUGIN_START).len > 0;
+    bool is_encrypted = text_find(text, "age-encryption.org/").len > 0 ||
+                        text_find(text, "BEGIN AGE ENCRYPTED FILE").len > 0;
+    if (key->identity_count > 0 || is_encrypted || (is_plugin && key->recipient_count > 0)) {
+        return true;
+    }
+    if (is_plugin) {
+        if (text_find(text, RECIPIENT_START).len == 0) {
+            return true; /* --recipient can name its key. */
+        }
+        fault = "belongs to an age plugin with its own kind of recipient, such as a YubiKey";
+    } else if (text_find(text, "PRIVATE KEY-----").len > 0 ||
+               starts_with(text_trim(text), "ssh-")) {
+        fault = "is an SSH or PEM key";
+    } else if (text_find(text, RECIPIENT_START).len > 0) {
+        fault = "contains only a public key";
+    } else {
+        fault = "contains no age identity";
+    }
+    ctl_complain("%s %s. A share opens only with the custodian's X25519 private key: the file that "
+                 "age-keygen wrote.",
+                 key->path, fault);
+    return false;
+}
+
 enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
     AUTO(secret_close) struct secret room = { 0 };
     struct span text = SPAN_EMPTY;
@@ -165,7 +197,8 @@ enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
         !ctl_lock(&key->identities, (size_t)CTL_KEY_COUNT_MAX * AGE_KEY_BYTES)) {
         return code == CTL_DONE ? CTL_OTHER : code;
     }
-    if (!read_identities(key, text) || !read_recipient(key, o->recipient)) {
+    if (!read_identities(key, text) || !read_recipient(key, o->recipient) ||
+        !check_kind(key, text)) {
         return CTL_USAGE;
     }
     if (key->recipient_count == 0) {
@@ -196,15 +229,19 @@ bool ctl_key_is(const struct ctl_key *key, const char *recipient) {
 
 /* ---- Opening ---- */
 
-static void open_here(const struct ctl_key *key, struct span file, const struct secret *room,
+/* Returns false if the file is damaged, whichever key it is for. */
+static bool open_here(const struct ctl_key *key, struct span file, const struct secret *room,
                       struct span *plain) {
-    for (size_t i = 0; i < key->identity_count && plain->len == 0; i++) {
+    for (size_t i = 0; i < key->identity_count; i++) {
         const uint8_t *identity = key->identities.ptr + i * AGE_KEY_BYTES;
         size_t len = 0;
-        if (age_open(identity, file, room->ptr, &len).err == E_OK) {
+        struct rc rc = age_open(identity, file, room->ptr, &len);
+        if (rc.err != E_BAD_AUTH) {
             *plain = (struct span){ room->ptr, len };
+            return len == AGE_KEY_BYTES;
         }
     }
+    return true;
 }
 
 /* Starts age, which asks for a PIN or a passphrase on the terminal by itself. Gives its process, or an error
@@ -269,16 +306,20 @@ bool ctl_key_open(const struct ctl_key *key, struct span file, const char *what,
     if (!ctl_lock(&room, FILE_BYTES_MAX)) {
         return false;
     }
-    if (key->identity_count > 0 && file.len <= FILE_BYTES_MAX) {
-        open_here(key, file, &room, &plain);
-    } else if (file.len <= FILE_BYTES_MAX) {
+    if (file.len > FILE_BYTES_MAX ||
+        (key->identity_count > 0 && !open_here(key, file, &room, &plain))) {
+        ctl_complain("%s is damaged, or is not an encrypted share. Try another copy.", what);
+        return false;
+    }
+    if (key->identity_count == 0) {
         error = open_by_age(key, file, &room, &plain);
     }
     if (error != 0) {
         ctl_complain("the program age, which the key in %s needs, could not be run: %s.", key->path,
                      strerror(error));
     } else if (plain.len != AGE_KEY_BYTES) {
-        ctl_complain("%s cannot be opened with the key in %s.", what, key->path);
+        ctl_complain("%s cannot be opened with the key in %s: it is for another key, or damaged.",
+                     what, key->path);
     } else {
         memcpy(out, plain.ptr, AGE_KEY_BYTES);
         return true;

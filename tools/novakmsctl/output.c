@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "output.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <malloc.h>
@@ -40,11 +41,25 @@ void ctl_print_text(FILE *file, const char *text) {
     }
 }
 
+/* Messages repeat arguments, and a custodian may paste a private key in place of any of them. */
+static void hide_keys(char *text) {
+    size_t len = strlen(text);
+    size_t rest_len = text_find(span_str(text), TEXT_AGE_KEY_START).len;
+    while (rest_len > 0) {
+        char *at = text + len - rest_len + strlen(TEXT_AGE_KEY_START);
+        for (; isalnum((unsigned char)*at); at++) {
+            *at = '*';
+        }
+        rest_len = text_find(span_str(at), TEXT_AGE_KEY_START).len;
+    }
+}
+
 void ctl_complain(const char *format, ...) {
     va_list args;
     va_start(args, format);
     (void)vsnprintf(failure.complaint, sizeof(failure.complaint), format, args);
     va_end(args);
+    hide_keys(failure.complaint);
     (void)fputs("novakmsctl: ", stderr);
     ctl_print_text(stderr, failure.complaint);
     (void)fputc('\n', stderr);
