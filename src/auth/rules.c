@@ -78,3 +78,9 @@ enum auth_verdict auth_judge(const struct auth_facts *facts, enum auth_role role
     }
     return verdict;
 }
+
+enum auth_verdict auth_judge_secret(const struct auth_facts *facts, uint64_t kms_app_id) {
+    bool is_enrolled = facts->version_status == AUTH_VERSION_ENROLLED;
+    return first_failed(auth_judge(facts, AUTH_PEER, kms_app_id),
+                        is_enrolled ? AUTH_VERDICT_PERMITTED : AUTH_VERDICT_VERSION_DEPRECATED);
+}

@@ -21,20 +21,22 @@ enum auth_role { AUTH_CALLER, AUTH_PEER };
 #define AUTH_ROLE_COUNT 2
 
 /* In the order in which the rules are checked: the first that fails is the verdict. */
-#define AUTH_VERDICT_MAP(X)                                                  \
-    X(PERMITTED, "permitted")                                                \
-    X(NOT_REGISTERED, "wallet is not registered")                            \
-    X(INSTANCE_STOPPED, "instance is STOPPED")                               \
-    X(INSTANCE_FAILED, "instance is FAILED")                                 \
-    X(INSTANCE_STATUS_UNKNOWN, "instance has a status unknown to this node") \
-    X(NOT_ZK_VERIFIED, "instance is not zk-verified")                        \
-    X(APP_ID_RESERVED, "the app's id is reserved")                           \
-    X(APP_INACTIVE, "app is INACTIVE")                                       \
-    X(APP_REVOKED, "app is REVOKED")                                         \
-    X(APP_STATUS_UNKNOWN, "app has a status unknown to this node")           \
-    X(VERSION_REVOKED, "version is REVOKED")                                 \
-    X(VERSION_STATUS_UNKNOWN, "version has a status unknown to this node")   \
-    X(OTHER_APP, "instance belongs to another app than the KMS")
+#define AUTH_VERDICT_MAP(X)                                                                   \
+    X(PERMITTED, "permitted")                                                                 \
+    X(NOT_REGISTERED, "wallet is not registered")                                             \
+    X(INSTANCE_STOPPED, "instance is STOPPED")                                                \
+    X(INSTANCE_FAILED, "instance is FAILED")                                                  \
+    X(INSTANCE_STATUS_UNKNOWN, "instance has a status unknown to this node")                  \
+    X(NOT_ZK_VERIFIED, "instance is not zk-verified")                                         \
+    X(APP_ID_RESERVED, "the app's id is reserved")                                            \
+    X(APP_INACTIVE, "app is INACTIVE")                                                        \
+    X(APP_REVOKED, "app is REVOKED")                                                          \
+    X(APP_STATUS_UNKNOWN, "app has a status unknown to this node")                            \
+    X(VERSION_REVOKED, "version is REVOKED")                                                  \
+    X(VERSION_STATUS_UNKNOWN, "version has a status unknown to this node")                    \
+    X(OTHER_APP, "instance belongs to another app than the KMS")                              \
+    X(VERSION_DEPRECATED, "version is DEPRECATED, and only ENROLLED versions get the master " \
+                          "secret")
 
 #define AUTH_VERDICT_ENUM(name, text) AUTH_VERDICT_##name,
 enum auth_verdict { AUTH_VERDICT_MAP(AUTH_VERDICT_ENUM) AUTH_VERDICT_COUNT };
@@ -43,5 +45,8 @@ enum auth_verdict { AUTH_VERDICT_MAP(AUTH_VERDICT_ENUM) AUTH_VERDICT_COUNT };
 /* kms_app_id is used for AUTH_PEER only. Anything not known to be good is refused. */
 enum auth_verdict auth_judge(const struct auth_facts *facts, enum auth_role role,
                              uint64_t kms_app_id);
+/* Decides whether an instance may receive the master secret, or a share of it: it must be a peer of an
+ * ENROLLED version. A node of a DEPRECATED version stays a peer, and keeps the secret that it has. */
+enum auth_verdict auth_judge_secret(const struct auth_facts *facts, uint64_t kms_app_id);
 /* "instance is STOPPED": a sentence to show to the caller. */
 const char *auth_verdict_text(enum auth_verdict verdict);

@@ -29,9 +29,9 @@ static void refuse(struct share_answer *answer, enum status_code code, const cha
     status_set(&answer->why, code, "%s", why);
 }
 
-static bool is_member(const struct share *share, const struct auth_facts *facts,
-                      struct share_answer *answer) {
-    enum auth_verdict verdict = auth_judge(facts, AUTH_PEER, share->cfg.chain.kms_app_id);
+static bool may_receive(const struct share *share, const struct auth_facts *facts,
+                        struct share_answer *answer) {
+    enum auth_verdict verdict = auth_judge_secret(facts, share->cfg.chain.kms_app_id);
     if (verdict != AUTH_VERDICT_PERMITTED) {
         refuse(answer, STATUS_PERMISSION_DENIED, auth_verdict_text(verdict));
     }
@@ -51,7 +51,7 @@ static bool judge(struct share *share, const struct share_question *ask,
         refuse(answer, STATUS_UNAVAILABLE, why.text);
         return false;
     }
-    if (!is_member(share, &facts, answer)) {
+    if (!may_receive(share, &facts, answer)) {
         return false;
     }
     if (!is_confirmed) {

@@ -68,6 +68,13 @@ static void test_every_combination(void **state) {
         enum auth_verdict verdict = auth_judge(&facts, role, KMS_APP_ID);
         assert_int_equal(verdict, expected(&facts, role));
         seen[verdict]++;
+        if (role == AUTH_PEER) {
+            bool is_deprecated = verdict == AUTH_VERDICT_PERMITTED &&
+                                 facts.version_status == AUTH_VERSION_DEPRECATED;
+            assert_int_equal(auth_judge_secret(&facts, KMS_APP_ID),
+                             is_deprecated ? AUTH_VERDICT_VERSION_DEPRECATED : verdict);
+            seen[AUTH_VERDICT_VERSION_DEPRECATED] += is_deprecated ? 1 : 0;
+        }
     }
     for (unsigned i = 0; i < AUTH_VERDICT_COUNT; i++) {
         assert_true(seen[i] > 0);

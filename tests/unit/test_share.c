@@ -238,6 +238,11 @@ static void not_verified(struct world *w) {
     add_asker(w, ASKER)->facts.zk_verified = false;
 }
 
+static void deprecated(struct world *w) {
+    (void)add_asker(w, ASKER);
+    w->chain->versions[0].status = AUTH_VERSION_DEPRECATED;
+}
+
 static void bad_key(struct world *w) {
     add_asker(w, ASKER)->facts.tee_pubkey[ENVELOPE_DER_BYTES - 1] ^= 1;
 }
@@ -272,6 +277,7 @@ static struct refusal {
     { "not_confirmed_yet", new_one, STATUS_FAILED_PRECONDITION, "less than 3 blocks ago" },
     { "an_app", an_app, STATUS_PERMISSION_DENIED, "another app than the KMS" },
     { "not_verified", not_verified, STATUS_PERMISSION_DENIED, "not zk-verified" },
+    { "deprecated", deprecated, STATUS_PERMISSION_DENIED, "version is DEPRECATED" },
     { "bad_key", bad_key, STATUS_FAILED_PRECONDITION, "teePubkey" },
     { "short_key", short_key, STATUS_FAILED_PRECONDITION, "teePubkey" },
     { "other_hash", other_hash, STATUS_FAILED_PRECONDITION, "does not hold" },
