@@ -1053,6 +1053,26 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsDataHeld",instance="a"}', value: 1 }
 
+  - name: NovaKmsNoCustodians
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x20"
+      - series: 'nova_kms_recovery_custodians{job="nova-kms",instance="a"}'
+        values: "0x20"
+      - series: 'nova_kms_recovery_custodians{job="nova-kms",instance="b"}'
+        values: "5x20"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsNoCustodians",instance="a"}', value: 1 }
+
   - name: NovaKmsShareNotFetched
     interval: 5m
     input_series:

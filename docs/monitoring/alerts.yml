@@ -324,6 +324,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves keys and no data"
           description: "The data was lost with the former nodes. Restore a backup, or say that there is none: docs/recovery.md."
+      - alert: NovaKmsNoCustodians
+        expr: nova_kms_recovery_custodians == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} runs a build without custodians"
+          description: "If all nodes stop, every key is lost and no backup can be restored. List custodians and upgrade: docs/deployment.md."
       - alert: NovaKmsShareNotFetched
         expr: max by (job, number, name) (nova_kms_recovery_share_fetched) == 0
         for: 1d

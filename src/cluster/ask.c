@@ -15,8 +15,8 @@ struct asking {
     const struct registry_members *members;
     const struct bootstrap_hash *held;
     struct bootstrap_peers *out;
-    bool *is_holder;      /* Of each member, whether it holds that one; or NULL. */
-    uint32_t *collecting; /* Of each member; or NULL. */
+    bool *is_holder;               /* Of each member, whether it holds that one; or NULL. */
+    struct cluster_survey *survey; /* Gets what each member says; or NULL. */
     unsigned pending_count;
     bool has_tls;
     struct call {
@@ -74,8 +74,10 @@ static void on_status(const Novakms__V1__GetStatusResponse *answer, void *closur
         if (asking->is_holder != NULL) {
             asking->is_holder[call - asking->calls] = holding.is_same;
         }
-        if (asking->collecting != NULL) {
-            asking->collecting[call - asking->calls] = answer->collecting;
+        if (asking->survey != NULL) {
+            asking->survey->has_answered[call - asking->calls] = true;
+            asking->survey->collecting[call - asking->calls] = answer->collecting;
+            asking->survey->collected_from[call - asking->calls] = answer->collected_from;
         }
     }
     leave(asking);
@@ -106,7 +108,7 @@ static void start(struct cluster *c, struct cluster_job *job) {
     leave(asking);
 }
 
-/* question has members, held, out, is_holder and collecting. */
+/* question has members, held, out, is_holder and survey. */
 static RC ask(struct cluster *c, const struct asking *question, struct status *why) {
     struct asking asking;
     asking.job = (struct cluster_job){ .start = start };
@@ -115,7 +117,7 @@ static RC ask(struct cluster *c, const struct asking *question, struct status *w
     asking.held = question->held;
     asking.out = question->out;
     asking.is_holder = question->is_holder;
-    asking.collecting = question->collecting;
+    asking.survey = question->survey;
     asking.pending_count = 0;
     asking.has_tls = false;
     *asking.out = (struct bootstrap_peers){ 0 };
@@ -135,13 +137,13 @@ RC cluster_ask(void *ctx, const struct registry_members *members, const struct b
 
 RC cluster_survey(void *ctx, const struct registry_members *members, struct cluster_survey *survey,
                   struct status *why) {
-    memset(survey->collecting, 0, sizeof(survey->collecting));
-    return ask(ctx,
-               &(struct asking){ .members = members,
-                                 .held = &survey->wanted,
-                                 .out = &survey->peers,
-                                 .collecting = survey->collecting },
-               why);
+    const struct bootstrap_hash wanted = survey->wanted;
+    *survey = (struct cluster_survey){ .wanted = wanted };
+    return ask(
+        ctx,
+        &(struct asking){
+            .members = members, .held = &survey->wanted, .out = &survey->peers, .survey = survey },
+        why);
 }
 
 RC cluster_find_holders(struct cluster *c, const struct registry_members *members,

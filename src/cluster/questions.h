@@ -10,7 +10,10 @@
 struct cluster_survey {
     struct bootstrap_hash wanted;
     struct bootstrap_peers peers; /* As ask gives them: same_count have that secret. */
-    uint32_t collecting[REGISTRY_MEMBER_COUNT_MAX]; /* GetStatusResponse's, of each member. */
+    /* For each member: whether it responded, and these fields of its GetStatusResponse. */
+    bool has_answered[REGISTRY_MEMBER_COUNT_MAX];
+    uint32_t collecting[REGISTRY_MEMBER_COUNT_MAX];
+    uint32_t collected_from[REGISTRY_MEMBER_COUNT_MAX];
 };
 
 /* members are the cluster's as the registry has them, without this node. */

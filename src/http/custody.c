@@ -70,7 +70,7 @@ void http_write_recovery(const struct recovery_view *view, struct http_text *bod
         { "recovery_waiting", "gauge", "Whether nobody has the master secret but the custodians.",
           view->is_waiting },
         { "recovery_data_held", "gauge",
-          "Whether the secret came back without the data, so that only keys are served.",
+          "Whether data is missing and awaits a restore, so that only keys are served.",
           view->is_data_held },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
@@ -108,17 +108,100 @@ static void add_missing(const struct recovery_view *view, struct writer *line) {
 
 const char *http_recovery_line(const struct recovery_view *view, struct arena *arena) {
     char bytes[LINE_BYTES];
-    char lead[64];
+    char lead[96];
     struct writer line = { (uint8_t *)bytes, 0, sizeof(bytes) - 1 };
     if (view->custodians->count == 0) {
-        return "Nobody has a share: when all nodes end, all keys are lost";
+        return "No custodians: if all nodes stop, all keys are lost";
     }
-    (void)snprintf(lead, sizeof(lead), "%" PRIu32 " of %" PRIu32 " custodians bring lost keys back",
+    (void)snprintf(lead, sizeof(lead),
+                   "%" PRIu32 " of %" PRIu32 " custodians can recover the master secret",
                    view->custodians->needed, view->custodians->count);
     add(&line, lead);
-    if (!view->is_waiting) {
+    if (!view->is_waiting &&
+        !view->is_data_held) { /* Else the records of who has fetched are missing. */
         add_missing(view, &line);
     }
     bytes[line.len] = '\0';
     return html_escape(arena, bytes);
+}
+
+/* ---- The notice on the status page ---- */
+
+#define PRINT(...) http_text_printf(out, __VA_ARGS__)
+
+static void write_custodian(const struct recovery_view *view, uint32_t idx, bool is_known,
+                            struct arena *arena, struct http_text *out) {
+    const char *class = "";
+    const char *state = is_known ? "awaited" : "see the collector";
+    if (has(view->collected_from, idx)) {
+        class = "good";
+        state = "submitted";
+    } else if (has(view->wrong, idx)) {
+        class = "bad";
+        state = "share does not match";
+    }
+    PRINT("<li class=\"%s\"><span>%" PRIu32 " %s</span><span class=\"state\">%s</span></li>\n",
+          class, idx + 1, html_escape(arena, view->custodians->at[idx].name), state);
+}
+
+static void write_waiting(const struct http_front *front, const char *collector_url,
+                          struct arena *arena, struct http_text *out) {
+    const struct recovery_view *view = front->recovery;
+    const char *url = html_escape(arena, collector_url);
+    char wallet[WALLET_TEXT_BYTES];
+    PRINT(
+        "<div class=\"card note notice bad\"><p><b>No reachable node has the master secret.</b> ");
+    if (wallet_equal(&view->collector, &front->now->wallet)) {
+        PRINT("This node is the collector: it receives the custodians' shares.");
+    } else if (span_has_prefix(span_str(collector_url), SPAN_LIT("https://"))) {
+        PRINT("The collector, <a href=\"%s\">%s</a>, receives the custodians' shares.", url, url);
+    } else {
+        PRINT("The collector, %s, receives the custodians' shares.",
+              wallet_format(&view->collector, wallet));
+    }
+    PRINT("</p>\n<ul>\n");
+    for (uint32_t i = 0; i < view->custodians->count; i++) {
+        write_custodian(view, i, view->collected == 0 || view->collected_from != 0, arena, out);
+    }
+    if (view->unlisted_count > 0) {
+        PRINT("<li><span>Custodians of a previous list</span><span>%" PRIu32
+              " submitted, unverified</span></li>\n",
+              view->unlisted_count);
+    }
+    PRINT("</ul>\n<p>Next, each custodian runs this with their own share, and two independent RPC "
+          "servers:</p>\n<pre>novakmsctl recovery give share-N.age --identity KEY-FILE "
+          "--chain-rpc URL --chain-rpc URL</pre></div>\n");
+}
+
+static void write_restore(const struct service_status_cfg *cfg, struct http_text *out) {
+    char registry[WALLET_TEXT_BYTES];
+    PRINT(
+        "<div class=\"card note notice bad\"><p>If a node with the data still runs, reconnect it: "
+        "this node then fetches everything from it. Otherwise, the owner of KMSRegistry restores "
+        "the "
+        "latest backup:</p>\n<pre>export NOVAKMS_RPC_URL=URL NOVAKMS_CHAIN_ID=%" PRIu64
+        " NOVAKMS_KMS_APP_ID=%" PRIu64
+        "\nexport NOVAKMS_REGISTRY=%s\nnovakmsctl restore FILE</pre>\n"
+        "<p>Only if there is no backup, the owner accepts the loss:</p>\n"
+        "<pre>novakmsctl recovery resume</pre></div>\n",
+        cfg->chain_id, cfg->kms_app_id, wallet_format(&cfg->app_registry, registry));
+}
+
+void http_write_recovery_notice(const struct http_front *front, const char *collector_url,
+                                struct arena *arena, struct http_text *out) {
+    const struct recovery_view *view = front->recovery;
+    bool is_on_chain = !wallet_is_zero(&front->cfg->kms_registry);
+    if (view->custodians->count == 0 && is_on_chain) {
+        PRINT("<div class=\"card note notice warn\"><p><b>This cluster cannot be recovered.</b> "
+              "Its build "
+              "names no custodians. If all nodes stop, every key is lost, and no backup can be "
+              "restored. "
+              "List custodians in <code>src/keys/custodians.txt</code> and upgrade the nodes "
+              "(docs/deployment.md).</p></div>\n");
+    }
+    if (view->is_waiting) {
+        write_waiting(front, collector_url, arena, out);
+    } else if (view->is_data_held) {
+        write_restore(front->cfg, out);
+    }
 }

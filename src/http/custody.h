@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "base/arena.h"
+#include "http/front.h"
 #include "http/text.h"
 #include "recovery/recovery.h"
 
@@ -14,3 +15,7 @@ json_t *http_recovery_object(const struct recovery_view *view);
 void http_write_recovery(const struct recovery_view *view, struct http_text *body);
 /* One line for people, safe in HTML; taken from the arena. */
 const char *http_recovery_line(const struct recovery_view *view, struct arena *arena);
+/* Appends what the top of the status page says about recovery, if anything: that there are no custodians, who
+ * has submitted a share, or that data must be restored; with the next command. collector_url may be empty. */
+void http_write_recovery_notice(const struct http_front *front, const char *collector_url,
+                                struct arena *arena, struct http_text *out);

@@ -29,6 +29,8 @@ struct state {
 };
 
 #define JUST_NOW_MS 2000
+/* A member that has responded within this time is running, even if pulls from it fail. */
+#define RESPONDING_MS 15000
 #define DASH "<span class=\"soft\">\xe2\x80\x93</span>"
 
 #define PRINT(page, ...) http_text_printf((page)->out, __VA_ARGS__)
@@ -36,15 +38,54 @@ struct state {
 
 /* ---- Members ---- */
 
-static struct state state_of_self(const struct service_snapshot *now) {
-    return now->serving ? (struct state){ "good", "in service" }
-                        : (struct state){ "bad", "not in service" };
+static bool has_secret(const struct http_front *front) {
+    static const uint8_t none[SERVICE_HASH_BYTES];
+    return !span_equal((struct span){ front->now->master_hash, sizeof(none) },
+                       (struct span){ none, sizeof(none) });
 }
 
-static struct state state_of(const struct http_member *member) {
+static bool lacks_data(const struct http_front *front) {
+    return front->recovery->is_data_held || front->recovery->is_taking_over;
+}
+
+/* Replication contacts members only while the node has the secret. */
+static bool is_replicating(const struct http_front *front) {
+    return front->now->serving || (has_secret(front) && !front->recovery->is_waiting);
+}
+
+static bool is_reachable(const struct http_front *front, const struct http_member *member) {
+    for (size_t i = 0; i < front->peers->count; i++) {
+        if (wallet_equal(&front->peers->at[i], &member->view.wallet)) {
+            return true;
+        }
+    }
+    return member->view.reachable;
+}
+
+static struct state state_of_self(const struct http_front *front) {
+    if (front->recovery->is_waiting) {
+        return (struct state){ "warn", "waiting for shares" };
+    }
+    if (!front->now->serving) {
+        return (struct state){ "bad", "not in service" };
+    }
+    return lacks_data(front) ? (struct state){ "warn", "keys only" }
+                             : (struct state){ "good", "in service" };
+}
+
+static struct state state_of(const struct http_front *front, const struct http_member *member) {
     const struct replica_view *view = &member->view;
+    if (front->recovery->is_waiting) {
+        return is_reachable(front, member) ? (struct state){ "warn", "waiting for shares" }
+                                           : (struct state){ "bad", "not reachable" };
+    }
     if (!view->reachable) {
-        return (struct state){ "bad", "not reachable" };
+        if (view->heard_ms == 0 && !is_replicating(front)) {
+            return (struct state){ "", "not checked yet" };
+        }
+        bool is_heard = view->heard_ms != 0 && view->heard_ms + RESPONDING_MS > front->now_ms;
+        return is_heard ? (struct state){ "warn", "responds, not replicating" }
+                        : (struct state){ "bad", "not reachable" };
     }
     if (view->has_alarm) {
         return (struct state){ "bad", "its data differs" };
@@ -52,7 +93,9 @@ static struct state state_of(const struct http_member *member) {
     if (!view->in_service) {
         return (struct state){ "warn", "not in service" };
     }
-    return (struct state){ "good", "in service" };
+    /* If it served data too, this node would soon have that data. */
+    return lacks_data(front) ? (struct state){ "warn", "serves keys" }
+                             : (struct state){ "good", "in service" };
 }
 
 /* NULL: the registry lists no such member. */
@@ -98,8 +141,8 @@ static void write_self(struct page *page) {
     const struct service_snapshot *now = page->front->now;
     char wallet[WALLET_TEXT_BYTES];
     const char *name = now->url[0] == '\0' ? wallet_format(&now->wallet, wallet) : now->url;
-    write_first_cells(page, name, NULL, "this node", state_of_self(now));
-    write_cell(page, "To fetch", DASH);
+    write_first_cells(page, name, NULL, "this node", state_of_self(page->front));
+    write_cell(page, "Lag", DASH);
     write_cell(page, "Heard", DASH);
     write_build(page, &now->wallet);
 }
@@ -116,18 +159,20 @@ static void write_member(struct page *page, const struct http_member *member) {
     const struct auth_instance *instance = instance_of(page->front, &view->wallet);
     bool has_url = instance != NULL && instance->url[0] != '\0';
     const char *url = has_url ? instance->url : member->url;
-    write_first_cells(page, url, url, member->error, state_of(member));
+    write_first_cells(page, url, url, member->error, state_of(page->front, member));
     if (view->lag_count == 0) {
-        write_cell(page, "To fetch", view->reachable ? "Nothing" : DASH);
+        write_cell(page, "Lag", view->reachable ? "None" : DASH);
     } else {
         PRINT(page,
-              "<td data-name=\"To fetch\"><span class=\"%s state\">%s changes"
+              "<td data-name=\"Lag\"><span class=\"%s state\">%s changes"
               "<small>for %s</small></span></td>",
               class_of_lag(view->lag_ms), html_count(page->arena, view->lag_count),
               html_duration(page->arena, view->lag_ms));
     }
-    if (view->heard_ms == 0) {
-        write_cell(page, "Heard", "Never");
+    if (page->front->recovery->is_waiting && is_reachable(page->front, member)) {
+        write_cell(page, "Heard", "Recently");
+    } else if (view->heard_ms == 0) {
+        write_cell(page, "Heard", is_replicating(page->front) ? "Never" : DASH);
     } else if (silence_ms < JUST_NOW_MS) {
         write_cell(page, "Heard", "Just now");
     } else {
@@ -139,7 +184,7 @@ static void write_member(struct page *page, const struct http_member *member) {
 static void write_members(struct page *page) {
     PRINT(page,
           "<h2>Members</h2>\n<div class=\"card\"><table><thead><tr><th>Member</th><th>State</th>"
-          "<th>To fetch</th><th>Heard</th><th>Build</th></tr></thead><tbody>\n");
+          "<th>Lag</th><th>Heard</th><th>Build</th></tr></thead><tbody>\n");
     write_self(page);
     for (size_t i = 0; i < page->front->other_count; i++) {
         write_member(page, &page->front->others[i]);
@@ -167,6 +212,10 @@ static void write_member_fact(struct page *page, size_t reachable_count) {
         write_fact(page, "Members", "1", "this node alone");
         return;
     }
+    if (!is_replicating(page->front) && !page->front->recovery->is_waiting) {
+        write_fact(page, "Members", html_count(page->arena, other_count + 1), "registered");
+        return;
+    }
     (void)snprintf(count, sizeof(count), "%zu of %zu", reachable_count + 1, other_count + 1);
     write_fact_as(page, reachable_count == other_count ? "" : "warn", "Members", count,
                   "reachable");
@@ -179,31 +228,43 @@ static void write_cluster_facts(struct page *page) {
     uint64_t lag_count = 0;
     for (size_t i = 0; i < front->other_count; i++) {
         const struct replica_view *view = &front->others[i].view;
-        reachable_count += view->reachable ? 1 : 0;
+        reachable_count += is_reachable(front, &front->others[i]) ? 1 : 0;
         lag_ms = view->lag_ms > lag_ms ? view->lag_ms : lag_ms;
         lag_count = view->lag_count > lag_count ? view->lag_count : lag_count;
     }
     write_member_fact(page, reachable_count);
+    if (!is_replicating(front) || (lag_count == 0 && lacks_data(front))) {
+        write_fact(page, "Replication lag", DASH, "no data to replicate yet");
+        return;
+    }
     if (lag_count == 0) {
-        write_fact(page, "Behind", "Nothing",
+        write_fact(page, "Replication lag", "None",
                    reachable_count == front->other_count ? "all changes are here"
-                                                         : "of what it can reach");
+                                                         : "behind reachable members");
         return;
     }
     char more[96];
     (void)snprintf(more, sizeof(more), "%s changes to fetch", html_count(page->arena, lag_count));
-    write_fact_as(page, class_of_lag(lag_ms), "Behind", html_duration(page->arena, lag_ms), more);
+    write_fact_as(page, class_of_lag(lag_ms), "Replication lag", html_duration(page->arena, lag_ms),
+                  more);
+}
+
+/* The two counts were read at different moments. */
+static uint64_t less(uint64_t all, uint64_t part) {
+    return all > part ? all - part : 0;
 }
 
 static void write_facts(struct page *page) {
+    const struct store_stats *own = &page->front->own_records;
     const struct store_stats *store = &page->front->now->store;
     char more[96];
     PRINT(page, "<dl class=\"facts card\">\n");
     write_cluster_facts(page);
-    (void)snprintf(more, sizeof(more), "of %s application%s",
-                   html_count(page->arena, store->namespace_count),
-                   store->namespace_count == 1 ? "" : "s");
-    write_fact(page, "Keys", html_count(page->arena, store->key_count), more);
+    uint64_t app_count = less(store->namespace_count, own->namespace_count);
+    (void)snprintf(more, sizeof(more), "of %s application%s", html_count(page->arena, app_count),
+                   app_count == 1 ? "" : "s");
+    write_fact(page, "Records", html_count(page->arena, less(store->key_count, own->key_count)),
+               more);
     (void)snprintf(more, sizeof(more), "of %s",
                    html_bytes(page->arena, page->front->store_bytes_max));
     write_fact(page, "Data", html_bytes(page->arena, store->bytes), more);
@@ -263,22 +324,37 @@ static void write_node(struct page *page) {
 
 /* ---- The page ---- */
 
-/* What its visitor wants to know first. */
-static const char *say_service(struct page *page) {
-    const struct service_snapshot *now = page->front->now;
-    if (!now->serving) {
-        return ESCAPE(page, now->why.text);
+/* What a visitor wants to know first. */
+struct headline {
+    const char *class;
+    const char *colour; /* Of the icon. */
+    const char *title;
+    const char *text; /* HTML. */
+};
+
+static struct headline headline_of(struct page *page) {
+    const struct http_front *front = page->front;
+    if (!front->now->serving) {
+        return (struct headline){ "bad", "b3473d", "Not in service",
+                                  ESCAPE(page, front->now->why.text) };
     }
-    return page->front->recovery->is_data_held ? "Applications get their keys here. Their data was "
-                                                 "lost: restore a backup, or say that "
-                                                 "there is none."
-                                               : "Applications get their keys and their data here.";
+    if (front->recovery->is_data_held) {
+        return (struct headline){ "bad", "b3473d", "Data is missing",
+                                  "Applications get their derived keys here. Reads and writes of "
+                                  "stored data are refused until it is restored." };
+    }
+    if (front->recovery->is_taking_over) {
+        return (
+            struct headline){ "warn", "9a6209", "Takeover in progress",
+                              "Applications get their derived keys here. Stored data is served "
+                              "when the takeover from the Python and Rust nodes has finished." };
+    }
+    return (struct headline){ "good", "2f7d5c", "In service",
+                              "Applications get their keys and their data here." };
 }
 
 static void write_start(struct page *page) {
-    const struct service_snapshot *now = page->front->now;
-    const char *title = now->serving ? "In service" : "Not in service";
-    const char *colour = now->serving ? "2f7d5c" : "b3473d";
+    const struct headline headline = headline_of(page);
     PRINT(page,
           "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">"
           "<meta name=\"viewport\" content=\"width=device-width,initial-scale=1\">"
@@ -286,15 +362,17 @@ static void write_start(struct page *page) {
           "<link rel=\"icon\" href=\"data:image/svg+xml,%%3Csvg xmlns='http://www.w3.org/2000/svg' "
           "viewBox='0 0 16 16'%%3E%%3Ccircle cx='8' cy='8' r='6' fill='%%23%s'/%%3E%%3C/svg%%3E\">"
           "<style>%s</style></head>\n<body><main>\n",
-          REFRESH_S, title, colour, http_front_style);
+          REFRESH_S, headline.title, headline.colour, http_front_style);
     PRINT(page,
           "<p class=\"soft\">Nova KMS</p>\n<h1 class=\"%s\">%s</h1>\n<p class=\"why\">%s</p>\n",
-          now->serving ? "good" : "bad", title, say_service(page));
+          headline.class, headline.title, headline.text);
 }
 
 void http_front_write(const struct http_front *front, struct arena *arena, struct http_text *out) {
     struct page page = { .front = front, .arena = arena, .out = out };
     write_start(&page);
+    const struct auth_instance *collector = instance_of(front, &front->recovery->collector);
+    http_write_recovery_notice(front, collector == NULL ? "" : collector->url, arena, out);
     write_facts(&page);
     write_members(&page);
     write_silent(&page);

@@ -16,7 +16,9 @@ struct http_front {
     const struct service_status_cfg *cfg;
     const struct service_snapshot *now;
     const struct recovery_view *recovery;
-    uint64_t now_ms; /* Monotonic. */
+    const struct recovery_peers *peers;
+    struct store_stats own_records; /* Of the cluster's namespace, which is no application's. */
+    uint64_t now_ms;                /* Monotonic. */
     uint64_t store_bytes_max;
     struct service_last_backup last_backup;
     const struct auth_instance *instances; /* As the registry has the members. */

@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "auth/rules.h"
 #include "base/hex.h"
 #include "http/custody.h"
 #include "http/front.h"
@@ -176,9 +177,14 @@ static bool read_cluster(const struct http_node *node, struct arena *arena,
     struct instances instances = { .at = arena_take(arena, REGISTRY_MEMBER_COUNT_MAX *
                                                                sizeof(*instances.at)) };
     struct http_member *others = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*others));
-    if (instances.at == NULL || others == NULL) {
+    struct recovery_peers *peers = arena_take(arena, sizeof(*peers));
+    if (instances.at == NULL || others == NULL || peers == NULL) {
         return false;
     }
+    recovery_peers(node->recovery, peers);
+    front->peers = peers;
+    store_app_stats(service_kv_lock(node->shared->kv), AUTH_APP_ID_CLUSTER, &front->own_records);
+    service_kv_unlock(node->shared->kv, false);
     service_status_each_member(node->status, copy_instance, &instances);
     while (front->other_count < REPLICA_MEMBER_COUNT_MAX &&
            http_member_read(node, front->other_count, &others[front->other_count])) {

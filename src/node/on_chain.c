@@ -261,6 +261,11 @@ RC node_on_chain_start(struct node *node) {
     address.port = rpc_server_plain_port(node->server);
     LOG(INFO, "node.start", "version=%s http=%s build=%s", node->cfg->version,
         config_address_text(&address, http), config_build_name());
+    if (!recovery_has_custodians(node->recovery)) {
+        LOG(WARN, "recovery.no_custodians",
+            "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
+            "backup can be restored; see docs/deployment.md\"");
+    }
     TRY(takeover_start(node->takeover, node->registry));
     return driver_init(&node->driver, &cfg, node->why);
 }

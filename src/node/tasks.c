@@ -278,11 +278,25 @@ static bool is_lost(struct tasks *tasks, const struct bootstrap_hash *wanted) {
     const struct recovery_round round = { .members = tasks->others,
                                           .survey = &tasks->survey,
                                           .self = tasks->wallet,
-                                          .self_id = tasks->facts.instance.id };
+                                          .self_id = tasks->facts.instance.id,
+                                          .self_version_id = tasks->facts.instance.version_id };
     struct status why;
     tasks->survey.wanted = *wanted;
     return peers->survey(peers->ctx, tasks->others, &tasks->survey, &why).err == E_OK &&
            recovery_wait(tasks->cfg.recovery, &round, &tasks->why);
+}
+
+/* Members refuse a DEPRECATED version, but older members do not, so the node does not ask. It must not
+ * become the collector either: no custodian could give it a share. */
+static RC check_own_version(struct tasks *tasks) {
+    if (tasks->facts.version_status != AUTH_VERSION_DEPRECATED) {
+        return OK;
+    }
+    if (tasks->cfg.recovery != NULL) {
+        recovery_end_wait(tasks->cfg.recovery);
+    }
+    return FAIL(&tasks->why, UNAVAILABLE, "this node's %s",
+                auth_verdict_text(AUTH_VERDICT_VERSION_DEPRECATED));
 }
 
 /* While it waits for custodians, members are only asked whether one has it, as long as none does: those that
@@ -296,6 +310,7 @@ static RC do_fetch(struct tasks *tasks, const struct bootstrap_hash *wanted,
     if (can_recover && recovery_take(recovery, wanted->bytes)) {
         return OK;
     }
+    TRY(check_own_version(tasks));
     TRY(refresh_others(tasks));
     bool was_lost = can_recover && recovery_is_waiting(recovery, wanted->bytes);
     event->is_lost = was_lost && is_lost(tasks, wanted);

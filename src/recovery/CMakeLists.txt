@@ -1,4 +1,5 @@
 nova_room(recovery
-  SOURCES challenge.c choose.c collect.c hand_out.c marks.c recovery.c resume.c service.c share_text.c
+  SOURCES challenge.c choose.c collect.c hand_out.c marks.c recovery.c resume.c service.c sets.c
+    share_text.c
   ROOMS cluster service rpc registry keys auth agree replica store crypto base
   LIBRARIES gen_protobuf_c)

@@ -42,48 +42,50 @@ static bool refuse(uint32_t number, const char *fault, struct status *why) {
     return false;
 }
 
-static bool read_text(const struct recovery *r, const struct recovery_gift *gift,
-                      struct gift_digests *digests, struct status *why) {
-    const struct custodians *custodians = &r->cfg.custodians;
-    struct share_text text;
-    if (share_text_read(gift->text, &text, why).err != E_OK) {
-        why->code = STATUS_INVALID_ARGUMENT;
-        return false;
-    }
-    if (!digest_equal(text.secret_hash, r->wanted)) {
-        return refuse(gift->number, "its text is about another master secret than the chain's",
-                      why);
-    }
-    if (text.needed != custodians->needed || text.count != custodians->count) {
-        return refuse(gift->number,
-                      "its text is about other custodians than this node's build names", why);
-    }
-    if (text.number != gift->number) {
-        return refuse(gift->number, "its text is another share's", why);
-    }
-    if (!digest_equal(text.digests[gift->number - 1], digests->own)) {
-        return refuse(gift->number,
-                      "it is not the one that its text names: a byte has changed, or it "
-                      "is another file",
-                      why);
-    }
-    digests->has_text = true;
-    memcpy(digests->said, text.digests, sizeof(digests->said));
-    return true;
-}
-
+/* Fills *text, which stays zero if the gift has none. */
 static bool check_gift(const struct recovery *r, const struct recovery_gift *gift,
-                       struct gift_digests *digests, struct status *why) {
-    *digests = (struct gift_digests){ 0 };
+                       struct share_text *text, struct status *why) {
+    uint32_t number = gift->share_number != 0 ? gift->share_number : gift->number;
     if (gift->share.len != SHARE_KEY_BYTES) {
         status_set(why, STATUS_INVALID_ARGUMENT, "share: has %zu bytes; it must have %d",
                    gift->share.len, SHARE_KEY_BYTES);
         return false;
     }
-    if (sha256(gift->share, digests->own).err != E_OK) {
-        return refuse(gift->number, "its hash cannot be made", why);
+    if (gift->text.len == 0) {
+        return (gift->number != 0 && number == gift->number) ||
+               refuse(number, "a share of a previous list of custodians needs its text", why);
     }
-    return gift->text.len == 0 || read_text(r, gift, digests, why);
+    if (share_text_read(gift->text, text, why).err != E_OK) {
+        why->code = STATUS_INVALID_ARGUMENT;
+        return false;
+    }
+    if (!digest_equal(text->secret_hash, r->wanted)) {
+        return refuse(number, "its text is about another master secret than the chain's", why);
+    }
+    if (text->number != number) {
+        return refuse(number, "its text is another share's", why);
+    }
+    return share_text_names(text, number, gift->share) ||
+           refuse(
+               number,
+               "it is not the one that its text names: a byte has changed, or it is another file",
+               why);
+}
+
+/* Keeps a share that may be of this build's list, where it can also be combined with shares whose text is
+ * lost. */
+static void keep_by_custodian(struct recovery *r, const struct recovery_gift *gift,
+                              const struct share_text *text) {
+    const struct custodians *custodians = &r->cfg.custodians;
+    struct gift_digests digests = { .has_text = text->count != 0 };
+    bool fits =
+        !digests.has_text || (text->number == gift->number && text->needed == custodians->needed &&
+                              text->count == custodians->count);
+    if (fits && sha256(gift->share, digests.own).err == E_OK) {
+        memcpy(digests.said, text->digests, sizeof(digests.said));
+        r->gifts[gift->number - 1] = digests;
+        shares_give(&r->vault->given, gift->number, gift->share.ptr);
+    }
 }
 
 /* ---- Joining ---- */
@@ -108,38 +110,68 @@ static void log_wrong(uint32_t wrong) {
     }
 }
 
-/* What the node does with the secret: recovery_take. */
-static void join(struct recovery *r) {
+/* What the node does with the secret: recovery_take. Combining by custodian may try thousands of subsets, so
+ * only a listed custodian causes it. */
+static void join(struct recovery *r, bool is_listed) {
     uint32_t wrong = 0;
-    r->is_joined =
-        random_bytes(r->hold, sizeof(r->hold)).err == E_OK &&
-        shares_join(&r->vault->given, r->cfg.custodians.needed, r->wanted, r->joined, &wrong);
-    r->wrong = r->is_joined ? wrong : find_doubtful(r);
-    log_wrong(r->wrong);
+    if (random_bytes(r->hold, sizeof(r->hold)).err != E_OK) {
+        return;
+    }
+    if (is_listed) {
+        r->is_joined =
+            shares_join(&r->vault->given, r->cfg.custodians.needed, r->wanted, r->joined, &wrong);
+        r->wrong = r->is_joined ? wrong : find_doubtful(r);
+        log_wrong(r->wrong);
+    }
+    if (!r->is_joined) {
+        r->joined_set = share_sets_join(&r->sets, r->wanted, r->joined);
+        r->is_joined = r->joined_set != NULL;
+    }
 }
 
-static bool locked_give(struct recovery *r, const struct recovery_gift *gift, struct status *why) {
-    struct gift_digests digests;
+/* Returns the progress of the share's own list. */
+static struct recovery_given keep(struct recovery *r, const struct recovery_gift *gift,
+                                  const struct share_text *text) {
+    bool has_text = text->count != 0;
+    const struct share_set *set =
+        has_text ? share_sets_open(&r->sets, gift->number, text, &r->vault->given) : NULL;
+    share_sets_add(&r->sets, has_text ? text->number : gift->number, gift->share.ptr);
+    if (gift->number != SHARE_SETS_UNLISTED) {
+        keep_by_custodian(r, gift, text);
+    }
+    join(r, gift->number != SHARE_SETS_UNLISTED);
+    return set == NULL || r->is_joined ? recovery_progress(r) : recovery_progress_of(set, false);
+}
+
+static bool locked_give(struct recovery *r, const struct recovery_gift *gift,
+                        struct recovery_given *out, struct status *why) {
+    struct share_text text = { 0 };
+    *out = recovery_progress(r);
     if (!is_collector(r, why)) {
         return false;
     }
     if (r->is_joined) {
         return true;
     }
-    uint32_t bit = 1U << (gift->number - 1);
-    if (!check_gift(r, gift, &digests, why)) {
-        r->refused |= bit & ~r->vault->given.given;
+    uint32_t bit = gift->number == SHARE_SETS_UNLISTED ? 0 : 1U << (gift->number - 1);
+    if (!check_gift(r, gift, &text, why)) {
+        r->refused |= bit & ~r->submitted;
         LOG_LIMITED(WARN, "recovery.refused", "custodian=%" PRIu32 " reason=\"%s\"", gift->number,
                     why->text);
         return false;
     }
-    r->gifts[gift->number - 1] = digests;
     r->refused &= ~bit;
-    shares_give(&r->vault->given, gift->number, gift->share.ptr);
-    join(r);
-    LOG(WARN, "recovery.given",
-        "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32 " joined=%d", gift->number,
-        recovery_given_count(r), r->cfg.custodians.needed, (int)r->is_joined);
+    r->submitted |= bit;
+    *out = keep(r, gift, &text);
+    if (bit != 0 || r->is_joined) {
+        LOG(WARN, "recovery.given",
+            "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32 " joined=%d", gift->number,
+            out->count, out->needed, (int)r->is_joined);
+    } else {
+        LOG_LIMITED(WARN, "recovery.given",
+                    "custodian=0 given=%" PRIu32 " needed=%" PRIu32 " joined=0", out->count,
+                    out->needed);
+    }
     recovery_tell(r);
     return true;
 }
@@ -147,9 +179,7 @@ static bool locked_give(struct recovery *r, const struct recovery_gift *gift, st
 bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
                    struct recovery_given *out, struct status *why) {
     (void)pthread_mutex_lock(&recovery->mutex);
-    bool is_taken = locked_give(recovery, gift, why);
-    *out = (struct recovery_given){ recovery_given_count(recovery), recovery->cfg.custodians.needed,
-                                    recovery->is_joined };
+    bool is_taken = locked_give(recovery, gift, out, why);
     (void)pthread_mutex_unlock(&recovery->mutex);
     return is_taken;
 }

@@ -134,6 +134,9 @@ bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_
     const struct service_status_cfg *cfg = service_status_cfg(recovery->cfg.status);
     struct share_text text = { .chain_id = cfg->chain_id,
                                .kms_registry = cfg->kms_registry,
+                               .app_registry = cfg->app_registry,
+                               .kms_app_id =
+                                   wallet_is_zero(&cfg->app_registry) ? 0 : cfg->kms_app_id,
                                .number = number,
                                .needed = recovery->cfg.custodians.needed,
                                .count = recovery->cfg.custodians.count };

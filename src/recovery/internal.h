@@ -7,7 +7,7 @@
 #include "auth/bucket.h"
 #include "recovery/challenge.h"
 #include "recovery/recovery.h"
-#include "recovery/share_text.h"
+#include "recovery/sets.h"
 
 _Static_assert(RECOVERY_CHALLENGE_BYTES_MAX >= CHALLENGE_FILE_BYTES, "a challenge fits");
 _Static_assert(RECOVERY_SHARE_BYTES_MAX >= SHARE_KEY_BYTES + AGE_OVERHEAD_BYTES_MAX,
@@ -16,7 +16,7 @@ _Static_assert(RECOVERY_SHARE_BYTES_MAX >= SHARE_KEY_BYTES + AGE_OVERHEAD_BYTES_
 /* In locked memory. */
 struct vault {
     uint8_t challenge_key[CHALLENGE_KEY_BYTES];
-    struct shares_given given;
+    struct shares_given given; /* Shares that may be of this build's list, by custodian. */
 };
 
 /* What a custodian's gift says of all shares. */
@@ -38,8 +38,13 @@ struct recovery {
     uint32_t collected;
     bool is_collector; /* This node is. */
     struct gift_digests gifts[CUSTODIAN_COUNT_MAX];
-    uint32_t wrong;   /* A bit for each custodian whose share here does not fit, */
-    uint32_t refused; /* and for each who gave only what could not be taken. */
+    uint32_t wrong;         /* A bit for each custodian whose share here does not fit, */
+    uint32_t refused;       /* and for each who gave only what could not be taken. */
+    uint32_t submitted;     /* A bit for each custodian whose share was accepted, of any list. */
+    struct share_sets sets; /* Closed if the build has no custodians. */
+    const struct share_set *joined_set; /* In sets; NULL unless the secret came from there. */
+    uint32_t collected_from;            /* As the collector reports it, if that is another node. */
+    struct recovery_peers peers;
     bool is_joined;
     uint8_t hold[REPLICA_HOLD_BYTES]; /* Of that recovery. */
     struct wallet owner;              /* KMSRegistry's; zero: not known. */
@@ -49,8 +54,14 @@ struct recovery {
 
 /* Under the mutex: what was given is wiped. */
 void recovery_forget(struct recovery *r);
-/* Under the mutex: how many shares are here that may be right. */
-uint32_t recovery_given_count(const struct recovery *r);
+/* Under the mutex: returns the progress of the list of which most shares are here. Only lists that a listed
+ * custodian has submitted count, so an unauthenticated client cannot influence the choice of the collector. */
+struct recovery_given recovery_progress(const struct recovery *r);
+static inline struct recovery_given recovery_progress_of(const struct share_set *set,
+                                                         bool is_joined) {
+    return (struct recovery_given){ share_set_size(set), set->text.needed, set->text.count,
+                                    is_joined };
+}
 /* Under the mutex: tells the other members. */
 void recovery_tell(struct recovery *r);
 /* Whether any byte is not zero. */

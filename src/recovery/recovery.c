@@ -21,6 +21,9 @@
 static RC start(struct recovery *r) {
     TRY(keys_ring_init(&r->joined));
     TRY(secret_init(&r->memory, sizeof(struct vault)));
+    if (r->cfg.custodians.count > 0) {
+        TRY(share_sets_init(&r->sets, r->cfg.custodians.count));
+    }
     r->vault = (struct vault *)(void *)r->memory.ptr;
     return random_bytes(r->vault->challenge_key, sizeof(r->vault->challenge_key));
 }
@@ -46,6 +49,7 @@ void recovery_close(struct recovery **recovery) {
         return;
     }
     keys_ring_close(&r->joined);
+    share_sets_close(&r->sets);
     secret_close(&r->memory);
     (void)pthread_mutex_destroy(&r->mutex);
     free(r);
@@ -62,12 +66,22 @@ static bool hash_equal(const uint8_t *a, const uint8_t *b) {
     return span_equal((struct span){ a, KEYS_HASH_BYTES }, (struct span){ b, KEYS_HASH_BYTES });
 }
 
-uint32_t recovery_given_count(const struct recovery *r) {
-    return (uint32_t)__builtin_popcount(r->vault->given.given & ~r->wrong);
+struct recovery_given recovery_progress(const struct recovery *r) {
+    if (r->joined_set != NULL) {
+        return recovery_progress_of(r->joined_set, true);
+    }
+    const struct share_set *set = share_sets_largest(&r->sets, true);
+    uint32_t count = (uint32_t)__builtin_popcount(r->vault->given.given & ~r->wrong);
+    if (set != NULL && !r->is_joined && share_set_size(set) > count) {
+        return recovery_progress_of(set, false);
+    }
+    return (struct recovery_given){ count, r->cfg.custodians.needed, r->cfg.custodians.count,
+                                    r->is_joined };
 }
 
 void recovery_tell(struct recovery *r) {
-    service_status_set_collecting(r->cfg.status, r->is_waiting ? 1 + recovery_given_count(r) : 0);
+    service_status_set_collecting(r->cfg.status, r->is_waiting ? 1 + recovery_progress(r).count : 0,
+                                  r->is_waiting ? r->submitted & ~r->wrong : 0);
 }
 
 void recovery_forget(struct recovery *r) {
@@ -75,6 +89,9 @@ void recovery_forget(struct recovery *r) {
     memset(r->gifts, 0, sizeof(r->gifts));
     r->wrong = 0;
     r->refused = 0;
+    r->submitted = 0;
+    share_sets_clear(&r->sets);
+    r->joined_set = NULL;
     if (r->is_joined) {
         keys_ring_drop(r->joined, r->wanted);
         r->is_joined = false;
@@ -89,16 +106,35 @@ bool recovery_is_waiting(struct recovery *recovery, const uint8_t hash[static KE
 }
 
 static void say_waiting(const struct recovery *r, struct status *why) {
-    const struct custodians *custodians = &r->cfg.custodians;
-    if (r->collected == 0) {
+    struct recovery_given list = { r->collected, r->cfg.custodians.needed, r->cfg.custodians.count,
+                                   false };
+    if (r->is_collector) {
+        list = recovery_progress(r);
+    }
+    if (list.count == 0) {
         status_set(why, STATUS_UNAVAILABLE,
-                   "waiting for %" PRIu32 " of %" PRIu32 " custodians, none has given",
-                   custodians->needed, custodians->count);
+                   "waiting for %" PRIu32 " of %" PRIu32 " custodians, none has given", list.needed,
+                   list.custodian_count);
     } else {
         status_set(why, STATUS_UNAVAILABLE,
                    "waiting for %" PRIu32 " of %" PRIu32 " custodians, %" PRIu32 " %s given",
-                   custodians->needed, custodians->count, r->collected,
-                   r->collected == 1 ? "has" : "have");
+                   list.needed, list.custodian_count, list.count, list.count == 1 ? "has" : "have");
+    }
+}
+
+static void note_peers(struct recovery *r, const struct recovery_round *round) {
+    r->peers.count = 0;
+    r->collected_from = 0;
+    for (size_t i = 0; i < round->members->count; i++) {
+        const struct auth_instance *member = &round->members->at[i];
+        if (round->survey->has_answered[i]) {
+            r->peers.at[r->peers.count++] = member->wallet;
+        }
+        /* In another version, the bits may stand for other custodians. */
+        if (wallet_equal(&member->wallet, &r->collector) &&
+            member->version_id == round->self_version_id) {
+            r->collected_from = round->survey->collected_from[i];
+        }
     }
 }
 
@@ -106,7 +142,7 @@ static void choose(struct recovery *r, const struct recovery_round *round) {
     struct recovery_candidate candidates[REGISTRY_MEMBER_COUNT_MAX + 1];
     size_t count = 0;
     candidates[count++] =
-        (struct recovery_candidate){ round->self, round->self_id, 1 + recovery_given_count(r) };
+        (struct recovery_candidate){ round->self, round->self_id, 1 + recovery_progress(r).count };
     for (size_t i = 0; i < round->members->count; i++) {
         const struct auth_instance *member = &round->members->at[i];
         candidates[count++] =
@@ -137,6 +173,7 @@ bool recovery_wait(struct recovery *recovery, const struct recovery_round *round
     r->is_waiting = is_waiting;
     if (is_waiting) {
         choose(r, round);
+        note_peers(r, round);
         say_waiting(r, why);
     }
     recovery_tell(r);
@@ -183,6 +220,13 @@ static bool is_held(const struct recovery *r, uint8_t hold[static REPLICA_HOLD_B
     return is_held && !replica_hold_is_takeover(hold);
 }
 
+void recovery_peers(struct recovery *recovery, struct recovery_peers *out) {
+    (void)pthread_mutex_lock(&recovery->mutex);
+    *out = recovery->peers;
+    out->count = recovery->is_waiting ? out->count : 0;
+    (void)pthread_mutex_unlock(&recovery->mutex);
+}
+
 void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_view *out) {
     struct recovery *r = recovery;
     *out =
@@ -190,6 +234,7 @@ void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_v
                                 .kms_registry = service_status_cfg(r->cfg.status)->kms_registry };
     service_status_master_hash(r->cfg.status, out->hash);
     out->is_data_held = is_held(r, out->hold);
+    out->is_taking_over = replica_hold_is_takeover(out->hold);
     if (is_set(out->hash, sizeof(out->hash))) {
         const struct marks marks = { r->cfg.shared, &r->cfg.custodians,
                                      service_clock_unix_ms(r->cfg.shared->clock, now_ms) };
@@ -200,8 +245,10 @@ void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_v
         memcpy(out->hash, r->wanted, sizeof(out->hash));
         out->is_waiting = true;
         out->collector = r->collector;
-        out->collected = r->is_collector ? recovery_given_count(r) : r->collected;
-        out->given = r->vault->given.given;
+        out->collected = r->is_collector ? recovery_progress(r).count : r->collected;
+        out->collected_from = r->is_collector ? r->submitted & ~r->wrong : r->collected_from;
+        out->unlisted_count = share_set_size(share_sets_largest(&r->sets, false));
+        out->given = r->submitted;
         out->wrong = r->wrong | r->refused;
         out->fetched = 0; /* Of another secret, if of any. */
     }

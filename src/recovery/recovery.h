@@ -4,11 +4,11 @@
 #pragma once
 
 #include "keys/shares.h"
+#include "registry/registry.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
 
 struct cluster_survey;
-struct registry_members;
 struct recovery; /* Opaque. */
 
 struct recovery_cfg {
@@ -33,6 +33,7 @@ struct recovery_round {
     const struct cluster_survey *survey; /* Of the secret with the confirmed hash. */
     struct wallet self;
     uint64_t self_id; /* Its instance. */
+    uint64_t self_version_id;
 };
 
 /* Whether the build names custodians. */
@@ -56,6 +57,15 @@ void recovery_set_owner(struct recovery *recovery, const struct wallet *owner);
 
 /* ---- What people and custodians ask ---- */
 
+/* The members that responded in the latest round of a node that waits for custodians. Replication does not
+ * know them, because it starts only with the secret. */
+struct recovery_peers {
+    struct wallet at[REGISTRY_MEMBER_COUNT_MAX];
+    size_t count;
+};
+/* Copies them; none unless the node waits. */
+void recovery_peers(struct recovery *recovery, struct recovery_peers *out);
+
 struct recovery_view {
     const struct custodians *custodians; /* Lent until close. */
     uint32_t fetched; /* A bit for each, from 0: he has proved that he has his share; */
@@ -64,7 +74,11 @@ struct recovery_view {
     bool is_waiting;
     struct wallet collector; /* While it waits. */
     uint32_t collected;      /* Shares that the collector has. */
-    bool is_data_held;
+    /* A bit for each custodian who is known to be among those, at the collector and at other nodes. */
+    uint32_t collected_from;
+    uint32_t unlisted_count; /* Shares here from people who are not on the list; unauthenticated. */
+    bool is_taking_over;     /* Data is not served until a takeover ends. */
+    bool is_data_held;       /* Data is not served until it is restored. */
     uint8_t hold[REPLICA_HOLD_BYTES];
     uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use, or waited for. All zero: of none. */
     struct wallet kms_registry;    /* Zero: there is none. */
@@ -106,15 +120,18 @@ bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_
 bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *proof,
                       struct status *why);
 
-/* What a custodian gives back. */
+/* What a custodian gives back: a share of this build's list, or of any previous list. */
 struct recovery_gift {
-    uint32_t number;
+    uint32_t number; /* The custodian's, after recovery_check; 0: not on this build's list. */
     struct span share;
-    struct span text; /* Empty: it is lost. */
+    struct span text;      /* Empty: it is lost. Then the share must be of this build's list. */
+    uint32_t share_number; /* Its number in its own list; 0: the same as number. */
 };
+/* The progress of one list. */
 struct recovery_given {
     uint32_t count;
     uint32_t needed;
+    uint32_t custodian_count;
     bool is_recovered;
 };
 bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,

@@ -146,6 +146,7 @@ static void confirm_share(Novakms__V1__RecoveryService_Service *service,
     struct status why;
     struct recovery_proof proof = { .nonce = span_of(in->proof), .now_ms = now_ms_of(call) };
     if (!recovery_find(recovery, in->recipient, &proof.number, &why) ||
+        !recovery_admit(recovery, proof.now_ms, &why) ||
         !recovery_confirm(recovery, &proof, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
@@ -163,9 +164,13 @@ static void give_share(Novakms__V1__RecoveryService_Service *service,
     struct rpc_call *call = rpc_call_from(closure_data);
     struct status why;
     const struct recovery_proof proof = { in->number, span_of(in->nonce), now_ms_of(call) };
-    const struct recovery_gift gift = { in->number, span_of(in->share), span_str(in->text) };
+    const struct recovery_gift gift = { in->number, span_of(in->share), span_str(in->text),
+                                        in->share_number };
     struct recovery_given given;
-    if (!recovery_check(recovery, &proof, &why) || !recovery_give(recovery, &gift, &given, &why)) {
+    bool is_unlisted = in->number == 0 && in->share_number != 0;
+    bool is_admitted = is_unlisted ? recovery_admit(recovery, proof.now_ms, &why)
+                                   : recovery_check(recovery, &proof, &why);
+    if (!is_admitted || !recovery_give(recovery, &gift, &given, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }

@@ -30,6 +30,10 @@ static RC write_fields(const struct share_text *text, struct writer *out) {
     hex_encode((struct span){ text->secret_hash, sizeof(text->secret_hash) }, hash);
     TRY(print(out, "chain: %" PRIu64 "\nKMSRegistry: %s\nsecret-keccak256: %s\n", text->chain_id,
               wallet_format(&text->kms_registry, wallet), hash));
+    if (text->kms_app_id != 0) {
+        TRY(print(out, "NovaAppRegistry: %s\napp-id: %" PRIu64 "\n",
+                  wallet_format(&text->app_registry, wallet), text->kms_app_id));
+    }
     TRY(print(out, "number: %" PRIu32 "\nneeded: %" PRIu32 "\ncount: %" PRIu32 "\n", text->number,
               text->needed, text->count));
     for (uint32_t i = 0; i < text->count; i++) {
@@ -41,6 +45,14 @@ static RC write_fields(const struct share_text *text, struct writer *out) {
 
 /* gfcombine takes the number of a share from the end of its file's name. */
 static RC write_manual(const struct share_text *text, struct writer *out) {
+    TRY(print(out,
+              "\nTo recover the cluster, with two independent RPC servers of the chain:\n\n"
+              "    novakmsctl recovery give share-%" PRIu32
+              ".age --identity KEY-FILE --chain-rpc URL "
+              "--chain-rpc URL\n",
+              text->number));
+    TRY(print(out, "\nThat command sends the share only to the cluster named above. Never edit or "
+                   "replace this file\nbecause somebody asks you to.\n"));
     TRY(print(out,
               "\nWith any %" PRIu32 " of the %" PRIu32 " shares, and Debian's packages age and "
               "libgfshare-bin, on a computer\nwithout network:\n\n",
@@ -65,9 +77,12 @@ RC share_text_write(const struct share_text *text, const char *custodian, struct
 
 /* ---- Reading ---- */
 
-enum field { CHAIN, REGISTRY, HASH, NUMBER, NEEDED, COUNT, FIELD_COUNT };
-static const char *const names[FIELD_COUNT] = { "chain",  "KMSRegistry", "secret-keccak256",
-                                                "number", "needed",      "count" };
+/* Older texts, and those of development nodes, lack the fields from APP_REGISTRY on. */
+enum field { CHAIN, REGISTRY, HASH, NUMBER, NEEDED, COUNT, APP_REGISTRY, APP_ID, FIELD_COUNT };
+static const char *const names[FIELD_COUNT] = {
+    "chain",  "KMSRegistry", "secret-keccak256", "number",
+    "needed", "count",       "NovaAppRegistry",  "app-id"
+};
 
 static RC read_count(struct span value, uint32_t *out) {
     uint64_t number = 0;
@@ -90,6 +105,11 @@ static RC read_field(enum field field, struct span value, struct share_text *out
         return read_count(value, &out->needed);
     case COUNT:
         return read_count(value, &out->count);
+    case APP_REGISTRY:
+        return text_read_wallet(value, &out->app_registry);
+    case APP_ID:
+        TRY(bytes_parse_decimal(value, UINT64_MAX, &out->kms_app_id));
+        return out->kms_app_id != 0 ? OK : ERR(MALFORMED);
     case FIELD_COUNT:
         break;
     }
@@ -148,7 +168,9 @@ static RC read_line(struct reading *r, struct span line) {
 
 static RC check(const struct reading *r) {
     const struct share_text *t = r->out;
-    for (uint32_t i = 0; i < FIELD_COUNT; i++) {
+    bool names_app = (r->seen & (1U << APP_REGISTRY | 1U << APP_ID)) != 0;
+    uint32_t required_count = names_app ? FIELD_COUNT : APP_REGISTRY;
+    for (uint32_t i = 0; i < required_count; i++) {
         if ((r->seen >> i & 1U) == 0) {
             return FAIL(r->why, MALFORMED, "text: has no line \"%s: ...\"", names[i]);
         }
@@ -169,12 +191,22 @@ RC share_text_read(struct span in, struct share_text *out, struct status *why) {
         return FAIL(why, MALFORMED, "text: %s", fault == NULL ? "is too long" : fault);
     }
     struct reading r = { out, 0, why };
-    while (text.len > 0) {
-        const uint8_t *end = memchr(text.ptr, '\n', text.len);
-        size_t len = end == NULL ? text.len : (size_t)(end - text.ptr);
-        TRY(read_line(&r, (struct span){ text.ptr, len }));
-        len += end == NULL ? 0 : 1;
-        text = (struct span){ text.ptr + len, text.len - len };
+    struct span line = SPAN_EMPTY;
+    while (text_next_line(&text, &line)) {
+        TRY(read_line(&r, line));
     }
     return check(&r);
+}
+
+bool share_text_same_list(const struct share_text *a, const struct share_text *b) {
+    return a->needed == b->needed && a->count == b->count &&
+           span_equal((struct span){ (const uint8_t *)a->digests, sizeof(a->digests) },
+                      (struct span){ (const uint8_t *)b->digests, sizeof(b->digests) });
+}
+
+bool share_text_names(const struct share_text *text, uint32_t number, struct span share) {
+    uint8_t digest[SHA256_BYTES];
+    return number >= 1 && number <= text->count && sha256(share, digest).err == E_OK &&
+           span_equal((struct span){ digest, sizeof(digest) },
+                      (struct span){ text->digests[number - 1], SHA256_BYTES });
 }

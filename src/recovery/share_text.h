@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The text that belongs to a custodian's share (docs/recovery.md, "The text"): for a person in twenty years,
+/* The text that belongs to a custodian's share (docs/recovery.md, "Formats"): for a person in twenty years,
  * who has nothing but Debian, and for the node that the share is given to. No secret is in it. Any thread. */
 #pragma once
 
@@ -13,8 +13,10 @@
 struct share_text {
     uint64_t chain_id;
     struct wallet kms_registry;
-    uint8_t secret_hash[32]; /* keccak256, as on chain. */
-    uint32_t number;         /* From 1. */
+    struct wallet app_registry; /* NovaAppRegistry. */
+    uint64_t kms_app_id;        /* 0: the text names neither the app nor its registry. */
+    uint8_t secret_hash[32];    /* keccak256, as on chain. */
+    uint32_t number;            /* From 1. */
     uint32_t needed;
     uint32_t count;
     uint8_t digests[CUSTODIAN_COUNT_MAX][SHA256_BYTES]; /* Of the shares, by number. */
@@ -25,3 +27,7 @@ RC share_text_write(const struct share_text *text, const char *custodian, struct
 /* Reads the fields, and leaves out what is between them. As editors and mails leave it. MALFORMED with a
  * sentence that names the field. */
 RC share_text_read(struct span in, struct share_text *out, struct status *why);
+/* Returns true if both texts describe the same shares: those of one secret and one list of custodians. */
+bool share_text_same_list(const struct share_text *a, const struct share_text *b);
+/* Returns true if the text has the digest of this share under that number (from 1). */
+bool share_text_names(const struct share_text *text, uint32_t number, struct span share);

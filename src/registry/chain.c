@@ -284,20 +284,38 @@ RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, st
     return OK;
 }
 
-RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why) {
+static RC read_address(struct chain *chain, enum abi_function function, struct wallet *out,
+                       struct status *why) {
     struct abi_word word;
-    *out = (struct wallet){ 0 };
-    *why = (struct status){ 0 };
-    TRY(chain_refresh_head(chain, false, why));
-    TRY(read_word(chain, ABI_OWNER, chain->head.number, &word, why));
+    TRY(read_word(chain, function, chain->head.number, &word, why));
     memcpy(out->bytes, word.bytes + sizeof(word.bytes) - WALLET_BYTES, WALLET_BYTES);
     const struct abi_word padded = abi_word_of_wallet(out);
     if (!span_equal((struct span){ word.bytes, sizeof(word.bytes) },
                     (struct span){ padded.bytes, sizeof(padded.bytes) })) {
         *out = (struct wallet){ 0 };
-        return chain_refuse(chain, FAIL(why, MALFORMED, "it is no address"), ABI_OWNER, why);
+        return chain_refuse(chain, FAIL(why, MALFORMED, "it is no address"), function, why);
     }
     return OK;
+}
+
+RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why) {
+    *out = (struct wallet){ 0 };
+    *why = (struct status){ 0 };
+    TRY(chain_refresh_head(chain, false, why));
+    return read_address(chain, ABI_OWNER, out, why);
+}
+
+RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct status *why) {
+    const struct abi_word own_id = abi_word_of_number(chain->cfg.kms_app_id);
+    struct abi_word id;
+    *out = (struct chain_cluster){ 0 };
+    *why = (struct status){ 0 };
+    TRY(chain_refresh_head(chain, true, why));
+    TRY(read_word(chain, ABI_KMS_APP_ID, chain->head.number, &id, why));
+    out->is_same_app = span_equal((struct span){ id.bytes, sizeof(id.bytes) },
+                                  (struct span){ own_id.bytes, sizeof(own_id.bytes) });
+    TRY(read_address(chain, ABI_NOVA_APP_REGISTRY, &out->app_registry, why));
+    return read_hash(chain, chain->head.number, out->secret_hash, why);
 }
 
 uint32_t chain_take_rest_ms(struct chain *chain) {

@@ -113,6 +113,15 @@ RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct 
 /* KMSRegistry's owner, at the newest block that was read. *out is zero on error. */
 RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why);
 
+/* The cluster that KMSRegistry describes. */
+struct chain_cluster {
+    bool is_same_app;           /* kmsAppId(), which never changes, is the configured app id. */
+    struct wallet app_registry; /* novaAppRegistry(), which the owner can change. */
+    uint8_t secret_hash[CHAIN_HASH_BYTES];
+};
+/* Reads it at a new head. *out is not to be used after an error. */
+RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct status *why);
+
 /* How long the server should be left alone after what was read since the last call, by who can
  * wait. */
 uint32_t chain_take_rest_ms(struct chain *chain);

@@ -87,6 +87,18 @@ RC registry_url_target(const char *url, char out[static REGISTRY_TARGET_BYTES]) 
     return OK;
 }
 
+RC registry_url_host(const char *url, char out[static REGISTRY_URL_BYTES]) {
+    AUTO(parts_close) struct parts parts = { 0 };
+    out[0] = '\0';
+    TRY(split(url, &parts));
+    size_t len = strlen(parts.host);
+    len -= len > 0 && parts.host[len - 1] == '.' ? 1 : 0;
+    ENSURE(len < REGISTRY_URL_BYTES, MALFORMED);
+    memcpy(out, parts.host, len);
+    out[len] = '\0';
+    return OK;
+}
+
 bool registry_url_equal(const char *a, const char *b) {
     char a_norm[REGISTRY_URL_BYTES];
     char b_norm[REGISTRY_URL_BYTES];

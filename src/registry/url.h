@@ -21,5 +21,8 @@ RC registry_url_normalize(const char *url, char out[static REGISTRY_URL_BYTES]);
  * NOMEM. */
 RC registry_url_target(const char *url, char out[static REGISTRY_TARGET_BYTES]);
 
+/* Writes the host of a URL in lower case, without a final dot. MALFORMED; NOMEM. */
+RC registry_url_host(const char *url, char out[static REGISTRY_URL_BYTES]);
+
 /* Whether both name the same place; two that cannot be normalized, when they are the same bytes. */
 bool registry_url_equal(const char *a, const char *b);

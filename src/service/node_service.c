@@ -69,6 +69,7 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     out.data_store = &data;
     out.total_instances = now.member_count;
     out.collecting = now.collecting;
+    out.collected_from = now.collected_from;
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL) {

@@ -10,6 +10,7 @@ struct service_status {
     struct service_status_cfg cfg;
     atomic_uint_least64_t tls_not_after_unix_s;
     atomic_uint_least32_t collecting;
+    atomic_uint_least32_t collected_from;
     pthread_mutex_t mutex; /* Guards the rest. */
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
@@ -99,7 +100,9 @@ void service_status_set_tls(struct service_status *status, uint64_t not_after_un
     atomic_store_explicit(&status->tls_not_after_unix_s, not_after_unix_s, memory_order_relaxed);
 }
 
-void service_status_set_collecting(struct service_status *status, uint32_t collecting) {
+void service_status_set_collecting(struct service_status *status, uint32_t collecting,
+                                   uint32_t collected_from) {
+    atomic_store_explicit(&status->collected_from, collected_from, memory_order_relaxed);
     atomic_store_explicit(&status->collecting, collecting, memory_order_relaxed);
 }
 
@@ -137,6 +140,7 @@ void service_status_read(struct service_status *status, uint64_t now_ms,
     out->tls_not_after_unix_s =
         atomic_load_explicit(&status->tls_not_after_unix_s, memory_order_relaxed);
     out->collecting = atomic_load_explicit(&status->collecting, memory_order_relaxed);
+    out->collected_from = atomic_load_explicit(&status->collected_from, memory_order_relaxed);
     read_guarded(status, out);
     service_kv_writer(status->cfg.kv, out->writer);
     service_kv_stats(status->cfg.kv, &out->store);

@@ -63,8 +63,9 @@ void service_status_set_kept(struct service_status *status, const struct service
 /* The DER of the enclave's encryption key, the on-chain teePubkey. */
 void service_status_set_tee_pubkey(struct service_status *status, struct span der);
 
-/* GetStatusResponse.collecting. */
-void service_status_set_collecting(struct service_status *status, uint32_t collecting);
+/* The fields of GetStatusResponse with these names. */
+void service_status_set_collecting(struct service_status *status, uint32_t collecting,
+                                   uint32_t collected_from);
 
 /* Until when the TLS credential in use counts; 0: there is none. */
 void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s);
@@ -82,6 +83,7 @@ struct service_snapshot {
     uint64_t unix_ms; /* The date that requests use. */
     uint64_t tls_not_after_unix_s;
     uint32_t collecting;
+    uint32_t collected_from;
     bool is_operator;        /* Whether the node itself is among the members. */
     uint64_t member_count;   /* All that the registry lists, */
     uint64_t unusable_count; /* and active instances that are none: see struct registry_listing. */

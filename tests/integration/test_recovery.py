@@ -10,6 +10,7 @@ import pathlib
 import re
 import shlex
 import subprocess
+import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
@@ -78,15 +79,15 @@ class Custodian:
 
 def ctl(cluster: Cluster, verb: str, *words: Any, code: int = 0, typed: str = "", other: str = "",
         path: str = os.environ["PATH"]) -> Any:
-    """What novakmsctl recovery says: with code 0 in JSON, otherwise in a sentence. With something typed,
-    all that is seen on the terminal. Shares are given by the word of two servers, of which one may be
-    another."""
+    """Runs novakmsctl recovery. Returns its JSON for code 0, and otherwise its message; with something
+    typed, all that the terminal shows. `give` gets two RPC servers, the second of which may be `other`,
+    and no option that names the cluster."""
     chain = cluster.chain
-    servers = ["--rpc-url", chain.url]
+    where = ["--rpc-url", chain.url, "--registry", chain.apps, "--kms-app-id", str(KMS_APP)]
     if verb == "give":
-        servers = ["--chain-rpc", chain.url, "--chain-rpc", other or chain.helios.url]
-    command = [program("novakmsctl"), "recovery", verb, *servers, "--registry", chain.apps,
-               "--kms-app-id", str(KMS_APP), *map(str, words)]
+        second = (other or chain.helios.url).replace("127.0.0.1", "localhost")
+        where = ["--chain-rpc", chain.url, "--chain-rpc", second]
+    command = [program("novakmsctl"), "recovery", verb, *where, *map(str, words)]
     command = ["script", "-qec", shlex.join(command), "/dev/null"] if typed else [*command, "--json"]
     done = subprocess.run(command, input=typed, capture_output=True, text=True, check=False,
                           timeout=DEADLINE_S, start_new_session=True,
@@ -129,6 +130,12 @@ def derive_all(cluster: Cluster, node: LiveNode) -> list[bytes]:
 def recovery_of(node: LiveNode) -> Any:
     with node.connect() as conn:
         return ask(conn, "GetRecovery")
+
+
+def status_page(node: LiveNode) -> str:
+    request = urllib.request.Request("http://%s:%d/" % node.http, headers={"Accept": "text/html"})
+    with urllib.request.urlopen(request, timeout=DEADLINE_S) as response:
+        return str(response.read().decode())
 
 
 def living(cluster: Cluster) -> list[LiveNode]:
@@ -200,7 +207,10 @@ def test_novakmsctl_fetches_a_share(cluster: Cluster, custodians: list[Custodian
     share, text = pathlib.Path(fetched["share"]), pathlib.Path(fetched["text"])
     assert (share.name, text.name) == ("share-5.age", "share-5.txt")
     assert last.open(share.read_bytes()) == last.share and text.read_text() == last.text
+    # An older text of the same share is replaced by one that names the app.
+    text.write_text(re.sub(r"(?m)^(NovaAppRegistry|app-id): .*\n", "", last.text))
     ctl(cluster, "fetch", "--identity", last.key, *out)
+    assert "NovaAppRegistry: %s\napp-id: %d\n" % (cluster.chain.apps, KMS_APP) in text.read_text()
     text.write_text("the text of another secret")
     assert "give another --out" in ctl(cluster, "fetch", "--identity", last.key, *out, code=1)
     assert text.read_text() == "the text of another secret"
@@ -280,6 +290,16 @@ def test_two_of_three_never_suffice(lost: list[LiveNode], collector: LiveNode,
         node.await_reason("waiting for 3 of 5 custodians, 2 have given")
 
 
+def test_every_status_page_shows_the_recovery(lost: list[LiveNode], collector: LiveNode) -> None:
+    for node in lost:
+        def shows_all(node: LiveNode = node) -> bool:
+            page = status_page(node)
+            return (page.count(">waiting for shares<") == 3 and page.count(">not reachable<") == 3
+                    and re.findall(r'(Custodian \d)</span><span class="state">submitted', page)
+                    == ["Custodian 1", "Custodian 2"] and "novakmsctl recovery give" in page)
+        node.eventually("the page shows who waits and who has submitted a share", shows_all)
+
+
 def test_one_who_comes_later_names_the_same_collector(cluster: Cluster, collector: LiveNode,
                                                       lost: list[LiveNode]) -> None:
     node = add_node(cluster)
@@ -307,6 +327,25 @@ def test_two_servers_of_the_chain_must_agree(cluster: Cluster, giving: tuple[Any
         other.close()
 
 
+def test_a_share_goes_only_to_the_cluster_of_its_text(cluster: Cluster, collector: LiveNode,
+                                                      giving: tuple[Any, ...],
+                                                      tmp_path: pathlib.Path) -> None:
+    for option, value in (("--kms-app-id", SAMPLE_APP), ("--registry", cluster.chain.verifier),
+                          ("--chain-id", 1)):
+        assert option + ", or its" in ctl(cluster, "give", *giving, "--yes", option, value, code=4)
+    share, key = tmp_path / "share-5.age", (*giving[1:], "--yes")
+    share.write_bytes(giving[0].read_bytes())
+    assert "share-5.txt is missing" in ctl(cluster, "give", share, *key, code=2)
+    assert "needs --registry" in ctl(cluster, "give", share, *key, "--without-text", code=2)
+    text = giving[0].with_suffix(".txt").read_text()
+    for edited, message, code in (
+            (re.sub("(?<=secret-keccak256: ).*", "1" * 64, text), "masterSecretHash is not", 4),
+            (text.replace("number: 5", "number: 4"), "the text of another share", 1)):
+        (tmp_path / "other.txt").write_text(edited)
+        assert message in ctl(cluster, "give", share, *key, "--text", tmp_path / "other.txt", code=code)
+    assert not recovery_of(collector).custodians[4].has_given
+
+
 def test_who_gives_a_share_is_asked_first(cluster: Cluster, collector: LiveNode,
                                           custodians: list[Custodian], giving: tuple[Any, ...]) -> None:
     assert "there is no terminal" in ctl(cluster, "give", *giving, code=2)
@@ -323,7 +362,7 @@ def test_a_custodians_core_dump_has_no_share(custodians: list[Custodian]) -> Non
     """While novakmsctl waits for one."""
     command = [program("novakmsctl"), "recovery", "give", "-", "--identity", custodians[0].key,
                "--registry", "0x" + 40 * "1", "--kms-app-id", "1",
-               "--chain-rpc", "http://127.0.0.1:1", "--chain-rpc", "http://127.0.0.1:2"]
+               "--chain-rpc", "http://127.0.0.1:1", "--chain-rpc", "http://localhost:2"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, env=plain_environment()) as child:
         limits = pathlib.Path("/proc/%d/limits" % child.pid)
         eventually("it forbids core dumps", lambda: re.search(
@@ -348,6 +387,8 @@ def test_data_is_held_back_everywhere(cluster: Cluster, keys: list[bytes]) -> No
                 with fails(UNAVAILABLE, LOST):
                     kms.call(method, **fields)
             assert kms.call("WhoAmI").app_id == SAMPLE_APP
+        page = status_page(node)
+        assert "Data is missing" in page and 'class="good"' not in page
 
 
 def test_only_the_owner_ends_that(chain: Chain, cluster: Cluster, keys: list[bytes]) -> None:

@@ -170,6 +170,8 @@ def test_it_was_built_for_this_chain(chain):
 def test_it_becomes_ready_and_serves(chain, node):
     node.await_ready()
     assert re.search(r"node\.start .*build=production", node.output())
+    has_custodians = bool(node.page("/status")[1]["recovery"]["custodians"])
+    assert ("recovery.no_custodians" in node.output()) != has_custodians
     status = node.page("/status")[1]["node"]
     assert status["master_secret_hash"] == chain.secret_hash()
     assert status["master_secret_hash"] != "0x" + keccak256(b"\x42" * 32).hex()

@@ -100,6 +100,7 @@ struct world {
     struct http_member others[2];
     struct custodians custodians;
     struct recovery_view recovery;
+    struct recovery_peers peers;
     struct http_front front;
     struct arena arena;
     struct http_text out;
@@ -112,6 +113,7 @@ static void open_world(struct world *world) {
         .now = { .serving = true,
                  .url = "https://1.example/",
                  .wallet = { { 0x11 } },
+                 .master_hash = { 1 },
                  .uptime_ms = 60000,
                  .store = { .key_count = 1234, .namespace_count = 1, .bytes = 2048 } },
         .instances = { { .wallet = { { 0x11 } }, .version_id = 7 },
@@ -129,6 +131,7 @@ static void open_world(struct world *world) {
     world->recovery.custodians = &world->custodians;
     world->front = (struct http_front){ .cfg = &world->cfg,
                                         .recovery = &world->recovery,
+                                        .peers = &world->peers,
                                         .now = &world->now,
                                         .now_ms = NOW_MS,
                                         .store_bytes_max = 1 << 20,
@@ -165,7 +168,7 @@ static void test_healthy(void **state) {
     const char *page = write_page(&world);
     assert_has(page, "<h1 class=\"good\">In service</h1>");
     assert_has(page, "3 of 3");
-    assert_has(page, "<dd>Nothing<small>all changes are here</small>");
+    assert_has(page, "<dd>None<small>all changes are here</small>");
     assert_has(page, "<dd>1" THIN "234<small>of 1 application</small>");
     assert_has(page, "2.0 KiB<small>of 1.0 MiB</small>");
     assert_has(page, "https://1.example/<small>this node</small>");
@@ -198,6 +201,96 @@ static void test_out_of_service(void **state) {
     close_world(&world);
 }
 
+static void test_no_custodians(void **state) {
+    (void)state;
+    struct world world;
+    open_world(&world);
+    world.cfg.kms_registry.bytes[0] = 1; /* Not a development node. */
+    const char *page = write_page(&world);
+    const char *warning = strstr(page, "This cluster cannot be recovered.");
+    assert_true(warning != NULL && warning < strstr(page, "<dt>Members"));
+    http_text_close(&world.out);
+    world.custodians = (struct custodians){ .needed = 2, .count = 2 };
+    assert_null(strstr(write_page(&world), "cannot be recovered"));
+    close_world(&world);
+}
+
+/* Member 2 is the collector, and member 3 is dead. */
+static void test_waiting_for_shares(void **state) {
+    (void)state;
+    struct world world;
+    open_world(&world);
+    world.now.serving = false;
+    world.now.master_hash[0] = 0;
+    world.custodians = (struct custodians){
+        .needed = 2,
+        .count = 3,
+        .at = { { .name = "<Alice>" }, { .name = "Bob" }, { .name = "Carol" } }
+    };
+    for (size_t i = 0; i < 2; i++) {
+        world.others[i].view = (struct replica_view){ .wallet = world.others[i].view.wallet };
+    }
+    const char *page = write_page(&world); /* It has asked nobody yet. */
+    assert_null(strstr(page, "not reachable"));
+    http_text_close(&world.out);
+    world.peers.at[world.peers.count++] = world.others[0].view.wallet;
+    world.recovery = (struct recovery_view){ .custodians = &world.custodians,
+                                             .is_waiting = true,
+                                             .collector = world.others[0].view.wallet,
+                                             .collected = 1,
+                                             .collected_from = 1,
+                                             .wrong = 4,
+                                             .unlisted_count = 1 };
+    page = write_page(&world);
+    assert_has(page,
+               "2.example/</a></td><td data-name=\"State\"><span class=\"state\">waiting for");
+    assert_has(page,
+               "3.example/</a></td><td data-name=\"State\"><span class=\"state\">not reachable");
+    assert_has(page, "<dd>2 of 3<small>reachable");
+    assert_has(page, "The collector, <a href=\"https://2.example/\">");
+    assert_has(page, "1 &lt;Alice&gt;</span><span class=\"state\">submitted");
+    assert_has(page, "2 Bob</span><span class=\"state\">awaited");
+    assert_has(page, "3 Carol</span><span class=\"state\">share does not match");
+    assert_has(page, "1 submitted, unverified");
+    assert_has(page, "novakmsctl recovery give");
+    http_text_close(&world.out);
+    world.recovery.collected_from = 0; /* The collector has another version. */
+    assert_null(strstr(write_page(&world), "awaited"));
+    close_world(&world);
+}
+
+static void test_nothing_is_green_while_data_is_missing(void **state) {
+    (void)state;
+    struct world world;
+    open_world(&world);
+    world.recovery.is_data_held = true;
+    const char *page = write_page(&world);
+    assert_has(page, "<h1 class=\"bad\">Data is missing</h1>");
+    assert_has(page, "novakmsctl restore FILE");
+    assert_has(page, "novakmsctl recovery resume");
+    assert_null(strstr(page, "class=\"good"));
+    assert_null(strstr(page, "all changes are here"));
+    http_text_close(&world.out);
+    world.recovery.is_data_held = false;
+    world.recovery.is_taking_over = true;
+    page = write_page(&world);
+    assert_has(page, "<h1 class=\"warn\">Takeover in progress</h1>");
+    assert_null(strstr(page, "class=\"good"));
+    assert_null(strstr(page, "novakmsctl restore"));
+    close_world(&world);
+}
+
+static void test_own_records_are_not_counted(void **state) {
+    (void)state;
+    struct world world;
+    open_world(&world);
+    world.now.store.namespace_count = 2;
+    world.front.own_records = (struct store_stats){ .namespace_count = 1, .key_count = 5 };
+    assert_has(write_page(&world),
+               "<dt>Records</dt><dd>1" THIN "229<small>of 1 application</small>");
+    close_world(&world);
+}
+
 static void test_lag(void **state) {
     (void)state;
     struct world world;
@@ -206,12 +299,13 @@ static void test_lag(void **state) {
     world.others[1].view.lag_ms = 9999; /* The ordinary course. */
     world.others[1].view.heard_ms = NOW_MS - 40000;
     const char *page = write_page(&world);
-    assert_has(page, "<div class=\"\"><dt>Behind</dt><dd>9 s<small>1" THIN "204 changes to fetch");
+    assert_has(page, "<div class=\"\"><dt>Replication lag</dt><dd>9 s<small>1" THIN
+                     "204 changes to fetch");
     assert_has(page, "40 s ago");
     http_text_close(&world.out);
     world.others[1].view.lag_ms = 10000;
     page = write_page(&world);
-    assert_has(page, "<div class=\"warn\"><dt>Behind</dt><dd>10 s");
+    assert_has(page, "<div class=\"warn\"><dt>Replication lag</dt><dd>10 s");
     assert_has(page, "<span class=\"warn state\">1" THIN "204 changes<small>for 10 s");
     close_world(&world);
 }
@@ -260,15 +354,22 @@ static void test_fields(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(number_rows) + TEST_ROWS(accept_rows) + 7];
+    struct CMUnitTest tests[TEST_ROWS(number_rows) + TEST_ROWS(accept_rows) + 11];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_number, number_rows);
     TEST_ADD_ROWS(tests, count, test_accept, accept_rows);
     const struct CMUnitTest others[] = {
-        cmocka_unit_test(test_escape),           cmocka_unit_test(test_healthy),
-        cmocka_unit_test(test_out_of_service),   cmocka_unit_test(test_lag),
-        cmocka_unit_test(test_silent_instances), cmocka_unit_test(test_nothing_of_others_is_html),
+        cmocka_unit_test(test_escape),
+        cmocka_unit_test(test_healthy),
+        cmocka_unit_test(test_out_of_service),
+        cmocka_unit_test(test_lag),
+        cmocka_unit_test(test_silent_instances),
+        cmocka_unit_test(test_nothing_of_others_is_html),
         cmocka_unit_test(test_fields),
+        cmocka_unit_test(test_no_custodians),
+        cmocka_unit_test(test_waiting_for_shares),
+        cmocka_unit_test(test_nothing_is_green_while_data_is_missing),
+        cmocka_unit_test(test_own_records_are_not_counted),
     };
     memcpy(tests + count, others, sizeof(others));
     return cmocka_run_group_tests_name("front", tests, NULL, NULL);

@@ -44,6 +44,7 @@ static void test_choose(void **state) {
 #define START                                                                                 \
     "chain: 84532\nKMSRegistry: 0x0000000000000000000000000000000000000033\nsecret-keccak256" \
     ": " HASH "\n"
+#define APP "NovaAppRegistry: 0x0000000000000000000000000000000000000044\n"
 #define NUMBERS "number: 2\nneeded: 2\ncount: 2\n"
 #define DIGESTS "share-1-sha256: " HASH "\nshare-2-sha256: " HASH "\n"
 
@@ -55,6 +56,10 @@ static struct text_row {
     { "good", START NUMBERS DIGESTS, NULL },
     { "of_a_mail",
       "\xef\xbb\xbf> hello\r\n  " START "  Number :2\r\nneeded: 2\r\ncount: 2\r\n" DIGESTS, NULL },
+    { "with_the_app", START APP "app-id: 49\n" NUMBERS DIGESTS, NULL },
+    { "cr_line_ends", START "number: 2\rneeded: 2\rcount: 2\r" DIGESTS, NULL },
+    { "half_of_the_app", START APP NUMBERS DIGESTS, "no line \"app-id: ...\"" },
+    { "app_0", START APP "app-id: 0\n" NUMBERS DIGESTS, "\"app-id\" cannot be read" },
     { "empty", "", "no line \"chain: ...\"" },
     { "without_digest", START NUMBERS "share-1-sha256: " HASH, "do not fit together" },
     { "one_digest_more", START NUMBERS DIGESTS "share-3-sha256: " HASH, "do not fit together" },
@@ -87,7 +92,12 @@ static void test_text_row(void **state) {
 
 static void test_text_travels(void **state) {
     (void)state;
-    struct share_text first = { .chain_id = UINT64_MAX, .number = 16, .needed = 16, .count = 16 };
+    struct share_text first = { .chain_id = UINT64_MAX,
+                                .app_registry = { { 4 } },
+                                .kms_app_id = UINT64_MAX,
+                                .number = 16,
+                                .needed = 16,
+                                .count = 16 };
     struct share_text second;
     struct status why = { 0 };
     char name[CUSTODIAN_NAME_BYTES];
@@ -146,11 +156,12 @@ struct desk {
     uint8_t identities[COUNT][AGE_KEY_BYTES];
 };
 
-static void desk_open(struct desk *d) {
-    *d = (struct desk){ .custodians = { .needed = NEEDED, .count = COUNT } };
+/* The list has COUNT consecutive people, from first. */
+static void desk_open_list(struct desk *d, uint32_t needed, int first) {
+    *d = (struct desk){ .custodians = { .needed = needed, .count = COUNT } };
     fixture_open(&d->f);
     for (uint8_t i = 0; i < COUNT; i++) {
-        memset(d->identities[i], i + 1, AGE_KEY_BYTES);
+        memset(d->identities[i], first + i, AGE_KEY_BYTES);
         assert_ok(age_identity_recipient(d->identities[i], &d->custodians.at[i].recipient));
     }
     struct service_status_cfg status = { .readiness = &d->f.readiness,
@@ -168,6 +179,10 @@ static void desk_open(struct desk *d) {
     assert_ok(recovery_init(&d->recovery, &cfg));
 }
 
+static void desk_open(struct desk *d) {
+    desk_open_list(d, NEEDED, 1);
+}
+
 static void desk_close(struct desk *d) {
     recovery_close(&d->recovery);
     recovery_close(&d->recovery);
@@ -179,6 +194,7 @@ static void desk_close(struct desk *d) {
 struct home {
     uint8_t share[RECOVERY_SHARE_BYTES_MAX];
     size_t share_len;
+    uint32_t number; /* 0: the same as the custodian's. */
     char text[SHARE_TEXT_BYTES_MAX + 1];
 };
 
@@ -202,9 +218,9 @@ static void assert_tells_nothing(const char *text, const struct home *home) {
 
 static bool give(struct desk *d, uint32_t number, const struct home *home,
                  struct recovery_given *given, struct status *why) {
-    const struct recovery_gift gift = { number,
-                                        { home->share, home->share_len },
-                                        span_str(home->text) };
+    const struct recovery_gift gift = {
+        number, { home->share, home->share_len }, span_str(home->text), home->number
+    };
     *why = (struct status){ 0 };
     bool is_taken = recovery_give(d->recovery, &gift, given, why);
     assert_tells_nothing(why->text, home);
@@ -335,7 +351,7 @@ static bool begin_wait(struct desk *waiting, const struct desk *d, uint32_t hold
     static struct cluster_survey survey;
     survey = (struct cluster_survey){ .peers = { .same_count = holder_count } };
     memcpy(survey.wanted.bytes, d->f.master.hash, sizeof(survey.wanted.bytes));
-    const struct recovery_round round = { &members, &survey, { { 0xaa } }, 5 };
+    const struct recovery_round round = { &members, &survey, { { 0xaa } }, 5, 1 };
     return recovery_wait(waiting->recovery, &round, why);
 }
 
@@ -438,6 +454,99 @@ static void test_wrong_shares(void **state) {
     story_close(&s);
 }
 
+/* The list changes from persons 1, 2, 3 to persons 2, 3, 4, so the numbers of those who stay change too. */
+struct change {
+    struct story story; /* Its homes have shares of the previous list. */
+    struct home new_homes[COUNT];
+};
+
+static void change_open(struct change *c, uint32_t needed) {
+    struct story *s = &c->story;
+    struct status why = { 0 };
+    desk_open(&s->before);
+    desk_open_list(&s->after, needed, 2);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        fetch(&s->before, i + 1, &s->homes[i]);
+        fetch(&s->after, i + 1, &c->new_homes[i]);
+        s->homes[i].number = i + 1;
+    }
+    forget_secret(&s->after);
+    assert_true(begin_wait(&s->after, &s->before, 0, &why));
+}
+
+static void assert_gives(struct desk *d, uint32_t number, const struct home *home, uint32_t count,
+                         bool is_recovered) {
+    struct recovery_given given;
+    struct status why = { 0 };
+    assert_true(give(d, number, home, &given, &why));
+    assert_int_equal(given.count, count);
+    assert_int_equal(given.is_recovered, is_recovered);
+}
+
+static void test_previous_list_recovers(void **state) {
+    (void)state;
+    static struct change c;
+    struct status why = { 0 };
+    struct recovery_view view;
+    struct story *s = &c.story;
+    change_open(&c, 3);
+    assert_gives(&s->after, 1, &s->homes[1], 1, false);
+    assert_true(begin_wait(&s->after, &s->before, 0, &why));
+    assert_string_equal(why.text, "waiting for 2 of 3 custodians, 1 has given");
+    /* Shares of the new list neither replace it nor combine with it. */
+    assert_gives(&s->after, 1, &c.new_homes[0], 1, false);
+    assert_gives(&s->after, 3, &c.new_homes[2], 2, false);
+    recovery_view(s->after.recovery, 0, &view);
+    assert_int_equal(view.collected_from, 5);
+    assert_int_equal(view.wrong, 0);
+    assert_gives(&s->after, 0, &s->homes[0], 2, true); /* The person who has left. */
+    assert_true(recovery_take(s->after.recovery, s->before.f.master.hash));
+    story_close(s);
+}
+
+/* Nobody of the previous list needs to be on the new one. */
+static void test_unlisted_custodians_recover(void **state) {
+    (void)state;
+    static struct change c;
+    struct recovery_given given;
+    struct status why = { 0 };
+    struct recovery_view view;
+    struct story *s = &c.story;
+    change_open(&c, 2);
+    assert_gives(&s->after, 0, &s->homes[0], 1, false);
+    recovery_view(s->after.recovery, 0, &view);
+    assert_int_equal(view.collected, 0); /* Anybody could have made it up. */
+    assert_int_equal(view.unlisted_count, 1);
+    s->homes[1].text[0] = '\0';
+    assert_false(give(&s->after, 0, &s->homes[1], &given, &why));
+    assert_non_null(strstr(why.text, "needs its text"));
+    assert_gives(&s->after, 0, &s->homes[2], 2, true);
+    story_close(s);
+}
+
+static void test_made_up_lists_evict_nothing(void **state) {
+    (void)state;
+    static struct change c;
+    static struct home fake;
+    struct story *s = &c.story;
+    change_open(&c, 2);
+    assert_gives(&s->after, 1, &s->homes[1], 1, false);
+    for (uint8_t i = 0; i < 20; i++) {
+        struct share_text text = { .number = 1 + i % 2U, .needed = 2, .count = 2 };
+        struct writer w = { (uint8_t *)fake.text, 0, SHARE_TEXT_BYTES_MAX };
+        fake = (struct home){ .share = { i / 2 },
+                              .share_len = SHARE_KEY_BYTES,
+                              .number = text.number };
+        memcpy(text.secret_hash, s->before.f.master.hash, sizeof(text.secret_hash));
+        assert_ok(sha256((struct span){ fake.share, SHARE_KEY_BYTES }, text.digests[0]));
+        memcpy(text.digests[1], text.digests[0], SHA256_BYTES);
+        assert_ok(share_text_write(&text, "", &w));
+        assert_gives(&s->after, 0, &fake, text.number, false);
+    }
+    assert_gives(&s->after, 0, &s->homes[0], 2, true);
+    story_close(s);
+}
+
 static void test_who_does_not_collect(void **state) {
     (void)state;
     static struct story s;
@@ -455,7 +564,7 @@ static void test_who_does_not_collect(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(choose_rows) + TEST_ROWS(text_rows) + 9];
+    struct CMUnitTest tests[TEST_ROWS(choose_rows) + TEST_ROWS(text_rows) + 12];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_choose, choose_rows);
     TEST_ADD_ROWS(tests, count, test_text_row, text_rows);
@@ -468,5 +577,8 @@ int main(void) {
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_recovery);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_wrong_shares);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_who_does_not_collect);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_previous_list_recovers);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_unlisted_custodians_recover);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_made_up_lists_evict_nothing);
     return cmocka_run_group_tests_name("recovery", tests, NULL, NULL);
 }

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/hex.h"
 #include "crypto/sha256.h"
 #include "key.h"
 #include "output.h"
 #include "recovery.h"
+#include "share_file.h"
 
 typedef Novakms__V1__FetchShareResponse share_answer;
 
@@ -21,52 +21,100 @@ struct place {
     char text[PATH_MAX];
 };
 
-/* Any node in service gives the same share; the others say why they do not. Gives the one that did. */
-static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, char *recipient,
-                                       struct ctl_answer *answer) {
+/* ---- The current list ---- */
+
+static uint64_t newest_registered_version(const struct ctl_nodes *nodes) {
+    uint64_t newest = 0;
+    for (size_t i = 0; nodes->members != NULL && i < nodes->members->count; i++) {
+        uint64_t version = nodes->members->at[i].version_id;
+        newest = version > newest ? version : newest;
+    }
+    return newest;
+}
+
+/* During an upgrade, nodes of the old version hand out shares of the old list. The list that counts is that of
+ * the newest version with a registered instance. Returns false after printing why that is not source's. */
+static bool is_current(const struct ctl_options *o, const struct ctl_nodes *nodes,
+                       const struct ctl_node *source) {
+    uint64_t version = ctl_node_version(nodes, source);
+    if (version < newest_registered_version(nodes)) {
+        ctl_complain("no node of version %" PRIu64 ", the newest, was reached, and the share of "
+                     "version %" PRIu64
+                     " may be outdated. Try again when one responds, or when its "
+                     "instances are stopped on chain.",
+                     newest_registered_version(nodes), version);
+        return false;
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (ctl_node_recovery(node) != NULL && !ctl_recovery_same_list(node, source) &&
+            ctl_node_version(nodes, node) == version) {
+            ctl_complain("%s and %s have different lists of custodians, and neither is known to be "
+                         "newer.",
+                         source->server, node->server);
+            return false;
+        }
+    }
+    if (nodes->members == NULL && o->where.dev_dir == NULL) {
+        (void)fprintf(stderr, "novakmsctl: warning: without --registry, it is not known whether a "
+                              "newer version has another list. This share may be outdated.\n");
+    }
+    return true;
+}
+
+/* Every node in service with source's list gives the same share. Returns the node that did. */
+static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, const struct ctl_node *source,
+                                       char *recipient, struct ctl_answer *answer) {
     Novakms__V1__FetchShareRequest request = NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT;
     request.recipient = recipient;
-    for (size_t i = 0; i < nodes->count; i++) {
-        if (ctl_node_recovery(&nodes->at[i]) != NULL) {
-            ctl_node_call(nodes, &nodes->at[i], "FetchShare", &request.base, answer);
+    /* Newest first: only newer nodes write the cluster's app into the text. */
+    for (size_t i = 0; i < 2 * nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i % nodes->count];
+        bool is_newest = ctl_node_version(nodes, node) == ctl_node_version(nodes, source);
+        if (is_newest == (i < nodes->count) && ctl_node_recovery(node) != NULL &&
+            ctl_recovery_same_list(node, source)) {
+            ctl_node_call(nodes, node, "FetchShare", &request.base, answer);
         }
         if (answer->message != NULL) {
-            return &nodes->at[i];
+            return node;
         }
     }
     return NULL;
 }
 
-static bool choose_place(const struct ctl_options *o, uint32_t number, struct place *place) {
-    char buf[PATH_MAX];
-    const char *dir = ctl_path(o->out, buf);
-    int len = snprintf(place->share, PATH_MAX, "%s/share-%" PRIu32 ".age", dir, number);
-    (void)snprintf(place->text, PATH_MAX, "%s/share-%" PRIu32 ".txt", dir, number);
-    if (len >= PATH_MAX || (mkdir(dir, S_IRWXU) != 0 && errno != EEXIST)) {
-        ctl_complain("the directory %s could not be made: %s.", dir,
-                     strerror(len >= PATH_MAX ? ENAMETOOLONG : errno));
-        return false;
-    }
-    return true;
+/* ---- The files ---- */
+
+static bool name_place(const char *dir, uint32_t number, struct place *place) {
+    size_t len = strlen(dir);
+    const char *slash = len > 0 && dir[len - 1] == '/' ? "" : "/";
+    return snprintf(place->share, PATH_MAX, "%s%sshare-%" PRIu32 ".age", dir, slash, number) <
+               PATH_MAX &&
+           snprintf(place->text, PATH_MAX, "%s%sshare-%" PRIu32 ".txt", dir, slash, number) <
+               PATH_MAX;
 }
 
-/* What is there may be a share of another secret, or of the time of other custodians: the last way to some
- * backup. */
-static bool is_free(const struct place *place, struct span text) {
-    AUTO(secret_close) struct secret room = { 0 };
-    struct span there = SPAN_EMPTY;
-    bool has_text = access(place->text, F_OK) == 0;
-    if (!has_text && access(place->share, F_OK) != 0) {
-        return true;
-    }
-    if (has_text && ctl_read_secret(place->text, &room, &there) != CTL_DONE) {
-        return false;
-    }
-    if (!span_equal(there, text)) {
-        ctl_complain(
-            "%s is of another secret or other custodians: keep it, and give another --out.",
-            place->share);
-        return false;
+/* An existing share of another secret or list may be needed for a recovery, or to open an old backup. A
+ * custodian's number can change with the list, so all numbers are checked. Sets *keeps_text if the existing
+ * text names the cluster's app and the new one does not. Overwrites *place. */
+static bool is_free(const char *dir, const struct share_text *text, struct place *place,
+                    bool *keeps_text) {
+    static struct ctl_share_file there; /* Too large for the stack. */
+    for (uint32_t number = 1; number <= CUSTODIAN_COUNT_MAX; number++) {
+        struct status why = { 0 };
+        if (!name_place(dir, number, place) ||
+            (access(place->text, F_OK) != 0 && access(place->share, F_OK) != 0)) {
+            continue;
+        }
+        if (!ctl_share_file_read(place->text, &there, &why) ||
+            !share_text_same_list(&there.fields, text)) {
+            ctl_complain(
+                "%s is of another secret or other custodians: keep it, and give another --out.",
+                place->share);
+            return false;
+        }
+        if (number == text->number) {
+            *keeps_text = there.fields.kms_app_id != 0 && text->kms_app_id == 0;
+        }
     }
     return true;
 }
@@ -80,20 +128,29 @@ static bool write_one(const char *path, struct span content) {
 }
 
 /* The text first: a share without it would look whole. */
-static bool save(const struct ctl_options *o, const share_answer *answer, struct place *place) {
-    const struct span text = span_str(answer->text);
-    return choose_place(o, answer->number, place) && is_free(place, text) &&
-           write_one(place->text, text) &&
+static bool save(const struct ctl_options *o, const share_answer *answer,
+                 const struct share_text *text, struct place *place) {
+    char buf[PATH_MAX];
+    const char *dir = ctl_path(o->out, buf);
+    bool keeps_text = false;
+    bool fits = name_place(dir, text->number, place);
+    if (!fits || (mkdir(dir, S_IRWXU) != 0 && errno != EEXIST)) {
+        ctl_complain("the directory %s could not be made: %s.", dir,
+                     strerror(fits ? errno : ENAMETOOLONG));
+        return false;
+    }
+    return is_free(dir, text, place, &keeps_text) && name_place(dir, text->number, place) &&
+           (keeps_text || write_one(place->text, span_str(answer->text))) &&
            write_one(place->share, (struct span){ answer->share.data, answer->share.len });
 }
 
-/* The text has the hash of every share. */
-static bool is_named(struct span share, const char *text) {
-    uint8_t hash[SHA256_BYTES];
-    char hex[HEX_TEXT_BYTES(SHA256_BYTES)];
-    bool is_made = sha256(share, hash).err == E_OK;
-    hex_encode((struct span){ hash, sizeof(hash) }, hex);
-    if (!is_made || strstr(text, hex) == NULL) {
+/* ---- The share ---- */
+
+/* Parses the text, which has the digest of every share. */
+static bool is_named(struct span share, const share_answer *answer, struct share_text *text) {
+    struct status why = { 0 };
+    if (share_text_read(span_str(answer->text), text, &why).err != E_OK ||
+        text->number != answer->number || !share_text_names(text, text->number, share)) {
         ctl_complain("the node gave a share that is not the one its text names.");
         return false;
     }
@@ -102,7 +159,7 @@ static bool is_named(struct span share, const char *text) {
 
 /* Opens the share, to see that it will be of use, and makes what proves it to the node. */
 static bool open_both(const struct ctl_key *key, const share_answer *answer,
-                      uint8_t proof[static SHA256_BYTES]) {
+                      struct share_text *text, uint8_t proof[static SHA256_BYTES]) {
     const struct span share = { answer->share.data, answer->share.len };
     const struct span challenge = { answer->challenge.data, answer->challenge.len };
     AUTO(secret_close) struct secret opened = { 0 };
@@ -111,7 +168,7 @@ static bool open_both(const struct ctl_key *key, const share_answer *answer,
     }
     uint8_t *bare = opened.ptr + AGE_KEY_BYTES; /* Behind the nonce. */
     return ctl_key_open(key, share, "the share", bare) &&
-           is_named((struct span){ bare, AGE_KEY_BYTES }, answer->text) &&
+           is_named((struct span){ bare, AGE_KEY_BYTES }, answer, text) &&
            ctl_key_answer(key, challenge, opened.ptr) &&
            sha256((struct span){ opened.ptr, opened.len }, proof).err == E_OK;
 }
@@ -139,19 +196,27 @@ static enum ctl_exit tell(const struct ctl_options *o, uint32_t number, const st
 
 static enum ctl_exit fetch(const struct ctl_options *o, struct ctl_nodes *nodes,
                            const struct ctl_key *key) {
-    const Novakms__V1__Custodian *custodian = ctl_recovery_find(nodes->at, nodes->count, key);
+    const struct ctl_node *source = ctl_recovery_newest(nodes);
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
     uint8_t proof[SHA256_BYTES];
+    struct share_text text;
     struct place place;
-    if (custodian == NULL) {
-        return CTL_PERMISSION;
+    if (source == NULL) {
+        return ctl_recovery_refuse_key(&nodes->at[0], key);
     }
-    struct ctl_node *node = fetch_from_any(nodes, custodian->recipient, &answer);
+    if (!is_current(o, nodes, source)) {
+        return CTL_UNAVAILABLE;
+    }
+    const Novakms__V1__Custodian *custodian = ctl_recovery_find(source, key);
+    if (custodian == NULL) {
+        return ctl_recovery_refuse_key(source, key);
+    }
+    struct ctl_node *node = fetch_from_any(nodes, source, custodian->recipient, &answer);
     if (node == NULL) {
         return ctl_answer_report(&answer);
     }
     const share_answer *share = (const share_answer *)answer.message;
-    if (!open_both(key, share, proof) || !save(o, share, &place)) {
+    if (!open_both(key, share, &text, proof) || !save(o, share, &text, &place)) {
         return CTL_OTHER;
     }
     enum ctl_exit code = confirm(nodes, node, custodian->recipient, proof);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include "key.h"
 #include "output.h"
 #include "recovery.h"
+#include "share_file.h"
 #include "witness.h"
 
 typedef Novakms__V1__GetRecoveryResponse recovery_state;
@@ -19,37 +21,51 @@ typedef Novakms__V1__GetRecoveryResponse recovery_state;
 /* A share to give, and what proves whose it is. */
 struct share {
     struct secret bytes; /* AGE_KEY_BYTES of the share, and as many of the nonce. */
-    struct secret text_room;
-    const char *text; /* "" when it is lost. */
+    struct ctl_share_file *file;
 };
 
 static void share_close(struct share *share) {
     secret_close(&share->bytes);
-    secret_close(&share->text_room);
+    free(share->file);
+    share->file = NULL;
+}
+
+static bool has_text(const struct share *share) {
+    return share->file->fields.count != 0;
 }
 
 /* ---- The share ---- */
 
-/* What lies beside share-N.age. Without it all works, but nobody can say whose share is wrong. */
-static enum ctl_exit read_text(struct share *share, const char *path) {
-    char beside[PATH_MAX];
-    struct span text = SPAN_EMPTY;
-    size_t len = strlen(path);
+/* Reads --text, or the file beside share-N.age. A share on standard input has no such file. */
+static enum ctl_exit read_text(struct share *share, const struct ctl_options *o, const char *path) {
+    char beside[PATH_MAX + sizeof(TEXT_END)];
+    struct status why = { 0 };
+    size_t len = strnlen(path, PATH_MAX);
     size_t end = strlen(SHARE_END);
-    share->text = "";
-    if (len <= end || len >= PATH_MAX || strcmp(path + len - end, SHARE_END) != 0) {
-        return CTL_DONE;
+    len -= len > end && strcmp(path + len - end, SHARE_END) == 0 ? end : 0;
+    memcpy(beside, path, len);
+    memcpy(beside + len, TEXT_END, sizeof(TEXT_END));
+    const char *name = o->text != NULL ? o->text : beside;
+    bool is_input = strcmp(path, "-") == 0;
+    if (o->text == NULL && (is_input || access(beside, F_OK) != 0)) {
+        if (is_input || o->without_text) {
+            return CTL_DONE;
+        }
+        ctl_complain("%s is missing. It names the cluster that the share belongs to: put it beside "
+                     "the share, or give --text FILE. Only if it is lost, use --without-text.",
+                     beside);
+        return CTL_USAGE;
     }
-    (void)snprintf(beside, sizeof(beside), "%.*s" TEXT_END, (int)(len - end), path);
-    if (access(beside, F_OK) != 0) {
-        return CTL_DONE;
+    if (!ctl_share_file_read(name, share->file, &why)) {
+        ctl_complain("%s cannot be read: %s.", name, why.text);
+        return CTL_OTHER;
     }
-    enum ctl_exit code = ctl_read_secret(beside, &share->text_room, &text);
-    if (code == CTL_DONE) {
-        share->text_room.ptr[text.len] = '\0'; /* There is room: a file that fills it is refused. */
-        share->text = (const char *)share->text_room.ptr;
+    if (!share_text_names(&share->file->fields, share->file->fields.number,
+                          (struct span){ share->bytes.ptr, AGE_KEY_BYTES })) {
+        ctl_complain("%s is the text of another share, or one of the two is damaged.", name);
+        return CTL_OTHER;
     }
-    return code;
+    return CTL_DONE;
 }
 
 /* A file of fetch, or "-": the bare bytes of a share that was opened elsewhere. */
@@ -64,14 +80,76 @@ static enum ctl_exit read_share(struct share *share, const char *path, const str
         return code;
     }
     if (strcmp(path, "-") != 0) {
-        return ctl_key_open(key, file, path, share->bytes.ptr) ? read_text(share, path) : CTL_OTHER;
+        return ctl_key_open(key, file, path, share->bytes.ptr) ? CTL_DONE : CTL_OTHER;
     }
-    share->text = "";
     if (file.len != AGE_KEY_BYTES) {
         ctl_complain("standard input must be the bare share, %d bytes.", AGE_KEY_BYTES);
         return CTL_USAGE;
     }
     memcpy(share->bytes.ptr, file.ptr, AGE_KEY_BYTES);
+    return CTL_DONE;
+}
+
+static enum ctl_exit read_files(struct share *share, const struct ctl_options *o,
+                                const struct ctl_key *key) {
+    char buf[PATH_MAX];
+    const char *path = ctl_path(o->operands[0], buf);
+    share->file = calloc(1, sizeof(*share->file));
+    if (share->file == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    enum ctl_exit code = read_share(share, path, key);
+    return code == CTL_DONE ? read_text(share, o, path) : code;
+}
+
+/* ---- The cluster that it belongs to ---- */
+
+/* The options, with the cluster's identity taken from the share's text. Does not move. */
+struct destination {
+    struct ctl_options options;
+    char registry[WALLET_TEXT_BYTES];
+};
+
+static enum ctl_exit refuse_option(const char *option, const char *field) {
+    ctl_complain("--%s, or its environment variable, differs from \"%s\" in the share's text. A "
+                 "share goes only to its own cluster: leave the option out. Nothing was given.",
+                 option, field);
+    return CTL_PERMISSION;
+}
+
+/* Options may repeat what the text says, and supply what it lacks; *text is completed from them. */
+static enum ctl_exit find_destination(const struct ctl_options *o, struct share_text *text,
+                                      struct destination *out) {
+    const struct cli_where *where = &o->where;
+    struct wallet registry = { 0 };
+    bool has_registry = where->registry != NULL &&
+                        text_read_wallet(text_setting(where->registry), &registry).err == E_OK;
+    if (text->count != 0 && where->chain_id != 0 && where->chain_id != text->chain_id) {
+        return refuse_option("chain-id", "chain");
+    }
+    if (text->kms_app_id == 0) {
+        if (!has_registry || where->kms_app_id == 0) {
+            ctl_complain(
+                "%s does not name the cluster's app, so recovery give needs --registry "
+                "0x..., the address of NovaAppRegistry, and --kms-app-id N. Take them from "
+                "your own records, not from a caller.",
+                text->count != 0 ? "this share's text" : "a share without its text");
+            return CTL_USAGE;
+        }
+        text->app_registry = registry;
+        text->kms_app_id = where->kms_app_id;
+    }
+    if (where->registry != NULL && !wallet_equal(&registry, &text->app_registry)) {
+        return refuse_option("registry", "NovaAppRegistry");
+    }
+    if (where->kms_app_id != 0 && where->kms_app_id != text->kms_app_id) {
+        return refuse_option("kms-app-id", "app-id");
+    }
+    out->options = *o;
+    out->options.where.registry = wallet_format(&text->app_registry, out->registry);
+    out->options.where.kms_app_id = text->kms_app_id;
+    out->options.where.chain_id = text->count != 0 ? text->chain_id : where->chain_id;
     return CTL_DONE;
 }
 
@@ -118,43 +196,79 @@ static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
     return collector;
 }
 
+/* A share, and the node that is to get it. Everything is borrowed. */
+struct gift {
+    const struct ctl_options *options;
+    struct share *share;
+    struct ctl_node *node;
+    const Novakms__V1__Custodian *custodian; /* NULL: not on the node's list. */
+    struct ctl_testimony testimony;
+};
+
+/* The node must wait for the secret of this share. */
+static bool check_node(const struct gift *gift) {
+    const struct share_text *text = &gift->share->file->fields;
+    const recovery_state *state = ctl_node_recovery(gift->node);
+    if (has_text(gift->share) &&
+        (!span_equal(span_of(state->kms_registry), wallet_span(&text->kms_registry)) ||
+         !span_equal(span_of(state->master_secret_hash),
+                     (struct span){ text->secret_hash, sizeof(text->secret_hash) }))) {
+        ctl_complain("%s waits for another secret, or has another KMSRegistry, than the share's "
+                     "text names. Nothing was given.",
+                     gift->node->server);
+        return false;
+    }
+    return true;
+}
+
 /* ---- Asking the custodian ---- */
 
-/* What he must see before he says yes. */
-static void describe(FILE *out, const struct ctl_options *o, const struct ctl_node *node,
-                     const struct ctl_testimony *testimony,
-                     const Novakms__V1__Custodian *custodian) {
+static void describe_share(FILE *out, const struct gift *gift) {
+    const recovery_state *state = ctl_node_recovery(gift->node);
+    const struct share_text *text = &gift->share->file->fields;
+    if (has_text(gift->share)) {
+        (void)fprintf(out, "share    %" PRIu32 " of %" PRIu32 ", ", text->number, text->count);
+    } else {
+        (void)fprintf(out, "share    %" PRIu32 " of %zu, ", gift->custodian->number,
+                      state->n_custodians);
+    }
+    ctl_print_text(out, gift->custodian != NULL ? gift->custodian->name
+                                                : "of a previous list of custodians");
+    (void)fprintf(out, "; %" PRIu32 " are needed\n",
+                  has_text(gift->share) ? text->needed : state->needed);
+}
+
+/* Prints what the custodian must see before agreeing. */
+static void describe(FILE *out, const struct gift *gift) {
     char wallet[WALLET_TEXT_BYTES];
     char measurement[HEX_TEXT_BYTES(CHAIN_MEASUREMENT_BYTES)];
     char hash[HEX_TEXT_BYTES(NOVAKMS_HASH_BYTES)] = "";
-    const recovery_state *state = ctl_node_recovery(node);
-    hex_encode((struct span){ testimony->measurement, CHAIN_MEASUREMENT_BYTES }, measurement);
+    const struct cli_where *where = &gift->options->where;
+    const recovery_state *state = ctl_node_recovery(gift->node);
+    hex_encode((struct span){ gift->testimony.measurement, CHAIN_MEASUREMENT_BYTES }, measurement);
     if (state->master_secret_hash.len == NOVAKMS_HASH_BYTES) {
         hex_encode(span_of(state->master_secret_hash), hash);
     }
     (void)fprintf(
-        out, "cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\nsecret   0x%s\n",
-        o->where.chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : o->where.chain_id, o->where.kms_app_id,
-        o->where.registry, hash);
+        out, "cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\nsecret   0x%s%s\n",
+        where->chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : where->chain_id, where->kms_app_id,
+        where->registry, hash, has_text(gift->share) ? "" : " (unchecked)");
     (void)fprintf(out, "node     ");
-    ctl_print_text(out, node->server);
+    ctl_print_text(out, gift->node->server);
     (void)fprintf(out, ", wallet %s\ncode     version %" PRIu64 ", measurement 0x%s\n",
-                  wallet_format(&node->wallet, wallet), testimony->version_id, measurement);
-    (void)fprintf(out, "share    %" PRIu32 " of %zu, ", custodian->number, state->n_custodians);
-    ctl_print_text(out, custodian->name);
-    (void)fprintf(out, "; %" PRIu32 " are needed\n", state->needed);
+                  wallet_format(&gift->node->wallet, wallet), gift->testimony.version_id,
+                  measurement);
+    describe_share(out, gift);
 }
 
-static enum ctl_exit ask_terminal(const struct ctl_options *o, const struct ctl_node *node,
-                                  const struct ctl_testimony *testimony,
-                                  const Novakms__V1__Custodian *custodian) {
+static enum ctl_exit ask_terminal(const struct gift *gift) {
     char answer[16] = "";
     FILE *terminal = fopen("/dev/tty", "r+e"); /* Standard input may have the share. */
     if (terminal == NULL) {
         ctl_complain("there is no terminal to ask on: --yes gives the share without asking.");
         return CTL_USAGE;
     }
-    describe(terminal, o, node, testimony, custodian);
+    describe(terminal, gift);
     (void)fprintf(terminal, "Give this node the share? Type yes: ");
     (void)fflush(terminal);
     bool is_yes =
@@ -198,82 +312,84 @@ static enum ctl_exit tell(const struct ctl_options *o, uint32_t given, uint32_t 
     return CTL_DONE;
 }
 
-static enum ctl_exit give(const struct ctl_options *o, struct ctl_nodes *nodes,
-                          struct ctl_node *node, const Novakms__V1__Custodian *custodian,
-                          const struct share *share) {
+static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     Novakms__V1__GiveShareRequest request = NOVAKMS__V1__GIVE_SHARE_REQUEST__INIT;
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
-    request.number = custodian->number;
-    request.share = (ProtobufCBinaryData){ AGE_KEY_BYTES, share->bytes.ptr };
-    request.nonce = (ProtobufCBinaryData){ AGE_KEY_BYTES, share->bytes.ptr + AGE_KEY_BYTES };
-    request.text = (char *)(uintptr_t)share->text;
-    ctl_node_call(nodes, node, "GiveShare", &request.base, &answer);
+    uint8_t *bytes = gift->share->bytes.ptr;
+    if (gift->custodian != NULL) {
+        request.number = gift->custodian->number;
+        request.nonce = (ProtobufCBinaryData){ AGE_KEY_BYTES, bytes + AGE_KEY_BYTES };
+    }
+    request.share = (ProtobufCBinaryData){ AGE_KEY_BYTES, bytes };
+    request.text = gift->share->file->text;
+    request.share_number = gift->share->file->fields.number;
+    ctl_node_call(nodes, gift->node, "GiveShare", &request.base, &answer);
     if (answer.message == NULL) {
         return ctl_answer_report(&answer);
     }
     const Novakms__V1__GiveShareResponse *given =
         (const Novakms__V1__GiveShareResponse *)answer.message;
-    return tell(o, given->given, given->needed, given->is_recovered != 0);
+    return tell(gift->options, given->given, given->needed, given->is_recovered != 0);
 }
 
 /* With the members known, all that is left to be sure of. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
                                      const struct ctl_key *key, struct share *share) {
-    struct ctl_testimony testimony;
     for (size_t i = 0; i < nodes->count; i++) {
         if (has_secret(&nodes->at[i])) {
             return tell(o, 0, ctl_node_recovery(&nodes->at[i])->needed, true);
         }
     }
-    struct ctl_node *node = find_collector(nodes);
-    const Novakms__V1__Custodian *custodian = node == NULL ? NULL : ctl_recovery_find(node, 1, key);
-    if (custodian == NULL) {
-        return node == NULL ? CTL_UNAVAILABLE : CTL_PERMISSION;
+    struct gift gift = { .options = o, .share = share, .node = find_collector(nodes) };
+    if (gift.node == NULL) {
+        return CTL_UNAVAILABLE;
     }
-    enum ctl_exit code = ctl_witnesses_ask(witnesses, &node->wallet, &testimony);
+    gift.custodian = ctl_recovery_find(gift.node, key);
+    if (gift.custodian == NULL && !has_text(share)) {
+        return ctl_recovery_refuse_key(gift.node, key);
+    }
+    if (!check_node(&gift)) {
+        return CTL_PERMISSION;
+    }
+    enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift.node->wallet, &gift.testimony);
     if (code == CTL_DONE && !o->yes) {
-        code = ask_terminal(o, node, &testimony, custodian);
+        code = ask_terminal(&gift);
     } else if (code == CTL_DONE && !o->json) {
-        describe(stdout, o, node, &testimony, custodian);
+        describe(stdout, &gift);
     }
-    if (code == CTL_DONE) {
-        code = answer_challenge(nodes, node, key, custodian->recipient,
+    if (code == CTL_DONE && gift.custodian != NULL) {
+        code = answer_challenge(nodes, gift.node, key, gift.custodian->recipient,
                                 share->bytes.ptr + AGE_KEY_BYTES);
     }
-    return code == CTL_DONE ? give(o, nodes, node, custodian, share) : code;
+    return code == CTL_DONE ? give(nodes, &gift) : code;
 }
 
-static bool check_options(const struct ctl_options *o) {
-    struct wallet registry;
-    if (o->chain_rpc[1] == NULL || strcmp(o->chain_rpc[0], o->chain_rpc[1]) == 0) {
-        ctl_complain(
-            "recovery give needs two servers of the chain that do not know each other, as both "
-            "must agree: --chain-rpc URL --chain-rpc URL.");
-        return false;
+static enum ctl_exit check_cluster(const struct ctl_options *o, const struct share *share) {
+    if (has_text(share)) {
+        return ctl_witnesses_check_cluster(o, &share->file->fields);
     }
-    if (o->where.registry == NULL ||
-        text_read_wallet(text_setting(o->where.registry), &registry).err != E_OK ||
-        o->where.kms_app_id == 0) {
-        ctl_complain("recovery give needs --registry 0x..., the address of NovaAppRegistry, and "
-                     "--kms-app-id N.");
-        return false;
-    }
-    return true;
+    (void)fprintf(
+        stderr, "novakmsctl: warning: without the share's text, nothing proves that --registry and "
+                "--kms-app-id name your cluster. Whoever controls that app gets the share.\n");
+    return CTL_DONE;
 }
 
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes) {
     AUTO(ctl_key_close) struct ctl_key key = { 0 };
     AUTO(share_close) struct share share = { 0 };
     AUTO(ctl_witnesses_close) struct ctl_witnesses witnesses = { 0 };
-    char path[PATH_MAX];
-    if (!check_options(o)) {
+    struct destination destination = { 0 };
+    const struct ctl_options *to = &destination.options;
+    if (!ctl_witnesses_are_distinct(o)) {
         return CTL_USAGE;
     }
     enum ctl_exit code = ctl_key_init(&key, o);
-    code = code == CTL_DONE ? read_share(&share, ctl_path(o->operands[0], path), &key) : code;
-    code = code == CTL_DONE ? ctl_witnesses_init(&witnesses, o) : code;
-    code = code == CTL_DONE ? ctl_nodes_open_members(nodes, o, witnesses.members) : code;
-    code = code == CTL_DONE ? ctl_recovery_ask(o, nodes) : code;
-    return code == CTL_DONE ? choose_and_give(o, nodes, &witnesses, &key, &share) : code;
+    code = code == CTL_DONE ? read_files(&share, o, &key) : code;
+    code = code == CTL_DONE ? find_destination(o, &share.file->fields, &destination) : code;
+    code = code == CTL_DONE ? check_cluster(to, &share) : code;
+    code = code == CTL_DONE ? ctl_witnesses_init(&witnesses, to) : code;
+    code = code == CTL_DONE ? ctl_nodes_open_members(nodes, to, witnesses.members) : code;
+    code = code == CTL_DONE ? ctl_recovery_ask(to, nodes) : code;
+    return code == CTL_DONE ? choose_and_give(to, nodes, &witnesses, &key, &share) : code;
 }

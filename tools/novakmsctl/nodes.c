@@ -110,6 +110,16 @@ struct wallet ctl_node_wallet(const struct ctl_node *node) {
     return wallet;
 }
 
+uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *node) {
+    const struct wallet wallet = ctl_node_wallet(node);
+    for (size_t i = 0; nodes->members != NULL && i < nodes->members->count; i++) {
+        if (wallet_equal(&nodes->members->at[i].wallet, &wallet)) {
+            return nodes->members->at[i].version_id;
+        }
+    }
+    return 0;
+}
+
 bool ctl_node_is_collector(const struct ctl_node *node) {
     const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(node);
     const struct wallet wallet = ctl_node_wallet(node);
@@ -274,7 +284,8 @@ enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *
     } else if (code == CTL_DONE) {
         code = ctl_nodes_open_members(nodes, o, members);
     }
-    free(members);
+    free(nodes->members);
+    nodes->members = members;
     return code;
 }
 
@@ -298,5 +309,6 @@ void ctl_nodes_close(struct ctl_nodes *nodes) {
         (void)uv_loop_close(&nodes->loop);
     }
     free(nodes->at);
+    free(nodes->members);
     *nodes = (struct ctl_nodes){ 0 };
 }

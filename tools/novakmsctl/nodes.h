@@ -38,6 +38,7 @@ struct ctl_nodes {
     bool has_loop;
     struct ctl_node *at;
     size_t count;
+    struct registry_members *members; /* As ctl_nodes_open read them; NULL without a registry. */
 };
 
 /* Reads who the members are, from the registry that the options name, but through rpc_url if that is not
@@ -63,6 +64,8 @@ const Novakms__V1__GetStatusResponse *ctl_node_status(const struct ctl_node *nod
 const Novakms__V1__GetRecoveryResponse *ctl_node_recovery(const struct ctl_node *node);
 /* Its wallet, zero when it is not known; of one of several by its own word. */
 struct wallet ctl_node_wallet(const struct ctl_node *node);
+/* Returns the id of its version in nodes->members; 0 if that is not known. */
+uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *node);
 /* Whether it waits for shares, and takes itself for the one that they are given to. */
 bool ctl_node_is_collector(const struct ctl_node *node);
 

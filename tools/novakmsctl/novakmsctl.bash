@@ -14,7 +14,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --only-new | --proven-absence | --or-same | --consistent | --yes | --help | --version | --) ;;
+        --json | --only-new | --proven-absence | --or-same | --consistent | --without-text | --yes | --help | --version | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         recovery) first="recovery " ;; # And its second word.

@@ -66,7 +66,8 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
                               "Show who can bring a lost master secret back, and what is "
                               "awaited." },
     [CTL_RECOVERY_FETCH] = { RECOVERY " fetch", "", 0, 0,
-                             "Fetch a custodian's share of the master secret, sealed to his key." },
+                             "Fetch a custodian's share of the master secret, encrypted to their "
+                             "key." },
     [CTL_RECOVERY_GIVE] = { RECOVERY " give", "SHARE", 1, 1,
                             "Give a share back to a cluster that has lost the master secret." },
     [CTL_RECOVERY_RESUME] = { RECOVERY " resume", "", 0, 0,
@@ -157,7 +158,8 @@ static bool parse_durability(const char *text, void *field) {
 
 static const struct cli_option options[] = {
     CLI_WHERE_OPTIONS(ASKING, GIVING),
-    CLI_IDENTITY_OPTION(REMOTE | OWNED, "The caller's key file; of a custodian his age identity."),
+    CLI_IDENTITY_OPTION(REMOTE | OWNED,
+                        "The caller's key file; for a custodian, the age identity."),
     { "format", "hex|base64|raw", NULL, BIT(DERIVE) | BIT(PUT) | BIT(GET) | BIT(BATCH),
       parse_format, FIELD(format), "hex, base64 or raw",
       "How keys and values are written, and VALUE is read. Default hex for derive, else raw." },
@@ -211,7 +213,11 @@ static const struct cli_option options[] = {
       "Which custodian it is, where the file of --identity does not say so." },
     { "chain-rpc", "URL", NULL, BIT(RECOVERY_GIVE), parse_chain_rpc, FIELD(chain_rpc),
       "a URL, and be given twice",
-      "A JSON-RPC server of the chain. Two that do not know each other, because both must agree." },
+      "A JSON-RPC server of the chain. Give two independent hosts; both must agree." },
+    { "text", "FILE", NULL, BIT(RECOVERY_GIVE), cli_parse_text, FIELD(text), "a file",
+      "The share's text, which names its cluster. Default: share-N.txt beside SHARE." },
+    { "without-text", NULL, NULL, BIT(RECOVERY_GIVE), parse_flag, FIELD(without_text), "",
+      "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "yes", NULL, NULL, BIT(RESTORE) | BIT(RECOVERY_GIVE), parse_flag, FIELD(yes), "",
       "Do it without asking." },
     { "signature", "0x...", NULL, BIT(RESTORE) | BIT(RECOVERY_RESUME), cli_parse_text,

@@ -90,6 +90,8 @@ struct ctl_options {
     bool unproven;
     const char *chain_rpc[CTL_CHAIN_RPC_COUNT];
     const char *recipient;
+    const char *text;
+    bool without_text;
     const char *signature;
     bool yes;
 };

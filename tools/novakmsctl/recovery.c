@@ -46,19 +46,20 @@ enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *no
     return ctl_answer_report(worst_of(nodes));
 }
 
-const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *nodes, size_t count,
+const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
                                                 const struct ctl_key *key) {
-    size_t custodian_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        const recovery_state *state = ctl_node_recovery(&nodes[i]);
-        for (size_t j = 0; state != NULL && j < state->n_custodians; j++) {
-            if (ctl_key_is(key, state->custodians[j]->recipient)) {
-                return state->custodians[j];
-            }
-            custodian_count++;
+    const recovery_state *state = ctl_node_recovery(node);
+    for (size_t i = 0; state != NULL && i < state->n_custodians; i++) {
+        if (ctl_key_is(key, state->custodians[i]->recipient)) {
+            return state->custodians[i];
         }
     }
-    if (custodian_count == 0) {
+    return NULL;
+}
+
+enum ctl_exit ctl_recovery_refuse_key(const struct ctl_node *node, const struct ctl_key *key) {
+    const recovery_state *state = ctl_node_recovery(node);
+    if (state == NULL || state->n_custodians == 0) {
         ctl_complain(
             "the nodes' build names no custodians: nothing brings a lost master secret back.");
     } else {
@@ -66,7 +67,29 @@ const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *nodes, si
             "the key in %s is none of the custodians': `novakmsctl recovery status` lists them.",
             key->path);
     }
-    return NULL;
+    return CTL_PERMISSION;
+}
+
+bool ctl_recovery_same_list(const struct ctl_node *a, const struct ctl_node *b) {
+    const recovery_state *first = ctl_node_recovery(a);
+    const recovery_state *second = ctl_node_recovery(b);
+    bool is_same = first->needed == second->needed && first->n_custodians == second->n_custodians;
+    for (size_t i = 0; is_same && i < first->n_custodians; i++) {
+        is_same = strcmp(first->custodians[i]->recipient, second->custodians[i]->recipient) == 0;
+    }
+    return is_same;
+}
+
+struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes) {
+    struct ctl_node *newest = NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        if (ctl_node_recovery(node) != NULL &&
+            (newest == NULL || ctl_node_version(nodes, node) > ctl_node_version(nodes, newest))) {
+            newest = node;
+        }
+    }
+    return newest;
 }
 
 /* ---- status ---- */
@@ -138,19 +161,20 @@ static void print_node(const struct ctl_node *node) {
     const struct wallet wallet = ctl_node_wallet(node);
     const node_status *status = ctl_node_status(node);
     ctl_print_text(stdout, node->server);
-    printf("  %s\n    %s", wallet_is_zero(&wallet) ? "" : wallet_format(&wallet, text),
-           status == NULL    ? "does not answer: "
-           : status->serving ? "serves"
-                             : "");
+    printf("  %s", wallet_is_zero(&wallet) ? "" : wallet_format(&wallet, text));
+    if (node->instance_id != 0) {
+        printf("  instance %" PRIu64, node->instance_id);
+    }
+    printf("\n    %s", status == NULL ? "does not answer: " : status->serving ? "serves" : "");
     ctl_print_text(stdout, reason_of(node));
     printf("%s\n", ctl_node_is_collector(node) ? " (shares are given to this one)" : "");
 }
 
 static const char *custodian_text(const recovery_state *state, const Novakms__V1__Custodian *c) {
     if (!state->is_waiting) {
-        return c->has_fetched ? "has his share" : "has not fetched";
+        return c->has_fetched ? "has fetched" : "has not fetched";
     }
-    return c->was_wrong ? "gave a wrong one" : c->has_given ? "has given" : "is awaited";
+    return c->was_wrong ? "does not match" : c->has_given ? "has given" : "is awaited";
 }
 
 static void print_custodians(const recovery_state *state) {
@@ -174,37 +198,48 @@ static void print_custodians(const recovery_state *state) {
     }
 }
 
-/* The collector's word about who has given counts, and otherwise any node's. */
-static const recovery_state *choose_state(const struct ctl_nodes *nodes) {
-    const recovery_state *chosen = NULL;
+/* The collector knows who has given a share. Otherwise the newest list counts. */
+static const struct ctl_node *choose_node(const struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
-        const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
-        if (state != NULL && (chosen == NULL || ctl_node_is_collector(&nodes->at[i]))) {
-            chosen = state;
+        if (ctl_node_is_collector(&nodes->at[i])) {
+            return &nodes->at[i];
         }
     }
-    return chosen;
+    return ctl_recovery_newest(nodes);
+}
+
+static void print_summary(const struct ctl_nodes *nodes) {
+    const struct ctl_node *chosen = choose_node(nodes);
+    if (chosen == NULL) {
+        printf("these nodes know of no recovery: they are of a version before it\n");
+        return;
+    }
+    print_custodians(ctl_node_recovery(chosen));
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (ctl_node_recovery(node) != NULL && !ctl_recovery_same_list(node, chosen)) {
+            ctl_print_text(stdout, node->server);
+            printf(" has another list of custodians\n");
+        }
+    }
 }
 
 enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes *nodes) {
     enum ctl_exit code = ctl_recovery_ask(o, nodes);
-    if (code != CTL_DONE) {
-        return code;
-    }
     if (o->json) {
-        return print_json(nodes);
+        return code == CTL_DONE ? print_json(nodes) : code;
     }
+    /* Also if no node responds: that list is the first thing to see in a disaster. */
     for (size_t i = 0; i < nodes->count; i++) {
         print_node(&nodes->at[i]);
     }
-    const recovery_state *state = choose_state(nodes);
-    printf("\n");
-    if (state == NULL) {
-        printf("these nodes know of no recovery: they are of a version before it\n");
-    } else {
-        print_custodians(state);
+    if (code == CTL_DONE) {
+        printf("\n");
+        print_summary(nodes);
+    } else if (nodes->count > 0) {
+        printf("\nno node responds; if all have stopped, follow docs/recovery.md\n");
     }
-    return CTL_DONE;
+    return code;
 }
 
 /* ---- resume ---- */

@@ -12,7 +12,14 @@ enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes 
 
 /* Opens the nodes that the options name, unless they are open, and asks them. An error when none answers. */
 enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *nodes);
-/* The custodian whose key it is, as one of these nodes names him; NULL after a complaint. */
 struct ctl_key;
-const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *nodes, size_t count,
+/* Returns the custodian on the node's list who has this key, borrowed from the node; NULL if there is none. */
+const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
                                                 const struct ctl_key *key);
+/* Prints why ctl_recovery_find found nobody, and returns the exit code. */
+enum ctl_exit ctl_recovery_refuse_key(const struct ctl_node *node, const struct ctl_key *key);
+/* Returns true if both nodes have the same threshold and the same recipients in the same order, and so hand
+ * out the same shares. Both must have responded. */
+bool ctl_recovery_same_list(const struct ctl_node *a, const struct ctl_node *b);
+/* Returns a node of the newest version among those that responded; NULL if none did. */
+struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes);

@@ -8,11 +8,94 @@
 
 #include "auth/rules.h"
 #include "base/clock.h"
+#include "base/text.h"
 #include "nodes.h"
 #include "output.h"
+#include "registry/url.h"
 
 /* The chain has a block each two seconds, which one server may have before the other. */
 #define AGAIN_S 1u
+
+/* ---- The servers ---- */
+
+static bool read_host(const char *option, char host[static REGISTRY_URL_BYTES]) {
+    const struct span text = text_setting(option);
+    char *url = strndup((const char *)text.ptr, text.len);
+    bool ok = url != NULL && registry_url_host(url, host).err == E_OK;
+    free(url);
+    return ok;
+}
+
+bool ctl_witnesses_are_distinct(const struct ctl_options *o) {
+    char hosts[CTL_CHAIN_RPC_COUNT][REGISTRY_URL_BYTES];
+    if (o->chain_rpc[1] == NULL) {
+        ctl_complain(
+            "recovery give needs two independent servers of the chain, as both must agree: "
+            "--chain-rpc URL --chain-rpc URL.");
+        return false;
+    }
+    if (!read_host(o->chain_rpc[0], hosts[0]) || !read_host(o->chain_rpc[1], hosts[1])) {
+        ctl_complain("--chain-rpc must be an http or https URL.");
+        return false;
+    }
+    if (strcmp(hosts[0], hosts[1]) == 0) {
+        ctl_complain("both --chain-rpc URLs have the host %s. Use two different hosts, run by "
+                     "different providers.",
+                     hosts[0]);
+        return false;
+    }
+    return true;
+}
+
+/* ---- The cluster ---- */
+
+static RC check_cluster(const char *url, const struct share_text *text, struct status *why) {
+    const struct registry_chain_cfg cfg = { .rpc_url = url,
+                                            .chain_id = text->chain_id,
+                                            .nova_app_registry = text->app_registry,
+                                            .kms_registry = text->kms_registry,
+                                            .kms_app_id = text->kms_app_id,
+                                            .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT };
+    AUTO(chain_close) struct chain *chain = NULL;
+    struct chain_cluster cluster;
+    char wallet[WALLET_TEXT_BYTES];
+    TRY(chain_init(&chain, &cfg, why));
+    TRY(chain_read_cluster(chain, &cluster, why));
+    if (!cluster.is_same_app) {
+        return FAIL(why, DENIED, "it does not belong to app %" PRIu64, text->kms_app_id);
+    }
+    if (!wallet_equal(&cluster.app_registry, &text->app_registry)) {
+        return FAIL(why, DENIED,
+                    "it names another NovaAppRegistry, %s. Its owner can change that address, so "
+                    "do not rely on it",
+                    wallet_format(&cluster.app_registry, wallet));
+    }
+    if (!span_equal((struct span){ cluster.secret_hash, CHAIN_HASH_BYTES },
+                    (struct span){ text->secret_hash, sizeof(text->secret_hash) })) {
+        return FAIL(why, DENIED, "its masterSecretHash is not the hash of this share's secret");
+    }
+    return OK;
+}
+
+enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
+                                          const struct share_text *text) {
+    for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
+        struct status why = { 0 };
+        char wallet[WALLET_TEXT_BYTES];
+        struct rc rc = check_cluster(o->chain_rpc[i], text, &why);
+        if (rc.err != E_OK) {
+            status_complete(&why, rc);
+            ctl_complain("the share's KMSRegistry %s, read through the %s --chain-rpc: %s. Nothing "
+                         "was given.",
+                         wallet_format(&text->kms_registry, wallet), i == 0 ? "first" : "second",
+                         why.text);
+            return rc.err == E_DENIED ? CTL_PERMISSION : CTL_UNAVAILABLE;
+        }
+    }
+    return CTL_DONE;
+}
+
+/* ---- The members ---- */
 
 static bool are_equal(const struct auth_instance *a, const struct auth_instance *b) {
     return a->id == b->id && a->version_id == b->version_id &&
@@ -98,13 +181,9 @@ static RC ask_one(struct registry *registry, const struct wallet *wallet, struct
                   struct status *why) {
     struct auth_facts facts;
     TRY(registry_lookup(registry, wallet, &facts, why));
-    enum auth_verdict verdict = auth_judge(&facts, AUTH_PEER, registry->kms_app_id);
+    enum auth_verdict verdict = auth_judge_secret(&facts, registry->kms_app_id);
     if (verdict != AUTH_VERDICT_PERMITTED) {
         return FAIL(why, DENIED, "%s", auth_verdict_text(verdict));
-    }
-    if (facts.version_status != AUTH_VERSION_ENROLLED) {
-        return FAIL(why, DENIED, "version %" PRIu64 " is not ENROLLED any more",
-                    facts.instance.version_id);
     }
     out->version_id = facts.instance.version_id;
     return registry_chain_measurement(registry, out->version_id, out->measurement, why);

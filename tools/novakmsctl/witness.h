@@ -5,6 +5,7 @@
 
 #include "client/members.h"
 #include "options.h"
+#include "recovery/share_text.h"
 #include "registry/chain.h"
 
 /* Zero is closed. Does not move. */
@@ -12,6 +13,13 @@ struct ctl_witnesses {
     struct client_members at[CTL_CHAIN_RPC_COUNT];
     struct registry_members *members; /* Those that all list. */
 };
+
+/* Returns true if --chain-rpc names two different hosts; otherwise prints why not. */
+bool ctl_witnesses_are_distinct(const struct ctl_options *o);
+/* Checks with both servers that the KMSRegistry in a share's text has the app id, the NovaAppRegistry and
+ * the hash of the secret that are in *text, all of which must be set. Returns the exit code. */
+enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
+                                          const struct share_text *text);
 
 /* Reads the members, several times while one server is ahead of the other. Each function gives its exit code
  * after a complaint. */

@@ -10,18 +10,18 @@ import concurrent.futures
 import contextlib
 import functools
 import itertools
+import pathlib
 import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from devnet_base import Failure, run, say, until
-from devnet_chain import ADMIN_KEY
+from devnet_base import Failure, say, until
+from devnet_custody import (COUNT, GIVERS, NEEDED, key_file, make_custodians, other_host, owner_key,
+                            share_file)
 from devnet_demo import STEP_S, Client, Refused, note, value_of
 from devnet_lib import Devnet
 
-NEEDED, COUNT = 3, 5
-GIVERS = (1, 3, 5)  # Any three will do.
 CALLS = 10          # Derivations, and as many writes, before the disaster.
 SERVED_S = 60       # Keys must be served so soon after the third share.
 
@@ -54,15 +54,11 @@ class Steps:
 
 
 class Custodian:
-    """A person with a key of age, made for this drill, and a directory for his share."""
+    """A person with a key of age, and a directory for the share."""
 
     def __init__(self, net: Devnet, number: int) -> None:
-        self.net, self.number = net, number
-        self.name = "Custodian %d" % number
-        self.key = net.dir / ("custodian-%d.key" % number)
-        self.share = net.dir / ("custodian-%d" % number) / ("share-%d.age" % number)
-        run("age-keygen", "-o", str(self.key))
-        self.recipient = run("age-keygen", "-y", str(self.key))
+        self.net, self.name = net, "Custodian %d" % number
+        self.key, self.share = key_file(net.dir, number), share_file(net.dir, number)
 
     def fetch(self) -> None:
         Client(self.net, self.key).call("recovery", "fetch", "--out", str(self.share.parent))
@@ -71,15 +67,7 @@ class Custodian:
         """The chain's own server and somebody's light client must agree."""
         return Client(self.net, self.key).call(
             "recovery", "give", str(self.share), "--yes", "--chain-rpc", self.net.state["rpc_url"],
-            "--chain-rpc", self.net.nodes[-1]["helios_url"])
-
-
-def make_custodians(net: Devnet) -> list[Custodian]:
-    """Their list goes into the nodes' build, or here into a file that it reads."""
-    custodians = [Custodian(net, number) for number in range(1, COUNT + 1)]
-    (net.dir / "custodians.txt").write_text("needed %d\n%s" % (
-        NEEDED, "".join("%s %s\n" % (c.recipient, c.name) for c in custodians)))
-    return custodians
+            "--chain-rpc", other_host(self.net.nodes[-1]["helios_url"]))
 
 
 class Load:
@@ -124,8 +112,8 @@ class Load:
             thread.join()
 
 
-def start_cluster(net: Devnet, options: argparse.Namespace) -> None:
-    settings = [("KMS_NODE_TICK_SECONDS", "1"), ("RECOVERY_CUSTODIANS", str(net.dir / "custodians.txt")),
+def start_cluster(net: Devnet, options: argparse.Namespace, custodians: pathlib.Path) -> None:
+    settings = [("KMS_NODE_TICK_SECONDS", "1"), ("RECOVERY_CUSTODIANS", str(custodians)),
                 *(options.set or ())]
     net.up(argparse.Namespace(
         nodes=options.nodes, start=True, wires=True, together=True, set=settings, direct=False,
@@ -190,10 +178,8 @@ class Backup:
     """KMSRegistry's owner takes it, while applications go on writing, and restores it."""
 
     def __init__(self, net: Devnet, written: list[str]) -> None:
-        self.file, key = net.dir / "kms.backup", net.dir / "owner.key"
-        key.touch(0o600)
-        key.write_text(ADMIN_KEY[2:])
-        self.owner = Client(net, key)
+        self.file = net.dir / "kms.backup"
+        self.owner = Client(net, owner_key(net.dir))
         self.written_before = set(written)
         self.records: int = self.owner.call("backup", str(self.file))["records"]
         note("it has %d records" % self.records)
@@ -254,9 +240,10 @@ def check_keys(net: Devnet, keys: dict[str, str]) -> None:
 def play(net: Devnet, options: argparse.Namespace) -> None:
     steps = Steps()
     with steps.step("%d custodians make their keys" % COUNT):
-        custodians = make_custodians(net)
+        listed = make_custodians(net.dir)
+        custodians = [Custodian(net, number) for number in range(1, COUNT + 1)]
     with steps.step("a cluster of %d starts" % options.nodes):
-        start_cluster(net, options)
+        start_cluster(net, options, listed)
     load = Load(net)
     try:
         with steps.step("applications derive keys and write, while the custodians fetch their shares"):

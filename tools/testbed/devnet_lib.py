@@ -14,6 +14,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+import devnet_custody
 from devnet_base import (Failure, Process, http, is_running, last_line, program, reap, run, say,
                          started_at, stop, until)
 from devnet_chain import (ADMIN, ADMIN_KEY, APP_STATUS, CHAIN_ID, CONTRACTS, KMS_APP_ID, MULTICALL,
@@ -133,6 +134,10 @@ class Devnet:
                       "has_wires": options.nodes > 1 if options.wires is None else options.wires,
                       "call_ms": options.call_ms, "register_after_s": options.register_after,
                       "nodes": [], "past": [], "processes": []}
+        devnet_custody.write_owner_key(self.dir)
+        if getattr(options, "custodians", False) and "RECOVERY_CUSTODIANS" not in self.state["settings"]:
+            self.state["settings"]["RECOVERY_CUSTODIANS"] = str(devnet_custody.make_custodians(self.dir))
+            self.state["has_custodians"] = True
         self.start_chain()
         self.way.prepare()
         self.deploy()
@@ -207,7 +212,7 @@ class Devnet:
         sent = []
         for node in nodes:
             sent += [self.chain.send(node["wallet"], value_wei=FUNDS_WEI),
-                     self.chain.send(*self.registration(node, 1))]
+                     self.chain.send(*self.registration(node, node.get("version", 1)))]
         self.chain.confirm(sent)
 
     def registration(self, instance: dict[str, Any], version_id: int) -> tuple[Any, ...]:
@@ -223,12 +228,13 @@ class Devnet:
     # --- nodes
 
     def add_nodes(self, count: int = 1, start: bool = True,
-                  settings: dict[str, str] | None = None) -> list[Node]:
-        """So many more, registered and, unless told otherwise, started."""
+                  settings: dict[str, str] | None = None, **own: Any) -> list[Node]:
+        """So many more, registered and, unless told otherwise, started. own: their `version` on chain and
+        their `program`, if these are not the devnet's."""
         last = max((int(n["name"][5:]) for n in self.nodes), default=0)
         nodes: list[Node] = [
             {"name": "node-%d" % number, "number": number, "app_id": KMS_APP_ID,
-             "settings": settings or {}} for number in range(last + 1, last + 1 + count)]
+             "settings": settings or {}, **own} for number in range(last + 1, last + 1 + count)]
         self.way.add(nodes, start)
         return nodes
 
@@ -290,9 +296,19 @@ class Devnet:
         for node in self.nodes:
             self.await_node(node, max(end - time.monotonic(), 0))
 
-    def await_node(self, node: Node, limit_s: float) -> None:
+    def await_node(self, node: Node, limit_s: float, may_need_shares: bool = False) -> None:
+        """Waits until the node serves. With may_need_shares it is enough that it waits for custodians,
+        and that all waiting nodes name the same collector."""
+        def collector(other: Node) -> str | None:
+            page = self.page(other) or {}
+            return page.get("recovery", {}).get("collector") or None
+
         end = time.monotonic() + limit_s
         while (reason := self.unready(node)) is not None:
+            if (may_need_shares and collector(node)
+                    and len(set(map(collector, self.nodes)) - {None}) == 1):
+                say("%s is up: %s" % (node["name"], self.unready(node)))
+                return
             if not is_running(self.find_process(node["name"])) or time.monotonic() > end:
                 raise Failure("%s is not ready: %s" % (node["name"], reason))
             time.sleep(0.1)
@@ -342,6 +358,8 @@ class Devnet:
         measurement = self.state["measurements"][str(app_id)]
         self.platform("enrollVersion(uint256,string,bytes32,string)", app_id, "next", measurement,
                       "devnet")
+        app = self.chain.call(self.state["nova_app_registry"], "getApp(uint256)", app_id)[1:]
+        say("version %d is enrolled" % int(app[5], 16))
 
     def set_app_status(self, app_id: int, status: str) -> None:
         self.platform("setAppStatus(uint256,uint8)", app_id, APP_STATUS.index(status.upper()))

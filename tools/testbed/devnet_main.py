@@ -29,7 +29,7 @@ sys.dont_write_bytecode = True
 import devnet_demo  # noqa: E402
 import devnet_disaster  # noqa: E402
 import devnet_show  # noqa: E402
-from devnet_base import ROOT, Failure, Process, is_running, last_line, reap, say  # noqa: E402
+from devnet_base import ROOT, Failure, Process, is_running, last_line, program, reap, say  # noqa: E402
 from devnet_chain import APP_STATUS, KMS_APP_ID, SAMPLE_APP_ID  # noqa: E402
 from devnet_lib import Devnet  # noqa: E402
 from devnet_ways import Platform  # noqa: E402
@@ -137,6 +137,8 @@ def add_starting(parser: argparse.ArgumentParser) -> None:
                         help="publish the TLS port of the nodes, without the platform's proxy")
     parser.add_argument("--wires", action=argparse.BooleanOptionalAction,
                         help="with --direct: a cable for each node, to cut (with more than one node)")
+    parser.add_argument("--custodians", action=argparse.BooleanOptionalAction, default=True,
+                        help="make five custodians, three of whom can recover the cluster")
     add_settings(parser)
     add_ready(parser)
 
@@ -174,14 +176,15 @@ def command_start(net: Devnet, options: Options) -> None:
             net.running(node)
             net.way.end(node)
         net.start(node)
-    net.await_node(node, options.ready_seconds)
+    net.await_node(node, options.ready_seconds, may_need_shares=True)
 
 
 def command_add(net: Devnet, options: Options) -> None:
+    own = {"program": program(options.build, "nova-kms")} if options.build else {}
     with net.changing():
-        node, = net.add_nodes()
+        node, = net.add_nodes(1, True, dict(options.set or ()), version=options.version, **own)
     say("%s is at %s" % (node["name"], node["url"]))
-    net.await_node(node, options.ready_seconds)
+    net.await_node(node, options.ready_seconds, may_need_shares=True)
 
 
 def command_status(net: Devnet, options: Options) -> None:
@@ -284,8 +287,16 @@ def parse(arguments: list[str]) -> Options:
         add_ready(command)
         command.set_defaults(do=command_start, command=name)
     command = commands.add_parser("add-node", help="one more node, registered and started")
+    command.add_argument("--version", type=int, default=1, metavar="N",
+                         help="the enrolled version to register it with (1)")
+    command.add_argument("--build", metavar="DIR", help="where its nova-kms was built (as the devnet's)")
+    command.add_argument("--set", action="append", type=setting, metavar="NAME=VALUE",
+                         help="a variable of this node's image")
     add_ready(command)
     command.set_defaults(do=command_add)
+    command = commands.add_parser("wait", help="wait until all nodes serve")
+    add_ready(command)
+    command.set_defaults(do=there(lambda net, o: net.await_ready(o.ready_seconds)))
     for name, text, operands, act in FAULTS + OPERATIONS:
         command = commands.add_parser(name, help=text)
         for operand, settings in operands:

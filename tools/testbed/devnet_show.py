@@ -6,9 +6,10 @@ import shlex
 import sys
 import time
 
-from devnet_base import Failure, Process, is_running, shown, table
+from devnet_base import ROOT, Failure, Process, is_running, shown, table
 from devnet_chain import (ADMIN, APP_STATUS, INSTANCE_STATUS, KMS_APP_ID, PROGRAMS, SAMPLE_APP_ID,
                           VERSION_STATUS)
+from devnet_custody import COUNT, GIVERS, NEEDED, key_file, other_host, owner_key, share_file
 from devnet_lib import Devnet
 from devnet_ways import Node
 
@@ -54,6 +55,53 @@ def commands(net: Devnet) -> Steps:
     return steps
 
 
+def drill(net: Devnet) -> list[str]:
+    """The lines of a shell session that does what `tools/devnet disaster` does."""
+    state = net.state
+    devnet = [shown(ROOT / "tools/devnet")]
+    devnet += [] if net.dir == ROOT / "build/devnet" else ["--dir", shown(net.dir)]
+    where = ["NOVAKMS_RPC_URL=" + state["rpc_url"], "NOVAKMS_REGISTRY=" + state["nova_app_registry"],
+             "NOVAKMS_KMS_APP_ID=%d" % KMS_APP_ID]
+    app = ["--identity", shown(state["sample_app"]["key_file"])]
+    owner = ["--identity", shown(owner_key(net.dir))]
+    backup = shown(net.dir / "kms.backup")
+    servers = ["--chain-rpc", state["rpc_url"], "--chain-rpc", other_host(state["rpc_url"])]
+    compare = [["ctl", "derive", "disk", *app], ["ctl", "get", "greeting", *app]]
+
+    def custodian(number: int) -> list[str]:
+        return ["--identity", shown(key_file(net.dir, number))]
+
+    def former_name(node: Node) -> str:
+        """The instance that runs now, after another has taken its place."""
+        count = sum(past["name"].startswith(node["name"] + ".") for past in state["past"])
+        return "%s.%d" % (node["name"], count + 1)
+
+    steps: Steps = [
+        ("each custodian fetches a share",
+         [["ctl", "recovery", "fetch", *custodian(number), "--out",
+           shown(share_file(net.dir, number).parent)] for number in range(1, COUNT + 1)]),
+        ("the application writes, and the owner of KMSRegistry takes a backup",
+         [["ctl", "put", "greeting", "hello", "--durability", "quorum", *app], *compare,
+          ["ctl", "backup", backup, *owner]]),
+        ("all nodes die, and new ones start",
+         [[*devnet, verb, str(node["number"])] for verb in ("kill", "start") for node in net.nodes]
+         + [["ctl", "recovery", "status"]]),
+        ("any %d custodians give their shares; each is asked to type yes" % NEEDED,
+         [["ctl", "recovery", "give", shown(share_file(net.dir, number)), *custodian(number), *servers]
+          for number in GIVERS] + [[*devnet, "wait"]]),
+        ("the owner restores the backup; the key and the value are as before",
+         [["ctl", "restore", backup, *owner], *compare])]
+    if not state["direct"]:
+        steps.append(("the dead instances are stopped on chain",
+                      [[*devnet, "stop-instance", former_name(node)] for node in net.nodes]))
+    lines = ["# a disaster, by hand (docs/recovery.md); paste one line at a time, this one first",
+             '    ctl() { %s "$@"; }' % shlex.join(
+                 ["env", *through(net), *where, shown(state["programs"]["novakmsctl"])])]
+    for number, (title, step) in enumerate(steps, 1):
+        lines += ["# %d. %s" % (number, title), *("    " + shlex.join(words) for words in step)]
+    return lines
+
+
 def places(net: Devnet) -> dict[str, str]:
     """Where each process can be found."""
     where = {"anvil": net.state["rpc_url"]}
@@ -90,6 +138,8 @@ def show(net: Devnet) -> None:
             environment, command = net.way.start_command(node)
             print("    env %s %s" % (" ".join("%s=%s" % kv for kv in environment.items()),
                                      shlex.join([shown(command[0]), *command[1:]])))
+    if net.nodes and state.get("has_custodians"):
+        print("\n" + "\n".join(drill(net)))
     print(flush=True)
 
 

@@ -32,6 +32,10 @@ def trust_roots(net: Devnet) -> dict[str, str]:
             "KMS_REGISTRY_ADDRESS": net.state["kms_registry"]}
 
 
+def program_of(net: Devnet, node: Node) -> str:
+    return str(node.get("program", net.state["programs"]["nova-kms"]))
+
+
 def start_odyn(net: Devnet, node: Node, is_new: bool) -> None:
     """It decides about the wallet and the enclave's key."""
     name = "odyn-%d" % node["number"]
@@ -90,8 +94,7 @@ class Direct:
             environment["https_proxy"] = "http://" + node["wire"]["proxy"]
         environment.update(self.net.state["settings"])
         environment.update(node["settings"])
-        return environment, [self.net.state["programs"]["nova-kms"], "--rpc", node["listen"],
-                             "--http", node["http"]]
+        return environment, [program_of(self.net, node), "--rpc", node["listen"], "--http", node["http"]]
 
     def kill(self, node: Node) -> None:
         stop([self.net.find_process(node["name"])], 0)
@@ -172,7 +175,7 @@ class Platform:
         for name in ("http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY"):
             environment[name] = "http://%s/" % node["wire"]["proxy"]
         environment["no_proxy"] = environment["NO_PROXY"] = "localhost,127.0.0.1"
-        return environment, [self.net.state["programs"]["nova-kms"]]
+        return environment, [program_of(self.net, node)]
 
     def publish(self, nodes: list[Node], is_started: bool = True) -> None:
         """Gives instances that came up a URL, and registers them under it."""

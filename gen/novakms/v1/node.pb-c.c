@@ -295,7 +295,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[14] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[15] =
 {
   {
     "serving",
@@ -465,9 +465,22 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "collected_from",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, collected_from),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   5,   /* field[5] = chain_id */
+  14,   /* field[14] = collected_from */
   13,   /* field[13] = collecting */
   9,   /* field[9] = data_store */
   11,   /* field[11] = former_secret_hashes */
@@ -485,7 +498,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
 static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -495,7 +508,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  14,
+  15,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
   1,  novakms__v1__get_status_response__number_ranges,

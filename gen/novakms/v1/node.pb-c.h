@@ -82,10 +82,14 @@ struct  Novakms__V1__GetStatusResponse
    * given it his share.
    */
   uint32_t collecting;
+  /*
+   * While the node waits: bit i is set if custodian i + 1 of its list has given it a share.
+   */
+  uint32_t collected_from;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0 }
 
 
 struct  Novakms__V1__DataStoreStatus

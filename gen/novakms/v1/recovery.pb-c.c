@@ -1102,7 +1102,7 @@ const ProtobufCMessageDescriptor novakms__v1__confirm_share_response__descriptor
   (ProtobufCMessageInit) novakms__v1__confirm_share_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__give_share_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__give_share_request__field_descriptors[5] =
 {
   {
     "number",
@@ -1152,17 +1152,30 @@ static const ProtobufCFieldDescriptor novakms__v1__give_share_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "share_number",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GiveShareRequest, share_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__give_share_request__field_indices_by_name[] = {
   3,   /* field[3] = nonce */
   0,   /* field[0] = number */
   1,   /* field[1] = share */
+  4,   /* field[4] = share_number */
   2,   /* field[2] = text */
 };
 static const ProtobufCIntRange novakms__v1__give_share_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor =
 {
@@ -1172,7 +1185,7 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor =
   "Novakms__V1__GiveShareRequest",
   "novakms.v1",
   sizeof(Novakms__V1__GiveShareRequest),
-  4,
+  5,
   novakms__v1__give_share_request__field_descriptors,
   novakms__v1__give_share_request__field_indices_by_name,
   1,  novakms__v1__give_share_request__number_ranges,

@@ -198,6 +198,10 @@ struct  Novakms__V1__ConfirmShareResponse
 struct  Novakms__V1__GiveShareRequest
 {
   ProtobufCMessage base;
+  /*
+   * The custodian's number on this node's list. 0, with share_number and text: the share comes from a
+   * custodian of a previous list who is not on this one, and needs no nonce.
+   */
   uint32_t number;
   /*
    * 32 bytes.
@@ -211,15 +215,23 @@ struct  Novakms__V1__GiveShareRequest
    * What was in this node's challenge to him.
    */
   ProtobufCBinaryData nonce;
+  /*
+   * The number in the share's text. It differs from `number` if the list has changed since the share was
+   * fetched. 0: the same as `number`.
+   */
+  uint32_t share_number;
 };
 #define NOVAKMS__V1__GIVE_SHARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__give_share_request__descriptor) \
-    , 0, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__GiveShareResponse
 {
   ProtobufCMessage base;
+  /*
+   * The shares that the node has of this share's list, and that list's threshold.
+   */
   uint32_t given;
   uint32_t needed;
   /*

@@ -22,8 +22,9 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["chain_id", "collecting", "data_store", "former_secret_hashes", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "former_secret_hashes", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "total_instances", "uptime_ms", "version", "wallet", "writers"]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
+    COLLECTED_FROM_FIELD_NUMBER: _ClassVar[int]
     COLLECTING_FIELD_NUMBER: _ClassVar[int]
     DATA_STORE_FIELD_NUMBER: _ClassVar[int]
     FORMER_SECRET_HASHES_FIELD_NUMBER: _ClassVar[int]
@@ -38,6 +39,7 @@ class GetStatusResponse(_message.Message):
     WALLET_FIELD_NUMBER: _ClassVar[int]
     WRITERS_FIELD_NUMBER: _ClassVar[int]
     chain_id: int
+    collected_from: int
     collecting: int
     data_store: DataStoreStatus
     former_secret_hashes: _containers.RepeatedScalarFieldContainer[bytes]
@@ -51,7 +53,7 @@ class GetStatusResponse(_message.Message):
     version: str
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []

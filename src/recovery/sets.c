@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "recovery/sets.h"
+
+RC share_sets_init(struct share_sets *sets, uint32_t custodian_count) {
+    size_t count = ((size_t)custodian_count + 1) * SHARE_SETS_PER_SUBMITTER;
+    *sets = (struct share_sets){ 0 };
+    TRY(secret_init(&sets->memory, count * sizeof(struct share_set)));
+    sets->at = (struct share_set *)(void *)sets->memory.ptr;
+    sets->count = count;
+    return OK;
+}
+
+void share_sets_close(struct share_sets *sets) {
+    secret_close(&sets->memory);
+    *sets = (struct share_sets){ 0 };
+}
+
+void share_sets_clear(struct share_sets *sets) {
+    for (size_t i = 0; i < sets->count; i++) {
+        secret_wipe(&sets->at[i], sizeof(sets->at[i]));
+    }
+}
+
+/* Also true for a free slot. */
+static bool is_full(const struct share_set *set) {
+    return share_set_size(set) >= set->text.needed;
+}
+
+static void offer(struct share_set *set, uint32_t number, const uint8_t *share) {
+    if (!is_full(set) &&
+        share_text_names(&set->text, number, (struct span){ share, SHARE_KEY_BYTES })) {
+        shares_give(&set->shares, number, share);
+    }
+}
+
+static void offer_all(struct share_set *set, const struct shares_given *shares) {
+    for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
+        if (((shares->given & ~set->shares.given) >> i & 1U) != 0) {
+            offer(set, i + 1, shares->at[i]);
+        }
+    }
+}
+
+const struct share_set *share_sets_open(struct share_sets *sets, uint32_t submitter,
+                                        const struct share_text *text,
+                                        const struct shares_given *loose) {
+    size_t first_idx = (size_t)submitter * SHARE_SETS_PER_SUBMITTER;
+    ASSERT(first_idx < sets->count);
+    for (size_t i = first_idx; i < first_idx + SHARE_SETS_PER_SUBMITTER; i++) {
+        if (share_text_same_list(&sets->at[i].text, text)) {
+            return &sets->at[i];
+        }
+    }
+    struct share_set *set = &sets->at[first_idx + (sets->older >> submitter & 1U)];
+    sets->older ^= 1U << submitter;
+    secret_wipe(set, sizeof(*set));
+    set->text = *text;
+    offer_all(set, loose);
+    for (size_t i = 0; i < sets->count; i++) {
+        offer_all(set, &sets->at[i].shares);
+    }
+    return set;
+}
+
+void share_sets_add(struct share_sets *sets, uint32_t number,
+                    const uint8_t share[static SHARE_KEY_BYTES]) {
+    for (size_t i = 0; i < sets->count; i++) {
+        offer(&sets->at[i], number, share);
+    }
+}
+
+const struct share_set *share_sets_join(const struct share_sets *sets,
+                                        const uint8_t hash[static KEYS_HASH_BYTES],
+                                        struct keys_ring *ring) {
+    for (size_t i = 0; i < sets->count; i++) {
+        const struct share_set *set = &sets->at[i];
+        uint32_t wrong = 0;
+        if (set->text.needed > 0 && is_full(set) &&
+            shares_join(&set->shares, set->text.needed, hash, ring, &wrong)) {
+            return set;
+        }
+    }
+    return NULL;
+}
+
+const struct share_set *share_sets_largest(const struct share_sets *sets, bool is_listed) {
+    const struct share_set *largest = NULL;
+    for (size_t i = 0; i < sets->count; i++) {
+        const struct share_set *set = &sets->at[i];
+        if ((i >= SHARE_SETS_PER_SUBMITTER) == is_listed && !is_full(set) &&
+            share_set_size(set) > share_set_size(largest)) {
+            largest = set;
+        }
+    }
+    return largest;
+}

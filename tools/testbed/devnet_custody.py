@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The people of a devnet who are needed after a disaster: five custodians, and KMSRegistry's owner."""
+from __future__ import annotations
+
+import pathlib
+
+from devnet_base import run
+from devnet_chain import ADMIN_KEY
+
+NEEDED, COUNT = 3, 5
+GIVERS = (1, 3, 5)  # Any three will do.
+
+
+def key_file(directory: pathlib.Path, number: int) -> pathlib.Path:
+    return directory / ("custodian-%d.key" % number)
+
+
+def share_file(directory: pathlib.Path, number: int) -> pathlib.Path:
+    return directory / ("custodian-%d" % number) / ("share-%d.age" % number)
+
+
+def other_host(url: str) -> str:
+    """`recovery give` needs two hosts. Here both names lead to this machine, which protects nothing."""
+    return url.replace("127.0.0.1", "localhost")
+
+
+def make_custodians(directory: pathlib.Path) -> pathlib.Path:
+    """Writes the custodians' keys, and returns their list. Shares of an earlier devnet in this directory
+    are deleted: its chain is gone."""
+    lines = ["needed %d" % NEEDED]
+    for number in range(1, COUNT + 1):
+        key, share = key_file(directory, number), share_file(directory, number)
+        for path in (share, share.with_suffix(".txt")):
+            path.unlink(missing_ok=True)
+        if not key.exists():
+            run("age-keygen", "-o", str(key))
+        lines.append("%s Custodian %d" % (run("age-keygen", "-y", str(key)), number))
+    path = directory / "devnet-custodians.txt"
+    path.write_text("\n".join(lines) + "\n")
+    return path
+
+
+def owner_key(directory: pathlib.Path) -> pathlib.Path:
+    return directory / "owner.key"
+
+
+def write_owner_key(directory: pathlib.Path) -> None:
+    owner_key(directory).touch(0o600)
+    owner_key(directory).write_text(ADMIN_KEY[2:] + "\n")
