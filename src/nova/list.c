@@ -6,14 +6,15 @@
 #include "nova/internal.h"
 
 #define PAGE_COUNT 1000u
-#define KEY_COUNT_MAX 32768u
-#define KEY_BYTES_MAX ((size_t)1024 * 1024)
+#define KEY_COUNT_MAX 100000u
+/* The other limit is the size of the response, in which each key adds two quotes and a comma. */
+#define KEY_FRAME_BYTES 3u
 /* Nobody gives a value this key. That it has none is proven first, and with that, that no
  * acknowledged write is missing here. */
 #define NOBODYS_KEY "\xffnova/list"
 
 /* A key takes so many times its size until the answer has left. */
-#define HELD_FACTOR 8u
+#define HELD_FACTOR 12u
 
 struct page {
     struct page *next;
@@ -28,8 +29,8 @@ struct page {
 struct nova_list {
     struct page *pages;
     size_t count;
-    size_t bytes;
-    struct span token; /* Of the next page. */
+    size_t answer_bytes; /* A lower bound: escapes are not counted. */
+    struct span token;   /* Of the next page. */
     bool is_queued;
     struct nova_call *next; /* In the queue. */
 };
@@ -132,18 +133,19 @@ static enum nova_fault add_page(struct nova_call *call, const Novakms__V1__ListR
     for (size_t i = 0; i < page->count; i++) {
         const Novakms__V1__ListEntry *entry = response->entries[i];
         page->at[i].hlc = entry->stamp == NULL ? 0 : entry->stamp->hlc;
-        bytes += entry->key.len;
+        bytes += HELD_FACTOR * (entry->key.len + KEY_FRAME_BYTES);
+        list->answer_bytes += entry->key.len + KEY_FRAME_BYTES;
         if (!copy(&call->arena, entry->key, &page->at[i].key)) {
             return NOVA_FAULT_NO_MEMORY;
         }
     }
     list->pages = page;
     list->count += page->count;
-    list->bytes += bytes;
-    if (list->count > KEY_COUNT_MAX || list->bytes > KEY_BYTES_MAX) {
+    if (list->count > KEY_COUNT_MAX || list->answer_bytes > ODYN_LINE_TEXT_BYTES_MAX) {
         return NOVA_FAULT_TOO_LARGE;
     }
-    return nova_callers_reserve(call, HELD_FACTOR * bytes) ? NOVA_FINE : NOVA_FAULT_BUSY;
+    bytes += page->count * (sizeof(struct listed) + sizeof(struct span)); /* For sorting. */
+    return nova_callers_reserve(call, bytes) ? NOVA_FINE : NOVA_FAULT_BUSY;
 }
 
 static void take_page(struct nova_call *call, const ProtobufCMessage *answer) {

@@ -15,8 +15,8 @@ import pytest
 import harness
 from harness import eventually
 from nova_enclave import TestEnclave, envelope_key
-from nova_runtime import (AVOID, Answer, Enclave, Http, Instance, Json, NotFound, Odyn, Refused,
-                          Runtime, Transport, data_path, keccak256, message_digest, signer_of,
+from nova_runtime import (AVOID, Answer, Enclave, Failure, Http, Instance, Json, NotFound, Odyn,
+                          Refused, Runtime, Transport, data_path, keccak256, message_digest, signer_of,
                           wallet_of)
 
 VECTORS: Json = json.loads(
@@ -189,6 +189,30 @@ def test_keys(world: World) -> None:
     runtime.delete("two words")
     assert runtime.get("two words") is None
     assert runtime.get("two+words") == b"value 2"
+
+
+def test_a_long_list(tmp_path: pathlib.Path) -> None:
+    """The limit is the size of the response: 2 MiB."""
+    node = harness.Node(tmp_path, start=False, env={"MAX_APP_STORAGE": str(32 << 20)})
+    wallet = harness.Wallet()
+    node.enrol(wallet, app_id=APP_ID)
+    world = World(node)
+    try:
+        runtime, keys = world.runtime(world.app), ["%040d" % i for i in range(49000)]
+        with node.connect(wallet) as conn:
+            conn.call("NodeService/GetStatus")
+
+            def put(batch: list[str]) -> None:
+                for at in range(0, len(batch), 250):
+                    conn.call("BatchPut", entries=[{"key": key.encode(), "value": b"v"}
+                                                   for key in batch[at:at + 250]])
+            put(keys[:48000])
+            assert sorted(runtime.call("GET", "kms/data")["keys"]) == keys[:48000]
+            put(keys[48000:])
+        with pytest.raises(Failure, match="KMS HTTP 400: .*too large"):
+            runtime.ask(world.instance(), "GET", "kms/data")
+    finally:
+        world.close()
 
 
 def test_a_missing_key(world: World) -> None:
