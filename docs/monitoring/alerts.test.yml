@@ -1161,6 +1161,74 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsBackupPermissionExpiring"}', value: 1 }
 
+  - name: NovaKmsTakeoverBlocked
+    interval: 30s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_takeover_blocked{job="nova-kms",instance="a"}'
+        values: "0x4 1x40"
+      - series: 'nova_kms_takeover_blocked{job="nova-kms",instance="b"}'
+        values: "1x6 0x40"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsTakeoverBlocked",instance="a"}', value: 1 }
+
+  - name: NovaKmsTakeoverStalled
+    interval: 30s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_takeover_under_way{job="nova-kms",instance="a"}'
+        values: "1x60"
+      - series: 'nova_kms_takeover_nodes{job="nova-kms",instance="a",state="active"}'
+        values: "3x4 0x56"
+      - series: 'nova_kms_takeover_under_way{job="nova-kms",instance="b"}'
+        values: "1x60"
+      - series: 'nova_kms_takeover_nodes{job="nova-kms",instance="b",state="active"}'
+        values: "3x60"
+      - series: 'nova_kms_takeover_under_way{job="nova-kms",instance="c"}'
+        values: "1x10 0x50"
+      - series: 'nova_kms_takeover_nodes{job="nova-kms",instance="c",state="active"}'
+        values: "3x4 0x56"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsTakeoverStalled",instance="a"}', value: 1 }
+
+  - name: NovaKmsTakeoverWalletConflict
+    interval: 30s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_takeover_wallet_conflicts{job="nova-kms",instance="a"}'
+        values: "0x6 1x20"
+      - series: 'nova_kms_takeover_wallet_conflicts{job="nova-kms",instance="b"}'
+        values: "0x30"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsTakeoverWalletConflict",instance="a"}', value: 1 }
+
   - name: NovaKmsCallsFailing
     interval: 10s
     input_series:

@@ -368,6 +368,32 @@ groups:
           summary: "The permission to take backups expires within 7 days, or has expired"
           description: "The owner of KMSRegistry signs a new one with novakmsctl permit."
 
+  - name: nova-kms-takeover
+    rules:
+      - alert: NovaKmsTakeoverBlocked
+        expr: nova_kms_takeover_blocked == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot finish the takeover"
+          description: "Do not stop or terminate an old node. takeover.note in /status has the reason: docs/takeover.md."
+      - alert: NovaKmsTakeoverStalled
+        expr: nova_kms_takeover_under_way == 1 and on (job, instance) nova_kms_takeover_nodes{state="active"} == 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The old nodes are stopped, and {{ $labels.instance }} still serves no data"
+          description: "Applications cannot read or write. See takeover in /status: docs/takeover.md."
+      - alert: NovaKmsTakeoverWalletConflict
+        expr: nova_kms_takeover_wallet_conflicts > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} found two wallets under one name on the old nodes"
+          description: "Both are kept. Tell the owner of each app in takeover.wallet_conflicts in /status: docs/takeover.md."
+
   - name: nova-kms-calls
     rules:
       - alert: NovaKmsCallsFailing

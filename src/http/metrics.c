@@ -10,6 +10,7 @@
 #include "http/process.h"
 #include "http/replication.h"
 #include "http/samples.h"
+#include "http/takeover.h"
 
 static void write_node(const struct http_node *node, const struct service_snapshot *now,
                        struct http_text *body) {
@@ -211,6 +212,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     write_store(node, now, body);
     write_net(&net, body);
     write_auth(node, body);
+    http_write_takeover(node, body);
     http_write_replication(node, body);
     http_write_recovery(&recovery, body);
     const struct service_last_backup backup = http_last_backup(node->shared, now);

@@ -161,12 +161,25 @@ static void heard_cb(void *ctx) {
     cluster_wake(node->cluster);
 }
 
+static bool takeover_loss_cb(void *ctx, struct recovery_loss *out) {
+    const struct node *node = ctx;
+    return node->cfg->is_on_chain &&
+           takeover_loss(node->takeover, out->id, out->text, sizeof(out->text));
+}
+
+static bool accept_loss_cb(void *ctx, struct span id) {
+    const struct node *node = ctx;
+    return node->cfg->is_on_chain && takeover_accept(node->takeover, id);
+}
+
 static RC make_recovery(struct node *node) {
     const struct recovery_cfg cfg = {
         .custodians = node->cfg->config->custodians,
         .shared = &node->shared,
         .status = node->status,
         .changed = node->cfg->is_on_chain ? heard_cb : NULL,
+        .takeover_loss = takeover_loss_cb,
+        .accept_loss = accept_loss_cb,
         .ctx = node,
     };
     TRY(recovery_init(&node->recovery, &cfg));

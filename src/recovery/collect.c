@@ -256,7 +256,15 @@ bool recovery_resume(struct recovery *recovery, struct span hold, struct span si
                    "signature: is not KMSRegistry's owner's under the text for this recovery");
         return false;
     }
+    if (recovery->cfg.accept_loss != NULL && recovery->cfg.accept_loss(recovery->cfg.ctx, hold)) {
+        return true;
+    }
     return end_hold(recovery, hold, "KMSRegistry's owner says that there is no backup", why);
+}
+
+bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out) {
+    return recovery->cfg.takeover_loss != NULL &&
+           recovery->cfg.takeover_loss(recovery->cfg.ctx, out);
 }
 
 bool recovery_restored(struct recovery *recovery, struct status *why) {

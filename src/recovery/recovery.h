@@ -11,12 +11,21 @@
 struct cluster_survey;
 struct recovery; /* Opaque. */
 
+struct recovery_loss {
+    uint8_t id[REPLICA_HOLD_BYTES];
+    char text[128];
+};
+
 struct recovery_cfg {
     struct custodians custodians;        /* Zero: there is no recovery. */
     const struct service_shared *shared; /* Lent until close, as the next. */
     struct service_status *status;
     /* What the replica says has changed. NULL: nobody wants to know. */
     void (*changed)(void *ctx);
+    /* Returns true if a takeover waits for the owner to accept a loss. NULL, as the next: there is none. */
+    bool (*takeover_loss)(void *ctx, struct recovery_loss *out);
+    /* The owner has signed for that id. Returns false if it is not the id of that loss. */
+    bool (*accept_loss)(void *ctx, struct span id);
     void *ctx;
 };
 
@@ -139,6 +148,8 @@ bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
 
 /* KMSRegistry's owner. */
 bool recovery_owner(struct recovery *recovery, struct wallet *owner, struct status *why);
+/* Calls cfg.takeover_loss. */
+bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out);
 /* A backup was restored: data is served again. */
 bool recovery_restored(struct recovery *recovery, struct status *why);
 /* There is no backup, KMSRegistry's owner says: data is served again. */

@@ -82,6 +82,11 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
     if (view.is_data_held) {
         out.hold_id = (ProtobufCBinaryData){ sizeof(view.hold), view.hold };
     }
+    struct recovery_loss loss;
+    if (!view.is_data_held && recovery_takeover_loss(recovery_of(service), &loss)) {
+        out.hold_id = (ProtobufCBinaryData){ sizeof(loss.id), loss.id };
+        out.takeover_loss = loss.text;
+    }
     if (!wallet_is_zero(&view.kms_registry)) {
         out.kms_registry = (ProtobufCBinaryData){ WALLET_BYTES, view.kms_registry.bytes };
     }

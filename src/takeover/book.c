@@ -4,17 +4,21 @@
 #include <stdio.h>
 
 #include "auth/rules.h"
+#include "crypto/sha256.h"
 
-#define PREFIX "takeover/"
-#define NOTE_KEY "takeover/note"
-#define KEY_BYTES (sizeof(PREFIX) + WALLET_TEXT_BYTES)
-/* When it is over, it can be read for a while. */
+#define PREFIX "takeover"
+#define MEMBER_PREFIX PREFIX "/"
+#define NOTE_KEY PREFIX "/note"
+/* Release 03c4a16 reads everything under MEMBER_PREFIX, so these keys are outside it. */
+#define FINDINGS_KEY PREFIX "-findings"
+#define ACCEPTED_KEY PREFIX "-accepted"
+#define SETTLED_KEY PREFIX "-settled"
+#define KEY_COUNT_MAX (TAKEOVER_MEMBER_COUNT_MAX + 4)
+#define KEY_BYTES (sizeof(MEMBER_PREFIX) + WALLET_TEXT_BYTES)
 #define KEEP_MS (UINT64_C(7) * 24 * 3600 * 1000)
-#define ENTRY_BYTES 1024
-
-_Static_assert(ENTRY_BYTES >=
-                   64 + AUTH_URL_BYTES_MAX + AUTH_TEE_PUBKEY_BYTES_MAX + TAKEOVER_NOTE_BYTES,
-               "an entry has room");
+#define ENTRY_BYTES                                                              \
+    (64 + AUTH_URL_BYTES_MAX + AUTH_TEE_PUBKEY_BYTES_MAX + TAKEOVER_NOTE_BYTES + \
+     TAKEOVER_FINDINGS_BYTES_MAX)
 
 /* ---- Texts in entries: a length of two bytes, and they ---- */
 
@@ -47,7 +51,23 @@ static RC write_entry(const struct takeover_member *member, struct writer *w) {
     TRY(write_span(w, wallet_span(&instance->wallet)));
     TRY(write_part(w, span_str(instance->url)));
     TRY(write_part(w, (struct span){ instance->tee_pubkey, instance->tee_pubkey_len }));
-    return write_part(w, span_str(member->note));
+    TRY(write_part(w, span_str(member->note)));
+    TRY(write_u8(w, member->is_current ? 1 : 0));
+    TRY(write_u64(w, member->snapshot_bytes));
+    return takeover_findings_write(&member->findings, w);
+}
+
+/* Release 03c4a16 wrote none of these fields, and called a node done without a snapshot. */
+static RC read_snapshot_fields(struct reader *r, struct takeover_member *out) {
+    uint8_t is_current = 0;
+    if (r->len == 0) {
+        out->phase = takeover_phase_is_over(out->phase) ? TAKEOVER_STOPPED : out->phase;
+        return OK;
+    }
+    TRY(read_u8(r, &is_current));
+    out->is_current = is_current != 0;
+    TRY(read_u64(r, &out->snapshot_bytes));
+    return takeover_findings_read(r, &out->findings);
 }
 
 static RC read_entry(struct span entry, struct takeover_member *out) {
@@ -67,18 +87,67 @@ static RC read_entry(struct span entry, struct takeover_member *out) {
     TRY(read_part(&r, sizeof(instance->tee_pubkey), &part));
     instance->tee_pubkey_len = part.len;
     TRY(span_copy(part, instance->tee_pubkey, sizeof(instance->tee_pubkey)));
-    return read_text(&r, out->note, sizeof(out->note));
+    TRY(read_text(&r, out->note, sizeof(out->note)));
+    return read_snapshot_fields(&r, out);
 }
 
-/* ---- The book ---- */
+/* ---- The loss ---- */
 
-static RC read_one(struct takeover_kept *kept, struct span key, struct takeover_book *out) {
-    struct span value = SPAN_EMPTY;
-    TRY(takeover_kept_get(kept, AUTH_APP_ID_CLUSTER, key, &value));
+/* Adds one part of the report to the totals and to the digest. member is NULL for the book's own findings. */
+static RC add_loss(const struct takeover_member *member, const struct takeover_findings *findings,
+                   uint8_t digest[static SHA256_BYTES], struct takeover_loss *out) {
+    uint8_t bytes[SHA256_BYTES + WALLET_BYTES + 1 + TAKEOVER_FINDINGS_BYTES_MAX];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    struct takeover_findings lost;
+    uint64_t record_count = takeover_findings_losses(findings, &lost);
+    bool is_lost = member != NULL && member->phase == TAKEOVER_LOST;
+    if (record_count == 0 && !is_lost) {
+        return OK;
+    }
+    out->record_count += record_count;
+    out->node_count += is_lost ? 1 : 0;
+    const struct wallet wallet = member == NULL ? (struct wallet){ 0 } : member->instance.wallet;
+    TRY(write_span(&w, (struct span){ digest, SHA256_BYTES }));
+    TRY(write_span(&w, wallet_span(&wallet)));
+    TRY(write_u8(&w, is_lost ? 1 : 0));
+    TRY(takeover_findings_write(&lost, &w));
+    return sha256(writer_span(&w), digest);
+}
+
+static RC find_loss(struct takeover_book *book, const uint8_t secret_hash[static KEYS_HASH_BYTES],
+                    struct span accepted) {
+    struct takeover_loss *loss = &book->loss;
+    uint8_t digest[SHA256_BYTES];
+    TRY(sha256((struct span){ secret_hash, KEYS_HASH_BYTES }, digest));
+    for (size_t i = 0; i < book->count; i++) {
+        TRY(add_loss(&book->at[i], &book->at[i].findings, digest, loss));
+    }
+    TRY(add_loss(NULL, &book->findings, digest, loss));
+    memcpy(loss->id, digest, sizeof(loss->id));
+    loss->is_accepted = span_equal(accepted, (struct span){ loss->id, sizeof(loss->id) });
+    return OK;
+}
+
+/* ---- Reading ---- */
+
+static RC list_keys(struct takeover_kept *kept, struct service_kv_page *out) {
+    const struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
+                                            .prefix = SPAN_LIT(PREFIX),
+                                            .now_unix_ms = kept->now_unix_ms,
+                                            .limit = KEY_COUNT_MAX + 1 };
+    arena_reset(&kept->arena);
+    return service_kv_list(kept->shared->kv, &range, &kept->arena, out);
+}
+
+static RC read_one(struct span key, struct span value, struct takeover_book *out) {
     if (span_equal(key, SPAN_LIT(NOTE_KEY))) {
-        ENSURE(value.len < sizeof(out->note), TOO_BIG);
-        memcpy(out->note, value.ptr, value.len);
-        out->note[value.len] = '\0';
+        return span_copy(value, (uint8_t *)out->note, sizeof(out->note) - 1);
+    }
+    if (span_equal(key, SPAN_LIT(FINDINGS_KEY))) {
+        return takeover_findings_read(&(struct reader){ value.ptr, value.len }, &out->findings);
+    }
+    out->is_settled = out->is_settled || span_equal(key, SPAN_LIT(SETTLED_KEY));
+    if (!span_has_prefix(key, SPAN_LIT(MEMBER_PREFIX))) {
         return OK;
     }
     ENSURE(out->count < TAKEOVER_MEMBER_COUNT_MAX, TOO_BIG);
@@ -87,43 +156,95 @@ static RC read_one(struct takeover_kept *kept, struct span key, struct takeover_
     return OK;
 }
 
-RC takeover_book_read(struct takeover_kept *kept, struct takeover_book *out) {
-    const struct service_kv_range range = { .app_id = AUTH_APP_ID_CLUSTER,
-                                            .prefix = SPAN_LIT(PREFIX),
-                                            .now_unix_ms = kept->now_unix_ms,
-                                            .limit = TAKEOVER_MEMBER_COUNT_MAX + 1 };
+RC takeover_book_read(struct takeover_kept *kept, const uint8_t secret_hash[static KEYS_HASH_BYTES],
+                      struct takeover_book *out) {
     struct service_kv_page page;
-    arena_reset(&kept->arena);
-    *out = (struct takeover_book){ 0 };
-    TRY(service_kv_list(kept->shared->kv, &range, &kept->arena, &page));
+    struct span accepted = SPAN_EMPTY;
+    memset(out, 0, sizeof(*out));
+    TRY(list_keys(kept, &page));
     for (uint32_t i = 0; i < page.count; i++) {
         const struct span key = { page.entries[i].key, page.entries[i].key_len };
-        struct rc rc = read_one(kept, key, out);
-        ENSURE(rc.err != E_NOMEM && rc.err != E_CRYPTO, NOMEM);
+        struct span value = SPAN_EMPTY;
+        TRY(takeover_kept_get(kept, AUTH_APP_ID_CLUSTER, key, &value));
+        TRY(read_one(key, value, out));
+        accepted = span_equal(key, SPAN_LIT(ACCEPTED_KEY)) ? value : accepted;
     }
-    return OK;
+    return find_loss(out, secret_hash, accepted);
+}
+
+bool takeover_book_is_settled(const struct takeover_kept *kept) {
+    return service_kv_holds(kept->shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(SETTLED_KEY),
+                            kept->now_unix_ms);
+}
+
+/* ---- Writing ---- */
+
+/* An empty value deletes the key. */
+static RC update(struct takeover_kept *kept, struct span key, struct span value,
+                 struct status *why) {
+    const struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
+                                          .key = key,
+                                          .value = value };
+    struct span stored = SPAN_EMPTY;
+    arena_reset(&kept->arena);
+    struct rc rc = takeover_kept_get(kept, write.app_id, key, &stored);
+    if ((rc.err == E_OK || rc.err == E_NOT_FOUND) && span_equal(stored, value)) {
+        return OK;
+    }
+    return value.len == 0 ? takeover_kept_delete(kept, write.app_id, key)
+                          : takeover_kept_put(kept, &write, why);
+}
+
+static struct span member_key(const struct wallet *wallet, char key[static KEY_BYTES]) {
+    char text[WALLET_TEXT_BYTES];
+    (void)snprintf(key, KEY_BYTES, MEMBER_PREFIX "%s", wallet_format(wallet, text));
+    return span_str(key);
 }
 
 RC takeover_book_write(struct takeover_kept *kept, const struct takeover_member *member,
                        struct status *why) {
     char key[KEY_BYTES];
-    char wallet[WALLET_TEXT_BYTES];
     uint8_t entry[ENTRY_BYTES];
     struct writer w = { entry, 0, sizeof(entry) };
     TRY(write_entry(member, &w));
-    (void)snprintf(key, sizeof(key), PREFIX "%s", wallet_format(&member->instance.wallet, wallet));
-    const struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
-                                          .key = span_str(key),
-                                          .value = writer_span(&w),
-                                          .ttl_ms =
-                                              takeover_phase_is_over(member->phase) ? KEEP_MS : 0 };
-    return takeover_kept_put(kept, &write, why);
+    return update(kept, member_key(&member->instance.wallet, key), writer_span(&w), why);
+}
+
+RC takeover_book_remove(struct takeover_kept *kept, const struct wallet *wallet) {
+    char key[KEY_BYTES];
+    struct status why;
+    return update(kept, member_key(wallet, key), SPAN_EMPTY, &why);
 }
 
 RC takeover_book_note(struct takeover_kept *kept, const char *note, struct status *why) {
-    const struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
-                                          .key = SPAN_LIT(NOTE_KEY),
-                                          .value = span_str(note) };
-    return note[0] == '\0' ? takeover_kept_delete(kept, AUTH_APP_ID_CLUSTER, write.key)
-                           : takeover_kept_put(kept, &write, why);
+    return update(kept, SPAN_LIT(NOTE_KEY), span_str(note), why);
+}
+
+RC takeover_book_findings(struct takeover_kept *kept, const struct takeover_findings *findings,
+                          struct status *why) {
+    uint8_t bytes[TAKEOVER_FINDINGS_BYTES_MAX];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    TRY(takeover_findings_write(findings, &w));
+    return update(kept, SPAN_LIT(FINDINGS_KEY), writer_span(&w), why);
+}
+
+RC takeover_book_accept(struct takeover_kept *kept, const uint8_t id[static TAKEOVER_LOSS_ID_BYTES],
+                        struct status *why) {
+    return update(kept, SPAN_LIT(ACCEPTED_KEY), (struct span){ id, TAKEOVER_LOSS_ID_BYTES }, why);
+}
+
+RC takeover_book_settle(struct takeover_kept *kept, struct status *why) {
+    struct service_kv_page page;
+    struct takeover_write write = { .app_id = AUTH_APP_ID_CLUSTER,
+                                    .key = SPAN_LIT(SETTLED_KEY),
+                                    .value = SPAN_LIT("1"),
+                                    .ttl_ms = KEEP_MS };
+    TRY(list_keys(kept, &page));
+    TRY(takeover_kept_put(kept, &write, why));
+    for (uint32_t i = 0; i < page.count; i++) {
+        write.key = (struct span){ page.entries[i].key, page.entries[i].key_len };
+        TRY(takeover_kept_get(kept, write.app_id, write.key, &write.value));
+        TRY(takeover_kept_put(kept, &write, why));
+    }
+    return OK;
 }

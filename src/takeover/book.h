@@ -1,31 +1,71 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is known of each earlier node, in the replicated store: whoever goes on with the takeover knows whom the
- * registry does not list any more, and every node can tell its operator how far it is. One owner thread. */
+/* The takeover's bookkeeping, in the replicated store: the state of each old node, what would be lost, and what
+ * the owner has accepted. Any new node can report the progress from it, and continue if the leading node
+ * crashes. One owner thread. */
 #pragma once
 
+#include "takeover/findings.h"
 #include "takeover/kept.h"
 #include "takeover/progress.h"
 
 #define TAKEOVER_MEMBER_COUNT_MAX 64
 #define TAKEOVER_NOTE_BYTES 256
+#define TAKEOVER_LOSS_ID_BYTES REPLICA_HOLD_BYTES
 
+/* An old node, or an instance that may be one. */
 struct takeover_member {
     struct auth_instance instance; /* Id, wallet, URL and key. */
     enum takeover_phase phase;
-    uint64_t record_count;          /* In its latest answer. */
-    char note[TAKEOVER_NOTE_BYTES]; /* What its operator should know; or empty. */
+    bool is_current; /* The last request for its snapshot succeeded. */
+    /* These three describe the last snapshot that succeeded. */
+    uint64_t record_count;
+    uint64_t snapshot_bytes;
+    struct takeover_findings findings;
+    char note[TAKEOVER_NOTE_BYTES]; /* For the operator; may be empty. */
 };
 
+/* What finishing the takeover now would lose. */
+struct takeover_loss {
+    uint64_t record_count; /* A record counts once for each old node that holds it. */
+    uint64_t node_count;   /* Old nodes without a final snapshot. */
+    /* A digest of the report, which the owner signs. Any change of the report changes it. */
+    uint8_t id[TAKEOVER_LOSS_ID_BYTES];
+    bool is_accepted;
+};
+/* Returns true if the loss keeps the takeover from finishing. */
+static inline bool takeover_loss_is_open(const struct takeover_loss *loss) {
+    return (loss->record_count > 0 || loss->node_count > 0) && !loss->is_accepted;
+}
+
+/* About 150 KiB: keep it on the heap. */
 struct takeover_book {
     size_t count;
     struct takeover_member at[TAKEOVER_MEMBER_COUNT_MAX];
-    char note
-        [TAKEOVER_NOTE_BYTES]; /* What keeps the takeover from its end, beside them; or empty. */
+    char note[TAKEOVER_NOTE_BYTES];    /* Another reason why it cannot finish; may be empty. */
+    struct takeover_findings findings; /* From merging the old nodes' records. */
+    struct takeover_loss loss;
+    bool is_settled; /* Applications have their records; only the cleanup is left. */
 };
 
-/* NOMEM, CRYPTO. What does not open is left out. */
-RC takeover_book_read(struct takeover_kept *kept, struct takeover_book *out);
-/* What takeover_kept_put says. */
+/* Resets kept's arena. secret_hash ties the loss id to this cluster's secret. Fails if any entry cannot be read:
+ * MALFORMED, TRUNCATED, TOO_BIG, BAD_AUTH, CRYPTO, NOMEM. */
+RC takeover_book_read(struct takeover_kept *kept, const uint8_t secret_hash[static KEYS_HASH_BYTES],
+                      struct takeover_book *out);
+
+/* Returns the current value of is_settled. */
+bool takeover_book_is_settled(const struct takeover_kept *kept);
+
+/* The following functions reset kept's arena, write only what has changed, and return the errors of
+ * takeover_kept_put and takeover_kept_delete. */
+
 RC takeover_book_write(struct takeover_kept *kept, const struct takeover_member *member,
                        struct status *why);
+/* Removes an instance that turned out not to be an old node. */
+RC takeover_book_remove(struct takeover_kept *kept, const struct wallet *wallet);
 RC takeover_book_note(struct takeover_kept *kept, const char *note, struct status *why);
+RC takeover_book_findings(struct takeover_kept *kept, const struct takeover_findings *findings,
+                          struct status *why);
+RC takeover_book_accept(struct takeover_kept *kept, const uint8_t id[static TAKEOVER_LOSS_ID_BYTES],
+                        struct status *why);
+/* Sets is_settled, and makes the whole book expire in 7 days. */
+RC takeover_book_settle(struct takeover_kept *kept, struct status *why);

@@ -36,14 +36,6 @@ static bool is_true(const struct nova_json_member *member) {
     return span_equal(member->text, SPAN_LIT("true"));
 }
 
-static uint64_t number_of(const struct nova_json_member *member) {
-    uint64_t number = 0;
-    struct rc rc = member->kind == NOVA_JSON_NUMBER
-                       ? bytes_parse_decimal(member->text, UINT64_MAX, &number)
-                       : ERR(MALFORMED);
-    return rc.err == E_OK ? number : 0;
-}
-
 /* Reads members of an object, which the text is. */
 static bool read_object(struct span text, struct nova_json_member *members, size_t count) {
     struct nova_json_object object = { .members = members, .member_count = count };
@@ -53,24 +45,20 @@ static bool read_object(struct span text, struct nova_json_member *members, size
 
 /* Its page /status, if that is of the wallet which the registry has. One of ours names its writers there. */
 static void take_status(struct span text, const struct wallet *wallet, struct takeover_about *out) {
-    struct nova_json_member top[] = { { .name = "node" },
-                                      { .name = "data_store" },
-                                      { .name = "master_secret_initialized" } };
+    struct nova_json_member top[] = { { .name = "node" }, { .name = "data_store" } };
     struct nova_json_member node[] = { { .name = "tee_wallet" },
                                        { .name = "service_available" },
-                                       { .name = "writers" } };
-    struct nova_json_member store[] = { { .name = "total_keys" }, { .name = "total_bytes" } };
+                                       { .name = "writers" },
+                                       { .name = "master_secret_initialized" } };
     struct wallet said = { 0 };
-    if (!read_object(text, top, 3) || !read_object(top[0].text, node, 3) ||
-        !read_object(top[1].text, store, 2) || wallet_parse(node[0].text, &said).err != E_OK ||
+    if (!read_object(text, top, 2) || top[1].kind == NOVA_JSON_ABSENT ||
+        !read_object(top[0].text, node, 4) || wallet_parse(node[0].text, &said).err != E_OK ||
         !wallet_equal(&said, wallet)) {
         return;
     }
     out->kind = node[2].kind == NOVA_JSON_ABSENT ? TAKEOVER_EARLIER : TAKEOVER_OURS;
     out->serves = is_true(&node[1]);
-    out->has_secret = is_true(&top[2]);
-    out->key_count = number_of(&store[0]);
-    out->value_bytes = number_of(&store[1]);
+    out->has_secret = is_true(&node[3]);
 }
 
 /* The two answers that tell. A TLS port of ours that is published itself answers 404 too. */
@@ -146,7 +134,7 @@ static RC refuse(struct status *why, const struct takeover_request *r) {
     }
     status_set(why, STATUS_UNAVAILABLE, "it answers %u%s%s to %s", r->code,
                text[0] == '\0' ? "" : " ", text, r->path);
-    return r->code == 413 ? ERR(TOO_BIG) : ERR(DENIED);
+    return r->code == 500 ? ERR(IO) : ERR(DENIED);
 }
 
 /* Gives the answer in the arena. */
@@ -301,6 +289,17 @@ RC takeover_client_fetch(struct takeover_client *client, const struct auth_insta
     return rc;
 }
 
+RC takeover_client_mark(struct takeover_client *client, const struct auth_instance *member,
+                        const uint8_t hash[static KEYS_HASH_BYTES],
+                        const struct takeover_marker *marker, struct status *why) {
+    AUTO(talk_close) struct talk talk;
+    char plain[TAKEOVER_REQUEST_BYTES];
+    struct span answer = SPAN_EMPTY;
+    TRY(begin(client, member, why, &talk));
+    uint64_t now_unix_ms = service_clock_unix_ms(client->cfg.clock, clock_mono_ms());
+    return post(&talk, takeover_ask_marker(marker, now_unix_ms, plain), hash, &answer);
+}
+
 RC takeover_client_snapshot(struct takeover_client *client, const struct auth_instance *member,
                             const uint8_t hash[static KEYS_HASH_BYTES], struct span *text,
                             struct status *why) {
@@ -312,7 +311,11 @@ RC takeover_client_snapshot(struct takeover_client *client, const struct auth_in
         rc = post(&talk, plain, hash, text);
     }
     if (rc.err == E_TOO_BIG) {
-        rc = FAIL(why, TOO_BIG, "it has more data than it can give away at once");
+        rc = FAIL(why, TOO_BIG, "its snapshot is too large: have applications delete data");
+    } else if (rc.err ==
+               E_IO) { /* Also the old node's response when it cannot encrypt that much. */
+        status_complete(why, rc);
+        status_lead(why, "its snapshot may be too large: ");
     } else if (rc.err != E_OK) {
         status_complete(why, rc);
     }

@@ -10,6 +10,7 @@
 #include "net/proxy.h"
 #include "registry/registry.h"
 #include "service/clock.h"
+#include "takeover/record.h"
 
 /* A snapshot passes through the enclave's runtime, which opens no more. */
 #define TAKEOVER_SNAPSHOT_BYTES_MAX ((size_t)5 * 1024 * 1024)
@@ -35,13 +36,12 @@ enum takeover_kind {
     TAKEOVER_OURS,    /* It takes connections of members. */
     TAKEOVER_EARLIER, /* It is an earlier node. */
 };
-/* What a member says of itself to anybody. */
+/* What a member says of itself to anybody. None of it is authenticated: it may delay a takeover, but must
+ * never help to finish it. */
 struct takeover_about {
     enum takeover_kind kind;
-    bool serves; /* Of an earlier one, as the next: applications; */
-    bool has_secret;
-    uint64_t key_count; /* and what it holds. */
-    uint64_t value_bytes;
+    bool serves;     /* Of an old node: it serves applications. */
+    bool has_secret; /* Of an old node. */
 };
 /* Asks all of them, and fills one of about for each. */
 void takeover_client_probe(struct takeover_client *client,
@@ -51,6 +51,12 @@ void takeover_client_probe(struct takeover_client *client,
 /* Adds the master secret with that hash to the ring, if the member has it. */
 RC takeover_client_fetch(struct takeover_client *client, const struct auth_instance *member,
                          const uint8_t hash[static KEYS_HASH_BYTES], struct status *why);
+
+/* Writes the marker to the member. Only a later snapshot shows whether the member has stored it. *why may be
+ * left empty. */
+RC takeover_client_mark(struct takeover_client *client, const struct auth_instance *member,
+                        const uint8_t hash[static KEYS_HASH_BYTES],
+                        const struct takeover_marker *marker, struct status *why);
 
 /* Gives *text, for takeover_snapshot_open, lent until the next call. hash: of the secret that both hold.
  * TOO_BIG: the member has more than it can ever give away. */

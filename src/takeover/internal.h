@@ -13,18 +13,15 @@
 struct takeover_taken {
     uint8_t hash[KEYS_HASH_BYTES]; /* All zero: there was none. */
     bool is_first;                 /* No other node like this one can have it, and data. */
-    char url[AUTH_URL_BYTES_MAX + 1];
+    struct auth_instance giver;
 };
 
 /* An earlier node, as this node follows it. */
 struct takeover_watched {
     struct takeover_member member;
-    struct takeover_member written; /* As it stands in the book, */
-    bool is_written;                /* once this node has written it. */
     struct takeover_progress progress;
     struct takeover_about about;
-    uint64_t *ids; /* Of the versions in its latest answer, growing. */
-    size_t id_count;
+    uint64_t marker_count; /* Of the last marker that this node wrote there; 0: none. */
 };
 
 /* Of the takeover's own thread. */
@@ -39,7 +36,7 @@ struct takeover_rounds {
     size_t asked_count;
     struct takeover_watched watched[TAKEOVER_MEMBER_COUNT_MAX];
     size_t watched_count;
-    char note[TAKEOVER_NOTE_BYTES]; /* As written last. */
+    struct takeover_marker marker; /* The last one that this node wrote anywhere. */
 };
 
 struct takeover {
@@ -64,11 +61,19 @@ struct takeover {
     uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use. */
     struct takeover_taken taken;
     struct takeover_book book; /* As read last. */
+    bool was_under_way;        /* When the book was read. */
+    bool has_accepted;         /* The owner has accepted a loss, which is not in the book yet. */
+    uint8_t accepted[TAKEOVER_LOSS_ID_BYTES];
 };
 
 /* ---- secret.c ---- */
 
 void takeover_make_questions(struct takeover *takeover);
+
+/* ---- follow.c ---- */
+
+/* Fetches and stages the old node's snapshot, unless it is done, and updates watched->member. */
+void takeover_follow(struct takeover *takeover, struct takeover_watched *watched, bool is_listed);
 
 /* ---- rounds.c ---- */
 
@@ -77,5 +82,5 @@ void takeover_rounds_close(struct takeover *takeover);
 /* Does what is to be done now, while data is held back for a takeover. is_ready: this node has what the others
  * have, and can take data in. */
 void takeover_round(struct takeover *takeover, bool is_ready);
-/* Reads the book, for people. */
-void takeover_read_book(struct takeover *takeover);
+/* Writes the owner's acceptance, if there is one, and copies the book for other threads. */
+void takeover_read_book(struct takeover *takeover, bool is_under_way);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "auth/rules.h"
 #include "crypto/random.h"
 
 /* ---- Sealing ---- */
@@ -51,7 +52,8 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
     struct store_write to = { .app_id = write->app_id,
                               .key = write->key,
                               .ttl_ms = write->ttl_ms,
-                              .now_unix_ms = kept->now_unix_ms };
+                              .now_unix_ms = kept->now_unix_ms,
+                              .was_here = true };
     struct store_written written;
     TRY(seal(kept, write, &to.sealed));
     struct store *store = service_kv_lock(kv);
@@ -62,7 +64,9 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
     } else if (written.refusal != STORE_REFUSED_NONE) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
                    "app %" PRIu64 " has no room for its data (%s): raise the limits of all nodes",
-                   write->app_id, store_refusal_name(written.refusal));
+                   auth_app_is_taken(write->app_id) ? write->app_id & ~AUTH_APP_ID_TAKEN
+                                                    : write->app_id,
+                   store_refusal_name(written.refusal));
     }
     return rc;
 }

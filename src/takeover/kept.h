@@ -22,7 +22,8 @@ struct takeover_write {
     uint64_t ttl_ms; /* 0: for ever. */
     bool is_first;   /* Only if nothing of the key is here, nor was deleted lately. */
 };
-/* What store_put says, with a sentence; EXISTS when it is not the first; CRYPTO, NOMEM. */
+/* Writes regardless of the app's quota, as a restore does. Returns the errors of store_put, with a message;
+ * EXISTS if is_first does not hold; CRYPTO, NOMEM. */
 RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *write,
                      struct status *why);
 /* Gives *value. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */

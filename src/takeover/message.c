@@ -71,6 +71,19 @@ const char *takeover_ask_snapshot(const struct wallet *self,
     return text;
 }
 
+const char *takeover_ask_marker(const struct takeover_marker *marker, uint64_t now_unix_ms,
+                                char text[static TAKEOVER_REQUEST_BYTES]) {
+    char wallet[WALLET_TEXT_BYTES];
+    (void)wallet_format(&marker->version.writer, wallet);
+    (void)snprintf(text, TAKEOVER_REQUEST_BYTES,
+                   "{\"data\":{\"%" PRIu64 "\":[{\"key\":\"" TAKEOVER_MARKER_PREFIX "%s\","
+                   "\"tombstone\":true,\"ttl_ms\":0,\"updated_at_ms\":%" PRIu64 ",\"value\":null,"
+                   "\"version\":{\"%s\":%" PRIu64 "}}]},"
+                   "\"sender_wallet\":\"%s\",\"type\":\"delta\"}",
+                   marker->app_id, wallet, now_unix_ms, wallet, marker->version.count, wallet);
+    return text;
+}
+
 const char *takeover_ask_secret(const struct wallet *self, const struct envelope_public *key,
                                 char text[static TAKEOVER_REQUEST_BYTES]) {
     char wallet[WALLET_TEXT_BYTES];

@@ -7,6 +7,7 @@
 #include "base/wallet.h"
 #include "crypto/envelope.h"
 #include "keys/ring.h"
+#include "takeover/record.h"
 
 /* Base64 of 16 bytes and its NUL; what is longer is no nonce. */
 #define TAKEOVER_NONCE_BYTES 65
@@ -31,6 +32,10 @@ RC takeover_sign_body(struct keys_ring *ring, const uint8_t hash[static KEYS_HAS
 /* Asks for all data. Gives text. */
 const char *takeover_ask_snapshot(const struct wallet *self,
                                   char text[static TAKEOVER_REQUEST_BYTES]);
+/* Writes a delta that contains only the marker. The Python nodes refuse a timestamp that is not current.
+ * Returns text. */
+const char *takeover_ask_marker(const struct takeover_marker *marker, uint64_t now_unix_ms,
+                                char text[static TAKEOVER_REQUEST_BYTES]);
 /* Asks for the secret, to be sealed to that key, which serves once. Gives text. */
 const char *takeover_ask_secret(const struct wallet *self, const struct envelope_public *key,
                                 char text[static TAKEOVER_REQUEST_BYTES]);

@@ -2,18 +2,70 @@
 /* The takeover in /status, for the operator who moves. */
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "takeover/takeover.h"
+
+/* Returns the wallet conflicts or, if not is_conflict, the losses. */
+static json_t *findings_array(const struct takeover_findings *findings, bool is_conflict) {
+    json_t *rows = json_array();
+    for (size_t i = 0; i < findings->count; i++) {
+        const struct takeover_finding *row = &findings->at[i];
+        if ((row->reason == TAKEOVER_WALLET_CONFLICT) == is_conflict &&
+            json_array_append_new(rows,
+                                  json_pack("{s:I,s:s,s:I}", "app_id", (json_int_t)row->app_id,
+                                            "reason", takeover_reason_name(row->reason), "records",
+                                            (json_int_t)row->record_count)) != 0) {
+            json_decref(rows);
+            return NULL;
+        }
+    }
+    return rows;
+}
 
 static json_t *member_object(const struct takeover_member *member) {
     char wallet[WALLET_TEXT_BYTES];
-    return json_pack("{s:s,s:s,s:I,s:s,s:I,s:s}", "wallet",
+    return json_pack("{s:s,s:s,s:I,s:s,s:b,s:I,s:I,s:o,s:s}", "wallet",
                      wallet_format(&member->instance.wallet, wallet), "url", member->instance.url,
                      "instance_id", (json_int_t)member->instance.id, "state",
-                     takeover_phase_name(member->phase), "records",
-                     (json_int_t)member->record_count, "note", member->note);
+                     takeover_phase_name(member->phase), "has_snapshot", (int)member->is_current,
+                     "records", (json_int_t)member->record_count, "snapshot_bytes",
+                     (json_int_t)member->snapshot_bytes, "unmigratable",
+                     findings_array(&member->findings, false), "note", member->note);
+}
+
+static json_t *loss_object(const struct takeover_book *book) {
+    const struct takeover_loss *loss = &book->loss;
+    char id[HEX_TEXT_BYTES(TAKEOVER_LOSS_ID_BYTES)];
+    if (loss->record_count == 0 && loss->node_count == 0) {
+        return json_null();
+    }
+    hex_encode((struct span){ loss->id, sizeof(loss->id) }, id);
+    return json_pack("{s:s,s:I,s:I,s:o,s:b}", "id", id, "records", (json_int_t)loss->record_count,
+                     "nodes", (json_int_t)loss->node_count, "unmigratable",
+                     findings_array(&book->findings, false), "is_accepted", (int)loss->is_accepted);
+}
+
+/* Returns what keeps the takeover from finishing, other than time and the stop of the old instances; or "". */
+static const char *obstacle_of(const struct takeover_book *book) {
+    if (book->note[0] != '\0') {
+        return book->note;
+    }
+    if (book->count == 0) {
+        return "no old node has been found yet";
+    }
+    for (size_t i = 0; i < book->count; i++) {
+        if (!book->at[i].is_current && book->at[i].phase != TAKEOVER_LOST) {
+            return "an old node gives no snapshot: see its note";
+        }
+    }
+    return takeover_loss_is_open(&book->loss)
+               ? "data would be lost: remove the cause, or have KMSRegistry's owner accept the "
+                 "loss with `novakmsctl recovery resume`"
+               : "";
 }
 
 static json_t *book_object(const struct takeover_book *book, bool is_under_way) {
+    const char *obstacle = is_under_way ? obstacle_of(book) : "";
     json_t *members = json_array();
     for (size_t i = 0; i < book->count; i++) {
         if (json_array_append_new(members, member_object(&book->at[i])) != 0) {
@@ -21,8 +73,9 @@ static json_t *book_object(const struct takeover_book *book, bool is_under_way) 
             return NULL;
         }
     }
-    return json_pack("{s:b,s:s,s:o}", "is_under_way", (int)is_under_way, "note", book->note,
-                     "earlier_nodes", members);
+    return json_pack("{s:b,s:b,s:s,s:o,s:o,s:o}", "is_under_way", (int)is_under_way, "is_blocked",
+                     (int)(obstacle[0] != '\0'), "note", obstacle, "earlier_nodes", members, "loss",
+                     loss_object(book), "wallet_conflicts", findings_array(&book->findings, true));
 }
 
 json_t *takeover_page(struct takeover *takeover) {

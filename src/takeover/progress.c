@@ -26,6 +26,7 @@ void takeover_progress_list(struct takeover_progress *progress, bool is_listed, 
 static bool has_settled(const struct takeover_progress *progress,
                         const struct takeover_answer *answer, uint64_t now_ms) {
     return answer->is_whole && answer->is_safe &&
+           answer->asked_ms - progress->stopped_ms >= 2 * answer->settle_ms &&
            answer->asked_ms - progress->same_since_ms >= answer->settle_ms &&
            (!answer->serves ||
             now_ms - progress->stopped_ms >= TAKEOVER_PATIENCE * answer->settle_ms);
@@ -40,6 +41,9 @@ void takeover_progress_answer(struct takeover_progress *progress,
         progress->same_since_ms = 0;
     } else if (!answer->is_same || progress->same_since_ms == 0) {
         progress->same_since_ms = answer->asked_ms;
+    }
+    if (progress->phase == TAKEOVER_LOST && answer->is_whole) {
+        progress->phase = TAKEOVER_STOPPED; /* It was only unreachable. */
     }
     if (progress->phase != TAKEOVER_STOPPED) {
         return;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When an earlier node is no longer needed. Applications write to it for a while after its instance was stopped
- * on chain, so what counts is that it has given the same twice since, some time apart. Pure; times are
+/* Decides when an old node is no longer needed. Applications keep writing to it for up to a minute after its
+ * instance was stopped on chain. The node is done when it has then returned the same data for another minute.
+ * Only authenticated snapshots lead there; unauthenticated input can only delay it. Pure. Times are
  * monotonic. */
 #pragma once
 
@@ -11,7 +12,7 @@
     X(ACTIVE, "active")   /* The registry lists it: applications use it. */            \
     X(STOPPED, "stopped") /* It does not any more; what it has may not all be here. */ \
     X(DONE, "done")       /* It is: the enclave may end. */                            \
-    X(LOST, "lost")       /* The enclave ended before. */
+    X(LOST, "lost")       /* It is stopped and silent. The owner must accept that. */
 #define TAKEOVER_PHASE_ENUM(name, text) TAKEOVER_##name,
 enum takeover_phase { TAKEOVER_PHASE_MAP(TAKEOVER_PHASE_ENUM) TAKEOVER_PHASE_COUNT };
 #undef TAKEOVER_PHASE_ENUM

@@ -38,21 +38,33 @@ enum takeover_order takeover_record_compare(const struct takeover_record *record
     return is_newer ? TAKEOVER_NEWER : is_older ? TAKEOVER_OLDER : TAKEOVER_SAME;
 }
 
-bool takeover_record_wins(const struct takeover_record *record,
-                          const struct takeover_record *other) {
-    enum takeover_order order = takeover_record_compare(record, other);
-    if (order == TAKEOVER_NEWER || order == TAKEOVER_OLDER) {
-        return order == TAKEOVER_NEWER;
+bool takeover_record_replaces(const struct takeover_record *record,
+                              const struct takeover_record *other, uint64_t now_unix_ms) {
+    if (takeover_record_compare(record, other) != TAKEOVER_NEWER) {
+        return false;
     }
+    if (other->updated_unix_ms <= record->updated_unix_ms) {
+        return other->updated_unix_ms < record->updated_unix_ms || !other->is_dropped;
+    }
+    return !takeover_record_is_gone(record, now_unix_ms) &&
+           other->updated_unix_ms - record->updated_unix_ms <= TAKEOVER_SKEW_MS;
+}
+
+bool takeover_record_is_later(const struct takeover_record *record,
+                              const struct takeover_record *other) {
     if (record->updated_unix_ms != other->updated_unix_ms) {
         return record->updated_unix_ms > other->updated_unix_ms;
+    }
+    if (record->is_dropped != other->is_dropped) {
+        return record->is_dropped;
     }
     return span_compare(record->value, other->value) > 0;
 }
 
 bool takeover_record_is_gone(const struct takeover_record *record, uint64_t now_unix_ms) {
     if (record->is_deleted) {
-        return now_unix_ms > record->updated_unix_ms + TAKEOVER_DELETED_KEEP_MS;
+        return record->is_dropped ||
+               now_unix_ms > record->updated_unix_ms + TAKEOVER_DELETED_KEEP_MS;
     }
     /* The sum wraps there too. */
     return record->ttl_ms != 0 && now_unix_ms > record->updated_unix_ms + record->ttl_ms;
@@ -60,12 +72,14 @@ bool takeover_record_is_gone(const struct takeover_record *record, uint64_t now_
 
 /* ---- Our own form ---- */
 
+enum { LIVE, DELETED, DROPPED };
+
 size_t takeover_record_bytes(const struct takeover_record *record) {
     return HEAD_BYTES + record->clock_count * COUNT_BYTES + record->key.len + record->value.len;
 }
 
 RC takeover_record_write(const struct takeover_record *record, struct writer *w) {
-    TRY(write_u8(w, record->is_deleted ? 1 : 0));
+    TRY(write_u8(w, record->is_dropped ? DROPPED : record->is_deleted ? DELETED : LIVE));
     TRY(write_u64(w, record->updated_unix_ms));
     TRY(write_u64(w, record->ttl_ms));
     TRY(write_u32(w, (uint32_t)record->clock_count));
@@ -98,8 +112,8 @@ RC takeover_record_read(struct span packed, struct arena *arena, struct takeover
     uint32_t clock_count = 0;
     uint32_t key_len = 0;
     TRY(read_u8(&r, &flags));
-    ENSURE(flags <= 1, MALFORMED);
-    *out = (struct takeover_record){ .is_deleted = flags == 1 };
+    ENSURE(flags <= DROPPED, MALFORMED);
+    *out = (struct takeover_record){ .is_deleted = flags != LIVE, .is_dropped = flags == DROPPED };
     TRY(read_u64(&r, &out->updated_unix_ms));
     TRY(read_u64(&r, &out->ttl_ms));
     TRY(read_u32(&r, &clock_count));
@@ -227,44 +241,66 @@ static RC take_record(const struct nova_json_member *value, struct arena *arena,
 /* ---- Snapshots ---- */
 
 RC takeover_snapshot_open(struct span text, struct takeover_snapshot *out) {
-    struct nova_json_member data = { .name = "data" };
-    struct nova_json_object object = { .members = &data, .member_count = 1 };
+    struct nova_json_member members[] = { { .name = "status" }, { .name = "data" } };
+    const struct nova_json_member *data = &members[1];
+    struct nova_json_object object = { .members = members, .member_count = 2 };
     struct reader r = { text.ptr, text.len };
     *out = (struct takeover_snapshot){ 0 };
     ENSURE(span_is_utf8(text), MALFORMED);
     TRY(nova_json_read(&r, &object));
-    ENSURE(r.len == 0 && data.kind == NOVA_JSON_OTHER && data.text.ptr[0] == '{', MALFORMED);
-    out->apps = (struct reader){ data.text.ptr, data.text.len };
+    ENSURE(span_equal(members[0].text, SPAN_LIT("ok")), MALFORMED);
+    ENSURE(r.len == 0 && data->kind == NOVA_JSON_OTHER && data->text.ptr[0] == '{', MALFORMED);
+    out->apps = (struct reader){ data->text.ptr, data->text.len };
     return OK;
 }
 
-/* False: there is no other. One that is no application's cannot have come from a caller. */
-static bool next_app(struct takeover_snapshot *s) {
+static RC next_app(struct takeover_snapshot *s) {
     struct nova_json_member name;
     struct nova_json_member records;
-    while (nova_json_next(&s->apps, &name, &records)) {
-        bool is_list = records.kind == NOVA_JSON_OTHER && records.text.ptr[0] == '[';
-        if (is_list && bytes_parse_decimal(name.text, APP_ID_MAX, &s->app_id).err == E_OK &&
-            s->app_id != 0) {
-            s->records = (struct reader){ records.text.ptr, records.text.len };
-            return true;
-        }
-        s->refused_count++;
+    s->records = (struct reader){ 0 };
+    ENSURE(nova_json_next(&s->apps, &name, &records), NOT_FOUND);
+    if (bytes_parse_decimal(name.text, APP_ID_MAX, &s->app_id).err != E_OK) {
+        s->app_id = 0;
     }
-    return false;
+    ENSURE(records.kind == NOVA_JSON_OTHER && records.text.ptr[0] == '[', MALFORMED);
+    s->records = (struct reader){ records.text.ptr, records.text.len };
+    return OK;
 }
 
 RC takeover_snapshot_next(struct takeover_snapshot *snapshot, struct arena *arena,
                           struct takeover_record *out) {
     struct nova_json_member value;
+    while (!nova_json_next(&snapshot->records, NULL, &value)) {
+        TRY(next_app(snapshot));
+    }
+    ENSURE(snapshot->app_id != 0, MALFORMED);
+    struct rc rc = take_record(&value, arena, out);
+    return rc.err == E_OK || rc.err == E_NOMEM ? rc : ERR(MALFORMED);
+}
+
+/* ---- Markers ---- */
+
+bool takeover_record_is_marker(const struct takeover_record *record, uint64_t app_id,
+                               const struct takeover_marker *marker) {
+    return app_id == marker->app_id && record->is_deleted &&
+           span_has_prefix(record->key, SPAN_LIT(TAKEOVER_MARKER_PREFIX));
+}
+
+RC takeover_snapshot_find_marker(struct takeover_snapshot snapshot,
+                                 const struct takeover_marker *marker, struct arena *arena) {
     for (;;) {
-        while (!nova_json_next(&snapshot->records, NULL, &value)) {
-            ENSURE(next_app(snapshot), NOT_FOUND);
+        struct takeover_record record = { 0 };
+        arena_reset(arena);
+        struct rc rc = takeover_snapshot_next(&snapshot, arena, &record);
+        if (rc.err == E_MALFORMED) {
+            continue;
         }
-        struct rc rc = take_record(&value, arena, out);
-        if (rc.err == E_OK || rc.err == E_NOMEM) {
-            return rc;
+        TRY(rc);
+        if (takeover_record_is_marker(&record, snapshot.app_id, marker) &&
+            record.clock_count == 1 &&
+            wallet_equal(&record.clock[0].writer, &marker->version.writer) &&
+            record.clock[0].count >= marker->version.count) {
+            return OK;
         }
-        snapshot->refused_count++;
     }
 }

@@ -11,6 +11,8 @@
 #define TAKEOVER_SEAL_BYTES 28u
 #define TAKEOVER_VALUE_BYTES_MAX (1048576u + 128u)
 #define TAKEOVER_DELETED_KEEP_MS UINT64_C(86400000)
+/* An old node refuses a record whose timestamp is further ahead of its own clock. */
+#define TAKEOVER_SKEW_MS 15000u
 
 /* A part of a version: how often a node has written the key. */
 struct takeover_count {
@@ -22,6 +24,8 @@ struct takeover_record {
     struct span key;   /* UTF-8; other lengths than ours too, 0 among them. */
     struct span value; /* Nonce, ciphertext, tag. Empty when it is deleted. */
     bool is_deleted;
+    /* The node had this version, and it has expired or vanished since. Implies is_deleted. */
+    bool is_dropped;
     uint64_t updated_unix_ms;
     uint64_t ttl_ms;                    /* 0: for ever. */
     const struct takeover_count *clock; /* By writer, growing, each once. */
@@ -37,10 +41,14 @@ enum takeover_order {
 };
 enum takeover_order takeover_record_compare(const struct takeover_record *record,
                                             const struct takeover_record *other);
-/* Whether record stays, of the two, as among earlier nodes: the newer version; of concurrent ones that
- * with the later time, then with the greater ciphertext. */
-bool takeover_record_wins(const struct takeover_record *record,
-                          const struct takeover_record *other);
+/* Returns true if record's writer knew of other. A greater version vector shows that, unless other was
+ * written later: an old node that has forgotten a key restarts its vector at 1. */
+bool takeover_record_replaces(const struct takeover_record *record,
+                              const struct takeover_record *other, uint64_t now_unix_ms);
+/* Orders versions that do not replace each other, as the old nodes do: by timestamp, then by ciphertext. A
+ * dropped version is later than its own copy on another node. */
+bool takeover_record_is_later(const struct takeover_record *record,
+                              const struct takeover_record *other);
 /* Whether an earlier node would not know of it any more. */
 bool takeover_record_is_gone(const struct takeover_record *record, uint64_t now_unix_ms);
 
@@ -56,10 +64,26 @@ struct takeover_snapshot {
     struct reader apps;
     struct reader records; /* Of this app: */
     uint64_t app_id;
-    uint64_t refused_count; /* Records that say too little to be kept by anybody. */
 };
-/* MALFORMED, TRUNCATED, TOO_BIG: it is none. */
+/* MALFORMED, TRUNCATED, TOO_BIG: the text is no snapshot. That includes a delta, which has the same "data"
+ * and is encrypted with the same keys. */
 RC takeover_snapshot_open(struct span text, struct takeover_snapshot *out);
-/* Gives the next record, in the arena, and sets app_id. NOT_FOUND after the last one; NOMEM. */
+/* Returns the next record, in the arena, and sets app_id. NOT_FOUND after the last record. MALFORMED: this
+ * record cannot be read, and the caller may continue; app_id is 0 if no application can have it. NOMEM. */
 RC takeover_snapshot_next(struct takeover_snapshot *snapshot, struct arena *arena,
                           struct takeover_record *out);
+
+/* An old node signs that it answered a request, but not what it answered, so a proxy could substitute an older
+ * snapshot. A new node therefore writes a marker first, and requires it in the snapshot. The marker is a
+ * tombstone in the KMS's own namespace, with the key TAKEOVER_MARKER_PREFIX followed by the writer's wallet. */
+#define TAKEOVER_MARKER_PREFIX "takeover/"
+struct takeover_marker {
+    uint64_t app_id;
+    struct takeover_count version; /* The count grows with each marker. */
+};
+/* Returns true if the record is any new node's marker. */
+bool takeover_record_is_marker(const struct takeover_record *record, uint64_t app_id,
+                               const struct takeover_marker *marker);
+/* Searches for that marker or a later one of its writer. Resets the arena. NOT_FOUND, NOMEM. */
+RC takeover_snapshot_find_marker(struct takeover_snapshot snapshot,
+                                 const struct takeover_marker *marker, struct arena *arena);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Getting the data: again and again from every earlier node, until none is left. One node does it for all, the
- * one that was registered first of those that serve; when it is gone, the next one goes on. Two at once do no
- * harm (takeover/stage.h). */
+/* The rounds of a takeover: decide which instances are old nodes, follow each of them, and finish when all are
+ * done. One new node leads: the first registered of those in service. If it crashes, the next one continues
+ * from the book. Two leaders at once do no harm (takeover/stage.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,9 +10,11 @@
 #include "base/log.h"
 #include "service/moment.h"
 #include "takeover/internal.h"
+#include "takeover/settle.h"
 
 #define KEYS_COUNT 8u
-#define ARENA_BYTES_MAX ((size_t)32 * 1024 * 1024)
+/* For all versions of one key, encrypted and decrypted. Only what is used is allocated. */
+#define ARENA_BYTES_MAX ((size_t)384 * 1024 * 1024)
 
 /* ---- Who is who ---- */
 
@@ -36,9 +38,12 @@ static struct takeover_watched *find_watched(struct takeover_rounds *r,
     return NULL;
 }
 
-/* What the replica knows of the members like this node. */
+/* The other new nodes. Only a TLS handshake with the instance's wallet proves that it is one. */
 struct others {
-    struct wallet living[REPLICA_MEMBER_COUNT_MAX];
+    struct {
+        struct wallet wallet;
+        bool is_reachable;
+    } at[REPLICA_MEMBER_COUNT_MAX];
     size_t count;
     bool is_first; /* None of those that serve was registered before this node. */
 };
@@ -52,332 +57,219 @@ static void read_others(const struct takeover *t, const struct auth_instance *se
     out->is_first = true;
     (void)service_lock_now(shared, &now);
     for (size_t i = 0; replica_view(shared->replica, i, &now, &view); i++) {
-        if (view.reachable) {
-            const struct auth_instance *member = find_listed(t->rounds, &view.wallet);
-            bool is_before = member != NULL && member->id < self->id;
-            out->living[out->count++] = view.wallet;
-            out->is_first = out->is_first && !(view.in_service && is_before);
+        const struct auth_instance *member = find_listed(t->rounds, &view.wallet);
+        bool is_before = member != NULL && member->id < self->id;
+        if (view.reachable || view.heard_ms != 0) {
+            out->at[out->count].wallet = view.wallet;
+            out->at[out->count++].is_reachable = view.reachable;
         }
+        out->is_first = out->is_first && !(view.reachable && view.in_service && is_before);
     }
     service_kv_unlock(shared->kv, false);
 }
 
-static bool is_living(const struct others *others, const struct wallet *wallet) {
-    bool is_living = false;
-    for (size_t i = 0; i < others->count && !is_living; i++) {
-        is_living = wallet_equal(&others->living[i], wallet);
+static bool is_new_node(const struct others *others, const struct wallet *wallet,
+                        bool must_be_reachable) {
+    for (size_t i = 0; i < others->count; i++) {
+        if (wallet_equal(&others->at[i].wallet, wallet)) {
+            return others->at[i].is_reachable || !must_be_reachable;
+        }
     }
-    return is_living;
+    return false;
 }
 
 /* ---- Whom to ask ---- */
 
+/* Returns NULL if there is no room. */
 static struct takeover_watched *watch(struct takeover_rounds *r,
-                                      const struct takeover_member *member) {
-    if (r->watched_count == TAKEOVER_MEMBER_COUNT_MAX) {
-        return NULL;
+                                      const struct auth_instance *instance) {
+    struct takeover_watched *watched = find_watched(r, &instance->wallet);
+    if (watched == NULL && r->watched_count < TAKEOVER_MEMBER_COUNT_MAX) {
+        watched = &r->watched[r->watched_count++];
+        *watched = (struct takeover_watched){ .member.instance = *instance };
     }
-    struct takeover_watched *watched = &r->watched[r->watched_count++];
-    *watched =
-        (struct takeover_watched){ .member = *member, .progress = { .phase = member->phase } };
     return watched;
 }
 
-/* Another node may have found them, or be done with them. */
+/* The book is the truth, because another node may have led in between. Of its states only DONE is adopted:
+ * the timers of the others start again here. */
 static void watch_book(struct takeover_rounds *r) {
+    for (size_t i = 0; i < r->watched_count; i++) {
+        if (r->watched[i].progress.phase == TAKEOVER_DONE) {
+            r->watched[i].progress = (struct takeover_progress){ 0 };
+        }
+    }
     for (size_t i = 0; i < r->book.count; i++) {
         const struct takeover_member *member = &r->book.at[i];
-        struct takeover_watched *watched = find_watched(r, &member->instance.wallet);
-        bool is_new = watched == NULL;
-        watched = is_new ? watch(r, member) : watched;
-        if (watched != NULL && takeover_phase_is_over(member->phase)) {
+        struct takeover_watched *watched = watch(r, &member->instance);
+        if (watched != NULL) {
             watched->member = *member;
-            watched->progress.phase = member->phase;
-        } else if (watched != NULL && is_new) {
-            watched->progress.phase = TAKEOVER_ACTIVE; /* Its times begin anew here. */
+        }
+        if (watched != NULL && member->phase == TAKEOVER_DONE) {
+            watched->progress.phase = TAKEOVER_DONE;
         }
     }
 }
 
-/* Those that are not known to be like this node, and earlier ones that are not listed any more. */
+/* An instance that looked like an old node may prove to be a new node. */
+static void unwatch_new_nodes(struct takeover_rounds *r, const struct auth_instance *self,
+                              const struct others *others) {
+    for (size_t i = r->watched_count; i > 0; i--) {
+        const struct wallet *wallet = &r->watched[i - 1].member.instance.wallet;
+        if ((wallet_equal(wallet, &self->wallet) || is_new_node(others, wallet, false)) &&
+            takeover_book_remove(&r->kept, wallet).err == E_OK) {
+            r->watched[i - 1] = r->watched[--r->watched_count];
+        }
+    }
+}
+
+/* Lists every instance but the reachable new nodes, and the stopped old nodes that are not done. */
 static void list_asked(struct takeover_rounds *r, const struct auth_instance *self,
                        const struct others *others) {
     r->asked_count = 0;
     for (size_t i = 0; i < r->members->count; i++) {
         const struct auth_instance *member = &r->members->at[i];
-        if (member != self && !is_living(others, &member->wallet)) {
+        if (member != self && !is_new_node(others, &member->wallet, true)) {
             r->asked[r->asked_count++] = member;
         }
     }
     for (size_t i = 0; i < r->watched_count; i++) {
         const struct takeover_watched *watched = &r->watched[i];
-        if (!takeover_phase_is_over(watched->progress.phase) &&
+        if (watched->progress.phase != TAKEOVER_DONE &&
             find_listed(r, &watched->member.instance.wallet) == NULL) {
             r->asked[r->asked_count++] = &watched->member.instance;
         }
     }
 }
 
-/* Who answers as an earlier node is one from now on. Gives how many are silent, and the id of one. */
-static size_t probe(struct takeover *t, uint64_t *silent_id) {
+/* Watches every instance that answers as an old node. An instance of another version is watched whatever it
+ * answers, so that a proxy cannot hide it. Any other instance without a handshake is silent, and is named in
+ * the note. */
+static void probe(struct takeover *t, const struct auth_instance *self, const struct others *others,
+                  char note[static TAKEOVER_NOTE_BYTES]) {
     struct takeover_rounds *r = t->rounds;
     size_t silent_count = 0;
     takeover_client_probe(r->client, r->asked, r->asked_count, r->about);
     for (size_t i = 0; i < r->asked_count; i++) {
-        struct takeover_watched *watched = find_watched(r, &r->asked[i]->wallet);
-        if (watched == NULL && r->about[i].kind == TAKEOVER_EARLIER) {
-            const struct takeover_member member = { .instance = *r->asked[i] };
-            watched = watch(r, &member);
+        const struct auth_instance *instance = r->asked[i];
+        bool may_be_old =
+            !is_new_node(others, &instance->wallet, false) &&
+            (r->about[i].kind == TAKEOVER_EARLIER || instance->version_id != self->version_id);
+        struct takeover_watched *watched =
+            may_be_old ? watch(r, instance) : find_watched(r, &instance->wallet);
+        if (watched == NULL) {
+            (void)snprintf(note, TAKEOVER_NOTE_BYTES,
+                           "silent instances: %zu, such as %" PRIu64
+                           "; stop those on chain that have ended",
+                           ++silent_count, instance->id);
+            continue;
         }
-        if (watched != NULL) {
-            watched->about = r->about[i];
-            registry_service_hear(t->registry, &r->asked[i]->wallet); /* It is no dead entry. */
-        } else if (r->about[i].kind == TAKEOVER_SILENT) {
-            silent_count++;
-            *silent_id = r->asked[i]->id;
+        watched->about = r->about[i];
+        if (watched->about.kind != TAKEOVER_SILENT) {
+            registry_service_hear(t->registry, &instance->wallet);
         }
     }
-    return silent_count;
-}
-
-/* ---- One earlier node ---- */
-
-static int compare_ids(const void *a, const void *b) {
-    const uint64_t *left = a;
-    const uint64_t *right = b;
-    return (*left > *right) - (*left < *right);
-}
-
-/* Takes the new ids. Gives whether all of them were among the former ones. */
-static bool take_ids(struct takeover_watched *watched, uint64_t *ids, size_t count) {
-    bool is_same = true;
-    size_t at = 0;
-    qsort(ids, count, sizeof(*ids), compare_ids);
-    for (size_t i = 0; i < count && is_same; i++) {
-        while (at < watched->id_count && watched->ids[at] < ids[i]) {
-            at++;
-        }
-        is_same = at < watched->id_count && watched->ids[at] == ids[i];
-    }
-    free(watched->ids);
-    watched->ids = ids;
-    watched->id_count = count;
-    return is_same;
-}
-
-/* What one answer holds. */
-struct taking {
-    struct takeover_snapshot snapshot;
-    struct arena arena; /* Of one record. */
-    uint64_t *ids;
-    size_t id_count;
-    size_t id_room;
-    uint64_t live_count;
-};
-
-static void taking_close(struct taking *taking) {
-    arena_close(&taking->arena);
-    free(taking->ids);
-}
-
-static RC add_id(struct taking *taking, uint64_t id) {
-    if (taking->id_count == taking->id_room) {
-        size_t room = taking->id_room == 0 ? 1024 : 2 * taking->id_room;
-        uint64_t *ids = realloc(taking->ids, room * sizeof(*ids));
-        ENSURE(ids != NULL, NOMEM);
-        taking->ids = ids;
-        taking->id_room = room;
-    }
-    taking->ids[taking->id_count++] = id;
-    return OK;
-}
-
-static RC take_records(struct takeover_rounds *r, struct taking *taking, struct status *why) {
-    struct takeover_record record;
-    uint64_t id = 0;
-    for (;;) {
-        arena_reset(&taking->arena);
-        arena_reset(&r->kept.arena);
-        struct rc rc = takeover_snapshot_next(&taking->snapshot, &taking->arena, &record);
-        if (rc.err == E_NOT_FOUND) {
-            return OK;
-        }
-        TRY(rc);
-        TRY(takeover_stage_take(&r->kept, taking->snapshot.app_id, &record, &id, why));
-        TRY(add_id(taking, id));
-        taking->live_count += record.is_deleted ? 0 : 1;
-    }
-}
-
-/* Gets all that it has. */
-static RC pull(struct takeover *t, struct takeover_watched *watched, bool *is_same,
-               struct status *why) {
-    struct takeover_rounds *r = t->rounds;
-    AUTO(taking_close) struct taking taking = { 0 };
-    struct span text = SPAN_EMPTY;
-    arena_init(&taking.arena, ARENA_BYTES_MAX);
-    TRY(takeover_client_snapshot(r->client, &watched->member.instance, r->hash, &text, why));
-    if (takeover_snapshot_open(text, &taking.snapshot).err != E_OK) {
-        return FAIL(why, MALFORMED, "its answer has another form");
-    }
-    TRY(take_records(r, &taking, why));
-    if (taking.snapshot.refused_count > 0) {
-        LOG_LIMITED(WARN, "takeover.record", "refused=%" PRIu64, taking.snapshot.refused_count);
-    }
-    watched->member.record_count = taking.live_count;
-    *is_same = take_ids(watched, taking.ids, taking.id_count);
-    taking.ids = NULL;
-    return OK;
-}
-
-/* Whether what this node has written until now is on others too, as far as there are some: then so is all that
- * it had before. */
-static bool is_safe(const struct takeover *t) {
-    const struct store_stamp *last = &t->rounds->kept.last;
-    const struct service_shared *shared = t->cfg.shared;
-    (void)service_kv_lock(shared->kv);
-    bool is_safe =
-        replica_has_quorum(shared->replica, last) || replica_acks(shared->replica, last) > 0;
-    service_kv_unlock(shared->kv, false);
-    return is_safe;
-}
-
-/* What its operator should know of it. */
-static void explain(const struct takeover_watched *watched, const struct status *why,
-                    char note[static TAKEOVER_NOTE_BYTES]) {
-    const struct takeover_about *about = &watched->about;
-    const char *text = "";
-    if (watched->progress.phase == TAKEOVER_DONE) {
-        text = "all that it had is here: its enclave may end";
-    } else if (watched->progress.phase == TAKEOVER_LOST) {
-        text = "it ended before all that it had was here";
-    } else if (about->kind != TAKEOVER_EARLIER) {
-        text = "it does not answer: if its enclave has ended, stop its instance on chain";
-    } else if (!about->has_secret) {
-        text = "it has no master secret, and so no data: stop its instance on chain";
-    } else if (why->code != STATUS_OK) {
-        text = why->text;
-    } else if (watched->member.record_count == 0) {
-        text = "it has no data: if others have some, stop its instance first";
-    }
-    text_copy(text, note, TAKEOVER_NOTE_BYTES);
-}
-
-static bool is_equal(const struct takeover_member *a, const struct takeover_member *b) {
-    return a->phase == b->phase && a->record_count == b->record_count &&
-           strcmp(a->note, b->note) == 0;
-}
-
-/* For the other nodes. */
-static void write_member(struct takeover_rounds *r, struct takeover_watched *watched) {
-    struct status why = { 0 };
-    char wallet[WALLET_TEXT_BYTES];
-    if (watched->is_written && is_equal(&watched->member, &watched->written)) {
-        return;
-    }
-    if (!watched->is_written || watched->member.phase != watched->written.phase) {
-        LOG(INFO, "takeover.member", "wallet=%s state=%s records=%" PRIu64,
-            wallet_format(&watched->member.instance.wallet, wallet),
-            takeover_phase_name(watched->member.phase), watched->member.record_count);
-    }
-    arena_reset(&r->kept.arena);
-    watched->is_written = takeover_book_write(&r->kept, &watched->member, &why).err == E_OK;
-    watched->written = watched->member;
-}
-
-static void follow(struct takeover *t, struct takeover_watched *watched) {
-    struct takeover_rounds *r = t->rounds;
-    const struct wallet *wallet = &watched->member.instance.wallet;
-    struct status why = { 0 };
-    struct takeover_answer answer = { .asked_ms = clock_mono_ms(),
-                                      .settle_ms = t->cfg.settle_ms,
-                                      .is_heard = watched->about.kind == TAKEOVER_EARLIER,
-                                      .serves = watched->about.serves };
-    /* One of a registry with more entries than a node reads may only have been left out. */
-    bool is_listed = find_listed(r, wallet) != NULL || r->members->listed_count > r->members->count;
-    takeover_progress_list(&watched->progress, is_listed, answer.asked_ms);
-    if (takeover_phase_is_over(watched->progress.phase)) {
-        return;
-    }
-    if (answer.is_heard) {
-        answer.is_whole = pull(t, watched, &answer.is_same, &why).err == E_OK;
-        status_complete(&why, answer.is_whole ? OK : ERR(UNAVAILABLE));
-    }
-    if (answer.is_heard && !watched->about.has_secret) { /* It never had any data. */
-        answer.is_whole = true;
-        answer.is_same = true;
-    }
-    answer.is_safe = is_safe(t);
-    takeover_progress_answer(&watched->progress, &answer, clock_mono_ms());
-    watched->member.phase = watched->progress.phase;
-    explain(watched, &why, watched->member.note);
 }
 
 /* ---- The end ---- */
 
-/* Applications get the data: at this node first, and at the others once they have all that is here. */
-static void end_takeover(struct takeover *t) {
-    struct takeover_rounds *r = t->rounds;
-    const struct service_shared *shared = t->cfg.shared;
-    struct takeover_settled settled;
-    struct status why = { 0 };
-    struct rc rc = takeover_stage_settle(&r->kept, &settled, &why);
-    if (rc.err != E_OK) {
-        status_complete(&why, rc);
-        text_copy(why.text, r->note, sizeof(r->note));
-        LOG_LIMITED(ERROR, "takeover.end", "failed reason=\"%s\"", why.text);
-        return;
+static void log_findings(const struct takeover_findings *findings) {
+    for (size_t i = 0; i < findings->count; i++) {
+        const struct takeover_finding *row = &findings->at[i];
+        LOG(WARN, "takeover.record", "app=%" PRIu64 " reason=%s records=%" PRIu32, row->app_id,
+            takeover_reason_name(row->reason), row->record_count);
     }
-    r->note[0] = '\0';
+}
+
+/* The book says "settled" before the first staged entry is deleted. A node that continues after a crash
+ * therefore never merges a part of the entries. */
+static RC settle(struct takeover_rounds *r, struct status *why) {
+    struct takeover_settled settled;
+    TRY(takeover_settle(&r->kept, &settled, why));
+    TRY(takeover_book_note(&r->kept, "", why));
+    TRY(takeover_book_settle(&r->kept, why));
+    for (size_t i = 0; i < r->book.count; i++) {
+        log_findings(&r->book.at[i].findings);
+    }
+    log_findings(&settled.findings);
+    LOG(INFO, "takeover.end", "records=%" PRIu64 " unusable=%" PRIu64 " lost_nodes=%" PRIu64,
+        settled.record_count, r->book.loss.record_count, r->book.loss.node_count);
+    return OK;
+}
+
+/* This node serves data from now on. The others follow when they have pulled everything from it. */
+static void serve_data(struct takeover *t) {
+    const struct service_shared *shared = t->cfg.shared;
+    struct rc rc = takeover_stage_clear(&t->rounds->kept);
+    if (rc.err != E_OK) {
+        LOG(WARN, "takeover.end", "reason=\"staged records stay in memory\" err=%s",
+            err_name(rc.err));
+    }
     (void)service_kv_lock(shared->kv);
     replica_end_hold(shared->replica);
     service_kv_unlock(shared->kv, true);
-    LOG(INFO, "takeover.end", "records=%" PRIu64 " unusable=%" PRIu64, settled.record_count,
-        settled.unusable_count);
     t->cfg.changed(t->cfg.ctx);
+}
+
+/* Without any old node in the book, nothing shows that the data has arrived. */
+static bool may_finish(const struct takeover_book *book) {
+    bool may = book->count > 0 && book->note[0] == '\0' && !takeover_loss_is_open(&book->loss);
+    for (size_t i = 0; i < book->count; i++) {
+        may = may && takeover_phase_is_over(book->at[i].phase);
+    }
+    return may;
 }
 
 /* ---- A round ---- */
 
-static void write_note(struct takeover_rounds *r, const char *former) {
-    struct status why = { 0 };
-    if (strcmp(r->note, former) != 0) {
-        arena_reset(&r->kept.arena);
-        struct rc rc = takeover_book_note(&r->kept, r->note, &why);
-        (void)rc.err; /* It is for people, and said again when it changes. */
-    }
-}
-
-static size_t follow_all(struct takeover *t) {
+static RC follow_all(struct takeover *t, struct status *why) {
     struct takeover_rounds *r = t->rounds;
-    size_t left_count = 0;
-    for (size_t i = 0; i < r->watched_count && !atomic_load(&t->is_stopping); i++) {
-        follow(t, &r->watched[i]);
-        write_member(r, &r->watched[i]);
-        left_count += takeover_phase_is_over(r->watched[i].progress.phase) ? 0 : 1;
+    /* If the registry has more entries than a node reads, an old node may only have been left out. */
+    const bool is_list_partial = r->members->listed_count > r->members->count;
+    for (size_t i = 0; i < r->watched_count; i++) {
+        struct takeover_watched *watched = &r->watched[i];
+        ENSURE(!atomic_load(&t->is_stopping), CLOSED);
+        takeover_follow(t, watched,
+                        is_list_partial ||
+                            find_listed(r, &watched->member.instance.wallet) != NULL);
+        TRY(takeover_book_write(&r->kept, &watched->member, why));
     }
-    return left_count;
+    return OK;
 }
 
-/* This node does it for all. */
-static void do_round(struct takeover *t, size_t silent_count, uint64_t silent_id) {
+/* The decision to finish is made from the book, which is what the operator sees and the owner signs. */
+static RC lead(struct takeover *t, const char *note, struct status *why) {
     struct takeover_rounds *r = t->rounds;
-    char former[TAKEOVER_NOTE_BYTES];
-    memcpy(former, r->note, sizeof(former));
-    size_t left_count = follow_all(t);
-    r->note[0] = '\0';
-    if (silent_count > 0) {
-        (void)snprintf(r->note, sizeof(r->note),
-                       "silent instances: %zu, such as %" PRIu64
-                       "; stop those on chain that have ended",
-                       silent_count, silent_id);
-    } else if (left_count == 0 && !atomic_load(&t->is_stopping)) {
-        end_takeover(t);
+    struct takeover_findings findings;
+    TRY(follow_all(t, why));
+    TRY(takeover_review(&r->kept, &findings));
+    TRY(takeover_book_findings(&r->kept, &findings, why));
+    TRY(takeover_book_note(&r->kept, note, why));
+    const struct takeover_loss former = r->book.loss;
+    TRY(takeover_book_read(&r->kept, r->hash, &r->book));
+    if (takeover_loss_is_open(&r->book.loss) &&
+        !span_equal((struct span){ former.id, sizeof(former.id) },
+                    (struct span){ r->book.loss.id, sizeof(former.id) })) {
+        LOG(WARN, "takeover.loss", "records=%" PRIu64 " nodes=%" PRIu64, r->book.loss.record_count,
+            r->book.loss.node_count);
     }
-    write_note(r, former);
+    if (!r->book.is_settled && may_finish(&r->book)) {
+        TRY(settle(r, why));
+        serve_data(t);
+    }
+    return OK;
 }
 
-static bool begin(struct takeover *t) {
+static void report_failure(struct takeover_rounds *r, struct rc rc, struct status *why) {
+    char note[TAKEOVER_NOTE_BYTES];
+    status_complete(why, rc);
+    LOG_LIMITED(ERROR, "takeover.end", "failed reason=\"%s\"", why->text);
+    text_copy(why->text, note, sizeof(note));
+    rc = takeover_book_note(&r->kept, note, why);
+    (void)rc.err; /* The log has it, and the next round tries again. */
+}
+
+static RC begin(struct takeover *t) {
     struct takeover_rounds *r = t->rounds;
     const struct service_shared *shared = t->cfg.shared;
     uint8_t hash[KEYS_HASH_BYTES];
@@ -390,25 +282,66 @@ static bool begin(struct takeover *t) {
         keys_apps_use(r->kept.keys, hash);
     }
     r->kept.now_unix_ms = service_clock_unix_ms(shared->clock, clock_mono_ms());
-    return takeover_book_read(&r->kept, &r->book).err == E_OK;
+    return takeover_book_read(&r->kept, r->hash, &r->book);
 }
 
-void takeover_read_book(struct takeover *t) {
-    if (begin(t)) {
-        (void)pthread_mutex_lock(&t->mutex);
-        t->book = t->rounds->book;
-        (void)pthread_mutex_unlock(&t->mutex);
+static RC write_acceptance(struct takeover *t) {
+    struct takeover_rounds *r = t->rounds;
+    uint8_t id[TAKEOVER_LOSS_ID_BYTES];
+    struct status why;
+    (void)pthread_mutex_lock(&t->mutex);
+    bool has_accepted = t->has_accepted;
+    t->has_accepted = false;
+    memcpy(id, t->accepted, sizeof(id));
+    (void)pthread_mutex_unlock(&t->mutex);
+    if (!has_accepted) {
+        return OK;
     }
+    TRY(takeover_book_accept(&r->kept, id, &why));
+    return takeover_book_read(&r->kept, r->hash, &r->book);
+}
+
+void takeover_read_book(struct takeover *t, bool is_under_way) {
+    struct rc rc = begin(t);
+    rc = rc.err == E_OK ? write_acceptance(t) : rc;
+    if (rc.err != E_OK && is_under_way) {
+        LOG_LIMITED(ERROR, "takeover.end", "failed reason=\"cannot update its state\" err=%s",
+                    err_name(rc.err));
+    }
+    (void)pthread_mutex_lock(&t->mutex);
+    if (rc.err == E_OK) {
+        t->book = t->rounds->book;
+    }
+    t->was_under_way = is_under_way;
+    (void)pthread_mutex_unlock(&t->mutex);
+}
+
+/* Also runs before this node is ready, because the registry may no longer list an old node by then. */
+static void find_old_nodes(struct takeover *t, const struct auth_instance *self,
+                           const struct others *others, char note[static TAKEOVER_NOTE_BYTES]) {
+    struct takeover_rounds *r = t->rounds;
+    (void)pthread_mutex_lock(&t->mutex);
+    const struct auth_instance giver = t->taken.giver;
+    (void)pthread_mutex_unlock(&t->mutex);
+    watch_book(r);
+    if (giver.id != 0) {
+        (void)watch(r, &giver);
+    }
+    unwatch_new_nodes(r, self, others);
+    list_asked(r, self, others);
+    probe(t, self, others, note);
 }
 
 void takeover_round(struct takeover *t, bool is_ready) {
     struct takeover_rounds *r = t->rounds;
     struct others others;
-    struct status why;
+    struct status why = { 0 };
+    char note[TAKEOVER_NOTE_BYTES] = "";
     (void)pthread_mutex_lock(&t->mutex);
     const struct wallet wallet = t->wallet;
     (void)pthread_mutex_unlock(&t->mutex);
-    if (!begin(t) || registry_service_members(t->registry, r->members, &why).err != E_OK) {
+    if (begin(t).err != E_OK ||
+        registry_service_members(t->registry, r->members, &why).err != E_OK) {
         return;
     }
     const struct auth_instance *self = find_listed(r, &wallet);
@@ -419,13 +352,19 @@ void takeover_round(struct takeover *t, bool is_ready) {
     if (is_ready && !others.is_first) {
         return;
     }
-    /* Until then it remembers them, as the registry may list one no more when it is. */
-    uint64_t silent_id = 0;
-    watch_book(r);
-    list_asked(r, self, &others);
-    size_t silent_count = probe(t, &silent_id);
-    if (is_ready) {
-        do_round(t, silent_count, silent_id);
+    if (is_ready && r->book.is_settled) {
+        serve_data(t);
+        return;
+    }
+    r->marker.app_id = self->app_id;
+    r->marker.version.writer = wallet;
+    if (r->marker.version.count == 0) {
+        r->marker.version.count = r->kept.now_unix_ms; /* Above those of an earlier process. */
+    }
+    find_old_nodes(t, self, &others, note);
+    struct rc rc = is_ready ? lead(t, note, &why) : OK;
+    if (rc.err != E_OK && rc.err != E_CLOSED) {
+        report_failure(r, rc, &why);
     }
 }
 
@@ -452,9 +391,6 @@ void takeover_rounds_close(struct takeover *t) {
     struct takeover_rounds *r = t->rounds;
     if (r == NULL) {
         return;
-    }
-    for (size_t i = 0; i < r->watched_count; i++) {
-        free(r->watched[i].ids);
     }
     takeover_client_close(&r->client);
     keys_apps_close(&r->kept.keys);

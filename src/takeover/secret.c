@@ -2,9 +2,6 @@
 /* The questions of a node that becomes ready, where earlier nodes may have the answer. Of several nodes like
  * this one, the one that was registered first gets the secret from them: it founds the cluster, as if it had
  * made the secret, and the others get it from there. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
@@ -133,10 +130,10 @@ static RC hold_data(const struct takeover *t, const uint8_t *hash) {
     return OK;
 }
 
-static void note_taken(struct takeover *t, const uint8_t *hash, const char *url, bool is_first) {
-    struct takeover_taken taken = { .is_first = is_first };
+static void note_taken(struct takeover *t, const uint8_t *hash, const struct auth_instance *giver,
+                       bool is_first) {
+    struct takeover_taken taken = { .is_first = is_first, .giver = *giver };
     memcpy(taken.hash, hash, sizeof(taken.hash));
-    (void)snprintf(taken.url, sizeof(taken.url), "%s", url);
     (void)pthread_mutex_lock(&t->mutex);
     t->taken = taken;
     (void)pthread_mutex_unlock(&t->mutex);
@@ -161,7 +158,7 @@ static RC fetch_earlier(struct takeover *t, const struct registry_members *membe
         (void)wallet_format(&member->wallet, wallet);
         if (rc.err == E_OK) {
             bool is_only = is_first(t, members, self);
-            note_taken(t, wanted->bytes, member->url, is_only);
+            note_taken(t, wanted->bytes, member, is_only);
             LOG(INFO, "takeover.secret", "from=%s first=%d", wallet, (int)is_only);
         } else {
             status_lead(why, "earlier node %s: ", wallet);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "takeover/takeover.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "takeover/internal.h"
 
 /* So often a round begins while two answers are that far apart. */
@@ -38,7 +40,7 @@ void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret) {
 
 void takeover_giver(struct takeover *takeover, char url[static AUTH_URL_BYTES_MAX + 1]) {
     (void)pthread_mutex_lock(&takeover->mutex);
-    memcpy(url, takeover->taken.url, sizeof(takeover->taken.url));
+    memcpy(url, takeover->taken.giver.url, sizeof(takeover->taken.giver.url));
     (void)pthread_mutex_unlock(&takeover->mutex);
 }
 
@@ -76,7 +78,7 @@ static void *thread_main(void *arg) {
         if (is_under_way(t, &is_ready)) {
             takeover_round(t, is_ready);
         }
-        takeover_read_book(t);
+        takeover_read_book(t, is_under_way(t, &is_ready));
     }
     return NULL;
 }
@@ -85,8 +87,40 @@ bool takeover_view(struct takeover *takeover, struct takeover_book *out) {
     bool is_ready = false;
     (void)pthread_mutex_lock(&takeover->mutex);
     *out = takeover->book;
+    bool was_under_way = takeover->was_under_way;
     (void)pthread_mutex_unlock(&takeover->mutex);
-    return is_under_way(takeover, &is_ready);
+    return was_under_way || is_under_way(takeover, &is_ready);
+}
+
+/* ---- The owner's acceptance ---- */
+
+bool takeover_loss(struct takeover *takeover, uint8_t id[static TAKEOVER_LOSS_ID_BYTES], char *text,
+                   size_t text_bytes) {
+    (void)pthread_mutex_lock(&takeover->mutex);
+    const struct takeover_loss loss = takeover->book.loss;
+    bool is_open = takeover->was_under_way && takeover_loss_is_open(&loss);
+    (void)pthread_mutex_unlock(&takeover->mutex);
+    memcpy(id, loss.id, sizeof(loss.id));
+    (void)snprintf(text, text_bytes,
+                   "records that cannot be migrated: %" PRIu64
+                   "; old nodes without a final snapshot: %" PRIu64,
+                   loss.record_count, loss.node_count);
+    return is_open;
+}
+
+bool takeover_accept(struct takeover *takeover, struct span id) {
+    const struct takeover_loss *loss = &takeover->book.loss;
+    (void)pthread_mutex_lock(&takeover->mutex);
+    bool is_accepted =
+        takeover->was_under_way && span_equal(id, (struct span){ loss->id, sizeof(loss->id) });
+    if (is_accepted) {
+        memcpy(takeover->accepted, loss->id, sizeof(takeover->accepted));
+        takeover->has_accepted = true;
+        LOG(WARN, "takeover.loss", "accepted records=%" PRIu64 " nodes=%" PRIu64,
+            loss->record_count, loss->node_count);
+    }
+    (void)pthread_mutex_unlock(&takeover->mutex);
+    return is_accepted;
 }
 
 /* ---- Life ---- */

@@ -2,7 +2,7 @@
 /* Taking over a running cluster of earlier nodes (docs/takeover.md). Their KMS is the same app with the same
  * master secret, so they are members, but speak another protocol and know nothing of ours. This node gets the
  * secret from one of them, serves keys at once, and data when no earlier node is left and all that they had
- * is here. Nothing is written back to them. Any thread, _init and _close on one. */
+ * is here. No data is written back to them. Any thread, _init and _close on one. */
 #pragma once
 
 #include <jansson.h>
@@ -51,5 +51,12 @@ void takeover_giver(struct takeover *takeover, char url[static AUTH_URL_BYTES_MA
 
 /* Copies what is known of the earlier nodes; gives whether the takeover is under way. */
 bool takeover_view(struct takeover *takeover, struct takeover_book *out);
-/* The same, as "takeover" in /status: null where there was none. A new object; NULL when memory is out. */
+/* Returns true if the takeover cannot finish until KMSRegistry's owner accepts a loss. Writes its id and a
+ * summary. */
+bool takeover_loss(struct takeover *takeover, uint8_t id[static TAKEOVER_LOSS_ID_BYTES], char *text,
+                   size_t text_bytes);
+/* Records that the owner accepts the loss with that id; the caller has verified the signature. The next round
+ * replicates it. Returns false if the current loss has another id. */
+bool takeover_accept(struct takeover *takeover, struct span id);
+/* takeover_view(), as "takeover" in /status: null where there was none. A new object; NULL when memory is out. */
 json_t *takeover_page(struct takeover *takeover);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "fuzz.h"
+#include "takeover/findings.h"
 #include "takeover/message.h"
 #include "takeover/record.h"
 
@@ -28,12 +29,17 @@ static void read_snapshot(struct span text, struct arena *arena) {
     struct takeover_snapshot snapshot;
     struct takeover_record record;
     struct rc rc = takeover_snapshot_open(text, &snapshot);
-    while (rc.err == E_OK) {
+    if (rc.err == E_OK) {
+        const struct takeover_marker marker = { .app_id = 1 };
+        (void)takeover_snapshot_find_marker(snapshot, &marker, arena).err;
+    }
+    for (bool has_more = rc.err == E_OK; has_more;) {
         arena_reset(arena);
         rc = takeover_snapshot_next(&snapshot, arena, &record);
         if (rc.err == E_OK) {
             pack(&record, arena);
         }
+        has_more = rc.err == E_OK || rc.err == E_MALFORMED;
     }
 }
 
@@ -48,6 +54,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     (void)takeover_nonce_read(text, nonce).err;
     arena_reset(&arena);
     (void)takeover_record_read(text, &arena, &record).err;
+    struct takeover_findings findings;
+    (void)takeover_findings_read(&(struct reader){ data, size }, &findings).err;
     arena_close(&arena);
     return 0;
 }

@@ -2,24 +2,28 @@
 """Taking over a running cluster of earlier nodes."""
 import base64
 import contextlib
+import functools
+import hashlib
 import itertools
 import json
 import os
 import pathlib
 import ssl
+import subprocess
 import threading
 from typing import Any, Callable, Iterator, Optional
 
 import pytest
 
 import chain as chains
-from earlier_node import EarlierNode, canonical
-from harness import eventually, parse_address
+from earlier_node import EarlierNode, Response, canonical
+from harness import CHAIN_ID, DEADLINE_S, eventually, parse_address, plain_environment, program
 from nova_enclave import TestEnclave
-from nova_runtime import Failure, Http, Instance, Json, Refused, Runtime, data_path, keccak256
+from nova_runtime import (Failure, Http, Instance, Json, Refused, Runtime, data_path, keccak256,
+                          wallet_of)
 
-VECTORS: Json = json.loads(
-    (pathlib.Path(__file__).resolve().parents[1] / "vectors/nova-http-api.json").read_text())
+VECTORS_DIR = pathlib.Path(__file__).resolve().parents[1] / "vectors"
+VECTORS: Json = json.loads((VECTORS_DIR / "nova-http-api.json").read_text())
 
 
 # --- the stand-in for an earlier node, against vectors ------------------------------------------------
@@ -49,7 +53,7 @@ def vector_node() -> EarlierNode:
 def sync(node: EarlierNode, name: str, **changes: str) -> tuple[int, bytes, dict[str, str]]:
     """Sends it a vector's request."""
     case, proof = VECTORS[name], VECTORS["peer_pop"]
-    node.nonces.append(proof["nonce"])
+    node.nonces[proof["nonce"]] = node.clock()
     headers = {"content-type": "application/json", **proof["headers"], **changes}
     if "x_sync_signature" in case:
         headers.setdefault("x-sync-signature", case["x_sync_signature"])
@@ -86,11 +90,27 @@ def test_the_stand_in_refuses_as_an_earlier_node() -> None:
 
     assert refusal(**{"x-sync-signature": "00"}) == (403, "Invalid HMAC signature")
     assert refusal(**{"x-kms-timestamp": "1"}) == (403, "Stale timestamp")
+    assert refusal(**{"x-kms-timestamp": "soon"}) == (403, "Invalid x-kms-timestamp")
+    assert refusal(**{"x-kms-nonce": "?"}) == (403, "Invalid nonce encoding")
+    assert refusal(**{"x-kms-signature": "0x00"}) == (403, "Invalid signature format")
+    assert refusal(**{"x-kms-wallet": "0x" + "1" * 40}) == (
+        403, "KMS wallet header does not match signature")
     node.peers = []
     assert refusal()[1].endswith("not found in PeerCache")
     node.secret = None
     assert refusal() == (503, "master secret not initialized")
     assert node.handle("GET", "/novakms", {"upgrade": "novakms"}, b"") == (404, b"", {})
+    assert node.handle("GET", "/kms/data/", {}, b"") == (404, b"", {})
+    assert node.handle("GET", "/sync", {}, b"") == (405, b"", {"allow": "POST"})
+    assert [node.handle("GET", "/nonce", {}, b"")[0] for _ in range(31)] == [200] * 30 + [429]
+
+
+def test_the_stand_in_has_the_recorded_status() -> None:
+    def shape(value: Any) -> Any:
+        return {k: shape(v) for k, v in value.items()} if isinstance(value, dict) else type(value)
+
+    recorded = json.loads((VECTORS_DIR / "nova-status.json").read_text())["status"]
+    assert shape(json.loads(vector_node().handle("GET", "/status", {}, b"")[1])) == shape(recorded)
 
 
 # --- on the platform ---------------------------------------------------------------------------------
@@ -145,13 +165,14 @@ class World:
 
     # Nodes.
 
-    def enrol(self, wallet: str, tee_pubkey: str, port: int) -> None:
+    def enrol(self, wallet: str, tee_pubkey: str, port: int, version: int = 1) -> None:
         url = self.host.publish(port)
         self.instances[wallet] = Instance(url, wallet, tee_pubkey)
-        self.chain.begin_register(wallet, chains.KMS_APP, url, bytes.fromhex(tee_pubkey))
+        self.chain.begin_register(wallet, chains.KMS_APP, url, bytes.fromhex(tee_pubkey), version)
 
-    def start_earlier(self) -> EarlierNode:
-        node, port = EarlierNode(self, transport=self.transport()), chains.free_port()
+    def start_earlier(self, kind: type[EarlierNode] = EarlierNode) -> Any:
+        """The first one makes the master secret."""
+        node, port = kind(self, transport=self.transport()), chains.free_port()
         if not self.earlier:
             node.secret = os.urandom(32)
         self.earlier.append(node)
@@ -159,7 +180,6 @@ class World:
         self.enrol(node.enclave.address, node.enclave.tee_pubkey, port)
         if node.secret is not None:
             eventually("the first node serves", lambda: not node.why)
-            self.set_hash(node)
         return node
 
     def set_hash(self, node: EarlierNode) -> None:
@@ -172,21 +192,21 @@ class World:
         self.chain.wait(self.chain.rpc("eth_sendTransaction", {
             "from": wallet, "to": self.chain.kms, "data": data, "gas": hex(1_000_000)}))
 
-    def start_node(self) -> Any:
+    def start_node(self, version: int = 1, **env: str) -> Any:
         odyn, port = chains.Odyn(), chains.free_port()
         self.chain.fund(odyn.wallet)
-        self.enrol(odyn.wallet, odyn.tee_pubkey().hex(), port)
+        self.enrol(odyn.wallet, odyn.tee_pubkey().hex(), port, version)
         self.nodes.append(chains.LiveNode(self.chain, odyn, {
             "NODE_URL": None, "NODE_HTTP_LISTEN": "127.0.0.1:%d" % port, **self.host.env,
             "DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "4",
-            "TAKEOVER_SETTLE_SECONDS": "1"}))
+            "TAKEOVER_SETTLE_SECONDS": "1", **env}))
         return self.nodes[-1]
 
     def instance(self, node: Any) -> Instance:
         return self.instances[node.odyn.wallet]
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def world() -> Iterator[World]:
     world = World()
     yield world
@@ -246,16 +266,23 @@ def takeover_of(node: Any) -> Json:
     return status
 
 
+def entry_of(node: Any, old: EarlierNode) -> Json:
+    """Empty if the node does not list the old one."""
+    entries = {m["wallet"]: m for m in (takeover_of(node) or {}).get("earlier_nodes", [])}
+    entry: Json = entries.get(old.enclave.address, {})
+    return entry
+
+
 def await_note(node: Any, old: EarlierNode, note: str) -> None:
     """Until the node says this of the earlier one."""
     def is_said() -> bool:
-        said = {m["wallet"]: m["note"] for m in takeover_of(node)["earlier_nodes"]}
-        return note in said.get(old.enclave.address, "")
+        return note in entry_of(node, old).get("note", "")
     node.eventually(note, is_said)
 
 
 def test_three_earlier_nodes_are_replaced_under_calls(world: World) -> None:
     earlier = [world.start_earlier() for _ in range(3)]
+    world.set_hash(earlier[0])
     ended = TestEnclave().address
     world.enrol(ended, "01", chains.free_port())
     eventually("the earlier nodes serve", lambda: not any(node.why for node in earlier))
@@ -274,13 +301,17 @@ def test_three_earlier_nodes_are_replaced_under_calls(world: World) -> None:
         url = world.instance(nodes[1]).url + "sync"
         assert world.transport().request("POST", url, {}, bytes(10 << 20)).status in (404, 413)
 
-    for old in earlier:
+    # The leading node crashes after one old node is done.
+    for stopped in (earlier[:1], earlier[1:]):
+        for old in earlier:
+            nodes[-1].eventually("an old node is listed", lambda: entry_of(nodes[-1], old))
         caller.await_writes()
-        world.chain.stop_instance(old.enclave.address)
-        await_note(nodes[-1], old, "its enclave may end")
-        old.close()
+        world.chain.stop_instance(*(old.enclave.address for old in stopped))
+        for old in stopped:
+            await_note(nodes[-1], old, "its enclave may end")
+            old.close()
         if len(nodes) == 3:
-            first = nodes.pop(0)  # Which has done the work for all.
+            first = nodes.pop(0)
             first.kill()
     nodes[0].eventually("a note", lambda: "silent instances: 2" in takeover_of(nodes[0])["note"])
     world.chain.stop_instance(ended, first.odyn.wallet)
@@ -298,3 +329,177 @@ def test_three_earlier_nodes_are_replaced_under_calls(world: World) -> None:
         def read(key: str) -> Optional[bytes]:
             return base64.b64decode(runtime.ask(instance, "GET", data_path(key))["value"])
         assert caller.lost(read) == []
+
+
+# --- diverged old nodes behind a faulty proxy -------------------------------------------------------
+
+CUSTODIANS = """needed 2
+age1re47yj6d3qedtkzph2z0hla2n5j766297cr0qhnp2utg4kh4a5eqdjl8d5 Alice
+age1t3jexs6ex2umkucncqsev8xqcresx4x3qs4mk35vn7ncp8xnnu5stghtfv Bob
+"""
+WALLET = "wallet/eth/app/main/"
+DENIED = 4  # The exit status of novakmsctl.
+
+
+class FaultyNode(EarlierNode):
+    """All of its pushes are lost. `fault` names what its proxy does to the responses."""
+    fault = ""
+    held_back: Callable[[], Json] = dict  # Returns an unused envelope, which the proxy substitutes.
+
+    def push(self) -> None:
+        pass
+
+    def handle(self, method: str, target: str, headers: dict[str, str], body: bytes) -> Response:
+        status, said, more = super().handle(method, target, headers, body)
+        fault = self.fault
+        if fault == "upgrade":
+            return (101, b"", {"connection": "upgrade", "upgrade": "novakms"}) if (
+                target == "/novakms") else (503, b"", {})
+        if target == "/status" and fault == "no secret":
+            page = json.loads(said)
+            page["node"].update(master_secret_initialized=False, service_available=False)
+            return status, canonical(page).encode(), more
+        if target != "/sync" or not fault:
+            return status, said, more
+        envelope = json.loads(body)
+        if "snapshot_request" not in self.enclave.open(envelope, envelope["sender_tee_pubkey"]):
+            return status, said, more
+        if fault == "substituted":
+            return status, canonical(self.held_back()).encode(), more
+        if fault == "oversized":
+            return status, said + b" " * (11 << 20), more
+        if fault == "unsigned":
+            return status, said, {}
+        return 503 if fault == "no secret" else 500, b"", {}
+
+    def store(self, key: str, value: bytes, ttl_ms: int = 0) -> None:
+        with self.lock:
+            self.write(APP, key, value, ttl_ms)
+
+    def create_wallet(self) -> bytes:
+        private_key = os.urandom(32)
+        self.store(WALLET + "private_key", private_key)
+        self.store(WALLET + "address", wallet_of(private_key).encode())
+        return private_key
+
+
+def resume(world: World, *words: str, code: int = 0) -> str:
+    done = subprocess.run(
+        [program("novakmsctl"), "recovery", "resume", "--rpc-url", world.chain.url, "--registry",
+         world.chain.apps, "--kms-app-id", str(chains.KMS_APP), *words], capture_output=True, text=True,
+        check=False, timeout=DEADLINE_S, env=plain_environment(world.host.env))
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def sign_loss(world: World, node: Any, signer: str) -> str:
+    text = "NovaKMS:Resume:v1:%d:%s:%s" % (CHAIN_ID, world.chain.kms,
+                                           takeover_of(node)["loss"]["id"])
+    signature: str = world.chain.rpc("eth_sign", signer, "0x" + text.encode().hex())
+    return signature
+
+
+def await_takeover(node: Any, what: str, holds: Callable[[Json], Any]) -> None:
+    node.eventually(what, lambda: holds(takeover_of(node)))
+
+
+def check_only_a_current_snapshot_counts(node: Any, old: FaultyNode) -> None:
+    """The old node is stopped on chain, and its proxy is faulty already."""
+    with old.lock:
+        stale = old.snapshot()
+    old.store("late", b"written after the stop")
+    key = node.odyn.tee_pubkey().hex()
+    for fault, inner, note in [
+            ("no secret", None, "reports that it has no master secret"),
+            ("unsigned", None, "not signed by the registered wallet"),
+            ("oversized", None, "its snapshot is too large"),
+            ("substituted", {"status": "ok", "data": stale}, "its snapshot is not current"),
+            ("substituted", {"type": "delta", "data": {}}, "its response is not a snapshot")]:
+        old.held_back = functools.partial(old.enclave.seal, canonical(inner), key)
+        old.fault = fault
+
+        def is_refused() -> bool:
+            entry = entry_of(node, old)
+            assert entry["state"] != "done" and not entry["has_snapshot"]
+            return note in entry["note"]
+        node.eventually(note, is_refused)
+        assert takeover_of(node)["is_blocked"]
+
+
+def test_nothing_is_lost_unless_the_owner_accepts_it(world: World, tmp_path: pathlib.Path) -> None:
+    chain = world.chain
+    old: list[FaultyNode] = [world.start_earlier(FaultyNode) for _ in range(3)]
+    first, second, hidden = old
+    eventually("the old nodes serve", lambda: not any(node.why for node in old))
+    hidden.fault = "upgrade"
+    older_key = second.create_wallet()
+    first.store("x" * 1025, b"the key is too long")
+    for _ in range(3):
+        first.store("code", b"old")
+        first.store("lease", b"first holder")
+    second.merge({str(APP): [r for r in first.snapshot()[str(APP)] if len(r["key"]) < 9]})
+
+    # The old nodes have the secret, so the new one neither makes its own nor waits for custodians.
+    (tmp_path / "custodians.txt").write_text(CUSTODIANS)
+    chain.run(chain.apps, "enrollVersion(uint256,string,bytes32,string)", chains.KMS_APP, "v2",
+              chains.B32(chains.MEASUREMENT), "image")
+    node = world.start_node(version=2, RECOVERY_CUSTODIANS=str(tmp_path / "custodians.txt"))
+    node.await_reason("waiting for the member that holds a master secret")
+    world.set_hash(first)
+    node.await_ready()
+
+    # Everything is reported while the old nodes still run.
+    node.eventually("a snapshot", lambda: entry_of(node, first).get("records") == 3)
+    assert entry_of(node, first)["unmigratable"] == [
+        {"app_id": APP, "reason": "key_length", "records": 1}]
+    assert entry_of(node, first)["state"] == "active"
+    newer_key = first.create_wallet()
+    await_takeover(node, "a conflict", lambda t: t["wallet_conflicts"] == [
+        {"app_id": APP, "reason": "wallet_conflict", "records": 1}])
+    assert not entry_of(node, hidden)["has_snapshot"]
+    for line in ["under_way 1", "blocked 1", 'nodes{state="active"} 3', "unmigratable_records 1",
+                 "wallet_conflicts 1"]:
+        assert "\nnova_kms_takeover_%s\n" % line in node.metrics()
+    assert "records that cannot be migrated: 1" in resume(world)
+    other = chain.rpc("eth_accounts")[1]
+    assert "owner" in resume(world, "--signature", sign_loss(world, node, other), code=DENIED)
+    first_signature = sign_loss(world, node, chain.owner)
+    assert "the loss is accepted" in resume(world, "--signature", first_signature)
+    await_takeover(node, "accepted", lambda t: t["loss"]["is_accepted"])
+
+    # Two values are overwritten and expire between two snapshots. One key is then written again.
+    with first.lock:
+        for key in ("code", "lease"):
+            first.store(key, b"short-lived", ttl_ms=1)
+        eventually("expiry", lambda: all(r["ttl_ms"] == 0 for r in first.snapshot()[str(APP)]))
+        first.store("lease", b"second holder")
+
+    second.fault = "failed"
+    await_note(node, second, "answers 500")
+    chain.stop_instance(*(o.enclave.address for o in old))
+    hidden.close()
+    node.eventually("the stop is seen", lambda: entry_of(node, second)["state"] == "stopped")
+    check_only_a_current_snapshot_counts(node, second)
+    second.fault = ""
+
+    # The hidden node never gave a snapshot. The first signature does not cover that.
+    await_takeover(node, "two are done", lambda t: sorted(
+        m["state"] for m in t["earlier_nodes"]) == ["done", "done", "lost"])
+    takeover = takeover_of(node)
+    assert takeover["is_under_way"] and takeover["is_blocked"] and takeover["loss"]["nodes"] == 1
+    resume(world, "--signature", first_signature, code=DENIED)
+    resume(world, "--signature", sign_loss(world, node, chain.owner))
+    await_takeover(node, "the end", lambda t: not t["is_under_way"])
+
+    app = world.runtime()
+    conflict = "wallet/eth/conflict/%s/main/" % hashlib.sha256(newer_key).hexdigest()[:16]
+    expected = {WALLET + "private_key": older_key, WALLET + "address": wallet_of(older_key).encode(),
+                conflict + "private_key": newer_key, conflict + "address": wallet_of(newer_key).encode(),
+                "lease": b"second holder", "late": b"written after the stop"}
+
+    def list_keys() -> Any:
+        with contextlib.suppress(Failure):  # Until the node has founded its voter set.
+            return app.ask(world.instance(node), "GET", "kms/data")["keys"]
+    assert sorted(node.eventually("a list", list_keys)) == sorted(expected)
+    assert {key: app.get(key) for key in expected} == expected
+    assert "takeover.record app=%d reason=wallet_conflict" % APP in node.output()

@@ -193,13 +193,13 @@ static void test_snapshot(void **state) {
     assert_true(record.is_deleted && span_equal(record.key, SPAN_LIT("old/entry")));
     check_packed(&record);
     assert_err(takeover_snapshot_next(&snapshot, &arena, &record), NOT_FOUND);
-    assert_int_equal(snapshot.refused_count, 0);
     arena_close(&arena);
     free(value.ptr);
 }
 
 #define VALUE "\"00000000000000000000000000000000000000000000000000000000\""
-#define RECORDS(text) "{\"data\":{\"7\":[" text "]},\"status\":\"ok\"}"
+#define APPS(text) "{\"data\":{" text "},\"status\":\"ok\"}"
+#define RECORDS(text) APPS("\"7\":[" text "]")
 
 static struct snapshot_row {
     const char *name;
@@ -208,7 +208,7 @@ static struct snapshot_row {
     size_t refused_count;
 } snapshots[] = {
     { "no_apps", "{\"data\":{},\"status\":\"ok\"}", 0, 0 },
-    { "apps_without_records", "{\"data\":{\"1\":[],\"2\":[]}}", 0, 0 },
+    { "apps_without_records", APPS("\"1\":[],\"2\":[]"), 0, 0 },
     { "only_what_must_be_there", RECORDS("{\"key\":\"\",\"value\":" VALUE "}"), 1, 0 },
     { "a_ttl_over_2_63",
       RECORDS("{\"key\":\"a\",\"value\":" VALUE ",\"ttl_ms\":18446744073709551615}"), 1, 0 },
@@ -219,8 +219,10 @@ static struct snapshot_row {
     { "no_record", RECORDS("7"), 0, 1 },
     { "no_clock", RECORDS("{\"key\":\"a\",\"value\":" VALUE ",\"version\":[]}"), 0, 1 },
     { "no_wallet", RECORDS("{\"key\":\"a\",\"value\":" VALUE ",\"version\":{\"me\":1}}"), 0, 1 },
-    { "reserved_app", "{\"data\":{\"0\":[{\"key\":\"a\",\"value\":" VALUE "}]}}", 0, 1 },
-    { "app_past_all", "{\"data\":{\"9223372036854775808\":[]}}", 0, 1 },
+    { "reserved_app", APPS("\"0\":[{\"key\":\"a\",\"value\":" VALUE "}]"), 0, 1 },
+    { "app_past_all", APPS("\"9223372036854775808\":[{\"key\":\"a\",\"value\":" VALUE "},{}]"), 0,
+      2 },
+    { "no_list", APPS("\"1\":7,\"2\":[{\"key\":\"a\",\"value\":" VALUE "}]"), 1, 1 },
 };
 
 static void test_snapshot_rows(void **state) {
@@ -232,24 +234,59 @@ static void test_snapshot_rows(void **state) {
     arena_init(&arena, ARENA_BYTES_MAX);
     assert_ok(takeover_snapshot_open((struct span){ text, strlen(row->text) }, &snapshot));
     size_t count = 0;
-    while (takeover_snapshot_next(&snapshot, &arena, &record).err == E_OK) {
-        count++;
+    size_t refused_count = 0;
+    for (struct rc rc = OK; rc.err != E_NOT_FOUND;) {
+        rc = takeover_snapshot_next(&snapshot, &arena, &record);
+        count += rc.err == E_OK ? 1 : 0;
+        refused_count += rc.err == E_MALFORMED ? 1 : 0;
     }
     assert_int_equal(count, row->count);
-    assert_int_equal(snapshot.refused_count, row->refused_count);
+    assert_int_equal(refused_count, row->refused_count);
     arena_close(&arena);
     free(text);
 }
 
 static void test_no_snapshot(void **state) {
     (void)state;
-    static const char *const texts[] = {
-        "", "{}", "[]", "{\"data\":[]}", "{\"data\":{}} x", "{\"data\":{}"
-    };
+    static const char *const texts[] = { "",
+                                         "{}",
+                                         "[]",
+                                         "{\"status\":\"ok\",\"data\":[]}",
+                                         "{\"status\":\"ok\",\"data\":{}} x",
+                                         "{\"status\":\"ok\",\"data\":{}",
+                                         "{\"data\":{}}",
+                                         "{\"data\":{},\"status\":\"error\"}",
+                                         "{\"data\":{},\"type\":\"delta\"}" };
     struct takeover_snapshot snapshot;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         assert_true(takeover_snapshot_open(span_str(texts[i]), &snapshot).err != E_OK);
     }
+}
+
+/* The marker is a record of the recorded form, and only its own count or a later one proves freshness. */
+static void test_marker(void **state) {
+    (void)state;
+    const struct takeover_marker marker = { 49, { { { 0xab } }, UINT64_MAX - 1 } };
+    char text[TAKEOVER_REQUEST_BYTES];
+    char reply[TAKEOVER_REQUEST_BYTES + 16];
+    struct takeover_snapshot snapshot;
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES_MAX);
+    (void)takeover_ask_marker(&marker, 1773000000123, text);
+    assert_err(takeover_snapshot_open(span_str(text), &snapshot), MALFORMED);
+    (void)snprintf(reply, sizeof(reply), "{\"status\":\"ok\",%s", text + 1);
+    assert_ok(takeover_snapshot_open(span_str(reply), &snapshot));
+    struct takeover_marker others[] = { marker, marker, marker, marker };
+    others[0].version.count--;
+    others[1].version.count++;
+    others[2].version.writer.bytes[0]++;
+    others[3].app_id++;
+    assert_ok(takeover_snapshot_find_marker(snapshot, &marker, &arena));
+    assert_ok(takeover_snapshot_find_marker(snapshot, &others[0], &arena));
+    for (size_t i = 1; i < 4; i++) {
+        assert_err(takeover_snapshot_find_marker(snapshot, &others[i], &arena), NOT_FOUND);
+    }
+    arena_close(&arena);
 }
 
 /* ---- Which version stays ---- */
@@ -296,15 +333,20 @@ static struct takeover_record make_record(const struct version *v, struct takeov
                                      .clock_count = count };
 }
 
+static bool wins(const struct takeover_record *a, const struct takeover_record *b) {
+    return takeover_record_replaces(a, b, 0) ||
+           (!takeover_record_replaces(b, a, 0) && takeover_record_is_later(a, b));
+}
+
 static void test_merge(void **state) {
     const struct merge_row *row = *state;
     struct takeover_count clocks[2][2];
     const struct takeover_record stored = make_record(&row->stored, clocks[0]);
     const struct takeover_record arrives = make_record(&row->arrives, clocks[1]);
     assert_int_equal(takeover_record_compare(&arrives, &stored), row->order);
-    assert_int_equal(takeover_record_wins(&arrives, &stored), row->is_taken);
+    assert_int_equal(wins(&arrives, &stored), row->is_taken);
     if (row->order != TAKEOVER_SAME) { /* The same one stays, whichever came first. */
-        assert_int_equal(takeover_record_wins(&stored, &arrives), !row->is_taken);
+        assert_int_equal(wins(&stored, &arrives), !row->is_taken);
     }
 }
 
@@ -323,7 +365,7 @@ static void test_gone(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(bad_secrets) + TEST_ROWS(snapshots) + TEST_ROWS(merges) + 8];
+    struct CMUnitTest tests[TEST_ROWS(bad_secrets) + TEST_ROWS(snapshots) + TEST_ROWS(merges) + 9];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_bad_secret, bad_secrets);
     TEST_ADD_ROWS(tests, count, test_snapshot_rows, snapshots);
@@ -336,5 +378,6 @@ int main(void) {
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_snapshot);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_no_snapshot);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_gone);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_marker);
     return cmocka_run_group_tests_name("takeover_message", tests, load, unload);
 }

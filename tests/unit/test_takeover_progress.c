@@ -16,15 +16,17 @@ static struct row {
     enum takeover_phase want;
     size_t at; /* The round after which it is so, and not before; 0: it is not at the end. */
 } rows[] = {
-    { "two_equal_answers", "qqqqqqq", TAKEOVER_DONE, 7 },
-    { "not_sooner", "qqqqqq", TAKEOVER_STOPPED, 0 },
-    { "new_data_begins_anew", "qqqqqwqqqqqq", TAKEOVER_DONE, 12 },
-    { "a_failure_begins_anew", "qqqqqfqqqqqqq", TAKEOVER_DONE, 13 },
-    { "silence_begins_anew", "qqqqq-qqqqqqq", TAKEOVER_DONE, 13 },
-    { "it_serves", "sssssssssssq", TAKEOVER_DONE, 12 },
+    /* That it says it no longer serves is not authenticated, and does not shorten the wait. */
+    { "two_minutes_after_the_stop", "qqqqqqqqqqqqq", TAKEOVER_DONE, 13 },
+    { "not_sooner", "qqqqqqqqqqqq", TAKEOVER_STOPPED, 0 },
+    { "writes_in_the_first_minute", "wwwwwwwqqqqqq", TAKEOVER_DONE, 13 },
+    { "new_data_begins_anew", "qqqqqqqqqqqwqqqqqq", TAKEOVER_DONE, 18 },
+    { "a_failure_begins_anew", "qqqqqqqqqqqfqqqqqqq", TAKEOVER_DONE, 19 },
+    { "silence_begins_anew", "qqqqqqqqqqq-qqqqqqq", TAKEOVER_DONE, 19 },
+    { "it_serves", "sssssssssssssssq", TAKEOVER_DONE, 16 },
     { "it_does_not_know_that_it_was_stopped", "sssssssssssssssssssssssssssssss", TAKEOVER_DONE,
       31 },
-    { "only_here", "oooooooooq", TAKEOVER_DONE, 10 },
+    { "only_here", "oooooooooooooooq", TAKEOVER_DONE, 16 },
     { "it_ended", "-------------------------------", TAKEOVER_LOST, 31 },
     { "it_ended_later", "qqq-------------------------------", TAKEOVER_LOST, 33 },
     { "too_large_is_not_lost", "ffffffffffffffffffffffffffffffffffffffff", TAKEOVER_STOPPED, 0 },
@@ -64,9 +66,26 @@ static void test_row(void **state) {
     assert_int_equal(p.phase, TAKEOVER_ACTIVE);
 }
 
+/* Silence can be a proxy's doing, so a lost node is still asked. */
+static void test_lost_node_returns(void **state) {
+    (void)state;
+    struct takeover_progress p = { 0 };
+    uint64_t now_ms = STOP_MS + TAKEOVER_PATIENCE * SETTLE_MS;
+    takeover_progress_list(&p, false, STOP_MS);
+    answer(&p, '-', now_ms);
+    assert_int_equal(p.phase, TAKEOVER_LOST);
+    answer(&p, 'f', now_ms + STEP_MS);
+    assert_int_equal(p.phase, TAKEOVER_LOST);
+    answer(&p, 'q', now_ms + SETTLE_MS);
+    assert_int_equal(p.phase, TAKEOVER_STOPPED);
+    answer(&p, 'q', now_ms + SETTLE_MS + SETTLE_MS);
+    assert_int_equal(p.phase, TAKEOVER_DONE);
+}
+
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(rows)];
+    struct CMUnitTest tests[TEST_ROWS(rows) + 1];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_row, rows);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_lost_node_returns);
     return cmocka_run_group_tests_name("takeover_progress", tests, NULL, NULL);
 }

@@ -248,12 +248,12 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
 static struct ctl_node *find_held(struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
         const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
-        if (state != NULL && state->is_data_held && state->hold_id.len == HOLD_BYTES &&
+        if (state != NULL && state->hold_id.len == HOLD_BYTES &&
             state->kms_registry.len == WALLET_BYTES) {
             return &nodes->at[i];
         }
     }
-    ctl_complain("no node holds data back after a recovery.");
+    ctl_complain("no node holds data back after a recovery, and no takeover reports a loss.");
     return NULL;
 }
 
@@ -275,6 +275,15 @@ static enum ctl_exit show_text(const struct ctl_options *o, const recovery_state
     write_text(o, state, text);
     if (o->json) {
         return ctl_json_print(json_pack("{s:s}", "text", text));
+    }
+    if (state->takeover_loss[0] != '\0') {
+        printf("This accepts that the takeover loses data (");
+        ctl_print_text(stdout, state->takeover_loss);
+        printf("); /status lists it by application. ");
+        ctl_show_text_to_sign(text);
+        printf(
+            "and `novakmsctl recovery resume --signature 0x...` then lets the takeover finish.\n");
+        return CTL_DONE;
     }
     printf("This is for when there is no backup to restore. ");
     ctl_show_text_to_sign(text);
@@ -300,7 +309,8 @@ static enum ctl_exit send_signature(const struct ctl_options *o, struct ctl_node
     if (o->json) {
         return ctl_json_print(json_object());
     }
-    printf("data is served again\n");
+    printf("%s\n", ctl_node_recovery(node)->takeover_loss[0] == '\0' ? "data is served again"
+                                                                     : "the loss is accepted");
     return CTL_DONE;
 }
 

@@ -713,7 +713,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_recovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[8] =
+static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[9] =
 {
   {
     "needed",
@@ -811,6 +811,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takeover_loss",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, takeover_loss),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[] = {
   4,   /* field[4] = collector */
@@ -821,11 +833,13 @@ static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[
   7,   /* field[7] = kms_registry */
   2,   /* field[2] = master_secret_hash */
   0,   /* field[0] = needed */
+  8,   /* field[8] = takeover_loss */
 };
-static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 20, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor =
 {
@@ -835,10 +849,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   "Novakms__V1__GetRecoveryResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRecoveryResponse),
-  8,
+  9,
   novakms__v1__get_recovery_response__field_descriptors,
   novakms__v1__get_recovery_response__field_indices_by_name,
-  1,  novakms__v1__get_recovery_response__number_ranges,
+  2,  novakms__v1__get_recovery_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -107,10 +107,15 @@ struct  Novakms__V1__GetRecoveryResponse
    * The contract whose owner signs, 20 bytes; empty where there is none.
    */
   ProtobufCBinaryData kms_registry;
+  /*
+   * Not empty: a takeover (docs/takeover.md) would lose what this sentence says, and waits for Resume. hold_id
+   * then identifies that loss, although is_data_held is false.
+   */
+  char *takeover_loss;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL} }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 struct  Novakms__V1__GetChallengeRequest
