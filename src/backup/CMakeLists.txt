@@ -1,3 +1,3 @@
 nova_room(backup
   SOURCES bring.c check.c file.c format.c pass.c take.c
-  ROOMS auth store crypto base)
+  ROOMS keys auth store crypto base)

@@ -7,46 +7,76 @@
 #include "auth/rules.h"
 #include "backup/take.h"
 #include "crypto/random.h"
+#include "crypto/sha256.h"
+#include "keys/wallets.h"
+
+/* Tombstones in the cluster's namespace. The first is written before and after a full restore. The second
+ * has the greatest restored timestamp, and is collected once the version vectors cover that time. */
+#define PROGRESS_KEY "restore/progress"
+#define HORIZON_KEY "restore/horizon"
+
+#define ADDRESS_SUFFIX "/address"
+#define PRIVATE_KEY_SUFFIX "/private_key"
+#define SHOWN_KEY_BYTES 64
 
 struct backup_bring {
-    struct backup_header header;
-    uint64_t left_count;              /* Chunks. */
-    uint8_t next_tag[XAES_TAG_BYTES]; /* Of the head of the next. */
-    uint64_t last;                    /* Where the log ended before the first write, */
-    uint64_t swept;                   /* and up to where that is gone. */
-    uint64_t written_count;
-    struct store_stamp written; /* The latest. */
-    /* The keys of late chunks, as records with one byte: what earlier chunks have of them is older. */
-    struct store *late;
+    enum backup_phase phase;
+    uint16_t version;
+    struct backup_head end;
+    struct store_cfg limits;
+    bool is_salvage;
+    bool is_rewrite;
+    uint8_t writer[STORE_WRITER_BYTES]; /* Derived from the file's id. */
+
+    struct store *staged;
+    uint64_t left_count;              /* Parts. */
+    uint64_t next_number;             /* Chunks below this number are not staged yet. */
+    uint8_t next_tag[XAES_TAG_BYTES]; /* Of the next chunk's head. */
+    uint64_t staged_last;             /* Where the staging log ended after the last chunk. */
+    uint64_t staged_hlc;              /* The greatest. */
+
+    uint64_t position;     /* In the staging log: checked or applied up to here. */
+    uint64_t growth_bytes; /* What applying adds to the store. */
+    struct store_stamp newest;
+    struct store_stamp begun;
+    struct backup_wallet wallet;
+    bool may_merge_wallet; /* The caller has resolved the next record with BACKUP_WALLET_MERGE. */
+    struct store_stamp written;
+    struct backup_tally tally;
 };
 
 /* ---- Life ---- */
 
-/* As many keys as the store itself may have. */
-static RC make_late(struct backup_bring *bring, const struct store_cfg *limits) {
-    struct store_cfg cfg = *limits;
-    cfg.app_bytes_max = limits->hard_bytes_max;
-    cfg.total_bytes_max = limits->hard_bytes_max;
-    cfg.reserve_bytes = 0;
+static RC open_staging(struct backup_bring *bring, const struct backup_header *header) {
+    uint8_t hash[SHA256_BYTES];
+    struct store_cfg cfg = bring->limits;
+    TRY(sha256((struct span){ header->id, sizeof(header->id) }, hash));
+    memcpy(bring->writer, hash, sizeof(bring->writer));
     cfg.recent_count_max = 0;
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
-    return store_init(&bring->late, &cfg);
-}
-
-static void expect(struct backup_bring *bring, const struct backup_head *head) {
-    bring->left_count = head->number;
-    memcpy(bring->next_tag, head->previous, sizeof(bring->next_tag));
+    TRY(random_bytes(cfg.writer, sizeof(cfg.writer)));
+    return store_init(&bring->staged, &cfg);
 }
 
 RC backup_bring_init(struct backup_bring **out, const struct backup_bring_cfg *cfg) {
     *out = NULL;
-    ENSURE(cfg->end->is_end, INVALID);
-    AUTO(backup_bring_close) struct backup_bring *bring = calloc(1, sizeof(*bring));
+    const struct backup_head *end = cfg->end;
+    bool is_salvage = cfg->salvage_count > 0;
+    ENSURE(is_salvage || (end->is_end && end->number > 0), INVALID);
+    AUTO(backup_bring_close) struct backup_bring *bring = malloc(sizeof(*bring));
     ENSURE(bring != NULL, NOMEM);
-    TRY(make_late(bring, cfg->limits));
-    bring->header = *cfg->header;
-    bring->last = cfg->last;
-    expect(bring, cfg->end);
+    *bring = (struct backup_bring){
+        .version = cfg->header->version,
+        .end = *end,
+        .limits = *cfg->limits,
+        .is_salvage = is_salvage,
+        .is_rewrite = cfg->is_rewrite,
+        .left_count = is_salvage ? cfg->salvage_count : end->number,
+        .next_number = end->number + (end->is_end ? 0 : 1),
+    };
+    bring->tally.missing_chunk_count = bring->next_number;
+    memcpy(bring->next_tag, end->previous, sizeof(bring->next_tag));
+    TRY(open_staging(bring, cfg->header));
     *out = bring;
     bring = NULL;
     return OK;
@@ -56,22 +86,25 @@ void backup_bring_close(struct backup_bring **bring) {
     if (*bring == NULL) {
         return;
     }
-    store_close(&(*bring)->late);
+    store_close(&(*bring)->staged);
     free(*bring);
     *bring = NULL;
 }
 
-bool backup_bring_is_of(const struct backup_bring *bring, const struct backup_header *header) {
-    return span_equal((struct span){ bring->header.id, sizeof(bring->header.id) },
-                      (struct span){ header->id, sizeof(header->id) });
+enum backup_phase backup_bring_phase(const struct backup_bring *bring) {
+    return bring->phase;
 }
 
 uint64_t backup_bring_left(const struct backup_bring *bring) {
     return bring->left_count;
 }
 
-uint64_t backup_bring_count(const struct backup_bring *bring) {
-    return bring->written_count;
+struct store_stamp backup_bring_newest(const struct backup_bring *bring) {
+    return bring->newest;
+}
+
+const struct backup_tally *backup_bring_tally(const struct backup_bring *bring) {
+    return &bring->tally;
 }
 
 const struct store_stamp *backup_bring_written(const struct backup_bring *bring) {
@@ -79,19 +112,84 @@ const struct store_stamp *backup_bring_written(const struct backup_bring *bring)
 }
 
 bool backup_bring_is_kept(const struct backup_bring *bring, const struct store *s) {
-    const struct span writer = { bring->written.writer, STORE_WRITER_BYTES };
     return store_stamp_is_none(&bring->written) ||
-           span_equal(writer, (struct span){ store_writer(s), STORE_WRITER_BYTES });
+           store_writer_is_of(bring->written.writer, store_writer(s));
 }
 
-static RC check_kept(const struct backup_bring *bring, const struct store *s, struct status *why) {
-    return backup_bring_is_kept(bring, s)
-               ? OK
-               : FAIL(why, UNAVAILABLE,
-                      "this node had to drop its data, and what was restored with it");
+/* ---- Records ---- */
+
+/* Returns the record of a key, live or not. Its stamp is none if there is no record. */
+static struct store_record find(const struct store *s, uint64_t app_id, struct span key) {
+    struct store_record found = { 0 };
+    struct rc rc = store_get(s, app_id, key, 0, &found);
+    ASSERT(rc.err == E_OK || rc.err == E_NOT_FOUND);
+    return found;
 }
 
-/* ---- Opening ---- */
+bool backup_bring_covers(const struct store *s, const struct store_stamp *stamp) {
+    return stamp->hlc <= find(s, AUTH_APP_ID_CLUSTER, SPAN_LIT(HORIZON_KEY)).stamp.hlc;
+}
+
+static bool is_live(const struct store_record *record, uint64_t now_unix_ms) {
+    return record->sealed.len > 0 &&
+           (record->expires_unix_ms == 0 || record->expires_unix_ms > now_unix_ms);
+}
+
+static bool is_wallet(struct span key) {
+    return span_has_prefix(key, SPAN_LIT(KEYS_WALLET_PREFIX));
+}
+
+static bool has_prefix_selection(const struct backup_wanted *wanted) {
+    return wanted->key_count == 0 || wanted->prefix.len > 0;
+}
+
+static bool is_wanted(const struct backup_wanted *wanted, uint64_t app_id, struct span key) {
+    if (wanted->is_all || app_id != wanted->app_id) {
+        return wanted->is_all;
+    }
+    for (size_t i = 0; i < wanted->key_count; i++) {
+        if (span_equal(key, wanted->keys[i])) {
+            return true;
+        }
+    }
+    return has_prefix_selection(wanted) && span_has_prefix(key, wanted->prefix);
+}
+
+static bool is_merge(const struct backup_bring *bring, const struct backup_step *step) {
+    return step->wanted->is_all && !bring->is_rewrite;
+}
+
+/* Returns the setting that must be raised, or NULL. */
+static const char *setting_of(enum store_refusal refusal) {
+    return refusal == STORE_REFUSED_APP_BYTES     ? "MAX_APP_STORAGE"
+           : refusal == STORE_REFUSED_TOTAL_BYTES ? "MAX_STORE_BYTES"
+           : refusal == STORE_REFUSED_HARD_BYTES  ? "MAX_STORE_BYTES"
+           : refusal == STORE_REFUSED_TOMBSTONES  ? "MAX_TOMBSTONES_PER_APP"
+           : refusal == STORE_REFUSED_SEALED      ? "MAX_VALUE_SIZE"
+                                                  : NULL;
+}
+
+static struct rc explain(struct rc rc, uint64_t app_id, enum store_refusal refusal,
+                         struct status *why) {
+    const char *setting = setting_of(refusal);
+    if (rc.err == E_OK) {
+        return rc;
+    }
+    if (setting != NULL) {
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "the records of app %" PRIu64 " do not fit on this node: raise %s", app_id,
+                   setting);
+    } else if (refusal == STORE_REFUSED_SKEW) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "the backup has a record that is dated after this node's clock");
+    } else {
+        status_set(why, status_of_err(rc.err), "a record of app %" PRIu64 " was refused: %s",
+                   app_id, store_refusal_name(refusal));
+    }
+    return rc;
+}
+
+/* ---- Staging ---- */
 
 static RC count_records(struct reader r, uint16_t version, size_t *count) {
     struct backup_record record;
@@ -110,168 +208,458 @@ RC backup_open(const struct xaes_key *key, const struct backup_header *header,
     ENSURE(room != NULL, NOMEM);
     TRY(backup_body_open(key, chunk, room, &plain));
     struct reader r = { plain.ptr, plain.len };
-    TRY(count_records(r, header->version, &out->left_count));
-    out->records = arena_take(arena, out->left_count * sizeof(out->records[0]));
+    TRY(count_records(r, header->version, &out->count));
+    out->records = arena_take(arena, out->count * sizeof(out->records[0]));
     ENSURE(out->records != NULL, NOMEM);
-    for (size_t i = 0; i < out->left_count; i++) {
+    for (size_t i = 0; i < out->count; i++) {
         TRY(backup_record_read(&r, header->version, &out->records[i]));
     }
     out->tag = (struct span){ backup_head_tag(chunk->head), XAES_TAG_BYTES };
     return OK;
 }
 
-/* ---- Writing ---- */
-
-static bool is_wanted(const struct backup_wanted *wanted, const struct backup_record *record) {
-    if (wanted->is_all || record->app_id != wanted->app_id) {
-        return wanted->is_all;
+/* Version 1 has no timestamps. Its records are dated before any write that followed the start of the backup
+ * on any node's clock: one millisecond per chunk, and in the order of the file. Every node computes the same
+ * timestamps, so a repeated restore changes nothing. */
+static RC date_version_1(const struct backup_bring *bring, const struct backup_opened *chunk,
+                         size_t idx, struct store_remote *out) {
+    uint64_t expires_unix_ms = chunk->records[idx].expires_unix_ms;
+    uint64_t back_ms = bring->limits.clock_skew_ms + 1 + bring->end.number - chunk->head.number;
+    ENSURE(bring->end.begun_unix_ms > back_ms && idx >> STORE_HLC_LOGICAL_BITS == 0, MALFORMED);
+    uint64_t unix_ms = bring->end.begun_unix_ms - back_ms;
+    out->stamp.hlc = unix_ms << STORE_HLC_LOGICAL_BITS | idx;
+    memcpy(out->stamp.writer, bring->writer, sizeof(out->stamp.writer));
+    out->tombstone = out->sealed.len == 0;
+    if (!out->tombstone && expires_unix_ms != 0) {
+        uint64_t ttl_ms = expires_unix_ms > unix_ms ? expires_unix_ms - unix_ms : 1;
+        out->ttl_ms = ttl_ms < STORE_TTL_MS_MAX ? ttl_ms : STORE_TTL_MS_MAX;
     }
+    return OK;
+}
+
+/* Wallets are staged even if they are not selected: an address is judged by its private key. */
+static RC stage_record(struct backup_bring *bring, const struct backup_opened *chunk, size_t idx,
+                       const struct backup_step *step, struct status *why) {
+    const struct backup_record *record = &chunk->records[idx];
+    if (!is_wanted(step->wanted, record->app_id, record->key) &&
+        !(record->app_id == step->wanted->app_id && is_wallet(record->key))) {
+        return OK;
+    }
+    struct store_remote remote = { .app_id = record->app_id,
+                                   .key = record->key,
+                                   .sealed = record->sealed,
+                                   .stamp = record->stamp,
+                                   .replaced = record->replaced,
+                                   .ttl_ms = record->ttl_ms,
+                                   .tombstone = record->tombstone };
+    struct store_merged merged = { .refusal = STORE_REFUSED_MALFORMED };
+    struct rc rc =
+        bring->version == BACKUP_VERSION_1 ? date_version_1(bring, chunk, idx, &remote) : OK;
+    /* New writes get new timestamps, so they are not refused if this clock has gone back. */
+    uint64_t now_unix_ms = is_merge(bring, step) || step->now_unix_ms > bring->end.unix_ms
+                               ? step->now_unix_ms
+                               : bring->end.unix_ms;
+    rc = rc.err == E_OK ? store_merge(bring->staged, &remote, now_unix_ms, &merged) : rc;
+    bring->staged_hlc = remote.stamp.hlc > bring->staged_hlc ? remote.stamp.hlc : bring->staged_hlc;
+    return explain(rc, record->app_id, merged.refusal, why);
+}
+
+static bool is_next(const struct backup_bring *bring, const struct backup_opened *chunk) {
+    if (chunk == NULL || chunk->head.number >= bring->next_number) {
+        return false;
+    }
+    return bring->is_salvage ||
+           (chunk->head.number + 1 == bring->next_number &&
+            span_equal(chunk->tag, (struct span){ bring->next_tag, sizeof(bring->next_tag) }));
+}
+
+RC backup_bring_stage(struct backup_bring *bring, const struct backup_opened *chunk,
+                      const struct backup_step *step, struct status *why) {
+    ASSERT(bring->phase == BACKUP_STAGING);
+    if (is_next(bring, chunk)) {
+        for (size_t i = 0; i < chunk->count; i++) {
+            TRY(stage_record(bring, chunk, i, step, why));
+        }
+        bring->next_number = chunk->head.number;
+        memcpy(bring->next_tag, chunk->head.previous, sizeof(bring->next_tag));
+        bring->tally.missing_chunk_count--;
+    } else if (!bring->is_salvage) {
+        return FAIL(why, INVALID, "the backup is damaged: chunk %" PRIu64 " is missing or replaced",
+                    bring->next_number - 1);
+    }
+    if (--bring->left_count == 0) {
+        bring->staged_last = store_log_last(bring->staged);
+        bring->phase = BACKUP_CHECKING;
+    }
+    return OK;
+}
+
+/* Reads the staged record after bring->position. Returns false at the end. */
+static bool peek(struct backup_bring *bring, struct store_record *out) {
+    struct store_log_page page = { .next = bring->position, .more = true };
+    while (page.count == 0 && page.more) {
+        const struct store_log_query query = { .since = page.next,
+                                               .bytes_max = SIZE_MAX,
+                                               .record_count_max = 1 };
+        struct rc rc = store_log_read(bring->staged, &query, out, &page);
+        ASSERT(rc.err == E_OK);
+    }
+    return page.count == 1 && out->position <= bring->staged_last;
+}
+
+/* ---- Checking ---- */
+
+static struct rc fail_unmatched(const struct backup_wanted *wanted, const char *what,
+                                struct span key, struct status *why) {
+    char text[SHOWN_KEY_BYTES + 1] = "";
+    for (size_t i = 0; i < key.len && i < SHOWN_KEY_BYTES; i++) {
+        text[i] = (char)(key.ptr[i] < ' ' || key.ptr[i] == 0x7f ? '?' : key.ptr[i]);
+    }
+    text_mend_utf8(text);
+    return FAIL(why, NOT_FOUND, "the backup has no value of app %" PRIu64 " %s \"%s%s\"",
+                wanted->app_id, what, text, key.len > SHOWN_KEY_BYTES ? "..." : "");
+}
+
+static RC check_selection(const struct backup_bring *bring, const struct backup_wanted *wanted,
+                          struct status *why) {
+    const struct store_range range = { .app_id = wanted->app_id,
+                                       .prefix = wanted->prefix,
+                                       .limit = 1 };
+    struct store_record record;
+    struct store_page page;
     for (size_t i = 0; i < wanted->key_count; i++) {
-        if (span_equal(record->key, wanted->keys[i])) {
-            return true;
+        if (find(bring->staged, wanted->app_id, wanted->keys[i]).sealed.len == 0) {
+            return fail_unmatched(wanted, "under the key", wanted->keys[i], why);
         }
     }
-    return wanted->key_count == 0 && span_has_prefix(record->key, wanted->prefix);
+    TRY(store_list(bring->staged, &range, &record, &page));
+    if (page.count > 0 || !has_prefix_selection(wanted)) {
+        return OK;
+    }
+    return wanted->prefix.len > 0
+               ? fail_unmatched(wanted, "under the prefix", wanted->prefix, why)
+               : FAIL(why, NOT_FOUND, "the backup has no value of app %" PRIu64, wanted->app_id);
 }
 
-static bool has_come(const struct backup_bring *bring, const struct backup_record *record) {
-    struct store_record found;
-    return store_get(bring->late, record->app_id, record->key, 0, &found).err == E_OK;
+/* A shortened version vector covers every old timestamp, whoever wrote it. The store then takes an old record
+ * that it lacks for one that was deleted and collected. */
+static RC check_not_shortened(const struct store *s, const struct store_record *record,
+                              uint64_t now_unix_ms, struct status *why) {
+    const struct store_stamp any_writer = { .hlc = record->stamp.hlc };
+    if (!is_live(record, now_unix_ms) || !store_covers(s, &any_writer)) {
+        return OK;
+    }
+    status_set(why, STATUS_FAILED_PRECONDITION,
+               "this cluster would drop the backup's older records, as a node of an older release "
+               "has shortened its version vector: restore through that node, or stop all nodes and "
+               "recover with this release only");
+    return ERR(DENIED);
 }
 
-static RC note_late(struct backup_bring *bring, const struct backup_record *record,
-                    uint64_t now_unix_ms) {
-    struct store_written written;
-    const struct store_write mark = { .app_id = record->app_id,
-                                      .key = record->key,
-                                      .sealed = SPAN_LIT("."),
-                                      .now_unix_ms = now_unix_ms };
-    return store_put(bring->late, &mark, &written);
+static uint64_t bytes_of(const struct store_record *record) {
+    return store_stamp_is_none(&record->stamp)
+               ? 0
+               : STORE_RECORD_BYTES + record->key.len + record->sealed.len;
 }
 
-/* Which setting has to be larger. */
-static const char *setting_of(enum store_refusal refusal) {
-    return refusal == STORE_REFUSED_APP_BYTES     ? "MAX_APP_STORAGE"
-           : refusal == STORE_REFUSED_TOTAL_BYTES ? "MAX_STORE_BYTES"
-           : refusal == STORE_REFUSED_HARD_BYTES  ? "MAX_STORE_BYTES"
-           : refusal == STORE_REFUSED_TOMBSTONES  ? "MAX_TOMBSTONES_PER_APP"
-           : refusal == STORE_REFUSED_SEALED      ? "MAX_VALUE_SIZE"
-                                                  : NULL;
+static RC check_record(struct backup_bring *bring, const struct store *s,
+                       const struct store_record *record, const struct backup_step *step,
+                       struct status *why) {
+    struct store_record here = find(s, record->app_id, record->key);
+    here.key = record->key;
+    if (store_stamp_compare(&here.stamp, &bring->newest) > 0) {
+        bring->newest = here.stamp;
+    }
+    bool is_written = is_merge(bring, step) ? store_stamp_compare(&record->stamp, &here.stamp) > 0
+                                            : is_live(record, step->now_unix_ms);
+    if (is_written && bytes_of(record) > bytes_of(&here)) {
+        bring->growth_bytes += bytes_of(record) - bytes_of(&here);
+    }
+    return is_merge(bring, step) && store_stamp_is_none(&here.stamp)
+               ? check_not_shortened(s, record, step->now_unix_ms, why)
+               : OK;
 }
 
-static struct rc explain(struct rc rc, uint64_t app_id, enum store_refusal refusal,
-                         struct status *why) {
-    const char *setting = setting_of(refusal);
-    if (rc.err != E_OK && setting != NULL) {
+/* Several nodes together may have let an application exceed its quota, so a full restore ignores quotas. */
+static RC check_room(const struct backup_bring *bring, const struct store *s,
+                     const struct backup_wanted *wanted, struct status *why) {
+    const struct store_cfg *limits = &bring->limits;
+    struct store_stats all;
+    struct store_stats app;
+    store_stats(s, &all);
+    store_app_stats(s, wanted->app_id, &app);
+    uint64_t total_max =
+        wanted->is_all ? limits->hard_bytes_max : limits->total_bytes_max + limits->reserve_bytes;
+    uint64_t app_max = limits->app_bytes_max +
+                       (app.tombstone_count + app.expired_count > 0 ? limits->dead_bytes_free : 0);
+    if (bring->growth_bytes > 0 && all.bytes + bring->growth_bytes > total_max) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
-                   "app %" PRIu64 " had more than this node takes: %s has to be larger", app_id,
-                   setting);
-    } else if (rc.err != E_OK) {
-        status_set(why, status_of_err(rc.err), "a record of app %" PRIu64 " was refused: %s",
-                   app_id, store_refusal_name(refusal));
+                   "the backup does not fit on this node: raise MAX_STORE_BYTES");
+        return ERR(QUOTA);
     }
-    return rc;
+    bool is_over =
+        !wanted->is_all && bring->growth_bytes > 0 && app.bytes + bring->growth_bytes > app_max;
+    return explain(is_over ? ERR(QUOTA) : OK, wanted->app_id, STORE_REFUSED_APP_BYTES, why);
 }
 
-/* Several nodes together may have let an app hold more than its limit: what was there comes back. */
-static RC put(struct backup_bring *bring, struct store *s, const struct backup_record *record,
-              const struct backup_bringing *section, struct status *why) {
-    struct store_written written;
-    uint64_t now_unix_ms = section->now_unix_ms;
-    uint64_t expires_unix_ms = record->expires_unix_ms;
-    if (record->sealed.len == 0 || (expires_unix_ms != 0 && expires_unix_ms <= now_unix_ms)) {
-        return OK; /* It had no value, or has none any more. */
+static RC check_section(struct backup_bring *bring, const struct store *s,
+                        const struct backup_step *step, struct status *why) {
+    const struct backup_wanted *wanted = step->wanted;
+    struct store_record record;
+    for (unsigned i = 0; i < BACKUP_SECTION_COUNT; i++) {
+        if (!peek(bring, &record)) {
+            TRY(wanted->is_all ? OK : check_selection(bring, wanted, why));
+            TRY(check_room(bring, s, wanted, why));
+            bring->phase = BACKUP_CHECKED;
+            return OK;
+        }
+        if (is_wanted(wanted, record.app_id, record.key)) {
+            TRY(check_record(bring, s, &record, step, why));
+        }
+        bring->position = record.position;
     }
+    return OK;
+}
+
+void backup_bring_commit(struct backup_bring *bring, struct store_stamp begun) {
+    ASSERT(bring->phase == BACKUP_CHECKED);
+    bring->begun = begun;
+    bring->position = 0;
+    bring->phase = BACKUP_APPLYING;
+}
+
+/* ---- Applying ---- */
+
+static void count(const struct store_record *record, uint64_t *counter) {
+    *counter += record->app_id != AUTH_APP_ID_CLUSTER && record->sealed.len > 0 ? 1 : 0;
+}
+
+static RC merge(struct backup_bring *bring, struct store *s, const struct store_record *record,
+                uint64_t now_unix_ms, struct status *why) {
+    struct backup_tally *tally = &bring->tally;
+    const struct store_remote remote = { .app_id = record->app_id,
+                                         .key = record->key,
+                                         .sealed = record->sealed,
+                                         .stamp = record->stamp,
+                                         .replaced = record->replaced,
+                                         .ttl_ms = record->ttl_ms,
+                                         .tombstone = record->state == STORE_TOMBSTONE };
+    struct store_merged merged;
+    struct rc rc = store_merge(s, &remote, now_unix_ms, &merged);
+    TRY(explain(rc, record->app_id, merged.refusal, why));
+    if (merged.outcome == STORE_MERGE_STALE) {
+        TRY(check_not_shortened(s, record, now_unix_ms, why));
+    }
+    bool is_here = merged.outcome == STORE_MERGE_APPLIED || merged.outcome == STORE_MERGE_SAME;
+    count(record, !is_live(record, now_unix_ms) ? &tally->expired_count
+                  : is_here                     ? &tally->restored_count
+                                                : &tally->newer_count);
+    return OK;
+}
+
+static RC put(struct backup_bring *bring, struct store *s, const struct store_record *record,
+              const struct backup_step *step, struct status *why) {
+    uint64_t expires_unix_ms = record->expires_unix_ms;
+    uint64_t ttl_ms = expires_unix_ms == 0 ? 0 : expires_unix_ms - step->now_unix_ms;
     const struct store_write write = {
         .app_id = record->app_id,
         .key = record->key,
         .sealed = record->sealed,
-        .ttl_ms = expires_unix_ms == 0 ? 0 : expires_unix_ms - now_unix_ms,
-        .now_unix_ms = now_unix_ms,
-        .was_here = section->wanted->is_all,
+        .ttl_ms = ttl_ms < STORE_TTL_MS_MAX ? ttl_ms : STORE_TTL_MS_MAX,
+        .now_unix_ms = step->now_unix_ms,
+        .seen = bring->begun,
+        .was_here = step->wanted->is_all,
     };
+    struct store_written written;
     struct rc rc = store_put(s, &write, &written);
-    if (rc.err == E_OK) {
-        bring->written_count++;
-        bring->written = written.stamp;
-    }
-    return explain(rc, record->app_id, written.refusal, why);
+    TRY(explain(rc, record->app_id, written.refusal, why));
+    bring->written = written.stamp;
+    count(record, &bring->tally.restored_count);
+    return OK;
 }
 
-static RC bring_one(struct backup_bring *bring, struct store *s,
-                    const struct backup_bringing *section, struct status *why) {
-    const struct backup_opened *chunk = section->chunk;
-    const struct backup_record *record = &chunk->records[chunk->left_count - 1];
-    if (has_come(bring, record)) {
+/* Returns the staged private key that belongs to an address, or else the record itself. */
+static struct store_record private_key_of(const struct backup_bring *bring,
+                                          const struct store_record *record, uint64_t now_unix_ms) {
+    const struct span suffix = SPAN_LIT(ADDRESS_SUFFIX);
+    const struct span stem = { record->key.ptr, record->key.len - suffix.len };
+    uint8_t bytes[STORE_KEY_BYTES_MAX];
+    struct writer key = { bytes, 0, sizeof(bytes) };
+    if (!span_equal((struct span){ stem.ptr + stem.len, suffix.len }, suffix) ||
+        write_span(&key, stem).err != E_OK ||
+        write_span(&key, SPAN_LIT(PRIVATE_KEY_SUFFIX)).err != E_OK) {
+        return *record;
+    }
+    const struct store_record found = find(bring->staged, record->app_id, writer_span(&key));
+    return is_live(&found, now_unix_ms) ? found : *record;
+}
+
+/* Returns true if the key is live with another ciphertext. The plaintext may still be the same. */
+static bool differs(const struct store *s, const struct store_record *record,
+                    uint64_t now_unix_ms) {
+    const struct store_record here = find(s, record->app_id, record->key);
+    return is_live(&here, now_unix_ms) && !span_equal(here.sealed, record->sealed);
+}
+
+/* Returns true if the caller must resolve this live half of a wallet. In a serving cluster only a majority
+ * can tell that a wallet is absent. */
+static bool defer_wallet(struct backup_bring *bring, const struct store *s,
+                         const struct store_record *record, const struct backup_step *step) {
+    const struct store_record private_key = private_key_of(bring, record, step->now_unix_ms);
+    bool is_contested = differs(s, record, step->now_unix_ms) ||
+                        (!bring->may_merge_wallet && differs(s, &private_key, step->now_unix_ms));
+    bring->may_merge_wallet = false;
+    if (step->wanted->is_all && !is_contested) {
+        return false;
+    }
+    bring->wallet = (struct backup_wallet){
+        .record = *record,
+        .private_key = private_key,
+        .is_private_key_wanted = is_wanted(step->wanted, record->app_id, private_key.key),
+    };
+    bring->phase = BACKUP_WALLET;
+    return true;
+}
+
+static RC apply_record(struct backup_bring *bring, struct store *s,
+                       const struct store_record *record, const struct backup_step *step,
+                       struct status *why) {
+    const struct store_record here = find(s, record->app_id, record->key);
+    bool is_live_wallet = is_wallet(record->key) && is_live(&here, step->now_unix_ms);
+    if (!is_live(record, step->now_unix_ms)) {
+        if (is_merge(bring, step) && !is_live_wallet) {
+            return merge(bring, s, record, step->now_unix_ms, why);
+        }
+        count(record, &bring->tally.expired_count);
         return OK;
     }
-    TRY(put(bring, s, record, section, why));
-    struct rc rc = chunk->head.is_late ? note_late(bring, record, section->now_unix_ms) : OK;
-    return rc.err == E_OK ? OK : FAIL(why, NOMEM, "too much changed while the backup was taken");
+    if (!is_live_wallet && !store_stamp_is_none(&bring->begun) &&
+        store_stamp_compare(&here.stamp, &bring->begun) > 0) {
+        bool is_same = span_equal(here.sealed, record->sealed);
+        count(record, is_same ? &bring->tally.restored_count : &bring->tally.newer_count);
+        return OK;
+    }
+    if (is_wallet(record->key) && defer_wallet(bring, s, record, step)) {
+        return OK;
+    }
+    return is_merge(bring, step) ? merge(bring, s, record, step->now_unix_ms, why)
+                                 : put(bring, s, record, step, why);
 }
 
-static RC check_turn(const struct backup_bring *bring, const struct backup_opened *chunk,
-                     struct status *why) {
-    const struct span tag = { bring->next_tag, sizeof(bring->next_tag) };
-    if (bring->left_count == 0 || chunk->head.number != bring->left_count - 1 ||
-        !span_equal(chunk->tag, tag)) {
-        return FAIL(why, INVALID, "this is not the next part of the backup");
-    }
-    return OK;
-}
-
-RC backup_bring_write(struct backup_bring *bring, struct store *s,
-                      const struct backup_bringing *section, struct status *why) {
-    struct backup_opened *chunk = section->chunk;
-    TRY(check_kept(bring, s, why));
-    TRY(check_turn(bring, chunk, why));
-    for (unsigned i = 0; i < BACKUP_SECTION_COUNT && chunk->left_count > 0; i++) {
-        if (is_wanted(section->wanted, &chunk->records[chunk->left_count - 1])) {
-            TRY(bring_one(bring, s, section, why));
-        }
-        chunk->left_count--;
-    }
-    if (chunk->left_count == 0) {
-        expect(bring, &chunk->head);
-    }
-    return OK;
-}
-
-/* ---- What was there before ---- */
-
-static RC drop(struct backup_bring *bring, struct store *s, const struct store_record *record,
-               uint64_t now_unix_ms, struct status *why) {
+/* Frees a staged value, so that the node never holds all data twice. */
+static void release(struct backup_bring *bring, const struct store_record *record) {
     uint8_t key[STORE_KEY_BYTES_MAX]; /* The store must not have lent it. */
-    struct store_written written;
-    TRY(span_copy(record->key, key, sizeof(key)));
-    const struct store_write write = { .app_id = record->app_id,
-                                       .key = { key, record->key.len },
-                                       .now_unix_ms = now_unix_ms };
-    struct rc rc = store_delete(s, &write, &written);
-    bring->written = rc.err == E_OK ? written.stamp : bring->written;
-    return explain(rc, write.app_id, written.refusal, why);
+    struct store_merged merged;
+    struct store_remote tombstone = { .app_id = record->app_id,
+                                      .key = { key, record->key.len },
+                                      .stamp = record->stamp,
+                                      .tombstone = true };
+    memcpy(key, record->key.ptr, record->key.len);
+    tombstone.stamp.hlc++;
+    struct rc rc =
+        store_merge(bring->staged, &tombstone, store_stamp_unix_ms(&tombstone.stamp), &merged);
+    (void)rc.err; /* The value is then freed with the staging store. */
 }
 
-/* One at a time, as what a page lends ends with the first change. */
-RC backup_bring_sweep(struct backup_bring *bring, struct store *s, uint64_t now_unix_ms, bool *more,
-                      struct status *why) {
-    TRY(check_kept(bring, s, why));
-    for (unsigned i = 0; i < BACKUP_SECTION_COUNT; i++) {
-        struct store_record record;
-        struct store_log_page page;
-        const struct store_log_query query = { .since = bring->swept,
-                                               .bytes_max = SIZE_MAX,
-                                               .record_count_max = 1 };
-        TRY(store_log_read(s, &query, &record, &page));
-        *more = page.count == 1 && record.position <= bring->last;
-        if (!*more) {
+/* Makes an ordinary write. The one before the first merge keeps the version vector from being empty, which
+ * would exempt this node from being reset by a member that has collected later deletes. The one after the
+ * last merge is what other members acknowledge. */
+static RC mark_progress(struct backup_bring *bring, struct store *s, uint64_t now_unix_ms,
+                        struct status *why) {
+    const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
+                                       .key = SPAN_LIT(PROGRESS_KEY),
+                                       .now_unix_ms = now_unix_ms };
+    struct store_written written;
+    struct rc rc = store_delete(s, &write, &written);
+    TRY(explain(rc, write.app_id, written.refusal, why));
+    bring->written = written.stamp;
+    return OK;
+}
+
+static RC mark_horizon(struct backup_bring *bring, struct store *s, uint64_t now_unix_ms,
+                       struct status *why) {
+    struct store_record mark = { .app_id = AUTH_APP_ID_CLUSTER,
+                                 .key = SPAN_LIT(HORIZON_KEY),
+                                 .stamp.hlc = bring->staged_hlc,
+                                 .state = STORE_TOMBSTONE };
+    memcpy(mark.stamp.writer, bring->writer, sizeof(mark.stamp.writer));
+    return bring->staged_hlc == 0 ? OK : merge(bring, s, &mark, now_unix_ms, why);
+}
+
+/* The end of the file counts values that had expired when the backup was taken; the chunks may omit them. */
+static void complete_tally(struct backup_bring *bring) {
+    struct backup_tally *t = &bring->tally;
+    uint64_t seen = t->restored_count + t->expired_count + t->newer_count + t->renamed_count;
+    uint64_t unseen = bring->end.record_count > seen ? bring->end.record_count - seen : 0;
+    bool is_whole = bring->end.is_end && t->missing_chunk_count == 0;
+    *(is_whole ? &t->expired_count : &t->missing_count) += unseen;
+}
+
+static RC finish(struct backup_bring *bring, struct store *s, const struct backup_step *step,
+                 struct status *why) {
+    if (is_merge(bring, step)) {
+        TRY(mark_horizon(bring, s, step->now_unix_ms, why));
+        TRY(mark_progress(bring, s, step->now_unix_ms, why));
+    }
+    if (step->wanted->is_all) {
+        complete_tally(bring);
+    }
+    bring->phase = BACKUP_APPLIED;
+    return OK;
+}
+
+static RC apply_section(struct backup_bring *bring, struct store *s, const struct backup_step *step,
+                        struct status *why) {
+    struct store_record record;
+    size_t bytes = 0;
+    if (is_merge(bring, step) && store_stamp_is_none(&bring->written)) {
+        TRY(mark_progress(bring, s, step->now_unix_ms, why));
+    }
+    for (unsigned i = 0; i < BACKUP_SECTION_COUNT && bytes < BACKUP_SECTION_BYTES; i++) {
+        if (!peek(bring, &record)) {
+            return finish(bring, s, step, why);
+        }
+        if (is_wanted(step->wanted, record.app_id, record.key)) {
+            TRY(apply_record(bring, s, &record, step, why));
+        }
+        if (bring->phase == BACKUP_WALLET) {
             return OK;
         }
-        uint64_t position = record.position;
-        if (!auth_app_is_reserved(record.app_id) && record.state == STORE_LIVE) {
-            TRY(drop(bring, s, &record, now_unix_ms, why));
+        bring->position = record.position;
+        bytes += record.sealed.len;
+        if (record.sealed.len > STORE_RECORD_BYTES && !is_wallet(record.key)) {
+            release(bring, &record);
         }
-        bring->swept = position;
     }
     return OK;
+}
+
+RC backup_bring_step(struct backup_bring *bring, struct store *s, const struct backup_step *step,
+                     struct status *why) {
+    if (bring->phase == BACKUP_CHECKING) {
+        return check_section(bring, s, step, why);
+    }
+    ASSERT(bring->phase == BACKUP_APPLYING);
+    if (!backup_bring_is_kept(bring, s)) {
+        return FAIL(why, UNAVAILABLE,
+                    "this node had to drop its data, including the restored records");
+    }
+    return apply_section(bring, s, step, why);
+}
+
+const struct backup_wallet *backup_bring_wallet(const struct backup_bring *bring) {
+    ASSERT(bring->phase == BACKUP_WALLET);
+    return &bring->wallet;
+}
+
+void backup_bring_resolve(struct backup_bring *bring, enum backup_resolution resolution) {
+    struct backup_tally *tally = &bring->tally;
+    ASSERT(bring->phase == BACKUP_WALLET);
+    bring->phase = BACKUP_APPLYING;
+    bring->may_merge_wallet = resolution == BACKUP_WALLET_MERGE;
+    if (!bring->may_merge_wallet) {
+        count(&bring->wallet.record,
+              resolution == BACKUP_WALLET_RENAMED ? &tally->renamed_count : &tally->restored_count);
+        bring->position = bring->wallet.record.position;
+    }
 }

@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Bringing a backup back: from its last chunk to the first, as new writes. Of a key that stands in it
- * several times, the version that comes first is the latest, and the one that counts. One owner. */
+/* Restores a backup into a store. Chunks arrive from the last to the first, and their records are merged
+ * into a private staging store. The real store is not touched until the whole chain of chunks is verified
+ * and the staged records are checked against it.
+ *
+ * A full restore merges records under their original timestamps, so any later write or delete wins,
+ * wherever it is stored. A selective restore makes new writes. Neither replaces a live wallet: such records
+ * are passed to the caller, who can decrypt them.
+ *
+ * The staging store holds at most hard_bytes_max, and frees each value once it is applied. One owner. */
 #pragma once
 
 #include "backup/format.h"
@@ -9,67 +16,113 @@
 
 struct backup_bring; /* Opaque. */
 
-/* What is to be brought back. Lent for the call that gets it. */
+/* What to restore. It must be the same in every call for one restore. */
 struct backup_wanted {
-    /* Everything; and what the store holds beside it goes, as it is of a backup that was begun before this
-     * one. For a store that serves nobody. */
-    bool is_all;
-    /* Otherwise of one app these keys, */
+    bool is_all; /* Otherwise the following records of one application: */
     uint64_t app_id;
     const struct span *keys;
     size_t key_count;
-    struct span prefix; /* or, without any, those that begin so. */
+    struct span prefix; /* Selects in addition to `keys`. With neither, all keys are selected. */
 };
 
 struct backup_bring_cfg {
-    const struct store_cfg *limits; /* Of the store. Read during the call. */
+    const struct store_cfg *limits; /* Of the real store. */
     const struct backup_header *header;
-    const struct backup_head *end; /* The file's last head, */
-    const uint8_t *end_tag;        /* and its tag. */
-    uint64_t last;                 /* store_log_last() now. */
+    const struct backup_head *end; /* The file's end; when salvaging, its last intact head. */
+    /* Not 0: salvage. The caller offers this many parts, and damaged or missing chunks are skipped. */
+    uint64_t salvage_count;
+    bool is_rewrite; /* Restore everything as new writes. For a store without replicas. */
 };
-/* Gives *out, NULL on error. Copies what it gets. INVALID: that is no end. NOMEM, IO. */
+/* Creates a restore that the caller owns; *out is NULL on error. Copies cfg. INVALID: cfg->end is not an
+ * end. NOMEM, IO, CRYPTO. */
 RC backup_bring_init(struct backup_bring **out, const struct backup_bring_cfg *cfg);
-/* Takes *bring: frees, sets NULL. Accepts a closed one. */
+/* Frees *bring and sets it to NULL. Accepts NULL. */
 void backup_bring_close(struct backup_bring **bring);
 
-/* Whether it is of that file. */
-bool backup_bring_is_of(const struct backup_bring *bring, const struct backup_header *header);
-/* How many chunks are left; the next is the last of them. */
-uint64_t backup_bring_left(const struct backup_bring *bring);
+enum backup_phase {
+    BACKUP_STAGING,  /* Call backup_bring_stage. */
+    BACKUP_CHECKING, /* Call backup_bring_step. It writes nothing yet. */
+    BACKUP_CHECKED,  /* Call backup_bring_commit. */
+    BACKUP_APPLYING, /* Call backup_bring_step. */
+    BACKUP_WALLET,   /* Call backup_bring_wallet, and then backup_bring_resolve. */
+    BACKUP_APPLIED,
+};
+enum backup_phase backup_bring_phase(const struct backup_bring *bring);
 
-/* Whether the store still has what was written: other members may have made the node drop its data. If not,
- * all has to be brought again, by another one. */
-bool backup_bring_is_kept(const struct backup_bring *bring, const struct store *s);
+/* ---- Staging ---- */
 
-/* A chunk that was opened; in an arena. */
+/* A decrypted chunk, in an arena. */
 struct backup_opened {
     struct backup_head head;
     struct span tag;
     struct backup_record *records;
-    size_t left_count; /* Those that are still to be written: the first ones. */
+    size_t count;
 };
-/* BAD_AUTH, MALFORMED, TRUNCATED: it was changed, or is not of that file. NOMEM. */
+/* BAD_AUTH, MALFORMED, TRUNCATED: the chunk is damaged, or belongs to another file. NOMEM. */
 RC backup_open(const struct xaes_key *key, const struct backup_header *header,
                const struct backup_chunk *chunk, struct arena *arena, struct backup_opened *out);
 
-/* What one section writes. */
-struct backup_bringing {
-    struct backup_opened *chunk;
+/* The arguments that every step needs. Borrowed for the call. */
+struct backup_step {
     const struct backup_wanted *wanted;
     uint64_t now_unix_ms;
 };
-/* Writes some of the chunk's records, in one section under the store's lock. Until none is left: then it
- * is the turn of the chunk before it. INVALID: it is not this one's turn. UNAVAILABLE: what was written before
- * is not kept. Others as store_put. All with *why, and with what was written: the same chunk may be brought
- * again. */
-RC backup_bring_write(struct backup_bring *bring, struct store *s,
-                      const struct backup_bringing *section, struct status *why);
-/* When no chunk is left, and everything was wanted: deletes some of what was there before, in one section.
- * Until *more is false. Errors as before. */
-RC backup_bring_sweep(struct backup_bring *bring, struct store *s, uint64_t now_unix_ms, bool *more,
-                      struct status *why);
-/* Records that were written so far. */
-uint64_t backup_bring_count(const struct backup_bring *bring);
-/* The stamp of the latest write; none: there was none. Lent until the next call. */
+
+/* Returns the number of parts that are not staged yet. The last of them is next. */
+uint64_t backup_bring_left(const struct backup_bring *bring);
+/* Stages the next part. When salvaging, chunk is NULL for a damaged part. INVALID: the chunk is not the next
+ * in the chain. QUOTA, TOO_BIG, FUTURE, MALFORMED, NOMEM: the store could not hold a record. Sets *why. */
+RC backup_bring_stage(struct backup_bring *bring, const struct backup_opened *chunk,
+                      const struct backup_step *step, struct status *why);
+
+/* ---- Checking and applying ---- */
+
+/* Checks or applies one section of records. The caller holds the store's lock. After an error, which sets
+ * *why, the restore must be closed. NOT_FOUND: a selection matches nothing. DENIED: the version vector was
+ * shortened, so the cluster would drop restored records. UNAVAILABLE: the store was reset. Otherwise as
+ * store_put and store_merge. */
+RC backup_bring_step(struct backup_bring *bring, struct store *s, const struct backup_step *step,
+                     struct status *why);
+/* Returns the greatest timestamp that the check found in the store under a selected key. */
+struct store_stamp backup_bring_newest(const struct backup_bring *bring);
+/* Allows the writes. A selective restore skips keys that changed after `begun`. A restore that is repeated
+ * with the same `begun` therefore writes each key at most once. Other restores pass no stamp. */
+void backup_bring_commit(struct backup_bring *bring, struct store_stamp begun);
+
+/* One half of a wallet in the backup. Borrowed until backup_bring_resolve. */
+struct backup_wallet {
+    struct store_record record;
+    struct store_record private_key; /* The backup's private key for an address; else `record`. */
+    bool is_private_key_wanted;
+};
+const struct backup_wallet *backup_bring_wallet(const struct backup_bring *bring);
+
+enum backup_resolution {
+    BACKUP_WALLET_PRESENT, /* The key holds the backup's value now. */
+    BACKUP_WALLET_RENAMED, /* Another wallet is live. The caller has stored the record elsewhere. */
+    BACKUP_WALLET_MERGE,   /* Full restore only: the key is free, and no other wallet is live. */
+};
+void backup_bring_resolve(struct backup_bring *bring, enum backup_resolution resolution);
+
+/* ---- Results ---- */
+
+/* Every selected value is counted once. The cluster's own records are not counted. */
+struct backup_tally {
+    uint64_t restored_count;
+    uint64_t expired_count;
+    uint64_t newer_count;   /* Skipped, because the store has a later write or delete. */
+    uint64_t renamed_count; /* Halves of wallets that are kept under another name. */
+    uint64_t missing_count; /* Of a full salvage: records of the backup that no intact chunk has. */
+    uint64_t missing_chunk_count;
+};
+/* Complete in BACKUP_APPLIED. Borrowed until close. */
+const struct backup_tally *backup_bring_tally(const struct backup_bring *bring);
+/* Returns the timestamp of the latest new write, or none. In BACKUP_APPLIED, a node whose version vector
+ * covers it has every restored record. Borrowed until the next call. */
 const struct store_stamp *backup_bring_written(const struct backup_bring *bring);
+/* Returns false if the store was reset after the first write. The restore must then start again. */
+bool backup_bring_is_kept(const struct backup_bring *bring, const struct store *s);
+
+/* Returns true if the stamp is not later than the records of a full restore that this store has received.
+ * No version vector covers those records, so a client that has read one would otherwise wait in vain. */
+bool backup_bring_covers(const struct store *s, const struct store_stamp *stamp);

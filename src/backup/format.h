@@ -11,10 +11,8 @@
  * log did, so it holds the whole store as it was at that moment, whatever was written meanwhile; a key
  * that changed after its record was read stands in a later chunk once more.
  *
- * So a backup is brought back from its last chunk to its first, and of each key the version that comes
- * first counts (bring.h). Records are written as new ones: to the cluster they are writes as all
- * others, and its rules for them need no exception. Everything is brought back only where no data is
- * served, after a recovery; elsewhere only what the owner names. A development node's own file is the
+ * A restore reads the file from its last chunk to its first, and writes nothing until all are verified
+ * (bring.h). A development node's own file is the
  * same, written and read by itself.
  *
  * Here is the form: pure, for any thread, and for programs without keys as far as they need it. */

@@ -4,12 +4,78 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/hex.h"
+#include "crypto/sha256.h"
 
-/* A colon and an id, a colon and a number. */
-#define SUBJECT_BYTES (1 + HEX_TEXT_BYTES(BACKUP_ID_BYTES) + 1 + 20)
+#define SUBJECT_BYTES 384
+#define SCOPE_BYTES 160
 
-/* What a claim names beside the cluster; empty for none. */
+/* ---- Texts ---- */
+
+RC backup_terms_set_file(struct backup_terms *terms, const struct backup_header *header,
+                         struct span end) {
+    uint8_t bytes[BACKUP_HEADER_BYTES_MAX + BACKUP_HEAD_BYTES];
+    struct writer w = { bytes, backup_header_write(header, bytes).len, sizeof(bytes) };
+    memcpy(terms->id, header->id, sizeof(terms->id));
+    TRY(write_span(&w, end));
+    return sha256(writer_span(&w), terms->file);
+}
+
+static RC extend_hash(uint8_t hash[static SHA256_BYTES], struct span key) {
+    uint8_t bytes[SHA256_BYTES + STORE_KEY_BYTES_MAX];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    TRY(write_span(&w, (struct span){ hash, SHA256_BYTES }));
+    TRY(write_span(&w, key));
+    return sha256(writer_span(&w), hash);
+}
+
+RC backup_terms_select(struct backup_terms *terms, const struct backup_wanted *wanted) {
+    terms->app_id = wanted->app_id;
+    terms->key_count = wanted->key_count;
+    terms->has_prefix = wanted->prefix.len > 0;
+    memset(terms->selection, 0, sizeof(terms->selection));
+    TRY(extend_hash(terms->selection, wanted->prefix));
+    for (size_t i = 0; i < wanted->key_count; i++) {
+        TRY(extend_hash(terms->selection, wanted->keys[i]));
+    }
+    return OK;
+}
+
+static void write_scope(const struct backup_terms *terms, char scope[static SCOPE_BYTES]) {
+    char hex[HEX_TEXT_BYTES(BACKUP_HASH_BYTES)];
+    if (terms->app_id == 0) {
+        hex_encode((struct span){ terms->hold, sizeof(terms->hold) }, hex);
+        (void)snprintf(scope, SCOPE_BYTES, "app=all:hold=%s", hex);
+    } else if (terms->key_count == 0 && !terms->has_prefix) {
+        (void)snprintf(scope, SCOPE_BYTES, "app=%" PRIu64 ":keys=all", terms->app_id);
+    } else {
+        hex_encode((struct span){ terms->selection, sizeof(terms->selection) }, hex);
+        (void)snprintf(scope, SCOPE_BYTES, "app=%" PRIu64 ":keys=%zu:prefixes=%d:selection=%s",
+                       terms->app_id, terms->key_count, terms->has_prefix ? 1 : 0, hex);
+    }
+}
+
+static void write_terms(const struct backup_terms *terms, char subject[static SUBJECT_BYTES]) {
+    char file[HEX_TEXT_BYTES(BACKUP_HASH_BYTES)];
+    char date[CLOCK_TEXT_BYTES];
+    char scope[SCOPE_BYTES];
+    hex_encode((struct span){ terms->file, sizeof(terms->file) }, file);
+    (void)clock_text(terms->taken_unix_s, date);
+    char *blank = strchr(date, ' ');
+    if (blank != NULL) {
+        *blank = 'T';
+    }
+    write_scope(terms, scope);
+    int len = snprintf(subject, SUBJECT_BYTES,
+                       ":taken=%s:apps=%" PRIu64 ":records=%" PRIu64
+                       ":%s:salvage=%s:file=%s:nonce=%" PRIu64,
+                       date, terms->app_count, terms->record_count, scope,
+                       terms->is_salvage ? "yes" : "no", file, terms->nonce);
+    ASSERT(len > 0 && len < SUBJECT_BYTES);
+}
+
+/* Writes what a claim names between the cluster and the expiry. */
 static void write_subject(const struct backup_claim *claim, char subject[static SUBJECT_BYTES]) {
     char id[HEX_TEXT_BYTES(BACKUP_ID_BYTES)];
     switch (claim->right) {
@@ -20,37 +86,46 @@ static void write_subject(const struct backup_claim *claim, char subject[static 
         subject[0] = ':';
         (void)wallet_format(&claim->wallet, subject + 1);
         break;
+    case BACKUP_RESTORE_1:
+        hex_encode((struct span){ claim->terms.id, sizeof(claim->terms.id) }, id);
+        (void)snprintf(subject, SUBJECT_BYTES, ":%s:%" PRIu64, id, claim->terms.app_id);
+        break;
     case BACKUP_RESTORE:
-        hex_encode((struct span){ claim->id, sizeof(claim->id) }, id);
-        (void)snprintf(subject, SUBJECT_BYTES, ":%s:%" PRIu64, id, claim->app_id);
+        write_terms(&claim->terms, subject);
         break;
     }
 }
 
 const char *backup_claim_text(const struct backup_claim *claim,
                               char text[static BACKUP_CLAIM_BYTES]) {
-    static const char *const names[] = {
-        [BACKUP_TAKE] = "Backup", [BACKUP_PERMIT] = "BackupPermission", [BACKUP_RESTORE] = "Restore"
-    };
+    static const char *const names[] = { [BACKUP_TAKE] = "Backup:v1",
+                                         [BACKUP_PERMIT] = "BackupPermission:v1",
+                                         [BACKUP_RESTORE_1] = "Restore:v1",
+                                         [BACKUP_RESTORE] = "Restore:v2" };
     char registry[WALLET_TEXT_BYTES];
     char subject[SUBJECT_BYTES];
     write_subject(claim, subject);
-    int len = snprintf(text, BACKUP_CLAIM_BYTES, "NovaKMS:%s:v1:%" PRIu64 ":%s%s:%" PRIu64,
+    int len = snprintf(text, BACKUP_CLAIM_BYTES, "NovaKMS:%s:%" PRIu64 ":%s%s:%" PRIu64,
                        names[claim->right], claim->chain_id,
                        wallet_format(&claim->kms_registry, registry), subject, claim->until_unix_s);
     ASSERT(len > 0 && len < BACKUP_CLAIM_BYTES);
     return text;
 }
 
-/* ---- Judging ---- */
+/* ---- Checks ---- */
 
-/* Gives who signed it. */
 static RC recover(const struct backup_claim *claim, struct span signature, struct wallet *out) {
     char text[BACKUP_CLAIM_BYTES];
     struct eth_signature copy;
     ENSURE(signature.len == sizeof(copy.bytes), MALFORMED);
     memcpy(copy.bytes, signature.ptr, sizeof(copy.bytes));
     return eth_recover_message(span_str(backup_claim_text(claim, text)), &copy, out);
+}
+
+static RC check_owner(const struct backup_claim *claim, struct span signature,
+                      const struct backup_judge *judge, struct status *why) {
+    char text[BACKUP_CLAIM_BYTES];
+    return judge->check_owner(judge->ctx, span_str(backup_claim_text(claim, text)), signature, why);
 }
 
 static struct backup_claim claim_of(const struct backup_judge *judge, enum backup_right right,
@@ -64,63 +139,69 @@ static struct backup_claim claim_of(const struct backup_judge *judge, enum backu
 static RC check_date(const char *what, uint64_t until_unix_s, uint64_t span_s_max,
                      const struct backup_judge *judge, struct status *why) {
     if (until_unix_s < judge->now_unix_s) {
-        return FAIL(why, DENIED, "%s: it has ended", what);
+        return FAIL(why, DENIED, "%s: has expired", what);
     }
     if (until_unix_s - judge->now_unix_s > span_s_max) {
-        return FAIL(why, DENIED, "%s: it must end within %" PRIu64 " days", what,
+        return FAIL(why, DENIED, "%s: must expire within %" PRIu64 " days", what,
                     span_s_max / 86400);
     }
     return OK;
 }
 
-static bool is_owner(const struct backup_judge *judge, const struct wallet *wallet) {
-    return !wallet_is_zero(&judge->owner) && wallet_equal(&judge->owner, wallet);
-}
-
-static RC check_permission(const struct backup_pass *pass, const struct backup_judge *judge,
+static RC check_permission(const struct backup_signed *given, const struct backup_judge *judge,
                            const struct wallet *caller, struct status *why) {
-    const struct backup_signed *given = &pass->permission;
     char text[WALLET_TEXT_BYTES];
     struct backup_claim claim = claim_of(judge, BACKUP_PERMIT, given->until_unix_s);
-    struct wallet signer;
     claim.wallet = *caller;
-    if (given->signature.len == 0) {
-        return FAIL(why, DENIED,
-                    "wallet %s is not KMSRegistry's owner, and has no permission of his",
-                    wallet_format(caller, text));
-    }
     TRY(check_date("permission", given->until_unix_s, BACKUP_PERMISSION_S_MAX, judge, why));
-    if (recover(&claim, given->signature, &signer).err != E_OK || !is_owner(judge, &signer)) {
-        return FAIL(why, DENIED, "permission: KMSRegistry's owner has not signed it for wallet %s",
-                    wallet_format(caller, text));
-    }
-    return OK;
+    struct rc rc = check_owner(&claim, given->signature, judge, why);
+    return rc.err != E_DENIED
+               ? rc
+               : FAIL(why, DENIED,
+                      "permission: KMSRegistry's owner has not signed it for wallet %s",
+                      wallet_format(caller, text));
 }
 
 RC backup_pass_take(const struct backup_pass *pass, const struct backup_judge *judge,
                     struct status *why) {
     const struct backup_claim claim = claim_of(judge, BACKUP_TAKE, pass->own.until_unix_s);
+    char text[WALLET_TEXT_BYTES];
     struct wallet caller;
+    struct status refusal = { 0 };
     TRY(check_date("signature", pass->own.until_unix_s, BACKUP_PASS_S_MAX, judge, why));
-    if (recover(&claim, pass->own.signature, &caller).err != E_OK) {
-        return FAIL(why, DENIED, "signature: is none");
+    bool has_caller = recover(&claim, pass->own.signature, &caller).err == E_OK;
+    /* The permission is tried first, so that its holder does not cost a call of the owner's contract. */
+    if (has_caller && pass->permission.signature.len > 0) {
+        struct rc permitted = check_permission(&pass->permission, judge, &caller, &refusal);
+        if (permitted.err != E_DENIED) {
+            *why = refusal;
+            return permitted;
+        }
     }
-    return is_owner(judge, &caller) ? OK : check_permission(pass, judge, &caller, why);
+    struct rc rc = check_owner(&claim, pass->own.signature, judge, why);
+    if (rc.err != E_DENIED) {
+        return rc;
+    }
+    if (!has_caller) {
+        return FAIL(why, DENIED, "signature: is not valid");
+    }
+    if (pass->permission.signature.len > 0) {
+        *why = refusal;
+        return rc;
+    }
+    return FAIL(why, DENIED, "wallet %s is not KMSRegistry's owner, and has no permission",
+                wallet_format(&caller, text));
 }
 
-RC backup_pass_restore(const struct backup_pass *pass, const struct backup_judge *judge,
-                       const uint8_t id[static BACKUP_ID_BYTES], uint64_t app_id,
-                       struct status *why) {
-    struct backup_claim claim = claim_of(judge, BACKUP_RESTORE, pass->own.until_unix_s);
-    struct wallet caller;
-    memcpy(claim.id, id, sizeof(claim.id));
-    claim.app_id = app_id;
-    TRY(check_date("signature", pass->own.until_unix_s, BACKUP_PASS_S_MAX, judge, why));
-    if (recover(&claim, pass->own.signature, &caller).err != E_OK || !is_owner(judge, &caller)) {
-        return FAIL(
-            why, DENIED,
-            "signature: is not KMSRegistry's owner's under the text for this backup, and what "
-            "is to be restored");
-    }
-    return OK;
+RC backup_pass_restore(const struct backup_signed *given, const struct backup_judge *judge,
+                       struct backup_claim *claim, struct status *why) {
+    claim->chain_id = judge->chain_id;
+    claim->kms_registry = judge->kms_registry;
+    claim->until_unix_s = given->until_unix_s;
+    TRY(check_date("signature", given->until_unix_s, BACKUP_PASS_S_MAX, judge, why));
+    struct rc rc = check_owner(claim, given->signature, judge, why);
+    return rc.err != E_DENIED
+               ? rc
+               : FAIL(why, DENIED,
+                      "signature: is not KMSRegistry's owner's for this backup and this selection");
 }

@@ -119,14 +119,15 @@ static void look_cb(uv_timer_t *timer) {
 
 /* ---- Reading ---- */
 
-/* What reads a file's chunks, from the last to the first: once to see that all are good, and once more to
- * take them over. */
+/* Reads a file's chunks from the last to the first. */
 struct reading {
     struct backup_file file;
     struct xaes_key key;
     struct backup_head end;
-    struct backup_bring *bring; /* NULL the first time. */
+    struct backup_bring *bring;
 };
+
+static const struct backup_wanted all = { .is_all = true };
 
 static void reading_close(struct reading *reading) {
     backup_bring_close(&reading->bring);
@@ -136,22 +137,39 @@ static void reading_close(struct reading *reading) {
 
 static RC read_chunk(struct dev_data *data, struct reading *reading, size_t idx,
                      struct status *why) {
-    static const struct backup_wanted all = { .is_all = true };
     struct backup_chunk chunk;
     struct backup_opened opened;
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, CHUNK_BYTES_MAX + BACKUP_BODY_BYTES_MAX);
     TRY(backup_file_read(&reading->file, idx, &arena, &chunk, why));
     TRY(backup_open(&reading->key, &reading->file.header, &chunk, &arena, &opened));
-    const struct backup_bringing bringing = { &opened, &all, now_unix_ms(data) };
-    return reading->bring == NULL
-               ? OK
-               : service_backup_bring(data->shared->kv, reading->bring, &bringing, why);
+    const struct backup_step step = { &all, now_unix_ms(data) };
+    return backup_bring_stage(reading->bring, &opened, &step, why);
 }
 
-static RC read_chunks(struct dev_data *data, struct reading *reading, struct status *why) {
+static RC stage(struct dev_data *data, struct reading *reading, struct status *why) {
+    const struct backup_bring_cfg cfg = { .limits = service_kv_cfg(data->shared->kv),
+                                          .header = &reading->file.header,
+                                          .end = &reading->end,
+                                          .is_rewrite = true };
+    if (reading->end.number != reading->file.count - 1) {
+        return FAIL(why, MALFORMED, "%s lacks a chunk", reading->file.path);
+    }
+    TRY(backup_bring_init(&reading->bring, &cfg));
     for (size_t i = reading->file.count - 1; i > 0; i--) {
         TRY(read_chunk(data, reading, i - 1, why));
+    }
+    return OK;
+}
+
+/* The store is empty, so no wallet is contested. */
+static RC apply(struct dev_data *data, struct backup_bring *bring, struct status *why) {
+    const struct backup_step step = { &all, now_unix_ms(data) };
+    while (backup_bring_phase(bring) != BACKUP_APPLIED) {
+        if (backup_bring_phase(bring) == BACKUP_CHECKED) {
+            backup_bring_commit(bring, STORE_STAMP_NONE);
+        }
+        TRY(service_backup_bring(data->shared->kv, bring, &step, why));
     }
     return OK;
 }
@@ -172,13 +190,7 @@ static RC read_end(struct dev_data *data, struct reading *reading, struct status
     }
     TRY(backup_file_read(file, file->count - 1, &arena, &chunk, why));
     TRY(backup_head_open(&reading->key, header, chunk.head, &reading->end));
-    TRY(read_chunks(data, reading, why));
-    const struct backup_bring_cfg cfg = { .limits = service_kv_cfg(data->shared->kv),
-                                          .header = header,
-                                          .end = &reading->end,
-                                          .end_tag = backup_head_tag(chunk.head),
-                                          .last = log_last(data) };
-    return backup_bring_init(&reading->bring, &cfg);
+    return stage(data, reading, why);
 }
 
 /* Under a name that is free, so that nothing is written over it. */
@@ -194,8 +206,9 @@ static RC set_aside(const struct dev_data *data, const struct status *reason, st
 }
 
 /* Whether the file is at fault, and not what is around it. */
-static bool is_unreadable(struct rc rc) {
-    return err_class(rc.err) == ERR_PEER || rc.err == E_INVALID;
+static bool is_unreadable(struct rc rc, const struct status *why) {
+    bool is_over_limit = why->code == STATUS_RESOURCE_EXHAUSTED; /* A setting is at fault. */
+    return (err_class(rc.err) == ERR_PEER && !is_over_limit) || rc.err == E_INVALID;
 }
 
 static RC read_file(struct dev_data *data, struct status *why) {
@@ -205,17 +218,17 @@ static RC read_file(struct dev_data *data, struct status *why) {
         return OK;
     }
     rc = rc.err == E_OK ? read_end(data, &reading, why) : rc;
-    if (is_unreadable(rc)) {
+    if (is_unreadable(rc, why)) {
         struct status reason = *why;
         status_complete(&reason, rc);
         return set_aside(data, &reason, why);
     }
     TRY(rc);
-    TRY(read_chunks(data, &reading, why));
+    TRY(apply(data, reading.bring, why));
     char date[CLOCK_TEXT_BYTES];
     LOG(INFO, "node.data", "records=%" PRIu64 " as_of=\"%s\" file=\"%s\"",
-        backup_bring_count(reading.bring), clock_text(reading.end.unix_ms / 1000, date),
-        data->path);
+        backup_bring_tally(reading.bring)->restored_count,
+        clock_text(reading.end.unix_ms / 1000, date), data->path);
     return OK;
 }
 

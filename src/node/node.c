@@ -187,9 +187,9 @@ static RC make_recovery(struct node *node) {
     return OK;
 }
 
-static bool owner_cb(void *ctx, struct wallet *owner, struct status *why) {
+static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
     const struct node *node = ctx;
-    return recovery_owner(node->recovery, owner, why);
+    return recovery_check_owner(node->recovery, text, signature, why);
 }
 
 static bool serve_data_cb(void *ctx, struct status *why) {
@@ -212,7 +212,7 @@ static void make_backup_service(struct node *node) {
     const struct backup_service_cfg cfg = {
         .shared = &node->shared,
         .status = node->status,
-        .owner = owner_cb,
+        .check_owner = check_owner_cb,
         .serve_data = serve_data_cb,
         .waits = waits_cb,
         .ask_members = node->cfg->is_on_chain ? heard_cb : NULL,
@@ -220,7 +220,9 @@ static void make_backup_service(struct node *node) {
     };
     backup_service_init(&node->backup_service, &cfg);
     if (!node->cfg->is_on_chain) {
-        recovery_set_owner(node->recovery, &node->wallet);
+        const struct recovery_owner owner = { .signer.wallet = node->wallet,
+                                              .until_ms = UINT64_MAX };
+        recovery_set_owner(node->recovery, &owner);
     }
 }
 

@@ -224,15 +224,23 @@ static RC do_membership(struct tasks *tasks, struct bootstrap_membership *out) {
     return OK;
 }
 
-/* He may say what becomes of lost data. Who asks the node for that must not make it read the chain. */
+/* The owner is read ahead of need, so that an unauthenticated client cannot make the node read it. */
 static void read_owner(struct tasks *tasks) {
     struct recovery *recovery = tasks->cfg.recovery;
-    struct wallet owner;
+    struct recovery_owner owner = { .registry = tasks->cfg.registry,
+                                    .until_ms = clock_mono_ms() + RECOVERY_OWNER_TRUST_MS };
     struct status why;
-    if (recovery != NULL && recovery_wants_owner(recovery) &&
-        chain_read_owner(tasks->chain, &owner, &why).err == E_OK) {
-        recovery_set_owner(recovery, &owner);
+    if (recovery == NULL || !recovery_wants_owner(recovery)) {
+        return;
     }
+    struct rc rc = chain_read_owner(tasks->chain, &owner.signer.wallet, &why);
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        LOG_LIMITED(WARN, "recovery.owner", "unreadable reason=\"%s\"", why.text);
+        return;
+    }
+    owner.signer.may_be_contract = chain_may_be_contract(tasks->chain, &owner.signer.wallet);
+    recovery_set_owner(recovery, &owner);
 }
 
 static RC do_hash(struct tasks *tasks, struct bootstrap_hashes *out) {

@@ -221,6 +221,7 @@ static void watch_cb(uv_timer_t *timer) {
     watch_clock(node);
     watch_failures(node);
     watch_memory(node);
+    backup_service_expire(&node->backup_service, clock_mono_ms());
     if (node->cfg->is_on_chain) {
         watch_members(node);
     } else {

@@ -232,11 +232,23 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
     return is_ready;
 }
 
+void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count) {
+    struct service_kv *kv = recovery->cfg.shared->kv;
+    struct store_stats all;
+    struct store_stats own;
+    const struct store *store = service_kv_lock(kv);
+    store_stats(store, &all);
+    store_app_stats(store, AUTH_APP_ID_CLUSTER, &own);
+    service_kv_unlock(kv, false);
+    *app_count = all.namespace_count - (own.bytes > 0 ? 1 : 0);
+    *record_count = all.key_count - own.key_count;
+}
+
 bool recovery_resume(struct recovery *recovery, struct span hold, struct span signature,
                      struct status *why) {
     const struct service_status_cfg *cfg = service_status_cfg(recovery->cfg.status);
     struct resume resume = { .chain_id = cfg->chain_id, .kms_registry = cfg->kms_registry };
-    struct wallet owner;
+    char text[RESUME_TEXT_BYTES];
     if (hold.len != sizeof(resume.hold)) {
         status_set(why, STATUS_INVALID_ARGUMENT, "hold_id: has %zu bytes; it must have %d",
                    hold.len, REPLICA_HOLD_BYTES);
@@ -248,12 +260,13 @@ bool recovery_resume(struct recovery *recovery, struct span hold, struct span si
         status_set(why, STATUS_UNAVAILABLE, "this node is not in service; ask another one");
         return false;
     }
-    if (!recovery_owner(recovery, &owner, why)) {
-        return false;
-    }
-    if (!resume_is_signed(&resume, signature, &owner)) {
+    struct rc rc =
+        recovery_check_owner(recovery, span_str(resume_text(&resume, text)), signature, why);
+    if (rc.err == E_DENIED) {
         status_set(why, STATUS_PERMISSION_DENIED,
                    "signature: is not KMSRegistry's owner's under the text for this recovery");
+    }
+    if (rc.err != E_OK) {
         return false;
     }
     if (recovery->cfg.accept_loss != NULL && recovery->cfg.accept_loss(recovery->cfg.ctx, hold)) {

@@ -47,8 +47,8 @@ struct recovery {
     struct recovery_peers peers;
     bool is_joined;
     uint8_t hold[REPLICA_HOLD_BYTES]; /* Of that recovery. */
-    struct wallet owner;              /* KMSRegistry's; zero: not known. */
-    uint64_t owner_at_ms;             /* When he was read. */
+    struct recovery_owner owner;      /* KMSRegistry's; zero: not known. */
+    uint64_t owner_at_ms;             /* When it was read. */
     struct auth_bucket bucket;
 };
 

@@ -13,7 +13,7 @@
 #include "recovery/internal.h"
 #include "recovery/marks.h"
 
-/* Who may take backups is his to say: a new owner counts after this. */
+/* A change of KMSRegistry's owner takes effect within this time. */
 #define OWNER_AGE_MS 300000u
 
 /* ---- Life ---- */
@@ -266,20 +266,22 @@ bool recovery_wants_owner(struct recovery *recovery) {
     return is_wanted || is_held(recovery, hold);
 }
 
-void recovery_set_owner(struct recovery *recovery, const struct wallet *owner) {
+void recovery_set_owner(struct recovery *recovery, const struct recovery_owner *owner) {
     (void)pthread_mutex_lock(&recovery->mutex);
     recovery->owner = *owner;
     recovery->owner_at_ms = clock_mono_ms();
     (void)pthread_mutex_unlock(&recovery->mutex);
 }
 
-bool recovery_owner(struct recovery *recovery, struct wallet *owner, struct status *why) {
+RC recovery_check_owner(struct recovery *recovery, struct span text, struct span signature,
+                        struct status *why) {
     (void)pthread_mutex_lock(&recovery->mutex);
-    *owner = recovery->owner;
+    const struct recovery_owner owner = recovery->owner;
     (void)pthread_mutex_unlock(&recovery->mutex);
-    if (wallet_is_zero(owner)) {
-        status_set(why, STATUS_UNAVAILABLE,
-                   "KMSRegistry's owner has not been read yet; try again in a minute");
+    if (clock_mono_ms() >= owner.until_ms) {
+        return FAIL(why, UNAVAILABLE,
+                    "this node has not been able to read KMSRegistry's owner lately; try again in "
+                    "a minute");
     }
-    return !wallet_is_zero(owner);
+    return registry_service_verify(owner.registry, &owner.signer, text, signature, why);
 }

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "keys/shares.h"
-#include "registry/registry.h"
+#include "registry/service.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
 
@@ -59,10 +59,19 @@ bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HAS
 /* The node uses a secret now: what was given is wiped. */
 void recovery_end_wait(struct recovery *recovery);
 
-/* Whether KMSRegistry's owner is to be read: he may soon want to show who he is, or was read some minutes
- * ago. */
+/* Returns true if KMSRegistry's owner should be read from the chain: the last read is some minutes old, or
+ * a signature is expected soon. */
 bool recovery_wants_owner(struct recovery *recovery);
-void recovery_set_owner(struct recovery *recovery, const struct wallet *owner);
+
+/* A read of the owner is trusted for this long. */
+#define RECOVERY_OWNER_TRUST_MS 900000u
+struct recovery_owner {
+    struct registry_signer signer;
+    struct registry_service *registry; /* Calls a contract. Borrowed while calls run. */
+    uint64_t until_ms;                 /* Monotonic: when the read is no longer trusted. */
+};
+/* Copies *owner. */
+void recovery_set_owner(struct recovery *recovery, const struct recovery_owner *owner);
 
 /* ---- What people and custodians ask ---- */
 
@@ -146,8 +155,12 @@ struct recovery_given {
 bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
                    struct recovery_given *out, struct status *why);
 
-/* KMSRegistry's owner. */
-bool recovery_owner(struct recovery *recovery, struct wallet *owner, struct status *why);
+/* Checks a signature by KMSRegistry's owner, as registry_service_verify. Also UNAVAILABLE, with *why, if the
+ * owner has not been read lately. */
+RC recovery_check_owner(struct recovery *recovery, struct span text, struct span signature,
+                        struct status *why);
+/* Counts the applications and records that this node would serve after recovery_resume. */
+void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count);
 /* Calls cfg.takeover_loss. */
 bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out);
 /* A backup was restored: data is served again. */

@@ -15,16 +15,3 @@ const char *resume_text(const struct resume *resume, char text[static RESUME_TEX
     ASSERT(len > 0 && len < RESUME_TEXT_BYTES);
     return text;
 }
-
-bool resume_is_signed(const struct resume *resume, struct span signature,
-                      const struct wallet *owner) {
-    char text[RESUME_TEXT_BYTES];
-    struct eth_signature copy;
-    struct wallet signer;
-    if (signature.len != sizeof(copy.bytes) || wallet_is_zero(owner)) {
-        return false;
-    }
-    memcpy(copy.bytes, signature.ptr, sizeof(copy.bytes));
-    return eth_recover_message(span_str(resume_text(resume, text)), &copy, &signer).err == E_OK &&
-           wallet_equal(&signer, owner);
-}

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "base/wallet.h"
-#include "crypto/eth.h"
 #include "replica/replica.h"
 
 /* Which recovery it is about. */
@@ -16,6 +15,3 @@ struct resume {
 #define RESUME_TEXT_BYTES 128
 /* Writes "NovaKMS:Resume:v1:84532:0x...:..." and a NUL. Gives text. */
 const char *resume_text(const struct resume *resume, char text[static RESUME_TEXT_BYTES]);
-/* Whether that wallet has signed the text, as a personal message (EIP-191). */
-bool resume_is_signed(const struct resume *resume, struct span signature,
-                      const struct wallet *owner);

@@ -79,7 +79,10 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
         out.collector = (ProtobufCBinaryData){ WALLET_BYTES, view.collector.bytes };
     }
     out.is_data_held = view.is_data_held;
+    Novakms__V1__HeldData held = NOVAKMS__V1__HELD_DATA__INIT;
     if (view.is_data_held) {
+        recovery_count_data(recovery_of(service), &held.apps, &held.records);
+        out.held_data = &held;
         out.hold_id = (ProtobufCBinaryData){ sizeof(view.hold), view.hold };
     }
     struct recovery_loss loss;

@@ -1,7 +1,7 @@
 nova_room(registry
-  SOURCES abi.c abi_many.c chain.c chain_facts.c chain_members.c chain_reads.c chain_tx.c choose.c
+  SOURCES abi.c abi_many.c chain.c chain_facts.c chain_members.c chain_reads.c chain_signer.c chain_tx.c choose.c
           escape.c file.c file_create.c file_parse.c head.c jsonrpc.c jsonrpc_batch.c living.c mark.c
-          registry.c service.c url.c
+          registry.c service.c signatures.c url.c
   ROOMS auth base crypto
   LIBRARIES Curl::Curl Jansson::Jansson Threads::Threads)
 if(NOVA_ANALYZE)

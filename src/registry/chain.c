@@ -400,6 +400,11 @@ static RC ops_read(struct registry *registry, const struct registry_reading *rea
     return rc;
 }
 
+static RC ops_check_signature(struct registry *registry, const struct registry_signed *what,
+                              struct status *why) {
+    return chain_check_signature(self_of(registry)->chain, what, why);
+}
+
 static void ops_close(struct registry *registry) {
     chain_close(&self_of(registry)->chain);
     free(self_of(registry));
@@ -432,7 +437,7 @@ RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
 
 RC registry_chain_init(struct registry **out, const struct registry_chain_cfg *cfg,
                        struct status *why) {
-    static const struct registry_ops ops = { ops_read, ops_close };
+    static const struct registry_ops ops = { ops_read, ops_close, ops_check_signature };
     *out = NULL;
     *why = (struct status){ 0 };
     struct chain_registry *self = calloc(1, sizeof(*self));

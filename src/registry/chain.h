@@ -112,6 +112,11 @@ RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct 
 
 /* KMSRegistry's owner, at the newest block that was read. *out is zero on error. */
 RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why);
+/* Returns false only if the account has no code at the newest block that was read. */
+bool chain_may_be_contract(struct chain *chain, const struct wallet *wallet);
+/* Calls the contract's isValidSignature (EIP-1271). DENIED if it reverts or does not accept. */
+RC chain_check_signature(struct chain *chain, const struct registry_signed *what,
+                         struct status *why);
 
 /* The cluster that KMSRegistry describes. */
 struct chain_cluster {

@@ -226,7 +226,7 @@ static void file_close(struct registry *registry) {
 
 RC registry_file_init(struct registry **out, const struct registry_file_cfg *cfg,
                       struct status *why) {
-    static const struct registry_ops ops = { file_read, file_close };
+    static const struct registry_ops ops = { .read = file_read, .close = file_close };
     *out = NULL;
     *why = (struct status){ 0 };
     struct file_registry *self = calloc(1, sizeof(*self));

@@ -51,6 +51,21 @@ struct registry_reading {
  * so nothing depends for long on entries that do not change. */
 #define REGISTRY_WHOLE_COUNT 16
 
+/* A signature that a contract is asked about (EIP-1271). A multisig's has 65 bytes for each signer. */
+#define REGISTRY_SIGNATURE_BYTES_MAX 4096
+struct registry_signed {
+    struct wallet contract;
+    uint8_t hash[32];
+    uint8_t signature[REGISTRY_SIGNATURE_BYTES_MAX];
+    size_t signature_len;
+};
+
+/* An account whose signatures are checked. */
+struct registry_signer {
+    struct wallet wallet;
+    bool may_be_contract; /* False: it is known to have no code. */
+};
+
 struct registry;
 
 /* What a source implements. On error, which is about all questions, *why says in one sentence
@@ -59,6 +74,10 @@ struct registry_ops {
     RC(*read)
     (struct registry *registry, const struct registry_reading *reading, struct status *why);
     void (*close)(struct registry *registry); /* Frees registry. */
+    /* Returns OK if the contract accepts the signature, and DENIED if not. NULL: the source has no
+     * contracts. */
+    RC(*check_signature)
+    (struct registry *registry, const struct registry_signed *what, struct status *why);
 };
 
 /* The head of a source's own struct. */

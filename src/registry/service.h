@@ -78,6 +78,13 @@ void registry_service_hear(struct registry_service *service, const struct wallet
 /* Who is listed and was not heard for long, as of the latest member list. */
 void registry_service_silent(struct registry_service *service, struct registry_silent *out);
 
+/* Returns OK if the signer has signed the text as a personal message (EIP-191), with its key or, as a
+ * contract, by EIP-1271; DENIED if not. Never blocks: while a contract is being asked, it returns UNAVAILABLE
+ * with *why, and the client retries. Safe for input from unauthenticated clients (registry/signatures.h).
+ * service may be NULL if the signer is no contract. */
+RC registry_service_verify(struct registry_service *service, const struct registry_signer *signer,
+                           struct span text, struct span signature, struct status *why);
+
 /* For /metrics. */
 struct registry_service_stats {
     uint32_t queued_count;

@@ -67,18 +67,11 @@ RC service_backup_take(struct service_kv *kv, struct service_backup *backup, str
     return OK;
 }
 
-static RC write_section(struct service_kv *kv, struct backup_bring *bring,
-                        const struct backup_bringing *chunk, struct status *why) {
-    struct store *store = service_kv_lock(kv);
-    struct rc rc = backup_bring_write(bring, store, chunk, why);
-    service_kv_unlock(kv, rc.err == E_OK && chunk->chunk->left_count == 0);
-    return rc;
-}
-
 RC service_backup_bring(struct service_kv *kv, struct backup_bring *bring,
-                        const struct backup_bringing *chunk, struct status *why) {
-    do {
-        TRY(write_section(kv, bring, chunk, why));
-    } while (chunk->chunk->left_count > 0);
-    return OK;
+                        const struct backup_step *step, struct status *why) {
+    struct store *store = service_kv_lock(kv);
+    uint64_t last = store_log_last(store);
+    struct rc rc = backup_bring_step(bring, store, step, why);
+    service_kv_unlock(kv, store_log_last(store) != last);
+    return rc;
 }

@@ -23,6 +23,6 @@ struct service_backup {
 /* Reads the next chunk into the arena. AGAIN and INVALID as backup_take_begin; NOMEM, IO. */
 RC service_backup_take(struct service_kv *kv, struct service_backup *backup, struct arena *arena,
                        struct status *why);
-/* Writes a whole chunk, as backup_bring_write. */
+/* Runs backup_bring_step once, under the store's lock. */
 RC service_backup_bring(struct service_kv *kv, struct backup_bring *bring,
-                        const struct backup_bringing *chunk, struct status *why);
+                        const struct backup_step *step, struct status *why);

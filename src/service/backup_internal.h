@@ -30,20 +30,16 @@ RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in);
 RC backup_call_open_head(struct backup_call *c, struct span sealed, struct backup_head *out);
 void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out);
 
-/* What somebody shows of a whole file. */
-struct backup_shown {
-    const Novakms__V1__SignedUntil *pass;
-    ProtobufCBinaryData header;
-    ProtobufCBinaryData end;
-    uint64_t app_id; /* What is to be restored of it; 0: everything. */
-};
-/* Opens its end, if it is of the cluster's secret and KMSRegistry's owner has signed for it. */
-RC backup_call_open(struct backup_call *c, const struct backup_shown *shown,
-                    struct backup_head *end);
+/* Checks the owner's signature of a restore, as backup_pass_restore. */
+RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,
+                             struct backup_claim *claim);
 /* Whether data is held back after a recovery. */
 bool backup_is_held(const struct backup_call *c);
 
-/* RestoreBackup. */
+/* ShowBackup and RestoreBackup. */
+void backup_show(Novakms__V1__BackupService_Service *service,
+                 const Novakms__V1__ShowBackupRequest *in,
+                 Novakms__V1__ShowBackupResponse_Closure closure, void *closure_data);
 void backup_restore(Novakms__V1__BackupService_Service *service,
                     const Novakms__V1__RestoreBackupRequest *in,
                     Novakms__V1__RestoreBackupResponse_Closure closure, void *closure_data);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who calls, of which file; ShowBackup. */
+/* What the methods of BackupService share: who calls, and about which file. */
 #include "backup/pass.h"
 #include "base/log.h"
 #include "crypto/random.h"
@@ -8,6 +8,7 @@
 #include "service/backup_job.h"
 #include "service/checks.h"
 #include "service/internal.h"
+#include "service/restore.h"
 
 struct backup_call backup_call_begin(void *service, void *closure_data) {
     struct backup_service *self = service;
@@ -27,14 +28,14 @@ void backup_call_fail(struct backup_call *c, struct rc rc) {
 
 /* ---- Who calls ---- */
 
-static RC judge_of(struct backup_call *c, struct backup_judge *judge) {
+static struct backup_judge judge_of(const struct backup_call *c) {
     const struct backup_service_cfg *cfg = &c->service->cfg;
     const struct service_status_cfg *node = service_status_cfg(cfg->status);
-    *judge = (struct backup_judge){ .chain_id = node->chain_id,
-                                    .kms_registry = node->kms_registry,
-                                    .now_unix_s = c->now_unix_ms / 1000 };
-    ENSURE(cfg->owner(cfg->ctx, &judge->owner, &c->why), UNAVAILABLE);
-    return OK;
+    return (struct backup_judge){ .chain_id = node->chain_id,
+                                  .kms_registry = node->kms_registry,
+                                  .now_unix_s = c->now_unix_ms / 1000,
+                                  .check_owner = cfg->check_owner,
+                                  .ctx = cfg->ctx };
 }
 
 static struct backup_signed signed_of(const Novakms__V1__SignedUntil *in) {
@@ -46,18 +47,17 @@ static struct backup_signed signed_of(const Novakms__V1__SignedUntil *in) {
     return out;
 }
 
-static RC check_owner(struct backup_call *c, const struct backup_shown *file) {
-    const struct backup_pass shown = { .own = signed_of(file->pass) };
-    struct backup_judge judge;
-    TRY(judge_of(c, &judge));
-    return backup_pass_restore(&shown, &judge, c->header.id, file->app_id, &c->why);
+RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,
+                             struct backup_claim *claim) {
+    const struct backup_signed given = signed_of(pass);
+    const struct backup_judge judge = judge_of(c);
+    return backup_pass_restore(&given, &judge, claim, &c->why);
 }
 
 RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
                            const Novakms__V1__SignedUntil *permission) {
     const struct backup_pass pass = { signed_of(own), signed_of(permission) };
-    struct backup_judge judge;
-    TRY(judge_of(c, &judge));
+    const struct backup_judge judge = judge_of(c);
     return backup_pass_take(&pass, &judge, &c->why);
 }
 
@@ -122,37 +122,6 @@ void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSumm
     out->records = head->record_count;
 }
 
-/* ---- ShowBackup ---- */
-
-RC backup_call_open(struct backup_call *c, const struct backup_shown *shown,
-                    struct backup_head *end) {
-    TRY(backup_call_read_header(c, shown->header));
-    TRY(check_owner(c, shown));
-    TRY(backup_call_open_head(c, service_span(shown->end), end));
-    return end->is_end ? OK : FAIL(&c->why, INVALID, "the backup is not whole");
-}
-
-static void show_backup(Novakms__V1__BackupService_Service *service,
-                        const Novakms__V1__ShowBackupRequest *in,
-                        Novakms__V1__ShowBackupResponse_Closure closure, void *closure_data) {
-    struct backup_call c = backup_call_begin(service, closure_data);
-    struct backup_head end;
-    const struct backup_shown shown = { in->pass, in->header, in->end, in->app_id };
-    struct rc rc = backup_call_open(&c, &shown, &end);
-    xaes_key_close(&c.key);
-    if (rc.err != E_OK) {
-        backup_call_fail(&c, rc);
-        return;
-    }
-    Novakms__V1__ShowBackupResponse out = NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT;
-    Novakms__V1__BackupSummary summary;
-    backup_summary_fill(&end, &summary);
-    out.summary = &summary;
-    out.is_data_held = backup_is_held(&c);
-    rpc_call_trust(c.call);
-    closure(&out, closure_data);
-}
-
 /* ---- Life ---- */
 
 void backup_service_init(struct backup_service *service, const struct backup_service_cfg *cfg) {
@@ -162,7 +131,7 @@ void backup_service_init(struct backup_service *service, const struct backup_ser
         .read_backup = backup_read,
         .check_backup = backup_check,
         .confirm_backup = backup_confirm,
-        .show_backup = show_backup,
+        .show_backup = backup_show,
         .restore_backup = backup_restore,
     };
     ASSERT(pthread_mutex_init(&service->mutex, NULL) == 0);
@@ -170,7 +139,7 @@ void backup_service_init(struct backup_service *service, const struct backup_ser
 
 void backup_service_close(struct backup_service *service) {
     if (service->cfg.shared != NULL) {
-        backup_bring_close(&service->bring);
+        restore_job_close(&service->restore);
         (void)pthread_mutex_destroy(&service->mutex);
     }
     *service = (struct backup_service){ 0 };

@@ -7,18 +7,21 @@
 #include <novakms/v1/backup.pb-c.h>
 #include <pthread.h>
 
-#include "backup/bring.h"
+#include "backup/pass.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
 #include "service/waits.h"
 
-#define BACKUP_RESTORE_ID_BYTES 16
+/* A restore that gets no call for this long is abandoned. */
+#define BACKUP_RESTORE_IDLE_MS 600000u
+
+struct restore_job; /* service/restore.h */
 
 struct backup_service_cfg {
     const struct service_shared *shared; /* Lent while calls run, as the next. */
     struct service_status *status;
-    /* KMSRegistry's owner. False with *why: he is not known yet. */
-    bool (*owner)(void *ctx, struct wallet *owner, struct status *why);
+    /* As in struct backup_judge. */
+    RC (*check_owner)(void *ctx, struct span text, struct span signature, struct status *why);
     /* After a recovery: the data is back, and is served from here on. False with *why: not yet. */
     bool (*serve_data)(void *ctx, struct status *why);
     /* Returns the waiting calls of the worker that runs this loop. */
@@ -32,14 +35,13 @@ struct backup_service_cfg {
 struct backup_service {
     Novakms__V1__BackupService_Service service; /* First: the generated code passes its address. */
     struct backup_service_cfg cfg;
-    pthread_mutex_t mutex; /* Guards the rest: the restore that is under way, or was the last. */
-    struct backup_bring *bring;
-    uint8_t restore_id[BACKUP_RESTORE_ID_BYTES];
-    bool is_all; /* Of everything. */
-    bool is_done;
+    pthread_mutex_t mutex;       /* Guards the next. */
+    struct restore_job *restore; /* The restore that is in progress or was the last; or NULL. */
 };
 
 /* Copies cfg. */
 void backup_service_init(struct backup_service *service, const struct backup_service_cfg *cfg);
+/* Frees a restore that was abandoned. now_ms is monotonic. Call it every few seconds. */
+void backup_service_expire(struct backup_service *service, uint64_t now_ms);
 /* When no call runs any more. Accepts a closed one. */
 void backup_service_close(struct backup_service *service);

@@ -26,7 +26,7 @@ enum service_outcome service_fail_not_found(struct service_call *call,
 
 RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
                        const struct keys_app **out) {
-    ENSURE(!auth_app_is_reserved(call->caller->app_id), DENIED);
+    ENSURE(!auth_app_is_reserved(call->caller->app_id) || worker->is_for_node, DENIED);
     return keys_apps_get(worker->keys, call->caller->app_id, out);
 }
 

@@ -56,6 +56,7 @@ struct service_worker {
     const struct service_shared *shared;
     struct keys_apps *keys;
     bool takes_old_paths; /* See struct service_kms_cfg. */
+    bool is_for_node;     /* It serves no client, and may use the cluster's namespace. */
     struct random_nonces nonces;
 };
 

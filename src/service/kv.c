@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "backup/bring.h"
 #include "base/secret.h"
 
 /* Up to this size the arena gives memory without a large allocation, so it is asked under the lock;
@@ -129,10 +130,12 @@ RC service_kv_delete(struct service_kv *kv, const struct store_write *w,
 
 bool service_shown_is_known(const struct service_shown *shown, const struct store *store) {
     /* A caller's own write is mostly the greatest stamp too: one look then. */
-    return store_covers(store, &shown->seen) &&
-           (store_stamp_is_none(&shown->wrote) ||
-            store_stamp_compare(&shown->wrote, &shown->seen) == 0 ||
-            store_covers(store, &shown->wrote));
+    if (!store_covers(store, &shown->seen)) {
+        return backup_bring_covers(store, &shown->seen) && store_covers(store, &shown->wrote);
+    }
+    return store_stamp_is_none(&shown->wrote) ||
+           store_stamp_compare(&shown->wrote, &shown->seen) == 0 ||
+           store_covers(store, &shown->wrote);
 }
 
 /* Under the lock. TOO_BIG when the value wants more than *room bytes: *room says how many. */

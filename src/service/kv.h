@@ -48,7 +48,7 @@ struct service_shown {
     struct store_stamp wrote; /* That of its own latest write. */
 };
 
-/* Whether the store covers both. The caller holds the lock. */
+/* Whether the store covers both. A `seen` may also be that of a restored record. The caller holds the lock. */
 bool service_shown_is_known(const struct service_shown *shown, const struct store *store);
 /* The greater of the two. */
 static inline const struct store_stamp *service_shown_max(const struct service_shown *shown) {

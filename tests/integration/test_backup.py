@@ -153,7 +153,7 @@ def test_named_keys_come_back_while_data_is_served(chain: Chain, cluster: Cluste
     with node.connect_known(cluster.caller) as kms:
         for key in (b"key-1", b"key-2"):
             kms.call("Put", key=key, value=b"changed")
-        words = "restore", backup, "key-1", "key-0", "--app-id", SAMPLE_APP
+        words = "restore", backup, "key-1", "--app-id", SAMPLE_APP
         signature = sign(chain, ctl(node, *words).stdout)
         assert ctl(node, *words, "--signature", signature).returncode == OTHER  # Nobody says yes.
         wire = FrayedWire(port_of(node), 100000)
@@ -165,10 +165,7 @@ def test_named_keys_come_back_while_data_is_served(chain: Chain, cluster: Cluste
         assert kms.call("Get", key=b"key-2").value == b"changed"
         with fails(NOT_FOUND):
             kms.call("Get", key=b"key-0")
-    done = ctl(node, "restore", backup, "--signature", signature, "--yes")
-    assert "signature: is not KMSRegistry's owner's" in done.stderr  # It is for one application.
-    signature = sign(chain, ctl(node, "restore", backup).stdout)
-    done = ctl(node, "restore", backup, "--signature", signature, "--yes")
+    done = ctl(node, "restore", backup)
     assert done.returncode == OTHER and "the cluster serves data" in done.stderr
 
 

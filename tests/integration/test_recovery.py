@@ -395,7 +395,7 @@ def test_only_the_owner_ends_that(chain: Chain, cluster: Cluster, keys: list[byt
     node = living(cluster)[0]
     hold = recovery_of(node).hold_id
     text = "NovaKMS:Resume:v1:%d:%s:%s" % (int(chain.rpc("eth_chainId"), 16), chain.kms, hold.hex())
-    assert ctl(cluster, "resume") == {"text": text}
+    assert ctl(cluster, "resume") == {"text": text, "apps": 0, "records": 0}
     with node.connect() as conn:
         def resume(signature: bytes) -> Any:
             return ask(conn, "Resume", hold_id=hold, signature=signature)

@@ -61,7 +61,8 @@ static void check_forgotten(struct world *w, const struct machine *m, unsigned c
 }
 
 static bool was_lost_with_all(const struct world *w, const struct write *write) {
-    return write->secret == w->disaster.lost_secret && write < &w->writes[w->disaster.first_write];
+    return write->secret == w->disaster.lost_secret &&
+           write < &w->writes[w->disaster.first_write] && !write->is_restored;
 }
 
 void check_held(struct world *w, struct machine *m, uint64_t app_id, struct span key) {
@@ -300,13 +301,13 @@ static uint32_t quorum_of(struct world *w, const struct machine *m) {
     return wanted > doubles ? wanted - doubles : 1;
 }
 
-/* The machines in service that have it. */
-static uint32_t see_holders(const struct world *w, const struct write *write) {
-    uint32_t alive = UINT32_C(1) << write->machine;
+/* Returns the machine `first`, and the machines in service that cover the stamp. */
+static uint32_t see_holders(const struct world *w, const struct machine *first, uint32_t secret,
+                            const struct store_stamp *stamp) {
+    uint32_t alive = UINT32_C(1) << first->idx;
     for (size_t i = 0; i < w->machine_count; i++) {
         const struct machine *m = &w->machines[i];
-        if (m->is_up && m->was_in_service && m->secret == write->secret &&
-            store_covers(m->store, &write->stamp)) {
+        if (m->is_up && m->was_in_service && m->secret == secret && store_covers(m->store, stamp)) {
             alive |= UINT32_C(1) << i;
         }
     }
@@ -361,7 +362,7 @@ static void note_acked(struct world *w, const struct machine *m, struct write *w
 }
 
 void check_acked(struct world *w, struct machine *m, struct write *write) {
-    uint32_t alive = see_holders(w, write);
+    uint32_t alive = see_holders(w, &w->machines[write->machine], write->secret, &write->stamp);
     uint32_t held = write->held_once | alive;
     bool is_quorum = write->durability == DURABILITY_QUORUM;
     uint32_t wanted = is_quorum ? quorum_of(w, m) : 2;
@@ -378,10 +379,12 @@ void check_acked(struct world *w, struct machine *m, struct write *write) {
 
 /* A restore waits for long: nodes that had the write have ended meanwhile, and count as they do in the promise
  * only if there are enough without them. It also ends when all that answer have it, who may have no seats. */
-void check_restored(struct world *w, struct machine *m, struct write *write) {
-    uint32_t alive = see_holders(w, write);
-    bool is_claimed = m->council == 0 || replica_has_quorum(m->replica, &write->stamp);
+void check_restored(struct world *w, struct machine *m, struct write *write,
+                    const struct store_stamp *last) {
+    uint32_t alive = see_holders(w, m, write->secret, last);
+    bool is_claimed = m->council == 0 || replica_has_quorum(m->replica, last);
     if (is_claimed && (uint32_t)__builtin_popcount(alive) >= quorum_of(w, m)) {
+        write->durability = DURABILITY_QUORUM;
         note_acked(w, m, write, alive);
     }
 }
@@ -478,11 +481,11 @@ void check_data_call(struct world *w, const struct machine *m) {
 void check_released(struct world *w, const struct machine *m) {
     const struct disaster *d = &w->disaster;
     bool is_promised = d->has_restored && d->resets_before == w->durability_resets;
-    for (size_t i = d->restored_first; i < d->restored_end && is_promised; i++) {
-        const struct write *write = &w->writes[i];
-        if (m->secret == write->secret && !has_or_had(w, m, write)) {
+    for (unsigned cell = 0; cell < CELL_COUNT && is_promised; cell++) {
+        const struct write *write = d->restored[cell];
+        if (write != NULL && m->secret == write->secret && !has_or_had(w, m, write)) {
             world_fail(w, "n%u serves data without write %zu, which the backup has brought back",
-                       m->idx, i);
+                       m->idx, (size_t)(write - w->writes));
         }
     }
 }

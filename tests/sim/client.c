@@ -19,10 +19,9 @@ void cell_key(unsigned cell, char key[static 8]) {
 }
 
 void write_bytes(const struct world *w, const struct write *write, uint8_t *out) {
-    const struct write *first = write->origin != NULL ? write->origin : write;
-    size_t idx = (size_t)(first - w->writes);
-    if (!store_stamp_is_none(&first->version)) {
-        linear_value(write->cell, (size_t)first->operation, out);
+    size_t idx = (size_t)(write - w->writes);
+    if (!store_stamp_is_none(&write->version)) {
+        linear_value(write->cell, (size_t)write->operation, out);
         return;
     }
     memset(out, 0, write->sealed_len);

@@ -78,6 +78,7 @@ void disaster_note_crash(struct world *w) {
     d->has_restored = false;
     for (size_t i = 0; i < w->write_count; i++) {
         w->writes[i].is_tracked = w->writes[i].is_tracked && w->writes[i].secret != d->secret;
+        w->writes[i].is_restored = w->writes[i].is_restored && w->writes[i].secret != d->secret;
     }
     memset(w->collected[d->secret], 0, sizeof(w->collected[d->secret]));
 }

@@ -19,8 +19,9 @@ static void take_copy(struct world *w) {
         cell_key(cell, key);
         struct rc rc =
             store_get(m->store, 1 + cell / KEY_COUNT, span_str(key), node_unix_ms(w, m), &r);
-        copy->writes[cell] = rc.err == E_OK ? check_find_write(w, &r.stamp) : NULL;
-        copy->expires_unix_ms[cell] = r.expires_unix_ms;
+        ASSERT(rc.err == E_OK || rc.err == E_NOT_FOUND);
+        copy->writes[cell] = check_find_write(w, &r.stamp);
+        copy->replaced[cell] = r.replaced;
     }
 }
 
@@ -34,69 +35,17 @@ static void set_tag(uint8_t tag[static XAES_TAG_BYTES], unsigned number) {
 
 static void begin(struct world *w, struct machine *m) {
     struct restore *restore = &w->disaster.restore;
-    const struct backup_header header = { .id = { 1 } };
+    const struct backup_header header = { .version = BACKUP_VERSION_2, .id = { 1 } };
     struct backup_head end = { .number = APP_COUNT, .is_end = true };
-    uint8_t end_tag[XAES_TAG_BYTES];
     struct store_cfg limits;
     set_tag(end.previous, APP_COUNT - 1);
-    set_tag(end_tag, APP_COUNT);
     node_store_cfg(&limits);
-    memcpy(limits.writer, store_writer(m->store), sizeof(limits.writer));
-    const struct backup_bring_cfg cfg = { .limits = &limits,
-                                          .header = &header,
-                                          .end = &end,
-                                          .end_tag = end_tag,
-                                          .last = store_log_last(m->store) };
+    const struct backup_bring_cfg cfg = { .limits = &limits, .header = &header, .end = &end };
     struct rc rc = backup_bring_init(&restore->bring, &cfg);
     ASSERT(rc.err == E_OK);
     restore->machine = m->idx;
     restore->boot = m->boot;
-    restore->first_write = w->write_count;
-    restore->is_swept = false;
     TRACE(w, "n%u: a restore begins", m->idx);
-}
-
-static void look(const struct machine *m, struct store_record out[static CELL_COUNT]) {
-    for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
-        char key[8];
-        cell_key(cell, key);
-        struct rc rc = store_get(m->store, 1 + cell / KEY_COUNT, span_str(key), 0, &out[cell]);
-        ASSERT(rc.err == E_OK || rc.err == E_NOT_FOUND);
-    }
-}
-
-/* What a section has written counts as a client's writes do. */
-static void note_written(struct world *w, struct machine *m,
-                         const struct store_record before[static CELL_COUNT]) {
-    struct store_record after[CELL_COUNT];
-    const struct copy *copy = &w->disaster.copy;
-    look(m, after);
-    for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
-        const struct store_record *r = &after[cell];
-        if (store_stamp_compare(&r->stamp, &before[cell].stamp) == 0) {
-            continue;
-        }
-        struct write *write = &w->writes[w->write_count++];
-        *write = (struct write){ .cell = (uint8_t)cell,
-                                 .client = CLIENT_COUNT_MAX,
-                                 .machine = m->idx,
-                                 .boot = m->boot,
-                                 .secret = m->secret,
-                                 .tombstone = r->state == STORE_TOMBSTONE,
-                                 .sealed_len = (uint8_t)r->sealed.len,
-                                 .durability = DURABILITY_QUORUM,
-                                 .stamp = r->stamp,
-                                 .ttl_ms = r->ttl_ms,
-                                 .at_ms = w->now_ms };
-        const struct write *first = write->tombstone ? NULL : copy->writes[cell];
-        write->origin = first != NULL && first->origin != NULL ? first->origin : first;
-        TRACE(w, "n%u: the restore %s cell %u: write %zu", m->idx,
-              write->tombstone ? "deletes" : "writes", cell, w->write_count - 1);
-        char key[8];
-        cell_key(cell, key);
-        check_held(w, m, 1 + cell / KEY_COUNT, span_str(key));
-    }
-    node_changed(w, m);
 }
 
 static size_t fill_records(struct world *w, uint64_t app, struct backup_record *records,
@@ -112,15 +61,20 @@ static size_t fill_records(struct world *w, uint64_t app, struct backup_record *
         }
         cell_key(cell, keys[i]);
         write_bytes(w, write, bytes[i]);
-        records[count++] = (struct backup_record){ .app_id = 1 + app,
-                                                   .key = span_str(keys[i]),
-                                                   .sealed = { bytes[i], write->sealed_len },
-                                                   .expires_unix_ms = copy->expires_unix_ms[cell] };
+        records[count++] = (struct backup_record){
+            .app_id = 1 + app,
+            .key = span_str(keys[i]),
+            .sealed = { bytes[i], write->tombstone ? 0 : write->sealed_len },
+            .stamp = write->stamp,
+            .replaced = copy->replaced[cell],
+            .ttl_ms = write->tombstone ? 0 : write->ttl_ms,
+            .tombstone = write->tombstone,
+        };
     }
     return count;
 }
 
-static struct rc write_chunk(struct world *w, struct machine *m, struct status *why) {
+static struct rc stage_chunk(struct world *w, const struct backup_step *step, struct status *why) {
     struct backup_bring *bring = w->disaster.restore.bring;
     unsigned number = (unsigned)backup_bring_left(bring) - 1;
     struct backup_record records[KEY_COUNT];
@@ -130,30 +84,44 @@ static struct rc write_chunk(struct world *w, struct machine *m, struct status *
     struct backup_opened chunk = { .head = { .number = number },
                                    .tag = { tag, sizeof(tag) },
                                    .records = records };
-    const struct backup_wanted wanted = { .is_all = true };
-    chunk.left_count = fill_records(w, number, records, keys, bytes);
+    chunk.count = fill_records(w, number, records, keys, bytes);
     set_tag(tag, number);
     if (number > 0) {
         set_tag(chunk.head.previous, number - 1);
     }
-    const struct backup_bringing section = { &chunk, &wanted, node_unix_ms(w, m) };
-    return backup_bring_write(bring, m->store, &section, why);
+    return backup_bring_stage(bring, &chunk, step, why);
 }
 
-/* One section. */
-static struct rc write_some(struct world *w, struct machine *m, struct status *why) {
-    struct restore *restore = &w->disaster.restore;
-    struct store_record before[CELL_COUNT];
-    bool more = false;
-    look(m, before);
-    struct rc rc = OK;
-    if (backup_bring_left(restore->bring) > 0) {
-        rc = write_chunk(w, m, why);
-    } else {
-        rc = backup_bring_sweep(restore->bring, m->store, node_unix_ms(w, m), &more, why);
-        restore->is_swept = rc.err == E_OK && !more;
+/* Restored records are the original writes, which may now be on a node again. */
+static void note_applied(struct world *w, struct machine *m) {
+    for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
+        char key[8];
+        struct write *write = w->disaster.copy.writes[cell];
+        if (write != NULL) {
+            write->is_restored = true;
+        }
+        cell_key(cell, key);
+        check_held(w, m, 1 + cell / KEY_COUNT, span_str(key));
     }
-    note_written(w, m, before);
+    node_changed(w, m);
+}
+
+/* Stages one chunk, or checks or applies one section. */
+static struct rc take_step(struct world *w, struct machine *m, struct status *why) {
+    static const struct backup_wanted all = { .is_all = true };
+    const struct backup_step step = { &all, node_unix_ms(w, m) };
+    struct backup_bring *bring = w->disaster.restore.bring;
+    if (backup_bring_phase(bring) == BACKUP_STAGING) {
+        return stage_chunk(w, &step, why);
+    }
+    if (backup_bring_phase(bring) == BACKUP_CHECKING) {
+        return backup_bring_step(bring, m->store, &step, why);
+    }
+    if (backup_bring_phase(bring) == BACKUP_CHECKED) {
+        backup_bring_commit(bring, STORE_STAMP_NONE);
+    }
+    struct rc rc = backup_bring_step(bring, m->store, &step, why);
+    note_applied(w, m);
     return rc;
 }
 
@@ -182,15 +150,17 @@ static void finish(struct world *w, struct machine *m) {
     if (!is_elsewhere || !end_hold(w, m)) {
         return;
     }
-    for (size_t i = d->restore.first_write; i < w->write_count; i++) {
-        if (w->writes[i].client == CLIENT_COUNT_MAX) {
-            check_restored(w, m, &w->writes[i]);
+    for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
+        /* A shortened vector may have refused a record that is dead. */
+        struct write *write = d->copy.writes[cell];
+        bool is_live = write != NULL && !check_is_dead(write, node_unix_ms(w, m));
+        d->restored[cell] = is_live ? write : NULL;
+        if (is_live) {
+            check_restored(w, m, write, written);
         }
     }
     d->has_restored = was_lost;
     d->resets_before = w->durability_resets;
-    d->restored_first = d->restore.first_write;
-    d->restored_end = w->write_count;
     backup_bring_close(&d->restore.bring);
     world_count(w, TALLY_RESTORED);
 }
@@ -203,14 +173,15 @@ static void go_on(struct world *w, struct machine *m) {
         backup_bring_close(&restore->bring);
         begin(w, m);
     }
-    if (restore->is_swept) {
+    if (backup_bring_phase(restore->bring) == BACKUP_APPLIED) {
         finish(w, m);
         return;
     }
-    struct rc rc = write_some(w, m, &why);
+    struct rc rc = take_step(w, m, &why);
     if (rc.err != E_OK) {
         TRACE(w, "n%u: the restore has failed: %s", m->idx, why.text);
         world_count(w, TALLY_RESTORE_REFUSED);
+        w->disaster.is_copy_gone = rc.err == E_DENIED; /* No later try can succeed. */
         backup_bring_close(&restore->bring);
     }
 }
@@ -243,8 +214,7 @@ static void begin_any(struct world *w) {
     if (!disaster_is_living(w, m) || !m->is_serving || !m->is_held || !rng_once_in(&w->rng, 3)) {
         return;
     }
-    bool has_room = w->write_count + 3 * CELL_COUNT < WRITE_COUNT_MAX + RESTORED_COUNT_MAX;
-    if (d->copy.secret == m->secret && !d->is_copy_gone && has_room && !is_served(w, true)) {
+    if (d->copy.secret == m->secret && !d->is_copy_gone && !is_served(w, true)) {
         begin(w, m);
     } else {
         resume(w, m);

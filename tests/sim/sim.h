@@ -19,8 +19,7 @@
 #define APP_COUNT 4 /* The last one makes conditional writes. */
 #define KEY_COUNT 5
 #define CELL_COUNT (APP_COUNT * KEY_COUNT)
-#define WRITE_COUNT_MAX 400    /* Of clients. */
-#define RESTORED_COUNT_MAX 150 /* Beside them. */
+#define WRITE_COUNT_MAX 400 /* Of clients. */
 #define CLIENT_COUNT_MAX 4
 #define ENTRY_COUNT_MAX 48 /* Entries of the registry, ever. */
 #define CHANGE_COUNT_MAX 160
@@ -80,7 +79,7 @@ struct write {
     uint64_t acked_at_ms;
     uint32_t resets_before;     /* durability_resets when it was acknowledged. */
     uint32_t held_once;         /* Machines that crashed or dropped their state with it. */
-    const struct write *origin; /* What a backup has brought back with this one; or NULL. */
+    bool is_restored;           /* A backup has brought it back since all nodes were last lost. */
     struct store_stamp version; /* Of a conditional write; else none. */
     int operation;              /* Of a conditional put. */
 };
@@ -333,9 +332,9 @@ struct client {
 
 /* A backup. */
 struct copy {
-    uint32_t secret;                        /* 0: there is none. */
-    const struct write *writes[CELL_COUNT]; /* NULL: no value. */
-    uint64_t expires_unix_ms[CELL_COUNT];
+    uint32_t secret;                  /* 0: there is none. */
+    struct write *writes[CELL_COUNT]; /* NULL: no record. */
+    struct store_stamp replaced[CELL_COUNT];
 };
 
 struct backup_bring;
@@ -344,8 +343,6 @@ struct restore {
     struct backup_bring *bring; /* NULL: none is under way. */
     uint8_t machine;
     uint32_t boot;
-    size_t first_write;
-    bool is_swept;
 };
 
 struct disaster {
@@ -362,8 +359,7 @@ struct disaster {
     bool has_owner_acted; /* The owner has ended a hold, and so has accepted a loss. */
     struct restore restore;
     bool has_restored; /* Since the last loss: these writes. */
-    size_t restored_first;
-    size_t restored_end;
+    const struct write *restored[CELL_COUNT];
     uint32_t resets_before; /* durability_resets then. */
 };
 
@@ -382,7 +378,7 @@ struct world {
     size_t machine_count;
     struct client clients[CLIENT_COUNT_MAX];
     size_t client_count;
-    struct write writes[WRITE_COUNT_MAX + COMMIT_COUNT_MAX + RESTORED_COUNT_MAX];
+    struct write writes[WRITE_COUNT_MAX + COMMIT_COUNT_MAX];
     size_t write_count;
     struct message *free_messages;
     size_t message_count;
@@ -572,7 +568,8 @@ void check_collected(struct world *w, struct machine *m);
 void check_losing(struct world *w, struct machine *m);
 void check_acked(struct world *w, struct machine *m, struct write *write);
 /* m has brought it back, and says that most members have it. */
-void check_restored(struct world *w, struct machine *m, struct write *write);
+void check_restored(struct world *w, struct machine *m, struct write *write,
+                    const struct store_stamp *last);
 void check_in_service(struct world *w, struct machine *m);
 void check_serving(struct world *w, const struct machine *m);
 /* It is about to answer a data call. */

@@ -15,6 +15,7 @@
 #define PAGE_COUNT 32
 
 static struct xaes_key key;
+static uint16_t version; /* All tests run for each. */
 
 /* A backup in memory, and where its chunks are. */
 struct file {
@@ -29,7 +30,7 @@ struct file {
 static struct file *file_new(uint8_t id) {
     struct file *f = calloc(1, sizeof(*f));
     assert_non_null(f);
-    f->header.version = BACKUP_VERSION_1;
+    f->header.version = version;
     f->header.id[0] = id;
     f->bytes = malloc(FILE_BYTES);
     assert_non_null(f->bytes);
@@ -105,54 +106,87 @@ static struct file *take_all(struct store *s, uint8_t id, size_t body_bytes, uin
     return f;
 }
 
-static struct backup_bring *begin_bringing(const struct file *f, const struct store *s) {
-    struct store_cfg limits = fixture_cfg(9);
-    limits.reserve_bytes = 10 << 20;
-    const struct backup_bring_cfg cfg = { .limits = &limits,
-                                          .header = &f->header,
-                                          .end = &f->end,
-                                          .end_tag = backup_head_tag(f->chunks[f->count - 1].head),
-                                          .last = store_log_last(s) };
-    struct backup_bring *bring = NULL;
-    assert_ok(backup_bring_init(&bring, &cfg));
-    return bring;
-}
-
+/* One restore. Zero fields have the usual values. */
 struct back {
+    const struct file *f;
     struct store *s;
     const struct backup_wanted *wanted;
     uint64_t now;
+    const struct store_cfg *limits;
+    uint64_t salvage_count;
+    struct store_stamp begun;
+    struct backup_bring *bring;
+    struct status why;
 };
 
-static enum err bring_chunk(struct backup_bring *bring, const struct file *f, size_t idx,
-                            const struct back *back) {
-    struct backup_opened chunk;
-    struct arena arena;
-    struct status why;
-    arena_init(&arena, FILE_BYTES);
-    struct rc rc = backup_open(&key, &f->header, &f->chunks[idx], &arena, &chunk);
-    const struct backup_bringing section = { &chunk, back->wanted, back->now };
-    do {
-        rc = rc.err == E_OK ? backup_bring_write(bring, back->s, &section, &why) : rc;
-    } while (rc.err == E_OK && chunk.left_count > 0);
-    arena_close(&arena);
-    return rc.err;
+static void begin(struct back *b) {
+    const struct store_cfg usual = fixture_cfg(9);
+    const struct backup_bring_cfg cfg = { .limits = b->limits != NULL ? b->limits : &usual,
+                                          .header = &b->f->header,
+                                          .end = &b->f->end,
+                                          .salvage_count = b->salvage_count };
+    assert_ok(backup_bring_init(&b->bring, &cfg));
 }
 
-static void bring_all(const struct file *f, struct store *s, const struct backup_wanted *wanted,
-                      uint64_t now) {
-    struct backup_bring *bring = begin_bringing(f, s);
-    const struct back way = { s, wanted, now };
-    struct status why;
-    while (backup_bring_left(bring) > 0) {
-        size_t idx = (size_t)backup_bring_left(bring) - 1;
-        assert_int_equal(bring_chunk(bring, f, idx, &way), E_OK);
+static enum err stage(struct back *b, const struct file *f, size_t idx) {
+    const struct backup_step step = { b->wanted, b->now };
+    struct backup_opened chunk;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, FILE_BYTES);
+    struct rc rc = backup_open(&key, &f->header, &f->chunks[idx], &arena, &chunk);
+    if (rc.err != E_OK && b->salvage_count == 0) {
+        return rc.err;
     }
-    for (bool more = wanted->is_all; more;) {
-        assert_ok(backup_bring_sweep(bring, s, now, &more, &why));
+    return backup_bring_stage(b->bring, rc.err == E_OK ? &chunk : NULL, &step, &b->why).err;
+}
+
+static enum err take_step(struct back *b) {
+    const struct backup_step step = { b->wanted, b->now };
+    enum backup_phase phase = backup_bring_phase(b->bring);
+    if (phase == BACKUP_STAGING) {
+        return stage(b, b->f, (size_t)backup_bring_left(b->bring) - 1);
     }
-    backup_bring_close(&bring);
-    store_check(s);
+    if (phase == BACKUP_CHECKED) {
+        backup_bring_commit(b->bring, b->begun);
+        return E_OK;
+    }
+    return backup_bring_step(b->bring, b->s, &step, &b->why).err;
+}
+
+/* Runs until that phase, or until an error. Checks that only the applying phase writes. */
+static enum err run_until(struct back *b, enum backup_phase last) {
+    enum err err = E_OK;
+    while (err == E_OK && backup_bring_phase(b->bring) != last) {
+        bool may_write = backup_bring_phase(b->bring) == BACKUP_APPLYING;
+        uint64_t before = store_log_last(b->s);
+        err = take_step(b);
+        assert_true(may_write || store_log_last(b->s) == before);
+    }
+    return err;
+}
+
+static struct backup_tally complete(struct back *b) {
+    assert_int_equal(run_until(b, BACKUP_APPLIED), E_OK);
+    const struct backup_tally tally = *backup_bring_tally(b->bring);
+    backup_bring_close(&b->bring);
+    store_check(b->s);
+    return tally;
+}
+
+static struct backup_tally bring_all(const struct file *f, struct store *s,
+                                     const struct backup_wanted *wanted, uint64_t now) {
+    struct back b = { .f = f, .s = s, .wanted = wanted, .now = now };
+    begin(&b);
+    return complete(&b);
+}
+
+static void assert_refused(struct back *b, enum err want, const char *text) {
+    uint64_t before = store_log_last(b->s);
+    begin(b);
+    assert_int_equal(run_until(b, BACKUP_APPLIED), want);
+    assert_non_null(strstr(b->why.text, text));
+    assert_int_equal(store_log_last(b->s), before);
+    backup_bring_close(&b->bring);
 }
 
 static const struct backup_wanted all = { .is_all = true };
@@ -212,7 +246,9 @@ static void test_there_and_back(void **state) {
     assert_ok(
         store_get(back, AUTH_APP_ID_CLUSTER, SPAN_LIT("k"), NOW, &(struct store_record){ 0 }));
     struct store *late = fixture_open(3); /* Values that have expired since do not come back. */
-    bring_all(f, late, &all, NOW + 86400000);
+    const struct backup_tally tally = bring_all(f, late, &all, NOW + 86400000);
+    assert_int_equal(tally.restored_count, 900);
+    assert_int_equal(tally.expired_count, 2);
     assert_absent(late, "short", NOW + 86400000);
     assert_value(late, "key-899", NOW + 86400000, "key-899");
     store_close(&late);
@@ -346,51 +382,170 @@ static void test_what_cannot_go_on(void **state) {
 
 /* ---- What is there already ---- */
 
-static void test_another_backup_was_begun(void **state) {
+#define MONTH_MS (UINT64_C(30) * 86400000)
+
+static void copy_record(const struct store *from, struct store *to, const char *name) {
+    struct store_record record;
+    struct store_merged merged;
+    struct rc rc = store_get(from, 1, span_str(name), 0, &record);
+    assert_true(rc.err == E_OK || rc.err == E_NOT_FOUND);
+    const struct store_remote remote = fixture_remote(&record);
+    assert_ok(store_merge(to, &remote, NOW + MONTH_MS, &merged));
+}
+
+/* The old node goes on after the backup, and the new one has pulled some of that before the restore. */
+static void test_later_writes_win(void **state) {
+    (void)state;
+    static const char *const names[] = { "key-0", "key-1", "key-2", "key-3", "new" };
+    struct store *old = fixture_open(1);
+    struct store *back = fixture_open(2);
+    fill(old, 300);
+    struct file *f = take_all(old, 1, 4096, NOW);
+    for (size_t i = 0; i < TEST_ROWS(names); i++) {
+        (void)(i % 2 == 0 ? fixture_put(old, names[i], "later", 0, NOW)
+                          : fixture_delete(old, names[i], NOW));
+    }
+    copy_record(old, back, "key-0");
+    copy_record(old, back, "key-1");
+    copy_record(old, back, "new");
+    for (int again = 0; again < 2; again++) {
+        const struct backup_tally tally = bring_all(f, back, &all, NOW + MONTH_MS);
+        assert_int_equal(tally.restored_count, 298);
+        assert_int_equal(tally.newer_count, 2);
+    }
+    for (size_t i = 0; i < TEST_ROWS(names); i++) {
+        copy_record(back, old, names[i]);
+        copy_record(old, back, names[i]);
+    }
+    assert_value(old, "key-2", NOW, "later");
+    assert_absent(old, "key-3", NOW);
+    assert_value(old, "new", NOW, "later");
+    assert_same(old, back, NOW);
+    store_close(&back);
+    store_close(&old);
+    file_free(f);
+}
+
+/* No version vector covers a restored record, yet a client that has read one must not wait for it. */
+static void test_restored_stamps_are_known(void **state) {
     (void)state;
     struct store *s = fixture_open(1);
     struct store *back = fixture_open(2);
-    fill(s, 300);
-    struct file *old = take_all(s, 1, 4096, NOW);
-    for (unsigned i = 0; i < 300; i += 2) {
-        char name[16];
-        (void)snprintf(name, sizeof(name), "key-%u", i);
-        (void)fixture_delete(s, name, NOW);
-    }
-    struct file *new = take_all(s, 2, 4096, NOW);
-    bring_all(old, back, &all, NOW);
-    bring_all(new, back, &all, NOW);
-    assert_same(s, back, NOW);
+    struct store_record record;
+    fill(s, 100);
+    struct file *f = take_all(s, 1, 1024, NOW);
+    const struct store_stamp lost = fixture_put(s, "lost", "x", 0, NOW + 1).stamp;
+    bring_all(f, back, &all, NOW + 10);
+    assert_ok(store_get(back, 1, SPAN_LIT("key-99"), NOW, &record));
+    assert_false(store_covers(back, &record.stamp));
+    assert_true(backup_bring_covers(back, &record.stamp));
+    assert_false(backup_bring_covers(back, &lost));
+    assert_false(backup_bring_covers(s, &record.stamp));
     store_close(&back);
     store_close(&s);
-    file_free(new);
-    file_free(old);
+    file_free(f);
+}
+
+static void test_a_shortened_vector(void **state) {
+    (void)state;
+    struct store *s = fixture_open(1);
+    fill(s, 300);
+    struct file *f = take_all(s, 1, 4096, NOW);
+    struct back b = { .f = f, .s = fixture_open(2), .wanted = &all, .now = NOW + MONTH_MS };
+    begin(&b);
+    assert_int_equal(run_until(&b, BACKUP_APPLYING), E_OK);
+    assert_ok(store_compact_known(b.s, HLC(NOW + 1, 0), b.now));
+    assert_int_equal(run_until(&b, BACKUP_APPLIED), E_DENIED);
+    assert_int_equal(backup_bring_tally(b.bring)->restored_count, 0);
+    backup_bring_close(&b.bring);
+    assert_refused(&b, E_DENIED, "has shortened its version vector");
+    store_close(&b.s);
+    store_close(&s);
+    file_free(f);
 }
 
 /* Other members made the node drop its data, and half of the restore with it. */
 static void test_the_store_was_emptied(void **state) {
     (void)state;
-    struct store *s = fixture_open(1);
-    struct store *back = fixture_open(2);
     const uint8_t writer[STORE_WRITER_BYTES] = { 3 };
-    const struct back way = { back, &all, NOW };
-    struct status why = { 0 };
-    bool more = false;
+    struct store *s = fixture_open(1);
     fill(s, 300);
     struct file *f = take_all(s, 1, 4096, NOW);
-    struct backup_bring *bring = begin_bringing(f, back);
-    assert_true(backup_bring_is_kept(bring, back));
-    assert_int_equal(bring_chunk(bring, f, f->count - 2, &way), E_OK);
-    assert_true(backup_bring_is_kept(bring, back));
-    store_reset(back, writer);
-    assert_false(backup_bring_is_kept(bring, back));
-    assert_int_equal(bring_chunk(bring, f, f->count - 3, &way), E_UNAVAILABLE);
-    assert_err(backup_bring_sweep(bring, back, NOW, &more, &why), UNAVAILABLE);
-    assert_string_equal(why.text, "this node had to drop its data, and what was restored with it");
-    backup_bring_close(&bring);
-    bring_all(f, back, &all, NOW);
-    assert_same(s, back, NOW);
-    store_close(&back);
+    struct back b = { .f = f, .s = fixture_open(2), .wanted = &all, .now = NOW };
+    begin(&b);
+    assert_int_equal(run_until(&b, BACKUP_APPLYING), E_OK);
+    assert_int_equal(take_step(&b), E_OK);
+    assert_true(backup_bring_is_kept(b.bring, b.s));
+    assert_int_equal(store_known_count(b.s), 1); /* An empty vector would never be reset. */
+    store_reset(b.s, writer);
+    assert_false(backup_bring_is_kept(b.bring, b.s));
+    assert_int_equal(take_step(&b), E_UNAVAILABLE);
+    backup_bring_close(&b.bring);
+    bring_all(f, b.s, &all, NOW);
+    assert_same(s, b.s, NOW);
+    store_close(&b.s);
+    store_close(&s);
+    file_free(f);
+}
+
+#define WALLET "wallet/eth/app/main/"
+
+/* Both halves are passed to the caller, even though only the private key is live. */
+static void test_a_live_wallet_is_not_replaced(void **state) {
+    (void)state;
+    struct store *s = fixture_open(1);
+    struct back b = { .s = fixture_open(2), .wanted = &all, .now = NOW };
+    (void)fixture_put(b.s, WALLET "private_key", "live", 0, NOW - MONTH_MS);
+    (void)fixture_put(b.s, "wallet/eth/app/deleted", "live", 0, NOW - MONTH_MS);
+    (void)fixture_put(s, WALLET "address", "its address", 0, NOW);
+    (void)fixture_put(s, WALLET "private_key", "backed up", 0, NOW);
+    (void)fixture_put(s, "wallet/eth/app/other/private_key", "uncontested", 0, NOW);
+    (void)fixture_delete(s, "wallet/eth/app/deleted", NOW);
+    struct file *f = take_all(s, 1, 4096, NOW);
+    b.f = f;
+    begin(&b);
+    for (int half = 0; half < 2; half++) {
+        assert_int_equal(run_until(&b, BACKUP_WALLET), E_OK);
+        const struct backup_wallet *wallet = backup_bring_wallet(b.bring);
+        assert_span(wallet->record.sealed, half == 0 ? "its address" : "backed up");
+        assert_span(wallet->private_key.sealed, "backed up");
+        backup_bring_resolve(b.bring, half == 0 ? BACKUP_WALLET_MERGE : BACKUP_WALLET_RENAMED);
+    }
+    const struct backup_tally tally = complete(&b);
+    assert_int_equal(tally.restored_count, 2);
+    assert_int_equal(tally.renamed_count, 1);
+    assert_value(b.s, WALLET "private_key", NOW, "live");
+    assert_value(b.s, WALLET "address", NOW, "its address");
+    assert_value(b.s, "wallet/eth/app/deleted", NOW, "live");
+    assert_value(b.s, "wallet/eth/app/other/private_key", NOW, "uncontested");
+    store_close(&b.s);
+    store_close(&s);
+    file_free(f);
+}
+
+/* An interrupted selective restore that runs again leaves alone what has changed since it began. */
+static void test_a_repeated_selective_restore(void **state) {
+    (void)state;
+    const struct backup_wanted app = { .app_id = 1 };
+    struct store *s = fixture_open(1);
+    fill(s, 100);
+    struct file *f = take_all(s, 1, 4096, NOW);
+    struct back b = { .f = f, .s = fixture_open(2), .wanted = &app, .now = NOW + 10 };
+    b.begun = fixture_put(b.s, "key-0", "before", 0, NOW + 5).stamp;
+    begin(&b);
+    assert_int_equal(run_until(&b, BACKUP_APPLYING), E_OK);
+    assert_int_equal(take_step(&b), E_OK);
+    backup_bring_close(&b.bring);
+    (void)fixture_put(b.s, "key-1", "after", 0, b.now);
+    (void)fixture_delete(b.s, "key-2", b.now);
+    begin(&b);
+    const struct backup_tally tally = complete(&b);
+    assert_int_equal(tally.restored_count, 98);
+    assert_int_equal(tally.newer_count, 2);
+    assert_value(b.s, "key-0", b.now, "key-0");
+    assert_value(b.s, "key-1", b.now, "after");
+    assert_absent(b.s, "key-2", b.now);
+    store_close(&b.s);
     store_close(&s);
     file_free(f);
 }
@@ -413,22 +568,22 @@ static void test_named_keys(void **state) {
     (void)fixture_put(in_use, "key-1", "today's", 0, NOW);
     (void)fixture_put(in_use, "key-2", "today's", 0, NOW);
     (void)fixture_put(in_use, "key-5", "today's", 0, NOW);
-    const struct span keys[] = { SPAN_LIT("key-1"), SPAN_LIT("key-2"), SPAN_LIT("key-3") };
-    const struct backup_wanted some = { .app_id = 1, .keys = keys, .key_count = 3 };
-    bring_all(f, in_use, &some, NOW);
+    const struct span keys[] = { SPAN_LIT("key-1"), SPAN_LIT("key-2") };
+    struct backup_wanted wanted = { .app_id = 1, .keys = keys, .key_count = 2 };
+    struct back b = { .f = f, .s = in_use, .wanted = &wanted, .now = NOW };
+    assert_refused(&b, E_NOT_FOUND, "the backup has no value of app 1 under the key \"key-2\"");
+    wanted.key_count = 1;
+    wanted.prefix = SPAN_LIT("none");
+    assert_refused(&b, E_NOT_FOUND, "the backup has no value of app 1 under the prefix \"none\"");
+    wanted.prefix = SPAN_LIT("key-2");
+    assert_int_equal(bring_all(f, in_use, &wanted, NOW).restored_count, 11);
     assert_value(in_use, "key-1", NOW, "key-1");
     assert_value(in_use, "key-2", NOW, "today's"); /* In the backup it has no value. */
-    assert_absent(in_use, "key-3", NOW);
+    assert_value(in_use, "key-29", NOW, "key-29");
     assert_value(in_use, "key-5", NOW, "today's");
     assert_absent(in_use, "key-6", NOW);
-    const struct backup_wanted prefix = { .app_id = 1, .prefix = SPAN_LIT("key-19") };
-    bring_all(f, in_use, &prefix, NOW);
-    assert_value(in_use, "key-199", NOW, "key-199");
-    assert_value(in_use, "key-19", NOW, "key-19");
-    assert_absent(in_use, "key-18", NOW);
-    const struct backup_wanted other_app = { .app_id = 2 };
-    bring_all(f, in_use, &other_app, NOW);
-    assert_absent(in_use, "key-18", NOW);
+    wanted = (struct backup_wanted){ .app_id = 2 };
+    assert_refused(&b, E_NOT_FOUND, "the backup has no value of app 2");
     store_close(&in_use);
     store_close(&s);
     file_free(f);
@@ -460,24 +615,15 @@ static void test_no_room(void **state) {
     cfg.app_bytes_max = cfg.total_bytes_max = cfg.hard_bytes_max = 20000;
     struct store *small = NULL;
     assert_ok(store_init(&small, &cfg));
-    struct backup_bring *bring = begin_bringing(f, small);
-    struct backup_opened chunk;
-    struct arena arena;
-    struct status why = { 0 };
-    arena_init(&arena, FILE_BYTES);
-    struct rc rc = OK;
-    for (size_t i = f->count - 1; i > 0 && rc.err == E_OK; i--) {
-        assert_ok(backup_open(&key, &f->header, &f->chunks[i - 1], &arena, &chunk));
-        while (rc.err == E_OK && chunk.left_count > 0) {
-            const struct backup_bringing section = { &chunk, &all, NOW };
-            rc = backup_bring_write(bring, small, &section, &why);
-        }
-    }
-    assert_err(rc, QUOTA);
-    assert_string_equal(why.text,
-                        "app 1 had more than this node takes: MAX_STORE_BYTES has to be larger");
-    arena_close(&arena);
-    backup_bring_close(&bring);
+    struct back b = { .f = f, .s = small, .wanted = &all, .now = NOW, .limits = &cfg };
+    assert_refused(&b, E_QUOTA,
+                   "the records of app 1 do not fit on this node: raise MAX_STORE_BYTES");
+    const struct backup_wanted some = { .app_id = 1, .prefix = SPAN_LIT("key-1") };
+    b.wanted = &some;
+    cfg.app_bytes_max = 1000;
+    assert_refused(&b, E_QUOTA, "raise MAX_APP_STORAGE");
+    cfg.total_bytes_max = 1000;
+    assert_refused(&b, E_QUOTA, "the backup does not fit on this node");
     store_close(&small);
     store_close(&s);
     file_free(f);
@@ -494,25 +640,25 @@ static void test_changed_files(void **state) {
     struct file *twin =
         take_all(s, 1, 2048, NOW); /* With the same id: another run of the same file. */
     struct file *other = take_all(s, 2, 2048, NOW);
-    struct backup_bring *bring = begin_bringing(f, back);
-    const struct back way = { back, &all, NOW };
+    struct back b = { .f = f, .s = back, .wanted = &all, .now = NOW };
+    begin(&b);
     size_t last = f->count - 2;
     other->header = f->header; /* Its chunks behind this one's header. */
-    assert_int_equal(bring_chunk(bring, other, last, &way), E_BAD_AUTH);
-    assert_int_equal(bring_chunk(bring, twin, last, &way), E_INVALID);
-    assert_int_equal(bring_chunk(bring, f, last - 1, &way), E_INVALID);
+    assert_int_equal(stage(&b, other, last), E_BAD_AUTH);
+    assert_int_equal(stage(&b, twin, last), E_INVALID);
+    assert_int_equal(stage(&b, f, last - 1), E_INVALID);
     const size_t places[] = { 3, BACKUP_HEAD_BYTES - 1 }; /* Of nonce and tag. */
     for (size_t i = 0; i < 2; i++) {
         f->bytes[f->chunks[last].head.ptr - f->bytes + (ptrdiff_t)places[i]] ^= 1;
-        assert_int_equal(bring_chunk(bring, f, last, &way), E_BAD_AUTH);
+        assert_int_equal(stage(&b, f, last), E_BAD_AUTH);
         f->bytes[f->chunks[last].head.ptr - f->bytes + (ptrdiff_t)places[i]] ^= 1;
         f->bytes[f->chunks[last].body.ptr - f->bytes + (ptrdiff_t)places[i]] ^= 1;
-        assert_int_equal(bring_chunk(bring, f, last, &way), E_BAD_AUTH);
+        assert_int_equal(stage(&b, f, last), E_BAD_AUTH);
         f->bytes[f->chunks[last].body.ptr - f->bytes + (ptrdiff_t)places[i]] ^= 1;
     }
-    assert_int_equal(bring_chunk(bring, f, last, &way), E_OK);
-    assert_int_equal(bring_chunk(bring, f, last, &way), E_INVALID); /* Once. */
-    assert_int_equal(backup_bring_left(bring), last);
+    assert_int_equal(stage(&b, f, last), E_OK);
+    assert_int_equal(stage(&b, f, last), E_INVALID); /* Once. */
+    assert_int_equal(backup_bring_left(b.bring), last);
     struct reader r = { f->bytes, f->out.len - 1 };
     struct backup_chunk chunk;
     struct rc rc = OK;
@@ -520,11 +666,37 @@ static void test_changed_files(void **state) {
         rc = backup_chunk_read(&r, &chunk);
     }
     assert_err(rc, TRUNCATED);
-    backup_bring_close(&bring);
+    backup_bring_close(&b.bring);
     store_close(&back);
     store_close(&s);
     file_free(other);
     file_free(twin);
+    file_free(f);
+}
+
+/* The damage is in the chunk that is staged last. */
+static void test_salvage(void **state) {
+    (void)state;
+    struct store *s = fixture_open(1);
+    fill(s, 200);
+    struct file *f = take_all(s, 1, 2048, NOW);
+    struct back b = { .f = f, .s = fixture_open(2), .wanted = &all, .now = NOW };
+    f->bytes[f->chunks[0].body.ptr - f->bytes + 100] ^= 1;
+    assert_refused(&b, E_BAD_AUTH, "");
+    f->chunks[2] = f->chunks[3]; /* One is missing, and one is there twice. */
+    b.salvage_count = f->count;
+    begin(&b);
+    const struct backup_tally tally = complete(&b);
+    struct store_stats stats;
+    store_stats(b.s, &stats);
+    assert_int_equal(tally.missing_chunk_count, 2);
+    assert_int_equal(tally.restored_count, stats.key_count);
+    assert_in_range(tally.missing_count, 2, 150);
+    assert_int_equal(tally.restored_count + tally.missing_count, 200);
+    assert_absent(b.s, "key-0", NOW);
+    assert_value(b.s, "key-199", NOW, "key-199");
+    store_close(&b.s);
+    store_close(&s);
     file_free(f);
 }
 
@@ -535,7 +707,12 @@ int main(void) {
         cmocka_unit_test(test_a_record_larger_than_a_chunk),
         cmocka_unit_test(test_writes_meanwhile),
         cmocka_unit_test(test_what_cannot_go_on),
-        cmocka_unit_test(test_another_backup_was_begun),
+        cmocka_unit_test(test_later_writes_win),
+        cmocka_unit_test(test_restored_stamps_are_known),
+        cmocka_unit_test(test_a_shortened_vector),
+        cmocka_unit_test(test_a_live_wallet_is_not_replaced),
+        cmocka_unit_test(test_a_repeated_selective_restore),
+        cmocka_unit_test(test_salvage),
         cmocka_unit_test(test_the_store_was_emptied),
         cmocka_unit_test(test_named_keys),
         cmocka_unit_test(test_an_app_over_its_limit),
@@ -543,5 +720,8 @@ int main(void) {
         cmocka_unit_test(test_changed_files),
     };
     xaes_key_init(&key, (const uint8_t[XAES_KEY_BYTES]){ 7 });
-    return cmocka_run_group_tests_name("backup", tests, NULL, NULL);
+    version = BACKUP_VERSION_1;
+    int failed = cmocka_run_group_tests_name("backup, version 1", tests, NULL, NULL);
+    version = BACKUP_VERSION_2;
+    return failed + cmocka_run_group_tests_name("backup, version 2", tests, NULL, NULL);
 }

@@ -10,12 +10,29 @@ enum who { OWNER, TAKER, STRANGER, WHO_COUNT };
 
 static struct secret keys[WHO_COUNT];
 static struct wallet wallets[WHO_COUNT];
-static const uint8_t file_id[BACKUP_ID_BYTES] = { 1, 2, 3 };
+static unsigned check_count;
+static bool is_owner_unknown;
+
+static RC check_owner(void *ctx, struct span text, struct span signature, struct status *why) {
+    struct eth_signature copy;
+    struct wallet signer;
+    check_count++;
+    if (is_owner_unknown) {
+        return FAIL(why, UNAVAILABLE, "not known yet");
+    }
+    ENSURE(signature.len == sizeof(copy.bytes), DENIED);
+    memcpy(copy.bytes, signature.ptr, sizeof(copy.bytes));
+    ENSURE(eth_recover_message(text, &copy, &signer).err == E_OK && wallet_equal(&signer, ctx),
+           DENIED);
+    return OK;
+}
 
 static struct backup_judge judge(void) {
-    return (struct backup_judge){
-        .chain_id = 7, .kms_registry = { { 8 } }, .owner = wallets[OWNER], .now_unix_s = NOW
-    };
+    return (struct backup_judge){ .chain_id = 7,
+                                  .kms_registry = { { 8 } },
+                                  .now_unix_s = NOW,
+                                  .check_owner = check_owner,
+                                  .ctx = &wallets[OWNER] };
 }
 
 /* One row: who calls, with whose permission for whom, and how long. */
@@ -30,20 +47,21 @@ static struct row {
     const char *why; /* NULL: he may. */
 } rows[] = {
     { "the owner", OWNER, NOW + DAY, STRANGER, TAKER, 0, 7, NULL },
+    { "the owner with a stale permission", OWNER, NOW + DAY, OWNER, TAKER, NOW - 1, 7, NULL },
     { "permitted", TAKER, NOW + DAY, OWNER, TAKER, NOW + 90 * DAY, 7, NULL },
     { "to the last second", TAKER, NOW, OWNER, TAKER, NOW, 7, NULL },
-    { "without a permission", TAKER, NOW + DAY, STRANGER, TAKER, 0, 7, "has no permission of his" },
+    { "without a permission", TAKER, NOW + DAY, STRANGER, TAKER, 0, 7, "has no permission" },
     { "another's permission", STRANGER, NOW + DAY, OWNER, TAKER, NOW + DAY, 7,
       "has not signed it" },
     { "his own permission", TAKER, NOW + DAY, TAKER, TAKER, NOW + DAY, 7, "has not signed it" },
     { "a permission that has ended", TAKER, NOW + DAY, OWNER, TAKER, NOW - 1, 7,
-      "permission: it has ended" },
+      "permission: has expired" },
     { "a permission for too long", TAKER, NOW + DAY, OWNER, TAKER, NOW + 90 * DAY + 1, 7,
-      "permission: it must end within 90 days" },
+      "permission: must expire within 90 days" },
     { "a signature that has ended", OWNER, NOW - 1, STRANGER, TAKER, 0, 7,
-      "signature: it has ended" },
+      "signature: has expired" },
     { "a signature for too long", OWNER, NOW + 2 * DAY + 1, STRANGER, TAKER, 0, 7,
-      "signature: it must end within 2 days" },
+      "signature: must expire within 2 days" },
     { "of another chain", OWNER, NOW + DAY, STRANGER, TAKER, 0, 9, "is not KMSRegistry's owner" },
 };
 
@@ -72,36 +90,75 @@ static void test_taking(void **state) {
     }
     const struct backup_judge now = judge();
     struct status why = { 0 };
+    check_count = 0;
     struct rc rc = backup_pass_take(&pass, &now, &why);
+    assert_true(row->why != NULL || check_count == 1);
     assert_int_equal(rc.err, row->why == NULL ? E_OK : E_DENIED);
     assert_true(row->why == NULL || strstr(why.text, row->why) != NULL);
 }
 
-static void test_restoring(void **state) {
-    (void)state;
-    static const uint8_t other_id[BACKUP_ID_BYTES] = { 4 };
+static struct backup_claim restore_claim(const struct backup_wanted *wanted) {
     struct backup_claim claim = { .right = BACKUP_RESTORE,
                                   .chain_id = 7,
                                   .kms_registry = { { 8 } },
-                                  .app_id = 9,
+                                  .terms = { .taken_unix_s = NOW, .record_count = 5 },
                                   .until_unix_s = NOW + DAY };
-    memcpy(claim.id, file_id, sizeof(claim.id));
-    struct backup_judge now = judge();
-    struct status why = { 0 };
-    for (enum who who = OWNER; who < WHO_COUNT; who++) {
-        const struct eth_signature own = sign(who, &claim);
-        const struct backup_pass pass = { .own = { NOW + DAY, { own.bytes, sizeof(own.bytes) } } };
-        assert_int_equal(backup_pass_restore(&pass, &now, file_id, 9, &why).err,
-                         who == OWNER ? E_OK : E_DENIED);
-        assert_err(backup_pass_restore(&pass, &now, other_id, 9, &why), DENIED);
-        assert_err(backup_pass_restore(&pass, &now, file_id, 10, &why), DENIED); /* Another app. */
-        assert_err(backup_pass_restore(&pass, &now, file_id, 0, &why), DENIED);
-        assert_err(backup_pass_take(&pass, &now, &why), DENIED); /* Each text has one use. */
+    assert_ok(backup_terms_select(&claim.terms, wanted));
+    return claim;
+}
+
+static enum err check_restore(const struct eth_signature *signature, struct backup_claim claim) {
+    const struct backup_signed given = { NOW + DAY, { signature->bytes, ETH_SIGNATURE_BYTES } };
+    const struct backup_judge now = judge();
+    struct status why;
+    return backup_pass_restore(&given, &now, &claim, &why).err;
+}
+
+static void test_restoring(void **state) {
+    (void)state;
+    const struct span names[] = { SPAN_LIT("a"), SPAN_LIT("b"), SPAN_LIT("ab") };
+    const struct backup_wanted others[] = {
+        { .app_id = 9, .keys = names, .key_count = 1 },
+        { .app_id = 9, .keys = names + 1, .key_count = 2 },
+        { .app_id = 9, .keys = names, .key_count = 2, .prefix = names[0] },
+        { .app_id = 9 },
+        { .app_id = 10, .keys = names, .key_count = 2 },
+        { .is_all = true },
+    };
+    const struct backup_claim claim =
+        restore_claim(&(struct backup_wanted){ .app_id = 9, .keys = names, .key_count = 2 });
+    const struct eth_signature by_owner = sign(OWNER, &claim);
+    const struct eth_signature by_taker = sign(TAKER, &claim);
+    assert_int_equal(check_restore(&by_owner, claim), E_OK);
+    assert_int_equal(check_restore(&by_taker, claim), E_DENIED);
+    for (size_t i = 0; i < TEST_ROWS(others); i++) {
+        assert_int_equal(check_restore(&by_owner, restore_claim(&others[i])), E_DENIED);
     }
-    now.owner = (struct wallet){ 0 }; /* Nobody is known: nobody may. */
-    const struct backup_pass none = { .own = { NOW + DAY, SPAN_EMPTY } };
-    assert_err(backup_pass_restore(&none, &now, file_id, 9, &why), DENIED);
-    assert_err(backup_pass_take(&none, &now, &why), DENIED);
+    struct backup_claim changed[] = { claim, claim, claim, claim, claim, claim };
+    changed[0].terms.file[31] = 1;
+    changed[1].terms.taken_unix_s++;
+    changed[2].terms.record_count++;
+    changed[3].terms.is_salvage = true;
+    changed[4].terms.nonce = 1;
+    changed[5].right = BACKUP_RESTORE_1;
+    for (size_t i = 0; i < TEST_ROWS(changed); i++) {
+        assert_int_equal(check_restore(&by_owner, changed[i]), E_DENIED);
+    }
+    struct backup_claim full = restore_claim(&(struct backup_wanted){ .is_all = true });
+    const struct eth_signature for_hold = sign(OWNER, &full);
+    assert_int_equal(check_restore(&for_hold, full), E_OK);
+    is_owner_unknown = true; /* That is no refusal. */
+    assert_int_equal(check_restore(&for_hold, full), E_UNAVAILABLE);
+    is_owner_unknown = false;
+    full.terms.hold[15] = 1;
+    assert_int_equal(check_restore(&for_hold, full), E_DENIED);
+    const struct backup_pass pass = { .own = { NOW + DAY,
+                                               { by_owner.bytes, ETH_SIGNATURE_BYTES } } };
+    const struct backup_judge now = judge();
+    struct status why;
+    assert_err(backup_pass_take(&pass, &now, &why), DENIED); /* Each text has one purpose. */
+    assert_err(backup_pass_take(&(struct backup_pass){ .own.until_unix_s = NOW }, &now, &why),
+               DENIED);
 }
 
 /* docs/backup.md has them, for other programs. */
@@ -112,8 +169,14 @@ static void test_texts(void **state) {
                                   .chain_id = UINT64_MAX,
                                   .kms_registry = { { 0xab } },
                                   .wallet = { { 0xcd } },
-                                  .id = { 0xef },
-                                  .app_id = UINT64_MAX,
+                                  .terms = { .id = { 0xef },
+                                             .file = { 0x12 },
+                                             .taken_unix_s = NOW,
+                                             .app_count = UINT64_MAX,
+                                             .record_count = UINT64_MAX,
+                                             .app_id = UINT64_MAX,
+                                             .hold = { 0x34 },
+                                             .nonce = UINT64_MAX },
                                   .until_unix_s = UINT64_MAX };
 #define REGISTRY "18446744073709551615:0xab00000000000000000000000000000000000000:"
     assert_string_equal(backup_claim_text(&claim, text),
@@ -122,12 +185,29 @@ static void test_texts(void **state) {
     assert_string_equal(backup_claim_text(&claim, text),
                         "NovaKMS:BackupPermission:v1:" REGISTRY
                         "0xcd00000000000000000000000000000000000000:18446744073709551615");
-    claim.right = BACKUP_RESTORE;
+    claim.right = BACKUP_RESTORE_1;
     assert_string_equal(
         backup_claim_text(&claim, text),
         "NovaKMS:Restore:v1:" REGISTRY
         "ef00000000000000000000000000000000000000000000000000000000000000:18446744073709551615:"
         "18446744073709551615");
+#define MAX "18446744073709551615"
+#define BEFORE "NovaKMS:Restore:v2:" REGISTRY "taken=2025-10-09T08:53:20Z:apps=" MAX ":records=" MAX
+#define AFTER                                                                                      \
+    ":salvage=no:file=1200000000000000000000000000000000000000000000000000000000000000:nonce=" MAX \
+    ":" MAX
+    claim.right = BACKUP_RESTORE;
+    assert_string_equal(backup_claim_text(&claim, text), BEFORE ":app=" MAX ":keys=all" AFTER);
+    const struct backup_wanted wanted = {
+        .app_id = UINT64_MAX, .keys = &SPAN_LIT("k"), .key_count = 1, .prefix = SPAN_LIT("p")
+    };
+    assert_ok(backup_terms_select(&claim.terms, &wanted));
+    assert_string_equal(backup_claim_text(&claim, text), BEFORE
+                        ":app=" MAX ":keys=1:prefixes=1:selection="
+                        "5637a0d59a0190680db055f8bf56a8967dbe9a1e88903c5c82ae5d5439033600" AFTER);
+    claim.terms.app_id = 0;
+    assert_string_equal(backup_claim_text(&claim, text),
+                        BEFORE ":app=all:hold=34000000000000000000000000000000" AFTER);
 }
 
 int main(void) {

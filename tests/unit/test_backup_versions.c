@@ -27,14 +27,20 @@ static void bring_back(const struct backup_file *file, struct store *s, struct b
     assert_ok(keys_backup(ring, hash, (struct span){ header->id, sizeof(header->id) }, &key));
     assert_ok(backup_file_read(file, file->count - 1, &arena, &chunk, &why));
     assert_ok(backup_head_open(&key, header, chunk.head, end));
-    const struct backup_bring_cfg cfg = { &limits, header, end, backup_head_tag(chunk.head), 0 };
+    const struct backup_bring_cfg cfg = { .limits = &limits, .header = header, .end = end };
+    const struct backup_step step = { &all, end->unix_ms };
     assert_ok(backup_bring_init(&bring, &cfg));
     while (backup_bring_left(bring) > 0) {
         size_t idx = (size_t)backup_bring_left(bring) - 1;
         assert_ok(backup_file_read(file, idx, &arena, &chunk, &why));
         assert_ok(backup_open(&key, header, &chunk, &arena, &opened));
-        const struct backup_bringing section = { &opened, &all, end->unix_ms };
-        assert_ok(backup_bring_write(bring, s, &section, &why));
+        assert_ok(backup_bring_stage(bring, &opened, &step, &why));
+    }
+    while (backup_bring_phase(bring) != BACKUP_APPLIED) {
+        if (backup_bring_phase(bring) == BACKUP_CHECKED) {
+            backup_bring_commit(bring, STORE_STAMP_NONE);
+        }
+        assert_ok(backup_bring_step(bring, s, &step, &why));
     }
     backup_bring_close(&bring);
     arena_close(&arena);

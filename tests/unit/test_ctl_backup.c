@@ -61,9 +61,15 @@ bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
     return true;
 }
 
-void ctl_signed_set(struct ctl_signed *out, uint64_t until_unix_s) {
+void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s) {
+    (void)len;
     (void)until_unix_s;
     novakms__v1__signed_until__init(&out->message);
+}
+
+bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out) {
+    ctl_signed_set(out, 0, until_unix_s);
+    return o != NULL;
 }
 
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim) {
@@ -75,7 +81,7 @@ enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim
 enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
                              struct ctl_signed *out) {
     (void)o;
-    ctl_signed_set(out, claim->until_unix_s);
+    ctl_signed_set(out, 0, claim->until_unix_s);
     return CTL_DONE;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "cluster/questions.h"
+#include "crypto/eth.h"
 #include "recovery/choose.h"
 #include "recovery/recovery.h"
 #include "recovery/resume.h"
@@ -134,11 +135,19 @@ static void test_resume(void **state) {
                         "40000000000000000000000000000000");
     assert_ok(eth_sign_message(&key, span_str(text), &signature));
     const struct span good = { signature.bytes, sizeof(signature.bytes) };
-    assert_true(resume_is_signed(&resume, good, &owner));
-    assert_false(resume_is_signed(&resume, (struct span){ good.ptr, good.len - 1 }, &owner));
-    assert_false(resume_is_signed(&resume, good, &(struct wallet){ 0 }));
+    const struct registry_signer signer = { .wallet = owner };
+    struct status why;
+    assert_ok(registry_service_verify(NULL, &signer, span_str(text), good, &why));
+    assert_err(registry_service_verify(NULL, &signer, span_str(text),
+                                       (struct span){ good.ptr, good.len - 1 }, &why),
+               DENIED);
+    assert_err(
+        registry_service_verify(NULL, &(struct registry_signer){ 0 }, span_str(text), good, &why),
+        DENIED);
     resume.hold[15] = 1; /* Another recovery. */
-    assert_false(resume_is_signed(&resume, good, &owner));
+    assert_err(
+        registry_service_verify(NULL, &signer, span_str(resume_text(&resume, text)), good, &why),
+        DENIED);
     secret_close(&key);
 }
 
@@ -286,7 +295,8 @@ static void test_resume_in_service(void **state) {
     assert_ok(eth_wallet_of_key(&key, &owner));
     assert_ok(eth_sign_message(&key, span_str(resume_text(&resume, text)), &signature));
     secret_close(&key);
-    recovery_set_owner(d.recovery, &owner);
+    struct recovery_owner read = { .signer.wallet = owner, .until_ms = 1 };
+    recovery_set_owner(d.recovery, &read);
     replica_set_hold(d.f.replica, d.f.master.hash, resume.hold);
     const struct span hold = { resume.hold, sizeof(resume.hold) };
     const struct span by_owner = { signature.bytes, sizeof(signature.bytes) };
@@ -295,6 +305,11 @@ static void test_resume_in_service(void **state) {
     assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
     assert_string_equal(why.text, "this node is not in service; ask another one");
     (void)service_readiness_set(&d.f.readiness, SERVICE_GATE_REGISTRY, NULL);
+    assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
+    assert_int_equal(why.code, STATUS_UNAVAILABLE);
+    assert_non_null(strstr(why.text, "has not been able to read KMSRegistry's owner lately"));
+    read.until_ms = UINT64_MAX;
+    recovery_set_owner(d.recovery, &read);
     assert_true(recovery_resume(d.recovery, hold, by_owner, &why));
     desk_close(&d);
 }

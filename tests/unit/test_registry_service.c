@@ -120,7 +120,7 @@ static void fake_close(struct registry *registry) {
     fake.is_closed = true;
 }
 
-static const struct registry_ops fake_ops = { fake_read, fake_close };
+static const struct registry_ops fake_ops = { .read = fake_read, .close = fake_close };
 
 static void gate(bool is_open) {
     (void)pthread_mutex_lock(&fake.lock);
@@ -576,7 +576,7 @@ static RC quick_read(struct registry *registry, const struct registry_reading *r
 
 static void test_many_threads(void **state) {
     (void)state;
-    static const struct registry_ops ops = { quick_read, fake_close };
+    static const struct registry_ops ops = { .read = quick_read, .close = fake_close };
     fake.base.ops = &ops;
     hammer_answers = 0;
     struct registry_service_cfg cfg = test_cfg();

@@ -2,7 +2,7 @@
 add_library(ctl STATIC
   backup.c backup_call.c backup_check.c backup_path.c
   batch.c certificate.c commands.c condition.c fetch.c give.c input.c key.c nodes.c
-  options.c output.c recovery.c restore.c share_file.c witness.c)
+  options.c output.c permit.c recovery.c restore.c salvage.c share_file.c witness.c)
 target_include_directories(ctl PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(ctl
   PUBLIC cli client backup recovery registry auth crypto base gen_protobuf_c Jansson::Jansson Uv::Uv

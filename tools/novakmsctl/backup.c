@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup and permit. */
+/* backup. */
 #include "backup.h"
 
 #include <inttypes.h>
@@ -14,8 +14,6 @@
 #include "base/text.h"
 #include "output.h"
 
-/* A permission's file: its end, a blank, the signature. */
-#define PERMISSION_BYTES (20 + 3 + 2 * ETH_SIGNATURE_BYTES + 2)
 #define PASS_S 86400u
 
 /* Of the chunks in one response. One round trip of 50 ms then limits a backup to 60 MB/s. */
@@ -50,45 +48,13 @@ struct taking {
     Novakms__V1__BackupSummary summary;
 };
 
-static bool parse_permission(const char *text, struct ctl_signed *out) {
-    const char *blank = strchr(text, ' ');
-    uint64_t until = 0;
-    if (blank == NULL ||
-        bytes_parse_decimal((struct span){ (const uint8_t *)text, (size_t)(blank - text) },
-                            UINT64_MAX, &until)
-                .err != E_OK ||
-        hex_decode(text_setting(blank), out->signature.bytes, sizeof(out->signature.bytes)).err !=
-            E_OK) {
-        return false;
-    }
-    ctl_signed_set(out, until);
-    return true;
-}
-
-static bool read_permission(const char *path, struct ctl_signed *out) {
-    char text[PERMISSION_BYTES + 1] = "";
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        ctl_complain("%s could not be opened.", path);
-        return false;
-    }
-    size_t len = fread(text, 1, PERMISSION_BYTES, file);
-    (void)fclose(file);
-    text[len] = '\0';
-    if (!parse_permission(text, out)) {
-        ctl_complain("%s is not what `novakmsctl permit` writes.", path);
-        return false;
-    }
-    return true;
-}
-
 static enum ctl_exit sign_pass(struct ctl_taker *t) {
     struct backup_claim claim;
     if (!ctl_can_sign(t->o)) {
         ctl_complain("backup needs the key of who takes it: --identity FILE.");
         return CTL_USAGE;
     }
-    if (t->o->permission != NULL && !read_permission(t->o->permission, &t->permission)) {
+    if (t->o->permission != NULL && !ctl_read_permission(t->o->permission, &t->permission)) {
         return CTL_USAGE;
     }
     enum ctl_exit code = ctl_claim_begin(t->client, &claim);
@@ -514,41 +480,4 @@ enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
     ctl_destination_close(&t->to);
     free(t);
     return code;
-}
-
-/* ---- permit ---- */
-
-static enum ctl_exit print_permission(const struct ctl_options *o, const struct ctl_signed *given) {
-    char text[PERMISSION_BYTES + 1];
-    char signature[HEX_TEXT_BYTES(ETH_SIGNATURE_BYTES)];
-    hex_encode((struct span){ given->signature.bytes, sizeof(given->signature.bytes) }, signature);
-    int len = snprintf(text, sizeof(text), "%" PRIu64 " 0x%s\n", given->message.until, signature);
-    const struct novakms_span bytes = { text, (size_t)len };
-    return o->out == NULL ? ctl_write_bytes(STDOUT_FILENO, bytes, CTL_FORMAT_RAW)
-                          : ctl_write_file(o->out, bytes, CTL_FORMAT_RAW);
-}
-
-enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
-    struct backup_claim claim;
-    struct ctl_signed given;
-    uint64_t span_s = o->ttl_ms == 0 ? BACKUP_PERMISSION_S_MAX : o->ttl_ms / 1000;
-    enum ctl_exit code = ctl_claim_begin(client, &claim);
-    if (code != CTL_DONE) {
-        return code;
-    }
-    if (text_read_wallet(text_setting(o->operands[0]), &claim.wallet).err != E_OK ||
-        span_s > BACKUP_PERMISSION_S_MAX) {
-        ctl_complain("permit needs a wallet, 0x and 40 hex digits, and a --ttl of at most 90d.");
-        return CTL_USAGE;
-    }
-    claim.right = BACKUP_PERMIT;
-    claim.until_unix_s = clock_unix_ms() / 1000 + span_s;
-    if (!ctl_can_sign(o)) {
-        ctl_claim_show(&claim);
-        printf("and \"%" PRIu64 " 0x...\", with the signature, is the file for --permission.\n",
-               claim.until_unix_s);
-        return CTL_DONE;
-    }
-    code = ctl_claim_sign(o, &claim, &given);
-    return code == CTL_DONE ? print_permission(o, &given) : code;
 }

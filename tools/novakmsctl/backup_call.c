@@ -16,12 +16,23 @@
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u
 #define TRANSFER_MS 60000u
+#define CONTRACT_RETRY_COUNT 40u
+#define CONTRACT_RETRY_MS 250
 
 /* ---- Calls ---- */
 
 static ProtobufCMessage *call(struct novakms *client, const struct client_raw *raw,
                               struct novakms_result **result) {
-    if (client_raw_call(client, raw, result) != NOVAKMS_OK) {
+    enum novakms_code code = client_raw_call(client, raw, result);
+    /* If the owner is a contract, the node has to ask it first. */
+    for (unsigned i = 0; i < CONTRACT_RETRY_COUNT && code == NOVAKMS_UNAVAILABLE &&
+                         strstr((*result)->text, "being checked on chain") != NULL;
+         i++) {
+        (void)nanosleep(&(struct timespec){ .tv_nsec = CONTRACT_RETRY_MS * 1000000L }, NULL);
+        novakms_free(result);
+        code = client_raw_call(client, raw, result);
+    }
+    if (code != NOVAKMS_OK) {
         return NULL;
     }
     const ProtobufCMethodDescriptor *method =
@@ -71,11 +82,17 @@ bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
 
 /* ---- Signatures ---- */
 
-void ctl_signed_set(struct ctl_signed *out, uint64_t until_unix_s) {
+void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s) {
     novakms__v1__signed_until__init(&out->message);
     out->message.until = until_unix_s;
-    out->message.signature =
-        (ProtobufCBinaryData){ sizeof(out->signature.bytes), out->signature.bytes };
+    out->message.signature = (ProtobufCBinaryData){ len, out->bytes };
+}
+
+bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out) {
+    struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
+    bool is_read = ctl_read_signature(o, &signature);
+    ctl_signed_set(out, signature.len, until_unix_s);
+    return is_read;
 }
 
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim) {
@@ -109,6 +126,7 @@ enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_cl
                              struct ctl_signed *out) {
     char path[PATH_MAX];
     char text[BACKUP_CLAIM_BYTES];
+    struct eth_signature signature = { 0 };
     struct identity_keyfile keyfile = { 0 };
     struct status why = { 0 };
     int len = o->where.identity != NULL
@@ -121,8 +139,7 @@ enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_cl
     struct rc rc = identity_keyfile_load(&keyfile, path, &why);
     if (rc.err == E_OK) {
         const struct identity_signer signer = identity_keyfile_signer(&keyfile);
-        rc =
-            signer.sign_text(signer.ctx, span_str(backup_claim_text(claim, text)), &out->signature);
+        rc = signer.sign_text(signer.ctx, span_str(backup_claim_text(claim, text)), &signature);
     }
     identity_keyfile_close(&keyfile);
     if (rc.err != E_OK) {
@@ -130,7 +147,8 @@ enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_cl
         ctl_complain("%s.", why.text);
         return CTL_OTHER;
     }
-    ctl_signed_set(out, claim->until_unix_s);
+    memcpy(out->bytes, signature.bytes, sizeof(signature.bytes));
+    ctl_signed_set(out, sizeof(signature.bytes), claim->until_unix_s);
     return CTL_DONE;
 }
 

@@ -5,14 +5,19 @@
 #include "backup.h"
 #include "backup/pass.h"
 #include "novakms/v1/backup.pb-c.h"
+#include "registry/registry.h"
 
 /* A signature, as requests have it. Does not move. */
 struct ctl_signed {
-    struct eth_signature signature;
+    uint8_t bytes[REGISTRY_SIGNATURE_BYTES_MAX];
     Novakms__V1__SignedUntil message;
 };
-/* Sets the message to what a signature says until then. */
-void ctl_signed_set(struct ctl_signed *out, uint64_t until_unix_s);
+/* Points the message at the first len bytes of out->bytes. */
+void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s);
+/* Reads --signature. Returns false after an error message. */
+bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out);
+/* Reads a file for --permission. Returns false after an error message. */
+bool ctl_read_permission(const char *path, struct ctl_signed *out);
 /* Fills a claim's cluster: KMSRegistry's address comes from the node. */
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim);
 /* Signs a claim with the key of --identity, or with --dev-dir with the node's. */

@@ -14,7 +14,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --only-new | --proven-absence | --or-same | --consistent | --without-text | --yes | --help | --version | --) ;;
+        --json | --only-new | --proven-absence | --or-same | --consistent | --salvage | --without-text | --yes | --help | --version | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         recovery) first="recovery " ;; # And its second word.
@@ -69,7 +69,7 @@ _novakmsctl() {
         return
         ;;
     --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
-        --prefix | --limit | --lifetime | --app-id | --signature | --recipient | --chain-rpc | permit)
+        --prefix | --limit | --lifetime | --app-id | --nonce | --until | --signature | --recipient | --chain-rpc | permit)
         return
         ;;
     esac

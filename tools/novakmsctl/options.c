@@ -220,8 +220,14 @@ static const struct cli_option options[] = {
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "yes", NULL, NULL, BIT(RESTORE) | BIT(RECOVERY_GIVE), parse_flag, FIELD(yes), "",
       "Do it without asking." },
-    { "signature", "0x...", NULL, BIT(RESTORE) | BIT(RECOVERY_RESUME), cli_parse_text,
-      FIELD(signature), "0x and 130 hex digits",
+    { "salvage", NULL, NULL, BIT(RESTORE), parse_flag, FIELD(salvage), "",
+      "Restore the intact chunks of a damaged backup." },
+    { "nonce", "N", NULL, BIT(RESTORE), cli_parse_u64, FIELD(nonce),
+      "a number from 1 to 18446744073709551615", "Makes a new text to sign for the same restore." },
+    { "until", "N", NULL, BIT(PERMIT), cli_parse_u64, FIELD(until_unix_s), "a time in Unix seconds",
+      "The expiry in the text that --signature signs." },
+    { "signature", "0x...", NULL, BIT(RESTORE) | BIT(PERMIT) | BIT(RECOVERY_RESUME), cli_parse_text,
+      FIELD(signature), "0x and hex digits",
       "Of KMSRegistry's owner. Without it, the text to sign is shown." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))

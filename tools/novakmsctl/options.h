@@ -93,6 +93,9 @@ struct ctl_options {
     const char *text;
     bool without_text;
     const char *signature;
+    uint64_t until_unix_s;
+    uint64_t nonce;
+    bool salvage;
     bool yes;
 };
 

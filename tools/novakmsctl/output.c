@@ -362,17 +362,20 @@ static enum ctl_exit exit_of(enum novakms_code code) {
 void ctl_show_text_to_sign(const char *text) {
     printf("The owner of KMSRegistry signs this text:\n\n    %s\n\n"
            "    cast wallet sign --ledger '%s'\n"
-           "    cast wallet sign --interactive '%s'    asks for the private key\n\n",
+           "    cast wallet sign --interactive '%s'    asks for the private key\n\n"
+           "A multisig or another contract signs it as a message (EIP-1271).\n\n",
            text, text, text);
 }
 
-bool ctl_read_signature(const struct ctl_options *o,
-                        uint8_t signature[static NOVAKMS_SIGNATURE_BYTES]) {
-    struct rc rc = hex_decode(text_setting(o->signature), signature, NOVAKMS_SIGNATURE_BYTES);
-    if (rc.err != E_OK) {
-        ctl_complain("--signature must be 0x and 130 hex digits.");
+bool ctl_read_signature(const struct ctl_options *o, struct writer *signature) {
+    const char *why = NULL;
+    struct rc rc = text_read_hex(text_setting(o->signature), signature, &why);
+    if (rc.err != E_OK || signature->len == 0) {
+        ctl_complain("--signature must be 0x and 130 hex digits, or up to %zu for a contract.",
+                     2 * signature->bytes);
+        return false;
     }
-    return rc.err == E_OK;
+    return true;
 }
 
 enum ctl_exit ctl_report(const struct novakms_result *result) {

@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "base/bytes.h"
 #include "options.h"
 
 /* Writes text with control characters escaped, because a server chose it. */
@@ -70,9 +71,8 @@ const char *ctl_path(const char *text, char path[static PATH_MAX]);
 
 /* Shows a text that KMSRegistry's owner signs with another program. */
 void ctl_show_text_to_sign(const char *text);
-/* Reads --signature; false after a complaint. */
-bool ctl_read_signature(const struct ctl_options *o,
-                        uint8_t signature[static NOVAKMS_SIGNATURE_BYTES]);
+/* Appends the bytes of --signature. Returns false after an error message. */
+bool ctl_read_signature(const struct ctl_options *o, struct writer *signature);
 
 /* Writes a failed result's sentence, and keeps the rest for ctl_finish. Gives the exit code. */
 enum ctl_exit ctl_report(const struct novakms_result *result);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/hex.h"
 #include "base/text.h"
@@ -244,6 +245,9 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
 
 /* ---- resume ---- */
 
+#define RESUME_RETRY_COUNT 20u
+#define RESUME_RETRY_MS 500
+
 /* A node that waits to hear whether there is a backup; NULL after a complaint. */
 static struct ctl_node *find_held(struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
@@ -270,11 +274,48 @@ static void write_text(const struct ctl_options *o, const recovery_state *state,
                    wallet_format(&registry, wallet), hold);
 }
 
-static enum ctl_exit show_text(const struct ctl_options *o, const recovery_state *state) {
+/* A node may have part of the data: from a member that was lost, or from an interrupted restore. Returns the
+ * counts of the node that has the most, or NULL if no node reports them. */
+static const Novakms__V1__HeldData *find_most_data(const struct ctl_nodes *nodes) {
+    const Novakms__V1__HeldData *most = NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
+        const Novakms__V1__HeldData *data = state == NULL ? NULL : state->held_data;
+        most = data != NULL && (most == NULL || data->records > most->records) ? data : most;
+    }
+    return most;
+}
+
+static void print_data(const Novakms__V1__HeldData *data) {
+    if (data == NULL) {
+        printf("These nodes do not report how much data they have.\n");
+    } else if (data->records == 0) {
+        printf("The nodes have no data.\n");
+    } else {
+        printf("The nodes have %" PRIu64 " record%s of %" PRIu64
+               " app%s, which may be only part of the data.\n",
+               data->records, data->records == 1 ? "" : "s", data->apps,
+               data->apps == 1 ? "" : "s");
+    }
+}
+
+/* Takes ownership of the object. */
+static enum ctl_exit print_with_data(json_t *object, const Novakms__V1__HeldData *data) {
+    if (data != NULL &&
+        (json_object_set_new(object, "apps", ctl_json_u64(data->apps)) != 0 ||
+         json_object_set_new(object, "records", ctl_json_u64(data->records)) != 0)) {
+        json_decref(object);
+        object = NULL;
+    }
+    return ctl_json_print(object);
+}
+
+static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_nodes *nodes,
+                               const recovery_state *state) {
     char text[TEXT_BYTES];
     write_text(o, state, text);
     if (o->json) {
-        return ctl_json_print(json_pack("{s:s}", "text", text));
+        return print_with_data(json_pack("{s:s}", "text", text), find_most_data(nodes));
     }
     if (state->takeover_loss[0] != '\0') {
         printf("This accepts that the takeover loses data (");
@@ -285,32 +326,47 @@ static enum ctl_exit show_text(const struct ctl_options *o, const recovery_state
             "and `novakmsctl recovery resume --signature 0x...` then lets the takeover finish.\n");
         return CTL_DONE;
     }
-    printf("This is for when there is no backup to restore. ");
+    print_data(find_most_data(nodes));
+    printf("Resume only if there is no backup to restore. ");
     ctl_show_text_to_sign(text);
     printf(
-        "and `novakmsctl recovery resume --signature 0x...` then has data served, from nothing.\n");
+        "Then `novakmsctl recovery resume --signature 0x...` serves that data, and reports every "
+        "other key as absent.\n");
     return CTL_DONE;
 }
 
 static enum ctl_exit send_signature(const struct ctl_options *o, struct ctl_nodes *nodes,
                                     struct ctl_node *node) {
-    uint8_t signature[NOVAKMS_SIGNATURE_BYTES];
+    uint8_t bytes[REGISTRY_SIGNATURE_BYTES_MAX];
+    struct writer signature = { bytes, 0, sizeof(bytes) };
     Novakms__V1__ResumeRequest request = NOVAKMS__V1__RESUME_REQUEST__INIT;
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
-    if (!ctl_read_signature(o, signature)) {
+    if (!ctl_read_signature(o, &signature)) {
         return CTL_USAGE;
     }
     request.hold_id = ctl_node_recovery(node)->hold_id;
-    request.signature = (ProtobufCBinaryData){ sizeof(signature), signature };
+    request.signature = (ProtobufCBinaryData){ signature.len, bytes };
     ctl_node_call(nodes, node, "Resume", &request.base, &answer);
+    /* The node may have to ask the owner's contract first. */
+    for (unsigned i = 0;
+         i < RESUME_RETRY_COUNT && answer.message == NULL && answer.code == NOVAKMS_UNAVAILABLE;
+         i++) {
+        (void)nanosleep(&(struct timespec){ .tv_nsec = RESUME_RETRY_MS * 1000000L }, NULL);
+        ctl_answer_close(&answer);
+        ctl_node_call(nodes, node, "Resume", &request.base, &answer);
+    }
     if (answer.message == NULL) {
         return ctl_answer_report(&answer);
     }
     if (o->json) {
-        return ctl_json_print(json_object());
+        return print_with_data(json_object(), find_most_data(nodes));
     }
-    printf("%s\n", ctl_node_recovery(node)->takeover_loss[0] == '\0' ? "data is served again"
-                                                                     : "the loss is accepted");
+    if (ctl_node_recovery(node)->takeover_loss[0] != '\0') {
+        printf("the loss is accepted\n");
+        return CTL_DONE;
+    }
+    print_data(find_most_data(nodes));
+    printf("data is served again\n");
     return CTL_DONE;
 }
 
@@ -323,6 +379,6 @@ enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes 
     if (node == NULL) {
         return CTL_OTHER;
     }
-    return o->signature == NULL ? show_text(o, ctl_node_recovery(node))
+    return o->signature == NULL ? show_text(o, nodes, ctl_node_recovery(node))
                                 : send_signature(o, nodes, node);
 }

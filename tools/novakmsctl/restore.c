@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore: part by part, from the last to the first. The node knows how far it is. */
+/* restore: shows what a backup holds, gets the owner's signature, and sends the file to a node from its last
+ * part to its first. The node keeps the progress. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,34 +13,49 @@
 #include "base/clock.h"
 #include "crypto/random.h"
 #include "output.h"
+#include "salvage.h"
 
 #define DAY_S 86400u
 #define RESTORE_ID_BYTES 16
-#define WAIT_MS 300
-#define TELL_COUNT 10 /* After so many people wonder why. */
-/* A node that does not answer is asked for so long, as it may come back. */
-#define TRIES_MS 60000u
+#define POLL_MS 10
+#define RETRY_MS 300
+#define TELL_MS 3000u   /* A longer wait is explained. */
+#define TRIES_MS 60000u /* An unavailable node is retried for this long. */
+/* Responses that show no progress, as from a node that has to start again. */
+#define SETBACK_COUNT_MAX 16u
+/* Heads that a salvage tries from the end of the file, to find an intact one. */
+#define HEAD_COUNT_MAX 64u
+
+typedef Novakms__V1__RestoreBackupResponse restore_response;
 
 struct restoring {
     const struct ctl_options *o;
     struct novakms *client;
-    struct backup_file file;
-    struct arena end_arena;
-    uint8_t header[BACKUP_HEADER_BYTES_MAX];
-    struct backup_chunk end;
+    struct backup_file file;    /* Without --salvage. */
+    struct ctl_salvage salvage; /* With it. */
+    const struct backup_header *header;
+    uint8_t header_bytes[BACKUP_HEADER_BYTES_MAX];
+    struct span encoded_header;
+    uint8_t end[BACKUP_HEAD_BYTES];
+    size_t part_count;
+    struct span keys[CTL_OPERAND_COUNT_MAX];
+    struct backup_wanted wanted;
+
+    bool is_old_node;  /* It knows only signatures of version 1. */
+    bool is_shown;     /* The summary is known. */
+    bool is_truncated; /* The file's end is lost. */
+    Novakms__V1__BackupSummary summary;
+    struct backup_claim claim;
     struct ctl_signed pass;
     uint8_t id[RESTORE_ID_BYTES];
-    ProtobufCBinaryData keys[CTL_OPERAND_COUNT_MAX];
-    size_t key_count;
-    struct novakms_span prefix;
 };
 
 static void restoring_close(struct restoring *r) {
-    for (size_t i = 0; i < r->key_count; i++) {
-        ctl_free(r->keys[i].data);
+    for (size_t i = 0; i < r->wanted.key_count; i++) {
+        ctl_free((void *)(uintptr_t)r->keys[i].ptr);
     }
-    ctl_free((void *)(uintptr_t)r->prefix.ptr);
-    arena_close(&r->end_arena);
+    ctl_free((void *)(uintptr_t)r->wanted.prefix.ptr);
+    ctl_salvage_close(&r->salvage);
     backup_file_close(&r->file);
 }
 
@@ -47,236 +63,480 @@ static ProtobufCBinaryData lend(struct span in) {
     return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
 }
 
-/* ---- What is asked for ---- */
+static void pause_ms(long ms) {
+    const struct timespec span = { .tv_nsec = ms * 1000000L };
+    (void)nanosleep(&span, NULL);
+}
+
+static const char *plural(uint64_t count) {
+    return count == 1 ? "" : "s";
+}
+
+/* ---- The file and the selection ---- */
+
+static RC read_part(const struct restoring *r, size_t idx, struct arena *arena,
+                    struct backup_chunk *out, struct status *why) {
+    if (r->o->salvage) {
+        *out = r->salvage.parts[idx];
+        return OK;
+    }
+    return backup_file_read(&r->file, idx, arena, out, why);
+}
+
+static RC read_end(struct restoring *r, size_t idx, struct status *why) {
+    struct backup_chunk chunk;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, BACKUP_BODY_BYTES_MAX);
+    TRY(read_part(r, idx, &arena, &chunk, why));
+    return span_copy(chunk.head, r->end, sizeof(r->end));
+}
+
+static RC open_parts(struct restoring *r, struct status *why) {
+    const char *path = r->o->operands[0];
+    if (r->o->salvage) {
+        TRY(ctl_salvage_open(&r->salvage, path, why));
+        r->header = &r->salvage.header;
+        r->part_count = r->salvage.count;
+    } else {
+        TRY(ctl_backup_open(&r->file, path, why));
+        if (!r->file.is_whole) {
+            return FAIL(why, MALFORMED, "%s is not whole; --salvage restores its intact chunks",
+                        path);
+        }
+        r->header = &r->file.header;
+        r->part_count = r->file.count;
+    }
+    r->encoded_header = backup_header_write(r->header, r->header_bytes);
+    return read_end(r, r->part_count - 1, why);
+}
 
 static enum ctl_exit open_file(struct restoring *r) {
     struct status why = { 0 };
-    arena_init(&r->end_arena, BACKUP_BODY_BYTES_MAX);
-    struct rc rc = ctl_backup_open(&r->file, r->o->operands[0], &why);
-    if (rc.err == E_OK && !r->file.is_whole) {
-        rc = FAIL(&why, MALFORMED, "%s is not whole", r->file.path);
-    }
-    if (rc.err == E_OK) {
-        rc = backup_file_read(&r->file, r->file.count - 1, &r->end_arena, &r->end, &why);
-    }
+    struct rc rc = open_parts(r, &why);
     if (rc.err != E_OK) {
         status_complete(&why, rc);
         ctl_complain("%s.", why.text);
-        return CTL_OTHER;
     }
-    (void)backup_header_write(&r->file.header, r->header);
-    return CTL_DONE;
+    return rc.err == E_OK ? CTL_DONE : CTL_OTHER;
 }
 
-static enum ctl_exit read_names(struct restoring *r) {
+static bool read_name(const struct ctl_options *o, const char *what, const char *text,
+                      struct span *out) {
+    struct novakms_span name;
+    if (!ctl_read_text(what, novakms_text(text), o->key_format, &name)) {
+        return false;
+    }
+    *out = (struct span){ name.ptr, name.len };
+    return true;
+}
+
+static enum ctl_exit read_selection(struct restoring *r) {
     const struct ctl_options *o = r->o;
-    struct novakms_span key;
-    if (o->app_id == 0 && (o->operand_count > 1 || o->prefix != NULL)) {
+    struct backup_wanted *wanted = &r->wanted;
+    *wanted =
+        (struct backup_wanted){ .is_all = o->app_id == 0, .app_id = o->app_id, .keys = r->keys };
+    if (wanted->is_all && (o->operand_count > 1 || o->prefix != NULL)) {
         ctl_complain("keys are an application's: --app-id N names it.");
         return CTL_USAGE;
     }
-    for (unsigned i = 1; i < o->operand_count; i++) {
-        if (!ctl_read_text("KEY", novakms_text(o->operands[i]), o->key_format, &key)) {
+    for (unsigned i = 1; i < o->operand_count; i++, wanted->key_count++) {
+        if (!read_name(o, "KEY", o->operands[i], &r->keys[i - 1])) {
             return CTL_USAGE;
         }
-        r->keys[r->key_count++] = (ProtobufCBinaryData){ key.len, (uint8_t *)(uintptr_t)key.ptr };
     }
-    return o->prefix == NULL ||
-                   ctl_read_text("--prefix", novakms_text(o->prefix), o->key_format, &r->prefix)
-               ? CTL_DONE
-               : CTL_USAGE;
-}
-
-/* ---- The owner's word ---- */
-
-/* The same all day, so that a text that was signed elsewhere can be made again. */
-static uint64_t end_of_tomorrow(uint64_t now_unix_s) {
-    return (now_unix_s / DAY_S + 2) * DAY_S;
-}
-
-static enum ctl_exit read_signature(struct restoring *r, uint64_t until_unix_s) {
-    if (!ctl_read_signature(r->o, r->pass.signature.bytes)) {
+    if (o->prefix != NULL && !read_name(o, "--prefix", o->prefix, &wanted->prefix)) {
         return CTL_USAGE;
     }
-    ctl_signed_set(&r->pass, until_unix_s);
+    if (o->prefix != NULL && wanted->prefix.len == 0 && wanted->key_count > 0) {
+        ctl_complain("an empty --prefix selects every key; leave out either it or the keys.");
+        return CTL_USAGE;
+    }
     return CTL_DONE;
 }
 
-/* Gives CTL_DONE without a signature when the text was shown. */
-static enum ctl_exit sign(struct restoring *r) {
-    struct backup_claim claim;
-    enum ctl_exit code = ctl_claim_begin(r->client, &claim);
-    if (code != CTL_DONE) {
-        return code;
+static enum ctl_exit begin_claim(struct restoring *r) {
+    enum ctl_exit code = ctl_claim_begin(r->client, &r->claim);
+    if (code == CTL_DONE && backup_terms_select(&r->claim.terms, &r->wanted).err != E_OK) {
+        ctl_complain("a key or a prefix has at most %d bytes.", STORE_KEY_BYTES_MAX);
+        return CTL_USAGE;
     }
-    claim.right = BACKUP_RESTORE;
-    claim.until_unix_s = end_of_tomorrow(clock_unix_ms() / 1000);
-    memcpy(claim.id, r->file.header.id, sizeof(claim.id));
-    claim.app_id = r->o->app_id;
-    if (r->o->signature != NULL) {
-        return read_signature(r, claim.until_unix_s);
-    }
-    if (ctl_can_sign(r->o)) {
-        return ctl_claim_sign(r->o, &claim, &r->pass);
-    }
-    ctl_claim_show(&claim);
-    printf("and the same command with --signature 0x... then restores the backup.\n");
-    return CTL_DONE;
+    r->claim.right = BACKUP_RESTORE;
+    r->claim.terms.is_salvage = r->o->salvage;
+    r->claim.terms.nonce = r->o->nonce;
+    /* The end of tomorrow, so that a later run arrives at the text that was signed elsewhere. */
+    r->claim.until_unix_s = (clock_unix_ms() / 1000 / DAY_S + 2) * DAY_S;
+    return code;
 }
 
-static Novakms__V1__ShowBackupResponse *ask_show(struct restoring *r,
-                                                 struct novakms_result **result) {
+/* ---- What the backup holds ---- */
+
+/* Returns false on error, which is then in *result. */
+static bool ask_summary(struct restoring *r, struct novakms_result **result, bool *is_held) {
     Novakms__V1__ShowBackupRequest request = NOVAKMS__V1__SHOW_BACKUP_REQUEST__INIT;
-    request.pass = &r->pass.message;
-    request.header = (ProtobufCBinaryData){ backup_header_len(&r->file.header), r->header };
-    request.end = lend(r->end.head);
+    struct backup_terms *terms = &r->claim.terms;
+    request.pass = r->is_old_node ? &r->pass.message : NULL;
+    request.header = lend(r->encoded_header);
+    request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
     request.app_id = r->o->app_id;
-    return (Novakms__V1__ShowBackupResponse *)ctl_backup_call(r->client, "ShowBackup",
-                                                              &request.base, result);
-}
-
-/* What was signed yesterday has yesterday's end. */
-static Novakms__V1__ShowBackupResponse *show(struct restoring *r, struct novakms_result **result) {
-    Novakms__V1__ShowBackupResponse *answer = ask_show(r, result);
-    if (answer == NULL && (*result)->code == NOVAKMS_PERMISSION_DENIED && r->o->signature != NULL) {
-        struct novakms_result *other = NULL;
-        r->pass.message.until -= DAY_S;
-        answer = ask_show(r, &other);
-        novakms_free(answer == NULL ? &other : result);
-        *result = answer == NULL ? *result : other;
-    }
-    return answer;
-}
-
-static bool confirm(const struct restoring *r) {
-    char line[8] = "";
-    if (r->o->yes) {
-        return true;
-    }
-    if (isatty(STDIN_FILENO) == 0) {
-        ctl_complain("nothing was restored: say --yes where nobody can be asked.");
+    request.salvage = r->o->salvage;
+    novakms_free(result);
+    Novakms__V1__ShowBackupResponse *answer = (Novakms__V1__ShowBackupResponse *)ctl_backup_call(
+        r->client, "ShowBackup", &request.base, result);
+    if (answer == NULL) {
         return false;
     }
-    (void)fprintf(stderr, "Restore it? Type yes: ");
-    bool is_yes = fgets(line, sizeof(line), stdin) != NULL && strcmp(line, "yes\n") == 0;
-    if (!is_yes) {
-        ctl_complain("nothing was restored.");
+    r->is_shown = answer->summary != NULL;
+    if (r->is_shown) {
+        r->summary = *answer->summary; /* Only its numbers are used. */
     }
-    return is_yes;
+    r->is_truncated = answer->is_truncated != 0;
+    *is_held = answer->is_data_held != 0;
+    if (answer->hold_id.len == sizeof(terms->hold)) {
+        memcpy(terms->hold, answer->hold_id.data, sizeof(terms->hold));
+    }
+    protobuf_c_message_free_unpacked(&answer->base, NULL);
+    return true;
 }
 
-/* Somebody may have offered an old one. */
-static enum ctl_exit show_and_ask(struct restoring *r) {
-    struct novakms_result *result = NULL;
-    char text[CTL_SUMMARY_BYTES];
-    Novakms__V1__ShowBackupResponse *answer = show(r, &result);
-    enum ctl_exit code = CTL_DONE;
-    if (answer == NULL) {
-        code = ctl_report(result);
-    } else if (answer->summary == NULL) {
-        protobuf_c_message_free_unpacked(&answer->base, NULL);
-        ctl_complain("the node does not say what the backup holds: nothing was restored.");
-        code = CTL_OTHER;
-    } else {
-        (void)fprintf(stderr, "%s\n", ctl_summary_text(answer->summary, text));
-        protobuf_c_message_free_unpacked(&answer->base, NULL);
-        code = confirm(r) ? CTL_DONE : CTL_OTHER;
+static enum ctl_exit report(const struct restoring *r, const struct novakms_result *result) {
+    enum ctl_exit code = ctl_report(result);
+    if (strstr(result->text, "the backup is damaged") != NULL && !r->o->salvage &&
+        !r->is_old_node) {
+        ctl_warn("nothing was restored. Use another backup, or --salvage to restore the intact "
+                 "chunks of this one.");
     }
+    return code;
+}
+
+static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
+    char text[CTL_SUMMARY_BYTES];
+    if (!r->is_shown) {
+        ctl_complain("the node does not say what the backup holds: nothing was restored.");
+        return CTL_OTHER;
+    }
+    (void)fprintf(stderr, "%s\n", ctl_summary_text(&r->summary, text));
+    if (r->header->is_unproven) {
+        ctl_warn("warning: this backup is unproven, and may lack acknowledged writes.");
+    }
+    if (is_held != r->wanted.is_all) {
+        ctl_complain(is_held ? "the cluster is awaiting a full restore: leave out --app-id."
+                             : "the cluster serves data: only a selective restore, with --app-id, "
+                               "is possible.");
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit fall_back(struct restoring *r) {
+    r->is_old_node = true;
+    r->claim.right = BACKUP_RESTORE_1;
+    if (r->o->salvage || (r->wanted.key_count > 0 && r->wanted.prefix.len > 0)) {
+        ctl_complain("this node is of an older release, which has neither --salvage nor keys "
+                     "together with --prefix.");
+        return CTL_OTHER;
+    }
+    ctl_warn("warning: this node is of an older release. It shows the backup's date only after "
+             "signing, writes before it has verified the file, and may replace wallets.");
+    return CTL_DONE;
+}
+
+/* Asks without a signature. Only a node of an older release refuses that. */
+static enum ctl_exit show(struct restoring *r) {
+    struct novakms_result *result = NULL;
+    struct status why;
+    bool is_held = false;
+    bool is_answered = ask_summary(r, &result, &is_held);
+    for (size_t i = 2; r->o->salvage && i <= r->part_count && i <= HEAD_COUNT_MAX; i++) {
+        if (is_answered || strstr(result->text, "the backup is damaged") == NULL ||
+            read_end(r, r->part_count - i, &why).err != E_OK) {
+            break;
+        }
+        pause_ms(RETRY_MS / 4); /* Nodes limit the calls of unauthenticated clients. */
+        is_answered = ask_summary(r, &result, &is_held);
+    }
+    enum ctl_exit code = is_answered                                 ? print_summary(r, is_held)
+                         : result->code == NOVAKMS_PERMISSION_DENIED ? fall_back(r)
+                                                                     : report(r, result);
+    novakms_free(&result);
+    struct backup_terms *terms = &r->claim.terms;
+    terms->taken_unix_s = r->summary.unix_ms / 1000;
+    terms->app_count = r->summary.apps;
+    terms->record_count = r->summary.records;
+    struct rc rc = backup_terms_set_file(terms, r->header, (struct span){ r->end, sizeof(r->end) });
+    return rc.err == E_OK ? code : CTL_OTHER;
+}
+
+/* A signature that was made yesterday has yesterday's expiry. */
+static enum ctl_exit show_on_old_node(struct restoring *r) {
+    struct novakms_result *result = NULL;
+    bool is_held = false;
+    bool is_answered = ask_summary(r, &result, &is_held);
+    if (!is_answered && result->code == NOVAKMS_PERMISSION_DENIED && r->o->signature != NULL) {
+        r->pass.message.until -= DAY_S;
+        is_answered = ask_summary(r, &result, &is_held);
+    }
+    enum ctl_exit code = is_answered ? print_summary(r, is_held) : report(r, result);
     novakms_free(&result);
     return code;
 }
 
-/* ---- Part by part ---- */
+/* ---- The owner's decision ---- */
 
-static Novakms__V1__RestoreBackupResponse *
-give_part(struct restoring *r, const struct backup_chunk *part, struct novakms_result **result) {
-    Novakms__V1__RestoreBackupRequest request = NOVAKMS__V1__RESTORE_BACKUP_REQUEST__INIT;
-    request.pass = &r->pass.message;
-    request.header = (ProtobufCBinaryData){ backup_header_len(&r->file.header), r->header };
-    request.end = lend(r->end.head);
-    request.restore_id = (ProtobufCBinaryData){ sizeof(r->id), r->id };
-    request.head = lend(part->head);
-    request.body = lend(part->body);
-    request.app_id = r->o->app_id;
-    request.n_keys = r->key_count;
-    request.keys = r->keys;
-    request.prefix = lend((struct span){ r->prefix.ptr, r->prefix.len });
-    return (Novakms__V1__RestoreBackupResponse *)ctl_backup_call(r->client, "RestoreBackup",
-                                                                 &request.base, result);
+static enum ctl_exit show_text(const struct restoring *r) {
+    char text[BACKUP_CLAIM_BYTES];
+    (void)backup_claim_text(&r->claim, text);
+    if (r->o->json && !r->is_shown) {
+        return ctl_json_print(json_pack("{s:s}", "text", text));
+    }
+    if (r->o->json) {
+        return ctl_json_print(json_pack("{s:s,s:{s:o,s:o,s:o}}", "text", text, "backup", "unix_ms",
+                                        ctl_json_u64(r->summary.unix_ms), "apps",
+                                        ctl_json_u64(r->summary.apps), "records",
+                                        ctl_json_u64(r->summary.records)));
+    }
+    ctl_claim_show(&r->claim);
+    printf("Nothing is restored yet. Repeat this command with --signature 0x... to restore the "
+           "backup.\n");
+    return CTL_DONE;
 }
 
-static void wait_a_little(void) {
-    const struct timespec span = { .tv_nsec = WAIT_MS * 1000000L };
-    (void)nanosleep(&span, NULL);
+static enum ctl_exit sign(struct restoring *r) {
+    uint64_t *nonce = &r->claim.terms.nonce;
+    if (r->o->signature != NULL) {
+        return ctl_signed_read(r->o, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
+    }
+    if (*nonce == 0 && random_bytes((uint8_t *)nonce, sizeof(*nonce)).err != E_OK) {
+        return CTL_OTHER;
+    }
+    return ctl_claim_sign(r->o, &r->claim, &r->pass);
 }
+
+static enum ctl_exit confirm(const struct restoring *r) {
+    char line[8] = "";
+    if (r->o->yes) {
+        return CTL_DONE;
+    }
+    if (isatty(STDIN_FILENO) == 0) {
+        ctl_complain("nothing was restored: say --yes where nobody can be asked.");
+        return CTL_OTHER;
+    }
+    (void)fprintf(stderr, "Restore it? Type yes: ");
+    if (fgets(line, sizeof(line), stdin) == NULL || strcmp(line, "yes\n") != 0) {
+        ctl_complain("nothing was restored.");
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
+/* --signature does not say which text it signs. Moves on to the next candidate: yesterday's text, then the
+ * same two of version 1. Returns false after the last. */
+static bool try_another_text(struct restoring *r) {
+    if (r->o->signature == NULL || r->is_old_node) {
+        return false;
+    }
+    if (r->pass.message.until == r->claim.until_unix_s) {
+        r->pass.message.until -= DAY_S;
+        return true;
+    }
+    bool has_another = r->claim.right == BACKUP_RESTORE && !r->o->salvage;
+    r->pass.message.until = r->claim.until_unix_s;
+    r->claim.right = BACKUP_RESTORE_1;
+    return has_another;
+}
+
+/* ---- The result ---- */
+
+static json_t *renamed_json(const struct ctl_options *o, const restore_response *done) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < done->n_renamed_records; i++) {
+        const Novakms__V1__RenamedRecord *record = done->renamed_records[i];
+        const struct novakms_span key = { record->key.data, record->key.len };
+        if (json_array_append_new(list,
+                                  json_pack("{s:o,s:o}", "app_id", ctl_json_u64(record->app_id),
+                                            "key", ctl_json_bytes(key, o->key_format))) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static void print_renamed(const restore_response *done) {
+    printf("%" PRIu64 " kept under another name, because another wallet is live:\n", done->renamed);
+    for (size_t i = 0; i < done->n_renamed_records; i++) {
+        const Novakms__V1__RenamedRecord *record = done->renamed_records[i];
+        char key[STORE_KEY_BYTES_MAX + 1] = "";
+        if (record->key.len > 0 && record->key.len < sizeof(key)) {
+            memcpy(key, record->key.data, record->key.len);
+        }
+        printf("  app %" PRIu64 ": ", record->app_id);
+        ctl_print_text(stdout, key);
+        printf("\n");
+    }
+    if (done->renamed > done->n_renamed_records) {
+        printf("  and others under wallet/eth/conflict/\n");
+    }
+}
+
+static enum ctl_exit print_result(const struct restoring *r, const restore_response *done) {
+    if (r->o->json) {
+        return ctl_json_print(json_pack(
+            "{s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o}", "records", ctl_json_u64(done->records), "expired",
+            ctl_json_u64(done->expired), "newer", ctl_json_u64(done->newer), "renamed",
+            ctl_json_u64(done->renamed), "missing", ctl_json_u64(done->missing), "missing_chunks",
+            ctl_json_u64(done->missing_chunks), "truncated", r->is_truncated ? 1 : 0,
+            "renamed_records", renamed_json(r->o, done)));
+    }
+    printf("%" PRIu64 " record%s restored\n", done->records, plural(done->records));
+    if (done->expired > 0) {
+        printf("%" PRIu64 " expired\n", done->expired);
+    }
+    if (done->newer > 0) {
+        printf("%" PRIu64 " skipped, because the cluster has a later write or delete\n",
+               done->newer);
+    }
+    if (done->renamed > 0) {
+        print_renamed(done);
+    }
+    if (done->missing > 0) {
+        printf("%" PRIu64 " missing\n", done->missing);
+    }
+    if (done->missing_chunks > 0 || r->is_truncated) {
+        printf("%" PRIu64 " chunk%s damaged or missing%s; restored values may be outdated\n",
+               done->missing_chunks, plural(done->missing_chunks),
+               r->is_truncated ? ", and the end of the file is lost" : "");
+    }
+    return CTL_DONE;
+}
+
+/* ---- Sending the parts ---- */
 
 struct progress {
-    uint64_t left; /* Parts. */
-    bool is_known; /* The node has said so. */
-    uint64_t records;
+    uint64_t left;    /* Parts. */
+    bool is_known;    /* The latest response has said so. */
+    bool is_greeted;  /* The latest call succeeded, so its connection takes large messages. */
+    bool is_accepted; /* A node has accepted the signature. */
     bool is_done;
-    uint64_t failed_ms;    /* Since when the node does not answer; 0: it does. */
+    uint64_t failed_ms;    /* Since when the node is unavailable; 0: it responds. */
     uint64_t refused_left; /* The part that was refused last. */
-    unsigned wait_count;
+    uint64_t sent_ms;      /* When the last part was staged. */
+    bool has_told;
+    unsigned setback_count;
 };
 
-/* Whether to ask again. A node that was restarted, or another one in its place, begins from the end; and on a
- * new connection large parts are refused, until a small call has shown who we are. So the next call has no
- * part, and a part is given twice at most. */
-static bool may_go_on(struct progress *p, const struct novakms_result *result) {
+/* Without a part, only shows the signature, in a call that is small whatever is selected. */
+static restore_response *send_part(struct restoring *r, const struct backup_chunk *part,
+                                   uint64_t idx, struct novakms_result **result) {
+    Novakms__V1__RestoreBackupRequest request = NOVAKMS__V1__RESTORE_BACKUP_REQUEST__INIT;
+    Novakms__V1__RestoreTerms terms = NOVAKMS__V1__RESTORE_TERMS__INIT;
+    Novakms__V1__SelectionDigest selection = NOVAKMS__V1__SELECTION_DIGEST__INIT;
+    ProtobufCBinaryData keys[CTL_OPERAND_COUNT_MAX];
+    for (size_t i = 0; i < r->wanted.key_count; i++) {
+        keys[i] = lend(r->keys[i]);
+    }
+    terms.nonce = r->claim.terms.nonce;
+    terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
+    terms.salvage_parts = r->o->salvage ? r->part_count : 0;
+    request.terms = r->claim.right == BACKUP_RESTORE ? &terms : NULL;
+    request.pass = &r->pass.message;
+    request.header = lend(r->encoded_header);
+    request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
+    request.restore_id = (ProtobufCBinaryData){ sizeof(r->id), r->id };
+    request.app_id = r->o->app_id;
+    if (part == NULL) {
+        selection.keys = (uint32_t)r->wanted.key_count;
+        selection.has_prefix = r->claim.terms.has_prefix;
+        selection.hash = (ProtobufCBinaryData){ BACKUP_HASH_BYTES, r->claim.terms.selection };
+        terms.selection = &selection;
+    } else {
+        request.head = lend(part->head);
+        request.body = lend(part->body);
+        request.part = idx;
+        request.n_keys = r->wanted.key_count;
+        request.keys = keys;
+        request.prefix = lend(r->wanted.prefix);
+    }
+    return (restore_response *)ctl_backup_call(r->client, "RestoreBackup", &request.base, result);
+}
+
+/* After a failure the next call has no part: another node starts from the end, and a new connection may send
+ * large messages only after a small one has shown the signature. Such a refusal is retried once per part. */
+static bool may_retry(struct restoring *r, struct progress *p,
+                      const struct novakms_result *result) {
     uint64_t now_ms = clock_mono_ms();
     p->failed_ms = p->failed_ms == 0 ? now_ms : p->failed_ms;
     if (result->code == NOVAKMS_UNAVAILABLE || result->code == NOVAKMS_DEADLINE_EXCEEDED) {
+        pause_ms(RETRY_MS);
         return now_ms - p->failed_ms < TRIES_MS;
     }
-    bool is_first = p->is_known && p->left > 0 && p->left != p->refused_left;
+    if (result->code == NOVAKMS_PERMISSION_DENIED) {
+        return !p->is_accepted && try_another_text(r);
+    }
+    bool is_first = strstr(result->text, "allowed on this connection") != NULL && p->is_known &&
+                    p->left > 0 && p->left != p->refused_left;
     p->refused_left = p->left;
     return is_first;
 }
 
-static enum ctl_exit take_failure(struct progress *p, const struct novakms_result *result) {
-    if (!may_go_on(p, result)) {
-        return ctl_report(result);
+static void await_node(struct progress *p, const restore_response *answer) {
+    uint64_t now_ms = clock_mono_ms();
+    p->sent_ms = p->sent_ms == 0 ? now_ms : p->sent_ms;
+    if (!p->has_told && now_ms - p->sent_ms > TELL_MS) {
+        p->has_told = true;
+        ctl_warn("waiting: %s.", answer->waits_for);
     }
-    p->is_known = false;
-    wait_a_little();
-    return CTL_DONE;
+    pause_ms(POLL_MS);
 }
 
-static void take_answer(struct restoring *r, struct progress *p,
-                        const Novakms__V1__RestoreBackupResponse *answer) {
-    bool waits = p->is_known && answer->left == 0 && !answer->is_done;
-    p->left = answer->left < r->file.count ? answer->left : r->file.count - 1;
+static enum ctl_exit take_response(struct restoring *r, struct progress *p,
+                                   const restore_response *answer) {
+    if (!p->is_accepted && r->claim.right == BACKUP_RESTORE_1 && !r->is_old_node) {
+        ctl_warn("warning: this signature is of the deprecated version 1, which names "
+                 "neither the backup's date nor the keys.");
+    }
+    bool has_sent = p->is_known && p->left > 0;
+    bool is_setback = p->is_accepted && answer->left + (has_sent ? 1 : 0) > p->left;
+    if (answer->left > r->part_count - (r->o->salvage ? 0 : 1)) {
+        ctl_complain("the backup is damaged: a chunk is missing. Nothing was restored. Use another "
+                     "backup, or --salvage to restore the intact chunks of this one.");
+        return CTL_OTHER;
+    }
+    if (is_setback && ++p->setback_count > SETBACK_COUNT_MAX) {
+        ctl_complain("the restore makes no progress: is another one running on this node?");
+        return CTL_OTHER;
+    }
+    p->left = answer->left;
     p->is_known = true;
-    p->records = answer->records;
-    p->is_done = answer->is_done;
+    p->is_accepted = true;
+    p->is_done = answer->is_done != 0;
     p->failed_ms = 0;
-    ctl_progress("restore", r->file.count - p->left - (p->is_done ? 0 : 1), r->file.count);
-    if (waits) {
-        if (++p->wait_count == TELL_COUNT) {
-            ctl_complain("waits: %s.", answer->waits_for);
-        }
-        wait_a_little();
+    ctl_progress("restore", r->part_count + (p->is_done ? 1 : 0) - p->left, r->part_count + 1);
+    if (p->left == 0 && !p->is_done) {
+        await_node(p, answer);
     }
+    return p->is_done ? print_result(r, answer) : CTL_DONE;
 }
 
-static enum ctl_exit restore_part(struct restoring *r, struct progress *p) {
+static enum ctl_exit send_next(struct restoring *r, struct progress *p) {
     struct backup_chunk part = { 0 };
     struct novakms_result *result = NULL;
     struct status why = { 0 };
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, 2 * BACKUP_BODY_BYTES_MAX);
-    if (p->is_known && p->left > 0 &&
-        backup_file_read(&r->file, (size_t)p->left - 1, &arena, &part, &why).err != E_OK) {
+    uint64_t idx = p->left > 0 ? p->left - 1 : 0;
+    if (p->is_known && p->left > 0 && read_part(r, (size_t)idx, &arena, &part, &why).err != E_OK) {
         ctl_complain("%s.", why.text);
         return CTL_OTHER;
     }
-    Novakms__V1__RestoreBackupResponse *answer = give_part(r, &part, &result);
+    bool is_greeting = !p->is_greeted && r->claim.right == BACKUP_RESTORE;
+    restore_response *answer = send_part(r, is_greeting ? NULL : &part, idx, &result);
+    p->is_greeted = answer != NULL;
     enum ctl_exit code = CTL_DONE;
     if (answer == NULL) {
-        code = take_failure(p, result);
+        code = may_retry(r, p, result) ? CTL_DONE : report(r, result);
+        p->is_known = false;
     } else {
-        take_answer(r, p, answer);
+        code = is_greeting ? CTL_DONE : take_response(r, p, answer);
         protobuf_c_message_free_unpacked(&answer->base, NULL);
     }
     novakms_free(&result);
@@ -285,31 +545,24 @@ static enum ctl_exit restore_part(struct restoring *r, struct progress *p) {
 
 static enum ctl_exit restore(struct restoring *r) {
     struct progress p = { 0 };
-    enum ctl_exit code = CTL_DONE;
-    if (random_bytes(r->id, sizeof(r->id)).err != E_OK) {
-        return CTL_OTHER;
-    }
+    enum ctl_exit code = random_bytes(r->id, sizeof(r->id)).err == E_OK ? CTL_DONE : CTL_OTHER;
     while (code == CTL_DONE && !p.is_done) {
-        code = restore_part(r, &p);
+        code = send_next(r, &p);
     }
-    if (code != CTL_DONE) {
-        return code;
-    }
-    if (r->o->json) {
-        return ctl_json_print(json_pack("{s:o}", "records", ctl_json_u64(p.records)));
-    }
-    printf("%" PRIu64 " record%s restored\n", p.records, p.records == 1 ? "" : "s");
-    return CTL_DONE;
+    return code;
 }
 
 enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
     __attribute__((cleanup(restoring_close))) struct restoring r = { .o = o, .client = client };
-    enum ctl_exit code = open_file(&r);
-    code = code == CTL_DONE ? read_names(&r) : code;
-    code = code == CTL_DONE ? sign(&r) : code;
-    if (code != CTL_DONE || r.pass.message.signature.len == 0) {
-        return code;
+    enum ctl_exit code = read_selection(&r);
+    code = code == CTL_DONE ? open_file(&r) : code;
+    code = code == CTL_DONE ? begin_claim(&r) : code;
+    code = code == CTL_DONE ? show(&r) : code;
+    if (code == CTL_DONE && o->signature == NULL && !ctl_can_sign(o)) {
+        return show_text(&r);
     }
-    code = show_and_ask(&r);
+    code = code == CTL_DONE ? sign(&r) : code;
+    code = code == CTL_DONE && r.is_old_node ? show_on_old_node(&r) : code;
+    code = code == CTL_DONE ? confirm(&r) : code;
     return code == CTL_DONE ? restore(&r) : code;
 }

@@ -457,6 +457,96 @@ void   novakms__v1__show_backup_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__show_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__restore_terms__init
+                     (Novakms__V1__RestoreTerms         *message)
+{
+  static const Novakms__V1__RestoreTerms init_value = NOVAKMS__V1__RESTORE_TERMS__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__restore_terms__get_packed_size
+                     (const Novakms__V1__RestoreTerms *message)
+{
+  assert(message->base.descriptor == &novakms__v1__restore_terms__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__restore_terms__pack
+                     (const Novakms__V1__RestoreTerms *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__restore_terms__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__restore_terms__pack_to_buffer
+                     (const Novakms__V1__RestoreTerms *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__restore_terms__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__RestoreTerms *
+       novakms__v1__restore_terms__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__RestoreTerms *)
+     protobuf_c_message_unpack (&novakms__v1__restore_terms__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__restore_terms__free_unpacked
+                     (Novakms__V1__RestoreTerms *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__restore_terms__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__selection_digest__init
+                     (Novakms__V1__SelectionDigest         *message)
+{
+  static const Novakms__V1__SelectionDigest init_value = NOVAKMS__V1__SELECTION_DIGEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__selection_digest__get_packed_size
+                     (const Novakms__V1__SelectionDigest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__selection_digest__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__selection_digest__pack
+                     (const Novakms__V1__SelectionDigest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__selection_digest__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__selection_digest__pack_to_buffer
+                     (const Novakms__V1__SelectionDigest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__selection_digest__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__SelectionDigest *
+       novakms__v1__selection_digest__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__SelectionDigest *)
+     protobuf_c_message_unpack (&novakms__v1__selection_digest__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__selection_digest__free_unpacked
+                     (Novakms__V1__SelectionDigest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__selection_digest__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__restore_backup_request__init
                      (Novakms__V1__RestoreBackupRequest         *message)
 {
@@ -545,6 +635,51 @@ void   novakms__v1__restore_backup_response__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &novakms__v1__restore_backup_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__renamed_record__init
+                     (Novakms__V1__RenamedRecord         *message)
+{
+  static const Novakms__V1__RenamedRecord init_value = NOVAKMS__V1__RENAMED_RECORD__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__renamed_record__get_packed_size
+                     (const Novakms__V1__RenamedRecord *message)
+{
+  assert(message->base.descriptor == &novakms__v1__renamed_record__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__renamed_record__pack
+                     (const Novakms__V1__RenamedRecord *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__renamed_record__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__renamed_record__pack_to_buffer
+                     (const Novakms__V1__RenamedRecord *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__renamed_record__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__RenamedRecord *
+       novakms__v1__renamed_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__RenamedRecord *)
+     protobuf_c_message_unpack (&novakms__v1__renamed_record__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__renamed_record__free_unpacked
+                     (Novakms__V1__RenamedRecord *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__renamed_record__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor novakms__v1__signed_until__field_descriptors[2] =
@@ -1104,7 +1239,7 @@ const ProtobufCMessageDescriptor novakms__v1__backup_summary__descriptor =
   (ProtobufCMessageInit) novakms__v1__backup_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__show_backup_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__show_backup_request__field_descriptors[5] =
 {
   {
     "pass",
@@ -1154,17 +1289,30 @@ static const ProtobufCFieldDescriptor novakms__v1__show_backup_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "salvage",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ShowBackupRequest, salvage),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__show_backup_request__field_indices_by_name[] = {
   3,   /* field[3] = app_id */
   2,   /* field[2] = end */
   1,   /* field[1] = header */
   0,   /* field[0] = pass */
+  4,   /* field[4] = salvage */
 };
 static const ProtobufCIntRange novakms__v1__show_backup_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__show_backup_request__descriptor =
 {
@@ -1174,14 +1322,14 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_request__descriptor =
   "Novakms__V1__ShowBackupRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ShowBackupRequest),
-  4,
+  5,
   novakms__v1__show_backup_request__field_descriptors,
   novakms__v1__show_backup_request__field_indices_by_name,
   1,  novakms__v1__show_backup_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__show_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_descriptors[4] =
 {
   {
     "summary",
@@ -1207,15 +1355,41 @@ static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "hold_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ShowBackupResponse, hold_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_truncated",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ShowBackupResponse, is_truncated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__show_backup_response__field_indices_by_name[] = {
+  2,   /* field[2] = hold_id */
   1,   /* field[1] = is_data_held */
+  3,   /* field[3] = is_truncated */
   0,   /* field[0] = summary */
 };
 static const ProtobufCIntRange novakms__v1__show_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
 {
@@ -1225,14 +1399,155 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
   "Novakms__V1__ShowBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__ShowBackupResponse),
-  2,
+  4,
   novakms__v1__show_backup_response__field_descriptors,
   novakms__v1__show_backup_response__field_indices_by_name,
   1,  novakms__v1__show_backup_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__show_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__restore_backup_request__field_descriptors[9] =
+static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descriptors[4] =
+{
+  {
+    "nonce",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreTerms, nonce),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "hold_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreTerms, hold_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "salvage_parts",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreTerms, salvage_parts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "selection",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreTerms, selection),
+    &novakms__v1__selection_digest__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__restore_terms__field_indices_by_name[] = {
+  1,   /* field[1] = hold_id */
+  0,   /* field[0] = nonce */
+  2,   /* field[2] = salvage_parts */
+  3,   /* field[3] = selection */
+};
+static const ProtobufCIntRange novakms__v1__restore_terms__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__restore_terms__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.RestoreTerms",
+  "RestoreTerms",
+  "Novakms__V1__RestoreTerms",
+  "novakms.v1",
+  sizeof(Novakms__V1__RestoreTerms),
+  4,
+  novakms__v1__restore_terms__field_descriptors,
+  novakms__v1__restore_terms__field_indices_by_name,
+  1,  novakms__v1__restore_terms__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__restore_terms__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__selection_digest__field_descriptors[3] =
+{
+  {
+    "keys",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SelectionDigest, keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_prefix",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SelectionDigest, has_prefix),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "hash",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__SelectionDigest, hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__selection_digest__field_indices_by_name[] = {
+  1,   /* field[1] = has_prefix */
+  2,   /* field[2] = hash */
+  0,   /* field[0] = keys */
+};
+static const ProtobufCIntRange novakms__v1__selection_digest__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor novakms__v1__selection_digest__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.SelectionDigest",
+  "SelectionDigest",
+  "Novakms__V1__SelectionDigest",
+  "novakms.v1",
+  sizeof(Novakms__V1__SelectionDigest),
+  3,
+  novakms__v1__selection_digest__field_descriptors,
+  novakms__v1__selection_digest__field_indices_by_name,
+  1,  novakms__v1__selection_digest__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__selection_digest__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__restore_backup_request__field_descriptors[11] =
 {
   {
     "pass",
@@ -1342,6 +1657,30 @@ static const ProtobufCFieldDescriptor novakms__v1__restore_backup_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "terms",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupRequest, terms),
+    &novakms__v1__restore_terms__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "part",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupRequest, part),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__restore_backup_request__field_indices_by_name[] = {
   6,   /* field[6] = app_id */
@@ -1350,14 +1689,16 @@ static const unsigned novakms__v1__restore_backup_request__field_indices_by_name
   4,   /* field[4] = head */
   1,   /* field[1] = header */
   7,   /* field[7] = keys */
+  10,   /* field[10] = part */
   0,   /* field[0] = pass */
   8,   /* field[8] = prefix */
   3,   /* field[3] = restore_id */
+  9,   /* field[9] = terms */
 };
 static const ProtobufCIntRange novakms__v1__restore_backup_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor novakms__v1__restore_backup_request__descriptor =
 {
@@ -1367,14 +1708,14 @@ const ProtobufCMessageDescriptor novakms__v1__restore_backup_request__descriptor
   "Novakms__V1__RestoreBackupRequest",
   "novakms.v1",
   sizeof(Novakms__V1__RestoreBackupRequest),
-  9,
+  11,
   novakms__v1__restore_backup_request__field_descriptors,
   novakms__v1__restore_backup_request__field_indices_by_name,
   1,  novakms__v1__restore_backup_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__restore_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__restore_backup_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__restore_backup_response__field_descriptors[10] =
 {
   {
     "left",
@@ -1424,17 +1765,95 @@ static const ProtobufCFieldDescriptor novakms__v1__restore_backup_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "expired",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupResponse, expired),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "newer",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupResponse, newer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "renamed",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupResponse, renamed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "missing",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupResponse, missing),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "missing_chunks",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreBackupResponse, missing_chunks),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "renamed_records",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__RestoreBackupResponse, n_renamed_records),
+    offsetof(Novakms__V1__RestoreBackupResponse, renamed_records),
+    &novakms__v1__renamed_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__restore_backup_response__field_indices_by_name[] = {
+  4,   /* field[4] = expired */
   2,   /* field[2] = is_done */
   0,   /* field[0] = left */
+  7,   /* field[7] = missing */
+  8,   /* field[8] = missing_chunks */
+  5,   /* field[5] = newer */
   1,   /* field[1] = records */
+  6,   /* field[6] = renamed */
+  9,   /* field[9] = renamed_records */
   3,   /* field[3] = waits_for */
 };
 static const ProtobufCIntRange novakms__v1__restore_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor novakms__v1__restore_backup_response__descriptor =
 {
@@ -1444,11 +1863,62 @@ const ProtobufCMessageDescriptor novakms__v1__restore_backup_response__descripto
   "Novakms__V1__RestoreBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__RestoreBackupResponse),
-  4,
+  10,
   novakms__v1__restore_backup_response__field_descriptors,
   novakms__v1__restore_backup_response__field_indices_by_name,
   1,  novakms__v1__restore_backup_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__restore_backup_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__renamed_record__field_descriptors[2] =
+{
+  {
+    "app_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RenamedRecord, app_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RenamedRecord, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__renamed_record__field_indices_by_name[] = {
+  0,   /* field[0] = app_id */
+  1,   /* field[1] = key */
+};
+static const ProtobufCIntRange novakms__v1__renamed_record__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__renamed_record__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.RenamedRecord",
+  "RenamedRecord",
+  "Novakms__V1__RenamedRecord",
+  "novakms.v1",
+  sizeof(Novakms__V1__RenamedRecord),
+  2,
+  novakms__v1__renamed_record__field_descriptors,
+  novakms__v1__renamed_record__field_indices_by_name,
+  1,  novakms__v1__renamed_record__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__renamed_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCMethodDescriptor novakms__v1__backup_service__method_descriptors[5] =

@@ -25,8 +25,11 @@ typedef struct Novakms__V1__ConfirmBackupResponse Novakms__V1__ConfirmBackupResp
 typedef struct Novakms__V1__BackupSummary Novakms__V1__BackupSummary;
 typedef struct Novakms__V1__ShowBackupRequest Novakms__V1__ShowBackupRequest;
 typedef struct Novakms__V1__ShowBackupResponse Novakms__V1__ShowBackupResponse;
+typedef struct Novakms__V1__RestoreTerms Novakms__V1__RestoreTerms;
+typedef struct Novakms__V1__SelectionDigest Novakms__V1__SelectionDigest;
 typedef struct Novakms__V1__RestoreBackupRequest Novakms__V1__RestoreBackupRequest;
 typedef struct Novakms__V1__RestoreBackupResponse Novakms__V1__RestoreBackupResponse;
+typedef struct Novakms__V1__RenamedRecord Novakms__V1__RenamedRecord;
 
 
 /* --- enums --- */
@@ -45,7 +48,7 @@ struct  Novakms__V1__SignedUntil
    */
   uint64_t until;
   /*
-   * 65 bytes: personal_sign.
+   * 65 bytes: personal_sign. If the owner is a contract: 1 to 4096 bytes that it accepts (EIP-1271).
    */
   ProtobufCBinaryData signature;
 };
@@ -200,7 +203,7 @@ struct  Novakms__V1__ShowBackupRequest
 {
   ProtobufCMessage base;
   /*
-   * By KMSRegistry's owner, for this file.
+   * Optional. A restore signature of version 1, which is then checked.
    */
   Novakms__V1__SignedUntil *pass;
   ProtobufCBinaryData header;
@@ -212,10 +215,14 @@ struct  Novakms__V1__ShowBackupRequest
    * As in RestoreBackup.
    */
   uint64_t app_id;
+  /*
+   * `end` may be any head of the file.
+   */
+  protobuf_c_boolean salvage;
 };
 #define NOVAKMS__V1__SHOW_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__show_backup_request__descriptor) \
-    , NULL, {0,NULL}, {0,NULL}, 0 }
+    , NULL, {0,NULL}, {0,NULL}, 0, 0 }
 
 
 struct  Novakms__V1__ShowBackupResponse
@@ -223,13 +230,65 @@ struct  Novakms__V1__ShowBackupResponse
   ProtobufCMessage base;
   Novakms__V1__BackupSummary *summary;
   /*
-   * Data is held back after a recovery: then all of it is brought back, otherwise only named keys.
+   * The cluster is awaiting a restore: it needs a full one, and refuses a selective one.
    */
   protobuf_c_boolean is_data_held;
+  /*
+   * Then: the 16 bytes that identify this loss of data.
+   */
+  ProtobufCBinaryData hold_id;
+  /*
+   * The head is not the file's end, so the backup had more than the summary says.
+   */
+  protobuf_c_boolean is_truncated;
 };
 #define NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__show_backup_response__descriptor) \
-    , NULL, 0 }
+    , NULL, 0, {0,NULL}, 0 }
+
+
+/*
+ * The parts of a restore text of version 2 (docs/backup.md) that the rest of the request does not have.
+ */
+struct  Novakms__V1__RestoreTerms
+{
+  ProtobufCMessage base;
+  /*
+   * Distinguishes signatures for the same restore.
+   */
+  uint64_t nonce;
+  /*
+   * Of a full restore: from ShowBackup.
+   */
+  ProtobufCBinaryData hold_id;
+  /*
+   * Not 0: skip damaged and missing chunks. The number of parts that the client has found in the file.
+   */
+  uint64_t salvage_parts;
+  /*
+   * For keys that exceed the message limit of a new connection. A call with this field, and without keys,
+   * only checks the signature and raises the limit. Its response is empty.
+   */
+  Novakms__V1__SelectionDigest *selection;
+};
+#define NOVAKMS__V1__RESTORE_TERMS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__restore_terms__descriptor) \
+    , 0, {0,NULL}, 0, NULL }
+
+
+/*
+ * As in the signed text.
+ */
+struct  Novakms__V1__SelectionDigest
+{
+  ProtobufCMessage base;
+  uint32_t keys;
+  protobuf_c_boolean has_prefix;
+  ProtobufCBinaryData hash;
+};
+#define NOVAKMS__V1__SELECTION_DIGEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__selection_digest__descriptor) \
+    , 0, 0, {0,NULL} }
 
 
 struct  Novakms__V1__RestoreBackupRequest
@@ -243,46 +302,91 @@ struct  Novakms__V1__RestoreBackupRequest
    */
   ProtobufCBinaryData restore_id;
   /*
-   * The part whose turn it is; neither: none was asked for yet, or all are there.
+   * The part with index `left` - 1. Leave both empty to ask for the state, or when no part is left.
    */
   ProtobufCBinaryData head;
   ProtobufCBinaryData body;
   /*
-   * Of this app, which pass names, while data is served: these keys, or those that start with prefix.
+   * Not 0: a selective restore of this app. It restores `keys` and the keys that start with `prefix`, or
+   * all keys if both are empty.
    */
   uint64_t app_id;
   size_t n_keys;
   ProtobufCBinaryData *keys;
   ProtobufCBinaryData prefix;
+  /*
+   * Absent: `pass` signs a text of version 1.
+   */
+  Novakms__V1__RestoreTerms *terms;
+  /*
+   * When salvaging: the index of the part in head and body.
+   */
+  uint64_t part;
 };
 #define NOVAKMS__V1__RESTORE_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__restore_backup_request__descriptor) \
-    , NULL, {0,NULL}, {0,NULL}, {0,NULL}, {0,NULL}, {0,NULL}, 0, 0,NULL, {0,NULL} }
+    , NULL, {0,NULL}, {0,NULL}, {0,NULL}, {0,NULL}, {0,NULL}, 0, 0,NULL, {0,NULL}, NULL, 0 }
 
 
 struct  Novakms__V1__RestoreBackupResponse
 {
   ProtobufCMessage base;
   /*
-   * How many parts are left. The next is the last of them.
+   * How many parts are left. The next is the last of them. Nothing is written before this is 0.
    */
   uint64_t left;
   /*
-   * Records that were written.
+   * Records that were restored.
    */
   uint64_t records;
   /*
-   * Everything is back, and the members that answer have it. Otherwise, with none left, ask again soon.
+   * The restore is complete and replicated. Otherwise, with no part left, call again soon.
    */
   protobuf_c_boolean is_done;
   /*
-   * What it waits for then, one sentence.
+   * What the restore is waiting for then.
    */
   char *waits_for;
+  /*
+   * With is_done, every selected record is in `records` or in one of these:
+   */
+  uint64_t expired;
+  /*
+   * The cluster has a later write or delete.
+   */
+  uint64_t newer;
+  /*
+   * Halves of wallets that were stored under wallet/eth/conflict/, because another wallet is live.
+   */
+  uint64_t renamed;
+  /*
+   * Of a full salvage: records that no intact chunk has.
+   */
+  uint64_t missing;
+  uint64_t missing_chunks;
+  /*
+   * The first 32 of `renamed`.
+   */
+  size_t n_renamed_records;
+  Novakms__V1__RenamedRecord **renamed_records;
 };
 #define NOVAKMS__V1__RESTORE_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__restore_backup_response__descriptor) \
-    , 0, 0, 0, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0,NULL }
+
+
+struct  Novakms__V1__RenamedRecord
+{
+  ProtobufCMessage base;
+  uint64_t app_id;
+  /*
+   * The new key.
+   */
+  ProtobufCBinaryData key;
+};
+#define NOVAKMS__V1__RENAMED_RECORD__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__renamed_record__descriptor) \
+    , 0, {0,NULL} }
 
 
 /* Novakms__V1__SignedUntil methods */
@@ -475,6 +579,44 @@ Novakms__V1__ShowBackupResponse *
 void   novakms__v1__show_backup_response__free_unpacked
                      (Novakms__V1__ShowBackupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__RestoreTerms methods */
+void   novakms__v1__restore_terms__init
+                     (Novakms__V1__RestoreTerms         *message);
+size_t novakms__v1__restore_terms__get_packed_size
+                     (const Novakms__V1__RestoreTerms   *message);
+size_t novakms__v1__restore_terms__pack
+                     (const Novakms__V1__RestoreTerms   *message,
+                      uint8_t             *out);
+size_t novakms__v1__restore_terms__pack_to_buffer
+                     (const Novakms__V1__RestoreTerms   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__RestoreTerms *
+       novakms__v1__restore_terms__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__restore_terms__free_unpacked
+                     (Novakms__V1__RestoreTerms *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__SelectionDigest methods */
+void   novakms__v1__selection_digest__init
+                     (Novakms__V1__SelectionDigest         *message);
+size_t novakms__v1__selection_digest__get_packed_size
+                     (const Novakms__V1__SelectionDigest   *message);
+size_t novakms__v1__selection_digest__pack
+                     (const Novakms__V1__SelectionDigest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__selection_digest__pack_to_buffer
+                     (const Novakms__V1__SelectionDigest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__SelectionDigest *
+       novakms__v1__selection_digest__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__selection_digest__free_unpacked
+                     (Novakms__V1__SelectionDigest *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__RestoreBackupRequest methods */
 void   novakms__v1__restore_backup_request__init
                      (Novakms__V1__RestoreBackupRequest         *message);
@@ -513,6 +655,25 @@ Novakms__V1__RestoreBackupResponse *
 void   novakms__v1__restore_backup_response__free_unpacked
                      (Novakms__V1__RestoreBackupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__RenamedRecord methods */
+void   novakms__v1__renamed_record__init
+                     (Novakms__V1__RenamedRecord         *message);
+size_t novakms__v1__renamed_record__get_packed_size
+                     (const Novakms__V1__RenamedRecord   *message);
+size_t novakms__v1__renamed_record__pack
+                     (const Novakms__V1__RenamedRecord   *message,
+                      uint8_t             *out);
+size_t novakms__v1__renamed_record__pack_to_buffer
+                     (const Novakms__V1__RenamedRecord   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__RenamedRecord *
+       novakms__v1__renamed_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__renamed_record__free_unpacked
+                     (Novakms__V1__RenamedRecord *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Novakms__V1__SignedUntil_Closure)
@@ -545,11 +706,20 @@ typedef void (*Novakms__V1__ShowBackupRequest_Closure)
 typedef void (*Novakms__V1__ShowBackupResponse_Closure)
                  (const Novakms__V1__ShowBackupResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__RestoreTerms_Closure)
+                 (const Novakms__V1__RestoreTerms *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__SelectionDigest_Closure)
+                 (const Novakms__V1__SelectionDigest *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__RestoreBackupRequest_Closure)
                  (const Novakms__V1__RestoreBackupRequest *message,
                   void *closure_data);
 typedef void (*Novakms__V1__RestoreBackupResponse_Closure)
                  (const Novakms__V1__RestoreBackupResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__RenamedRecord_Closure)
+                 (const Novakms__V1__RenamedRecord *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -624,8 +794,11 @@ extern const ProtobufCMessageDescriptor novakms__v1__confirm_backup_response__de
 extern const ProtobufCMessageDescriptor novakms__v1__backup_summary__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__show_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__restore_terms__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__selection_digest__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__restore_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__restore_backup_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__renamed_record__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__backup_service__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -502,6 +502,51 @@ void   novakms__v1__give_share_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__give_share_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__held_data__init
+                     (Novakms__V1__HeldData         *message)
+{
+  static const Novakms__V1__HeldData init_value = NOVAKMS__V1__HELD_DATA__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__held_data__get_packed_size
+                     (const Novakms__V1__HeldData *message)
+{
+  assert(message->base.descriptor == &novakms__v1__held_data__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__held_data__pack
+                     (const Novakms__V1__HeldData *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__held_data__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__held_data__pack_to_buffer
+                     (const Novakms__V1__HeldData *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__held_data__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__HeldData *
+       novakms__v1__held_data__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__HeldData *)
+     protobuf_c_message_unpack (&novakms__v1__held_data__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__held_data__free_unpacked
+                     (Novakms__V1__HeldData *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__held_data__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__resume_request__init
                      (Novakms__V1__ResumeRequest         *message)
 {
@@ -713,7 +758,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_recovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[9] =
+static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[10] =
 {
   {
     "needed",
@@ -823,10 +868,23 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "held_data",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, held_data),
+    &novakms__v1__held_data__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[] = {
   4,   /* field[4] = collector */
   1,   /* field[1] = custodians */
+  9,   /* field[9] = held_data */
   6,   /* field[6] = hold_id */
   5,   /* field[5] = is_data_held */
   3,   /* field[3] = is_waiting */
@@ -839,7 +897,7 @@ static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges
 {
   { 1, 0 },
   { 20, 8 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor =
 {
@@ -849,7 +907,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   "Novakms__V1__GetRecoveryResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRecoveryResponse),
-  9,
+  10,
   novakms__v1__get_recovery_response__field_descriptors,
   novakms__v1__get_recovery_response__field_indices_by_name,
   2,  novakms__v1__get_recovery_response__number_ranges,
@@ -1268,6 +1326,57 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_response__descriptor =
   novakms__v1__give_share_response__field_indices_by_name,
   1,  novakms__v1__give_share_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__give_share_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__held_data__field_descriptors[2] =
+{
+  {
+    "apps",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__HeldData, apps),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "records",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__HeldData, records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__held_data__field_indices_by_name[] = {
+  0,   /* field[0] = apps */
+  1,   /* field[1] = records */
+};
+static const ProtobufCIntRange novakms__v1__held_data__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__held_data__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.HeldData",
+  "HeldData",
+  "Novakms__V1__HeldData",
+  "novakms.v1",
+  sizeof(Novakms__V1__HeldData),
+  2,
+  novakms__v1__held_data__field_descriptors,
+  novakms__v1__held_data__field_indices_by_name,
+  1,  novakms__v1__held_data__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__held_data__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__resume_request__field_descriptors[2] =

@@ -26,6 +26,7 @@ typedef struct Novakms__V1__ConfirmShareRequest Novakms__V1__ConfirmShareRequest
 typedef struct Novakms__V1__ConfirmShareResponse Novakms__V1__ConfirmShareResponse;
 typedef struct Novakms__V1__GiveShareRequest Novakms__V1__GiveShareRequest;
 typedef struct Novakms__V1__GiveShareResponse Novakms__V1__GiveShareResponse;
+typedef struct Novakms__V1__HeldData Novakms__V1__HeldData;
 typedef struct Novakms__V1__ResumeRequest Novakms__V1__ResumeRequest;
 typedef struct Novakms__V1__ResumeResponse Novakms__V1__ResumeResponse;
 
@@ -112,10 +113,14 @@ struct  Novakms__V1__GetRecoveryResponse
    * then identifies that loss, although is_data_held is false.
    */
   char *takeover_loss;
+  /*
+   * While data is held: what this node has of it, and would serve after Resume. Absent in older releases.
+   */
+  Novakms__V1__HeldData *held_data;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Novakms__V1__GetChallengeRequest
@@ -249,12 +254,24 @@ struct  Novakms__V1__GiveShareResponse
     , 0, 0, 0 }
 
 
+struct  Novakms__V1__HeldData
+{
+  ProtobufCMessage base;
+  uint64_t apps;
+  uint64_t records;
+};
+#define NOVAKMS__V1__HELD_DATA__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__held_data__descriptor) \
+    , 0, 0 }
+
+
 struct  Novakms__V1__ResumeRequest
 {
   ProtobufCMessage base;
   ProtobufCBinaryData hold_id;
   /*
-   * 65 bytes: personal_sign by KMSRegistry's owner over the text in docs/recovery.md.
+   * By KMSRegistry's owner over the text in docs/backup.md: 65 bytes of personal_sign, or up to 4096 bytes
+   * that a contract accepts (EIP-1271).
    */
   ProtobufCBinaryData signature;
 };
@@ -481,6 +498,25 @@ Novakms__V1__GiveShareResponse *
 void   novakms__v1__give_share_response__free_unpacked
                      (Novakms__V1__GiveShareResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__HeldData methods */
+void   novakms__v1__held_data__init
+                     (Novakms__V1__HeldData         *message);
+size_t novakms__v1__held_data__get_packed_size
+                     (const Novakms__V1__HeldData   *message);
+size_t novakms__v1__held_data__pack
+                     (const Novakms__V1__HeldData   *message,
+                      uint8_t             *out);
+size_t novakms__v1__held_data__pack_to_buffer
+                     (const Novakms__V1__HeldData   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__HeldData *
+       novakms__v1__held_data__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__held_data__free_unpacked
+                     (Novakms__V1__HeldData *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__ResumeRequest methods */
 void   novakms__v1__resume_request__init
                      (Novakms__V1__ResumeRequest         *message);
@@ -553,6 +589,9 @@ typedef void (*Novakms__V1__GiveShareRequest_Closure)
                   void *closure_data);
 typedef void (*Novakms__V1__GiveShareResponse_Closure)
                  (const Novakms__V1__GiveShareResponse *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__HeldData_Closure)
+                 (const Novakms__V1__HeldData *message,
                   void *closure_data);
 typedef void (*Novakms__V1__ResumeRequest_Closure)
                  (const Novakms__V1__ResumeRequest *message,
@@ -643,6 +682,7 @@ extern const ProtobufCMessageDescriptor novakms__v1__confirm_share_request__desc
 extern const ProtobufCMessageDescriptor novakms__v1__confirm_share_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__give_share_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__held_data__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__resume_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__resume_response__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__recovery_service__descriptor;

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Signatures by contracts (EIP-1271): the checks that wait for the chain, and their recent results. Any
+ * unauthenticated client can ask for a check, so new checks have a budget. Pure. The registry service's lock
+ * guards it. */
+#pragma once
+
+#include "auth/bucket.h"
+#include "registry/registry.h"
+
+#define REGISTRY_CHECK_COUNT 32
+#define REGISTRY_CHECK_BURST_COUNT 32u
+#define REGISTRY_CHECKS_PER_MINUTE 120u
+/* An accepted signature is checked again when it is used after the first time, and is not trusted after the
+ * second: a multisig can change its signers. */
+#define REGISTRY_CHECK_REFRESH_MS 60000u
+#define REGISTRY_CHECK_ACCEPTED_MS 300000u
+#define REGISTRY_CHECK_DENIED_MS 15000u
+#define REGISTRY_CHECK_FAILED_MS 2000u
+
+struct registry_check {
+    struct registry_signed what;
+    bool is_pending;   /* It waits for the chain; `what` does not change meanwhile. */
+    enum err result;   /* E_OK, E_DENIED or E_UNAVAILABLE; valid before until_ms. */
+    uint64_t until_ms; /* Monotonic, like the next. */
+    uint64_t refresh_at_ms;
+    struct status why; /* Of E_UNAVAILABLE. */
+};
+
+/* Embedded. */
+struct registry_checks {
+    struct auth_bucket budget;
+    struct registry_check at[REGISTRY_CHECK_COUNT];
+    size_t turn;
+};
+
+void registry_checks_init(struct registry_checks *checks, uint64_t now_ms);
+/* Returns a recent result: OK or DENIED. Otherwise it queues a check if the budget allows, and returns
+ * UNAVAILABLE with *why. Copies *what. */
+RC registry_checks_ask(struct registry_checks *checks, const struct registry_signed *what,
+                       uint64_t now_ms, struct status *why);
+/* Returns a pending check, or NULL. Its `what` may be read without the lock until registry_check_finish. */
+struct registry_check *registry_checks_next(struct registry_checks *checks);
+/* Stores the result of registry_ops.check_signature. */
+void registry_check_finish(struct registry_check *check, struct rc rc, const struct status *why,
+                           uint64_t now_ms);

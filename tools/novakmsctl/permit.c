@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* permit, and the file that it writes: the expiry in Unix seconds, a blank, and the signature in hex. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "backup_call.h"
+#include "base/clock.h"
+#include "base/hex.h"
+#include "base/text.h"
+#include "output.h"
+
+#define LINE_BYTES (20 + 3 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
+/* Leaves room for wrapped lines. */
+#define FILE_BYTES_MAX (LINE_BYTES + 2048)
+
+/* ---- Reading ---- */
+
+/* People type this file after signing elsewhere, so it may have quotes around the whole or either part. */
+static RC parse_permission(uint8_t *bytes, size_t len, struct ctl_signed *out, const char **why) {
+    struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
+    struct span text = SPAN_EMPTY;
+    struct span number = SPAN_EMPTY;
+    uint64_t until_unix_s = 0;
+    ENSURE(len <= FILE_BYTES_MAX, TOO_BIG);
+    for (size_t i = 0; i < len; i++) {
+        bytes[i] = bytes[i] == '"' || bytes[i] == '\'' ? ' ' : bytes[i];
+    }
+    TRY(text_read_document((struct span){ bytes, len }, &text, why));
+    ENSURE(text_next(&text, &number), MALFORMED);
+    TRY(bytes_parse_decimal(number, UINT64_MAX, &until_unix_s));
+    const char *hex_why = NULL;
+    TRY(text_read_hex(text_trim(text), &signature, &hex_why));
+    ENSURE(signature.len > 0, MALFORMED);
+    ctl_signed_set(out, signature.len, until_unix_s);
+    return OK;
+}
+
+bool ctl_read_permission(const char *path, struct ctl_signed *out) {
+    uint8_t bytes[FILE_BYTES_MAX + 1];
+    const char *why = NULL;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        ctl_complain("%s could not be opened: %s.", path, strerror(errno));
+        return false;
+    }
+    size_t len = fread(bytes, 1, sizeof(bytes), file);
+    (void)fclose(file);
+    if (parse_permission(bytes, len, out, &why).err != E_OK) {
+        ctl_complain("%s %s.", path,
+                     why != NULL ? why
+                                 : "is not what `novakmsctl permit` writes: an expiry in Unix "
+                                   "seconds, and a signature in hex");
+        return false;
+    }
+    return true;
+}
+
+/* ---- Writing ---- */
+
+static enum ctl_exit print_permission(const struct ctl_options *o, const struct ctl_signed *given) {
+    char text[LINE_BYTES];
+    const struct span signature = { given->bytes, given->message.signature.len };
+    char *hex = text + snprintf(text, sizeof(text), "%" PRIu64 " 0x", given->message.until);
+    hex_encode(signature, hex);
+    hex[2 * signature.len] = '\n';
+    const struct novakms_span line = { text, (size_t)(hex - text) + 2 * signature.len + 1 };
+    enum ctl_exit code = CTL_DONE;
+    if (o->out != NULL) {
+        code = ctl_write_file(o->out, line, CTL_FORMAT_RAW);
+    } else if (!o->json) {
+        code = ctl_write_bytes(STDOUT_FILENO, line, CTL_FORMAT_RAW);
+    }
+    if (code != CTL_DONE || !o->json) {
+        return code;
+    }
+    return ctl_json_print(json_pack("{s:s#,s:o}", "permission", text, (int)line.len - 1, "until",
+                                    ctl_json_u64(given->message.until)));
+}
+
+static enum ctl_exit show_text(const struct ctl_options *o, const struct backup_claim *claim) {
+    char text[BACKUP_CLAIM_BYTES];
+    if (o->json) {
+        return ctl_json_print(json_pack("{s:s,s:o}", "text", backup_claim_text(claim, text),
+                                        "until", ctl_json_u64(claim->until_unix_s)));
+    }
+    ctl_claim_show(claim);
+    printf("Nothing is written yet. Repeat this command with --until %" PRIu64
+           " --signature 0x... to write\nthe file for --permission. It holds the line \"%" PRIu64
+           " 0x...\".\n",
+           claim->until_unix_s, claim->until_unix_s);
+    return CTL_DONE;
+}
+
+static bool read_claim(const struct ctl_options *o, struct backup_claim *claim) {
+    uint64_t now_unix_s = clock_unix_ms() / 1000;
+    uint64_t span_s = o->ttl_ms == 0 ? BACKUP_PERMISSION_S_MAX : o->ttl_ms / 1000;
+    claim->right = BACKUP_PERMIT;
+    claim->until_unix_s = o->until_unix_s != 0 ? o->until_unix_s : now_unix_s + span_s;
+    if (text_read_wallet(text_setting(o->operands[0]), &claim->wallet).err != E_OK ||
+        span_s > BACKUP_PERMISSION_S_MAX) {
+        ctl_complain("permit needs a wallet, 0x and 40 hex digits, and a --ttl of at most 90d.");
+    } else if (o->signature != NULL && o->until_unix_s == 0) {
+        ctl_complain("--signature needs --until, the number at the end of the signed text.");
+    } else if (claim->until_unix_s < now_unix_s ||
+               claim->until_unix_s - now_unix_s > BACKUP_PERMISSION_S_MAX) {
+        ctl_complain("--until must be a time in Unix seconds within the next 90 days.");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
+    struct backup_claim claim;
+    struct ctl_signed given;
+    enum ctl_exit code = ctl_claim_begin(client, &claim);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    if (!read_claim(o, &claim)) {
+        return CTL_USAGE;
+    }
+    if (o->signature != NULL) {
+        code = ctl_signed_read(o, claim.until_unix_s, &given) ? CTL_DONE : CTL_USAGE;
+    } else if (ctl_can_sign(o)) {
+        code = ctl_claim_sign(o, &claim, &given);
+    } else {
+        return show_text(o, &claim);
+    }
+    return code == CTL_DONE ? print_permission(o, &given) : code;
+}
