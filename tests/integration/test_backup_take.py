@@ -27,11 +27,12 @@ Done = subprocess.CompletedProcess[str]
 
 def dev(node: Node, *words: object, **options: Any) -> Done:
     """Latin-1 carries a backup through standard input and output unchanged."""
-    options.setdefault("input", b"")
+    options = {"input": b"", "stdout": subprocess.PIPE, **options}
     done = subprocess.run([program("novakmsctl"), "--dev-dir", node.dir, *map(str, words)],
-                          capture_output=True, timeout=harness.DEADLINE_S, check=False,
+                          stderr=subprocess.PIPE, timeout=harness.DEADLINE_S, check=False,
                           env=harness.plain_environment(), **options)
-    return Done(done.args, done.returncode, done.stdout.decode("latin-1"), done.stderr.decode())
+    return Done(done.args, done.returncode, (done.stdout or b"").decode("latin-1"),
+                done.stderr.decode())
 
 
 def take(node: Node, *words: object) -> dict[str, Any]:
@@ -161,9 +162,10 @@ def test_links_are_followed(source: Node, tmp_path: pathlib.Path) -> None:
 
 
 def test_standard_output_and_pipes(source: Node, tmp_path: pathlib.Path) -> None:
-    for name in ("-", "/dev/stdout"):
+    (tmp_path / "stdout").symlink_to("/proc/self/fd/1")
+    for name in ("-", "stdout"):
         done = dev(source, "backup", name, cwd=tmp_path)
-        assert (done.returncode, done.stderr, names(tmp_path)) == (DONE, "", [])
+        assert (done.returncode, done.stderr, names(tmp_path)) == (DONE, "", ["stdout"])
         assert "600 records" in check(source, done.stdout.encode("latin-1")).stdout
     assert dev(source, "backup", "-", "--json").returncode == USAGE
     pipe = tmp_path / "pipe"
@@ -172,7 +174,7 @@ def test_standard_output_and_pipes(source: Node, tmp_path: pathlib.Path) -> None
         reader = pool.submit(dev, source, "backup", "--check", pipe)
         take(source, pipe)
         assert reader.result().stdout.endswith(": intact\n"), reader.result().stderr
-    assert pipe.is_fifo() and names(tmp_path) == ["pipe"]
+    assert pipe.is_fifo() and names(tmp_path) == ["pipe", "stdout"]
 
 
 def test_check_finds_all_damage(source: Node, tmp_path: pathlib.Path) -> None:
@@ -246,8 +248,11 @@ def test_only_a_published_backup_counts(fresh: Node, tmp_path: pathlib.Path) -> 
     key.touch(0o600)
     key.write_text(wallet.key.hex())
     assert dev(fresh, "permit", wallet.text, "--ttl", "30d", "--out", permission).returncode == DONE
-    assert dev(fresh, "backup", "/dev/full").returncode == OTHER
-    assert dev(fresh, "backup", "/dev/null").returncode == DONE
+    reader, writer = os.pipe()
+    os.close(reader)
+    assert dev(fresh, "backup", "-", stdout=writer, cwd=tmp_path).returncode == OTHER
+    os.close(writer)
+    assert dev(fresh, "backup", "-", stdout=subprocess.DEVNULL, cwd=tmp_path).returncode == DONE
     assert metric(fresh, "backup_timestamp_seconds") == 0
     assert metric(fresh, "backup_age_seconds") > 10 ** 9
     page = {"Accept": "text/html"}
