@@ -95,7 +95,7 @@ static bool is_replaced(const struct settling *s, const struct takeover_versions
 
 static RC settle_ordinary(const struct settling *s, const struct takeover_versions *versions) {
     const struct takeover_record *best = NULL;
-    struct value value;
+    struct value value = { 0 };
     for (size_t i = 0; i < versions->count; i++) {
         const struct takeover_record *record = &versions->at[i];
         if (!is_replaced(s, versions, record, false) &&
@@ -138,7 +138,7 @@ static RC read_values(const struct settling *s, const struct takeover_versions *
                                              (versions->count + 1) * sizeof(*out->at)) };
     ENSURE(out->at != NULL, NOMEM);
     for (size_t i = 0; i < versions->count; i++) {
-        struct value value;
+        struct value value = { 0 };
         struct rc rc = is_replaced(s, versions, &versions->at[i], true)
                            ? ERR(NOT_FOUND)
                            : open_value(s, &versions->at[i], &value);
