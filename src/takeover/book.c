@@ -106,9 +106,10 @@ static RC add_loss(const struct takeover_member *member, const struct takeover_f
     }
     out->record_count += record_count;
     out->node_count += is_lost ? 1 : 0;
-    const struct wallet wallet = member == NULL ? (struct wallet){ 0 } : member->instance.wallet;
+    static const struct wallet none;
+    const struct wallet *wallet = member == NULL ? &none : &member->instance.wallet;
     TRY(write_span(&w, (struct span){ digest, SHA256_BYTES }));
-    TRY(write_span(&w, wallet_span(&wallet)));
+    TRY(write_span(&w, wallet_span(wallet)));
     TRY(write_u8(&w, is_lost ? 1 : 0));
     TRY(takeover_findings_write(&lost, &w));
     return sha256(writer_span(&w), digest);
