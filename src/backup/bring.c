@@ -5,15 +5,14 @@
 #include <stdlib.h>
 
 #include "auth/rules.h"
+#include "backup/horizon.h"
 #include "backup/take.h"
 #include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "keys/wallets.h"
 
-/* Tombstones in the cluster's namespace. The first is written before and after a full restore. The second
- * has the greatest restored timestamp, and is collected once the version vectors cover that time. */
+/* A tombstone in the cluster's namespace, written before and after a full restore. */
 #define PROGRESS_KEY "restore/progress"
-#define HORIZON_KEY "restore/horizon"
 
 #define ADDRESS_SUFFIX "/address"
 #define PRIVATE_KEY_SUFFIX "/private_key"
@@ -124,10 +123,6 @@ static struct store_record find(const struct store *s, uint64_t app_id, struct s
     struct rc rc = store_get(s, app_id, key, 0, &found);
     ASSERT(rc.err == E_OK || rc.err == E_NOT_FOUND);
     return found;
-}
-
-bool backup_bring_covers(const struct store *s, const struct store_stamp *stamp) {
-    return stamp->hlc <= find(s, AUTH_APP_ID_CLUSTER, SPAN_LIT(HORIZON_KEY)).stamp.hlc;
 }
 
 static bool is_live(const struct store_record *record, uint64_t now_unix_ms) {
@@ -576,14 +571,11 @@ static RC mark_progress(struct backup_bring *bring, struct store *s, uint64_t no
     return OK;
 }
 
-static RC mark_horizon(struct backup_bring *bring, struct store *s, uint64_t now_unix_ms,
+static RC mark_horizon(const struct backup_bring *bring, struct store *s, uint64_t now_unix_ms,
                        struct status *why) {
-    struct store_record mark = { .app_id = AUTH_APP_ID_CLUSTER,
-                                 .key = SPAN_LIT(HORIZON_KEY),
-                                 .stamp.hlc = bring->staged_hlc,
-                                 .state = STORE_TOMBSTONE };
-    memcpy(mark.stamp.writer, bring->writer, sizeof(mark.stamp.writer));
-    return bring->staged_hlc == 0 ? OK : merge(bring, s, &mark, now_unix_ms, why);
+    struct store_merged merged;
+    struct rc rc = backup_horizon_raise(s, bring->staged_hlc, now_unix_ms, &merged);
+    return explain(rc, AUTH_APP_ID_CLUSTER, merged.refusal, why);
 }
 
 /* The end of the file counts values that had expired when the backup was taken; the chunks may omit them. */

@@ -122,7 +122,3 @@ const struct backup_tally *backup_bring_tally(const struct backup_bring *bring);
 const struct store_stamp *backup_bring_written(const struct backup_bring *bring);
 /* Returns false if the store was reset after the first write. The restore must then start again. */
 bool backup_bring_is_kept(const struct backup_bring *bring, const struct store *s);
-
-/* Returns true if the stamp is not later than the records of a full restore that this store has received.
- * No version vector covers those records, so a client that has read one would otherwise wait in vain. */
-bool backup_bring_covers(const struct store *s, const struct store_stamp *stamp);

@@ -7,6 +7,7 @@
 
 #include <utlist.h>
 
+#include "backup/horizon.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
@@ -137,6 +138,9 @@ static void begin_again(struct cluster *c, const struct wallet *wallet, const ch
     make_writer(writer);
     struct store *store = service_lock_now(shared, &now);
     const struct store_kept kept = replica_begin_again(shared->replica, store, writer, &now);
+    struct store_merged merged;
+    struct rc rc = backup_horizon_raise(store, kept.last_hlc, now.unix_ms, &merged);
+    (void)rc; /* Without the mark, a client that has read a kept record waits, and gets may_miss. */
     service_kv_unlock(shared->kv, true);
     LOG(WARN, "replication.reset", "peer=%s reason=\"%s\" kept_records=%" PRIu64,
         wallet_format(wallet, text), why, kept.count);

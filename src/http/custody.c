@@ -192,10 +192,12 @@ void http_write_recovery_notice(const struct http_front *front, const char *coll
     const struct recovery_view *view = front->recovery;
     bool is_on_chain = !wallet_is_zero(&front->cfg->kms_registry);
     if (view->custodians->count == 0 && is_on_chain) {
-        PRINT("<div class=\"card note notice warn\"><p><b>This build has no custodians.</b> If all "
-              "nodes stop, the cluster cannot be recovered: every key is lost, and backups are "
-              "useless. List custodians in <code>src/keys/custodians.txt</code> and upgrade the "
-              "nodes (docs/deployment.md).</p></div>\n");
+        PRINT("<div class=\"card note notice warn\"><p><b>This cluster cannot be recovered.</b> "
+              "Its build "
+              "names no custodians. If all nodes stop, every key is lost, and no backup can be "
+              "restored. "
+              "List custodians in <code>src/keys/custodians.txt</code> and upgrade the nodes "
+              "(docs/deployment.md).</p></div>\n");
     }
     if (view->is_waiting) {
         write_waiting(front, collector_url, arena, out);

@@ -29,6 +29,8 @@ struct state {
 };
 
 #define JUST_NOW_MS 2000
+/* A member that has responded within this time is running, even if pulls from it fail. */
+#define RESPONDING_MS 15000
 #define DASH "<span class=\"soft\">\xe2\x80\x93</span>"
 
 #define PRINT(page, ...) http_text_printf((page)->out, __VA_ARGS__)
@@ -57,12 +59,12 @@ static bool is_reachable(const struct http_front *front, const struct http_membe
             return true;
         }
     }
-    return member->view.reachable || member->view.is_starting;
+    return member->view.reachable;
 }
 
 static struct state state_of_self(const struct http_front *front) {
     if (front->recovery->is_waiting) {
-        return (struct state){ "warn", "waiting for the secret" };
+        return (struct state){ "warn", "waiting for shares" };
     }
     if (!front->now->serving) {
         return (struct state){ "bad", "not in service" };
@@ -74,15 +76,16 @@ static struct state state_of_self(const struct http_front *front) {
 static struct state state_of(const struct http_front *front, const struct http_member *member) {
     const struct replica_view *view = &member->view;
     if (front->recovery->is_waiting) {
-        return is_reachable(front, member) ? (struct state){ "warn", "waiting for the secret" }
+        return is_reachable(front, member) ? (struct state){ "warn", "waiting for shares" }
                                            : (struct state){ "bad", "not reachable" };
     }
     if (!view->reachable) {
         if (view->heard_ms == 0 && !is_replicating(front)) {
             return (struct state){ "", "not checked yet" };
         }
-        return view->is_starting ? (struct state){ "warn", "starting" }
-                                 : (struct state){ "bad", "not reachable" };
+        bool is_heard = view->heard_ms != 0 && view->heard_ms + RESPONDING_MS > front->now_ms;
+        return is_heard ? (struct state){ "warn", "responds, not replicating" }
+                        : (struct state){ "bad", "not reachable" };
     }
     if (view->has_alarm) {
         return (struct state){ "bad", "its data differs" };
@@ -306,11 +309,8 @@ static void write_node(struct page *page) {
         write_about(page, "TLS identity until", html_date(page->arena, now->tls_not_after_unix_s));
     }
     write_about(page, "Recovery", http_recovery_line(front->recovery, page->arena));
-    /* The record of the last backup is part of the data. */
-    bool is_unknown = front->last_backup.unix_ms == 0 && (!now->serving || lacks_data(front));
     write_about(page, "Last backup",
-                is_unknown ? "Unknown until this node has the data"
-                           : http_backup_line(&front->last_backup, now->unix_ms, page->arena));
+                http_backup_line(&front->last_backup, now->unix_ms, page->arena));
     if (front->cfg->chain_id != 0) {
         (void)snprintf(line, sizeof(line), "App %" PRIu64 " on chain %" PRIu64,
                        front->cfg->kms_app_id, front->cfg->chain_id);

@@ -518,11 +518,10 @@ void replica_stats(const struct replica *r, struct replica_stats *out);
 /* One member, for /status. */
 struct replica_view {
     struct wallet wallet;
-    const char *url;  /* Lent until the members change. */
-    bool is_away;     /* It was silent for silent_keep_ms: as if the registry did not list it. */
-    bool reachable;   /* Its last pull, at most two intervals ago, ended well. */
-    bool in_service;  /* As it says. */
-    bool is_starting; /* It answered its last pull, but has no data to give yet. */
+    const char *url; /* Lent until the members change. */
+    bool is_away;    /* It was silent for silent_keep_ms: as if the registry did not list it. */
+    bool reachable;  /* Its last pull, at most two intervals ago, ended well. */
+    bool in_service; /* As it says. */
     uint64_t position;
     uint64_t lag_count; /* Log positions not pulled yet. */
     uint64_t lag_ms;    /* Since when there is a lag; 0 without one. */

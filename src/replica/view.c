@@ -28,7 +28,6 @@ bool replica_view(const struct replica *r, size_t idx, const struct replica_now 
                                   .is_away = m->is_away,
                                   .reachable = member_is_reachable(r, m, now->mono_ms),
                                   .in_service = m->said.in_service,
-                                  .is_starting = m->reach == REACH_STARTING,
                                   .position = m->cursor.since,
                                   .lag_count = m->cursor.last > m->cursor.since
                                                    ? m->cursor.last - m->cursor.since

@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "backup/bring.h"
+#include "backup/horizon.h"
 #include "base/secret.h"
 
 /* Up to this size the arena gives memory without a large allocation, so it is asked under the lock;
@@ -131,7 +131,7 @@ RC service_kv_delete(struct service_kv *kv, const struct store_write *w,
 bool service_shown_is_known(const struct service_shown *shown, const struct store *store) {
     /* A caller's own write is mostly the greatest stamp too: one look then. */
     if (!store_covers(store, &shown->seen)) {
-        return backup_bring_covers(store, &shown->seen) && store_covers(store, &shown->wrote);
+        return backup_horizon_covers(store, &shown->seen) && store_covers(store, &shown->wrote);
     }
     return store_stamp_is_none(&shown->wrote) ||
            store_stamp_compare(&shown->wrote, &shown->seen) == 0 ||

@@ -4,6 +4,7 @@ import contextlib
 import http.server
 import json
 import os
+import math
 import pathlib
 import random
 import re
@@ -95,14 +96,15 @@ def artifact(name):
 
 class Chain:
     """anvil with a block each second, both registries, the KMS app and a sample app, and Helios before
-    it, through which nodes see it."""
+    it, through which nodes see it. Its clock starts `behind_s` seconds in the past."""
 
-    def __init__(self):
+    def __init__(self, behind_s=0):
         check_built()
         self.dir = tempfile.TemporaryDirectory(prefix="nova-chain-")
         with open(self.dir.name + "/anvil.log", "wb") as log:
             self.process = subprocess.Popen(
-                [str(ANVIL), "--port", "0", "--chain-id", str(CHAIN_ID), "--block-time", "1"],
+                [str(ANVIL), "--port", "0", "--chain-id", str(CHAIN_ID), "--block-time", "1",
+                 *(["--timestamp", str(int(time.time()) - behind_s)] if behind_s else [])],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=plain_environment(),
                 start_new_session=True)  # npm's anvil is a script around the real one.
         self.url = "http://" + eventually("anvil listens", self._listens, every_s=0.1).group(1)
@@ -285,6 +287,7 @@ class Gate:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.url = "http://127.0.0.1:%d" % self.listener.getsockname()[1]
         self.is_shut = False
+        self.bytes_left = math.inf  # It shuts by itself when more than this has passed.
         self.swallowed = set()  # Connections that asked while it was shut.
         self.sockets = []
         threading.Thread(target=self._accept, daemon=True).start()
@@ -313,7 +316,8 @@ class Gate:
                 if not data:
                     sink.shutdown(socket.SHUT_WR)
                     return
-                if self.is_shut:
+                self.bytes_left -= len(data)
+                if self.is_shut or self.bytes_left < 0:
                     self.swallowed.add(source)
                 else:
                     sink.sendall(data)

@@ -147,8 +147,7 @@ def test_a_deprecated_version_does_not_collect(nodes: tuple[LiveNode, LiveNode])
     deprecated, current = nodes
     deprecated.await_reason("version is DEPRECATED")
     current.await_reason("waiting for 3 of 4 custodians")
-    current.eventually("it collects",
-                       lambda: "0x" + recovery_of(current).collector.hex() == current.odyn.wallet)
+    assert "0x" + recovery_of(current).collector.hex() == current.odyn.wallet
 
 
 def test_a_released_text_needs_options_that_fit_its_contract(chain: Chain, cluster: Cluster,
@@ -201,6 +200,6 @@ def test_a_new_instance_of_a_deprecated_version_gets_no_secret(nodes: tuple[Live
 def test_a_node_without_custodians_warns(cluster: Cluster, nodes: tuple[LiveNode, LiveNode]) -> None:
     node = start(cluster, (Odyn(), {}), None)
     node.await_log(r"WARNING.* recovery\.no_custodians (.*)")
-    assert "This build has no custodians." in status_page(node)
+    assert "This cluster cannot be recovered." in status_page(node)
     assert "\nnova_kms_recovery_custodians 0\n" in node.metrics()
     assert "no_custodians" not in nodes[1].output()

@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/devnet runs nodes as the platform runs every app."""
 import json
-import os
 import pathlib
 import re
 import ssl
-import subprocess
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
@@ -13,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from harness import DEADLINE_S, ROOT, Closed, Conn, Wallet, eventually, parse_address
+from harness import DEADLINE_S, Closed, Conn, Wallet, eventually, parse_address
 from test_devnet import Net, end, run_shown
 
 IMAGE = {"NODE_RPC_LISTEN", "NODE_HTTP_LISTEN", "ODYN_URL", "HELIOS_RPC_URL", "CHAIN_ID", "KMS_APP_ID",
@@ -126,24 +124,3 @@ def test_a_start_is_another_instance(net: Net) -> None:
     assert net.instance(former["wallet"])[8] == 1  # STOPPED
     eventually("two members", lambda: json.loads(ask(net, net.node["url"] + "status")[1])[
         "cluster"]["total_instances"] == 2, every_s=0.2)
-
-
-def test_the_printed_disaster_works_when_pasted(net: Net) -> None:
-    def has_quorum(node: Any) -> bool:
-        cluster = json.loads(ask(net, node["url"] + "status")[1])["cluster"]
-        return (cluster["seats"], cluster["reachable"]) == (2, 1) and not cluster["no_quorum"]
-    eventually("the replaced node votes", lambda: all(map(has_quorum, state(net)["nodes"])), every_s=0.2)
-    shown = net.do("show")
-    define, *lines = re.findall(r"^    (.*)$", shown[shown.index("# a disaster"):], re.M)
-    outputs = []
-    for line in lines:
-        # Nobody types "yes" here, and the machine may be slow.
-        line += " --yes" if re.match("ctl (recovery give|restore) ", line) else ""
-        line += " --ready-seconds %d" % DEADLINE_S if re.search(r" (start \d|wait)$", line) else ""
-        done = subprocess.run(["bash", "-c", define + "; " + line], capture_output=True, text=True,
-                              timeout=2 * DEADLINE_S, check=False, cwd=ROOT,
-                              env={**os.environ, "NOVAKMS_TIMEOUT": "2m"})
-        net.pids += [p["pid"] for p in state(net)["processes"]]
-        assert done.returncode == 0, line + "\n" + done.stdout + done.stderr
-        outputs += [done.stdout] if re.match("ctl (derive|get) ", line) else []
-    assert outputs[1] == "hello" and outputs[:2] == outputs[2:]

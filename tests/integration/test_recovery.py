@@ -294,7 +294,7 @@ def test_every_status_page_shows_the_recovery(lost: list[LiveNode], collector: L
     for node in lost:
         def shows_all(node: LiveNode = node) -> bool:
             page = status_page(node)
-            return (page.count(">waiting for the secret<") == 3 and page.count(">not reachable<") == 3
+            return (page.count(">waiting for shares<") == 3 and page.count(">not reachable<") == 3
                     and re.findall(r'(Custodian \d)</span><span class="state">submitted', page)
                     == ["Custodian 1", "Custodian 2"] and "novakmsctl recovery give" in page)
         node.eventually("the page shows who waits and who has submitted a share", shows_all)

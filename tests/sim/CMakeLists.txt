@@ -1,6 +1,6 @@
 # The simulator: the pure rooms of a whole cluster in one process.
 set(sources chain.c check.c client.c conditional.c disaster.c driver.c fault.c hostile.c linear.c net.c
-  node.c peer.c queue.c reading.c restore.c tally.c vote.c world.c)
+  node.c peer.c queue.c reading.c restore.c survivor.c tally.c vote.c world.c)
 
 # Two pieces of later rooms that nodes' decisions need; they are as pure.
 add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/service/clock.c

@@ -29,8 +29,7 @@ static unsigned long long time_of(const struct store_stamp *stamp) {
     return stamp->hlc == 0 ? 0 : store_stamp_unix_ms(stamp) - EPOCH_MS;
 }
 
-/* The stamp of what a store holds for a cell, dead or alive; none for nothing. */
-static struct store_stamp held_stamp(const struct machine *m, unsigned cell) {
+struct store_stamp check_held_stamp(const struct machine *m, unsigned cell) {
     char key[8];
     struct store_record r;
     cell_key(cell, key);
@@ -38,9 +37,8 @@ static struct store_stamp held_stamp(const struct machine *m, unsigned cell) {
     return rc.err == E_OK || rc.err == E_NOT_FOUND ? r.stamp : STORE_STAMP_NONE;
 }
 
-/* Whether the store has the write, what is greater, or had it until that was collected. */
-static bool has_or_had(const struct world *w, const struct machine *m, const struct write *write) {
-    struct store_stamp held = held_stamp(m, write->cell);
+bool check_has(const struct world *w, const struct machine *m, const struct write *write) {
+    struct store_stamp held = check_held_stamp(m, write->cell);
     return compare(&held, &write->stamp) >= 0 ||
            compare(&w->collected[m->secret][write->cell], &write->stamp) >= 0;
 }
@@ -51,7 +49,7 @@ static bool has_or_had(const struct world *w, const struct machine *m, const str
  * its data. Until then it may give it to others like it, and to a node that starts, which drops it, too,
  * before it serves. */
 static void check_forgotten(struct world *w, const struct machine *m, unsigned cell) {
-    struct store_stamp held = held_stamp(m, cell);
+    struct store_stamp held = check_held_stamp(m, cell);
     const struct store_stamp *collected = &w->collected[m->secret][cell];
     if (!store_stamp_is_none(&held) && compare(&held, collected) < 0 && w->durability_resets == 0 &&
         !m->is_left_behind) {
@@ -72,7 +70,7 @@ void check_held(struct world *w, struct machine *m, uint64_t app_id, struct span
         return;
     }
     unsigned cell = (unsigned)(app_id - 1) * KEY_COUNT + key.ptr[1] - '0';
-    struct store_stamp held = held_stamp(m, cell);
+    struct store_stamp held = check_held_stamp(m, cell);
     int order = compare(&held, &m->best[cell]);
     if (store_stamp_is_none(&held) || order == 0) {
         return;
@@ -139,7 +137,7 @@ static void check_covered(struct world *w, const struct machine *m, unsigned cel
 
 void check_collected(struct world *w, struct machine *m) {
     for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
-        struct store_stamp held = held_stamp(m, cell);
+        struct store_stamp held = check_held_stamp(m, cell);
         const struct store_stamp *best = &m->best[cell];
         if (!store_stamp_is_none(&held) || store_stamp_is_none(best)) {
             continue;
@@ -186,12 +184,12 @@ static void check_known(struct world *w, struct machine *m) {
     }
     for (size_t i = 0; i < w->write_count; i++) {
         const struct write *write = &w->writes[i];
-        struct store_stamp held = held_stamp(m, write->cell);
+        struct store_stamp held = check_held_stamp(m, write->cell);
         if (write->secret != m->secret || write->stamp.hlc <= known.rest_hlc ||
             !store_covers(m->store, &write->stamp) || compare(&held, &write->stamp) >= 0) {
             continue;
         }
-        if (!has_or_had(w, m, write)) {
+        if (!check_has(w, m, write)) {
             world_fail(w, "n%u: says that it knows write %zu of cell %u, and has not seen it",
                        m->idx, i, write->cell);
         }
@@ -396,7 +394,7 @@ void check_registry_changed(struct world *w) {
         for (size_t n = 0; n < w->machine_count && write->is_tracked && !write->is_agreed; n++) {
             struct machine *m = &w->machines[n];
             write->is_tracked = !m->is_up || !m->was_in_service || m->secret != write->secret ||
-                                has_or_had(w, m, write);
+                                check_has(w, m, write);
         }
     }
 }
@@ -411,7 +409,7 @@ void check_in_service(struct world *w, struct machine *m) {
     chain_read(&w->chain, w->chain.head, &state);
     for (size_t i = 0; i < w->write_count; i++) {
         struct write *write = &w->writes[i];
-        if (!write->is_tracked || write->secret != m->secret || has_or_had(w, m, write)) {
+        if (!write->is_tracked || write->secret != m->secret || check_has(w, m, write)) {
             continue;
         }
         if (write->acked_at_ms >= m->state_since_ms) {
@@ -426,7 +424,7 @@ void check_in_service(struct world *w, struct machine *m) {
 static bool is_anywhere(struct world *w, const struct write *write) {
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
-        if (m->is_up && m->is_serving && has_or_had(w, m, write)) {
+        if (m->is_up && m->is_serving && check_has(w, m, write)) {
             return true;
         }
     }
@@ -483,7 +481,7 @@ void check_released(struct world *w, const struct machine *m) {
     bool is_promised = d->has_restored && d->resets_before == w->durability_resets;
     for (unsigned cell = 0; cell < CELL_COUNT && is_promised; cell++) {
         const struct write *write = d->restored[cell];
-        if (write != NULL && m->secret == write->secret && !has_or_had(w, m, write)) {
+        if (write != NULL && m->secret == write->secret && !check_has(w, m, write)) {
             world_fail(w, "n%u serves data without write %zu, which the backup has brought back",
                        m->idx, (size_t)(write - w->writes));
         }
@@ -550,7 +548,7 @@ void check_absent(struct world *w, struct machine *m, unsigned cell, uint64_t as
         const struct write *write = &w->writes[i];
         bool is_promised = write->is_tracked && write->acked_at_ms < asked_at_ms;
         if (is_promised && write->cell == cell && write->secret == m->secret &&
-            !has_or_had(w, m, write) && !may_be_missing(w, write)) {
+            !check_has(w, m, write) && !may_be_missing(w, write)) {
             world_fail(w, "n%u says that cell %u holds nothing, and write %zu was on a quorum",
                        m->idx, cell, i);
         }
@@ -579,8 +577,8 @@ static bool is_same(struct world *w, struct machine *a, struct machine *b, char 
         }
     }
     for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
-        struct store_stamp x = held_stamp(a, cell);
-        struct store_stamp y = held_stamp(b, cell);
+        struct store_stamp x = check_held_stamp(a, cell);
+        struct store_stamp y = check_held_stamp(b, cell);
         int order = compare(&x, &y);
         const struct store_stamp *less = order < 0 ? &x : &y;
         const struct write *write = check_find_write(w, order < 0 ? &y : &x);
@@ -659,7 +657,7 @@ void check_show(struct world *w) {
         }
         TRACE(w, "n%u %s, and holds:", m->idx, m->is_serving ? "serves" : "does not serve");
         for (unsigned cell = 0; cell < CELL_COUNT; cell++) {
-            struct store_stamp held = held_stamp(m, cell);
+            struct store_stamp held = check_held_stamp(m, cell);
             const struct write *write = check_find_write(w, &held);
             if (write != NULL) {
                 TRACE(w, "    cell %u: write %d, %s", cell, (int)(write - w->writes),
@@ -681,6 +679,7 @@ void check_end(struct world *w) {
     const struct machine *serving = any_serving(w);
     ASSERT(serving != NULL);
     check_kept(w, serving->secret);
+    survivor_check(w, serving);
 }
 
 bool check_nothing_dead(struct world *w) {

@@ -31,6 +31,7 @@ void disaster_init(struct world *w) {
     d->is_drawn = true;
     d->stops_left = rng_once_in(&w->rng, 2) ? 2 : 1;
     d->stop_at_ms = w->now_ms + 10000 + rng_below(&w->rng, 6000);
+    survivor_init(w);
     w->fault_end_ms = d->stop_at_ms + 8000;
     world_after(w, STEP_MS, (struct event){ .kind = EVENT_DISASTER });
 }
@@ -94,6 +95,17 @@ static uint32_t find_steady(const struct world *w) {
     return secret;
 }
 
+/* Sometimes one node has not stopped, and is only cut off. */
+static bool stop_all(struct world *w) {
+    struct machine *m = &w->machines[rng_below(&w->rng, (uint32_t)w->machine_count)];
+    struct machine *spared = m->is_up && rng_once_in(&w->rng, 6) ? m : NULL;
+    bool has_stopped = fault_stop_all(w, spared);
+    if (has_stopped && spared != NULL) {
+        spared->hung_until_ms = w->now_ms + 5000 + rng_below(&w->rng, 20000);
+    }
+    return has_stopped;
+}
+
 static void stop_if_due(struct world *w) {
     struct disaster *d = &w->disaster;
     if (w->is_healed || d->stops_left == 0 || w->now_ms < d->stop_at_ms || d->is_lost) {
@@ -106,15 +118,16 @@ static void stop_if_due(struct world *w) {
     }
     uint32_t before = d->secret;
     d->secret = secret;
-    if (!fault_stop_all(w)) {
+    if (!(d->story == STORY_NONE ? stop_all(w) : survivor_begin(w))) {
         d->secret = before;
-        d->stops_left = 0;
+        d->stops_left = d->story == STORY_NONE ? 0 : d->stops_left;
         return;
     }
     world_count(w, before == 0 ? TALLY_FAULT_ALL_STOPPED : TALLY_FAULT_ALL_STOPPED_AGAIN);
     d->stops_left--;
     d->stop_at_ms = w->now_ms + 15000 + rng_below(&w->rng, 5000);
     uint64_t end_ms = w->now_ms + (d->stops_left > 0 ? 23000 : 8000 + rng_below(&w->rng, 10000));
+    end_ms += d->story == STORY_RETURN ? RETENTION_MS / 2 : 0;
     w->fault_end_ms = w->fault_end_ms > end_ms ? w->fault_end_ms : end_ms;
 }
 
@@ -231,6 +244,10 @@ void disaster_step(struct world *w) {
     if (w->disaster.is_lost) {
         stop_old(w);
     }
-    give_share(w);
-    restore_step(w);
+    /* People hurry where the survivor would otherwise return before the restore. */
+    bool is_hurried = w->disaster.story == STORY_RETURN && w->disaster.survivor != NULL;
+    for (unsigned i = 0; i < (is_hurried ? 16u : 1u); i++) {
+        give_share(w);
+        restore_step(w);
+    }
 }

@@ -154,17 +154,16 @@ static bool crash(struct world *w, enum tally kind) {
 }
 
 void fault_stumble(struct world *w, struct machine *m) {
-    if (!w->is_healed && can_boot_again(w) && !m->is_draining) {
+    if (!w->is_healed && can_boot_again(w) && !m->is_draining &&
+        w->disaster.story != STORY_RETURN) {
         node_crash(w, m);
         start_after(w, m, 5 + rng_below(&w->rng, 100));
         world_count(w, TALLY_FAULT_STUMBLE);
     }
 }
 
-/* The new ones mostly as other members: the registry lists those before until somebody stops them there. Seldom
- * one has not ended, and is only cut off. */
-bool fault_stop_all(struct world *w) {
-    const struct machine *spared = rng_once_in(&w->rng, 6) ? any_up(w) : NULL;
+/* The new ones mostly as other members: the registry lists those before until somebody stops them there. */
+bool fault_stop_all(struct world *w, const struct machine *spared) {
     if (!can_boot_again(w)) {
         return false;
     }
@@ -172,7 +171,6 @@ bool fault_stop_all(struct world *w) {
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
         if (m == spared) {
-            m->hung_until_ms = w->now_ms + 5000 + rng_below(&w->rng, 20000);
             continue;
         }
         if (m->is_up) {
@@ -443,7 +441,7 @@ static void calm_some(struct world *w) {
 }
 
 void fault_some(struct world *w) {
-    if (w->is_healed) {
+    if (w->is_healed || (w->disaster.story == STORY_RETURN && w->disaster.survivor != NULL)) {
         return;
     }
     world_after(w, 100 + rng_below(&w->rng, 1400), (struct event){ .kind = EVENT_FAULT });

@@ -9,7 +9,9 @@
 static void take_copy(struct world *w) {
     struct machine *m = &w->machines[rng_below(&w->rng, (uint32_t)w->machine_count)];
     struct copy *copy = &w->disaster.copy;
-    if (!m->is_up || !m->is_serving || m->is_held || rng_once_in(&w->rng, 2)) {
+    uint64_t last_ms = w->disaster.last_copy_at_ms;
+    if (!m->is_up || !m->is_serving || m->is_held || rng_once_in(&w->rng, 2) ||
+        (last_ms != 0 && w->now_ms > last_ms)) {
         return;
     }
     copy->secret = m->secret;
@@ -163,6 +165,7 @@ static void finish(struct world *w, struct machine *m) {
     d->resets_before = w->durability_resets;
     backup_bring_close(&d->restore.bring);
     world_count(w, TALLY_RESTORED);
+    survivor_note_restored(w);
 }
 
 static void go_on(struct world *w, struct machine *m) {

@@ -64,11 +64,12 @@ struct write {
     uint8_t client;
     uint8_t machine;
     bool tombstone;
-    bool is_acked;      /* With what its durability asks for. */
-    bool is_tracked;    /* Acknowledged with QUORUM, and under the promise: */
-    bool is_agreed;     /* of members that agree on who counts, whatever the registry lists. */
-    bool was_split;     /* Then a node served without it that counted other members. */
-    bool is_everywhere; /* At some time every node with its master secret had it. */
+    bool is_acked;       /* With what its durability asks for. */
+    bool is_tracked;     /* Acknowledged with QUORUM, and under the promise: */
+    bool is_agreed;      /* of members that agree on who counts, whatever the registry lists. */
+    bool was_split;      /* Then a node served without it that counted other members. */
+    bool is_on_survivor; /* The node that returns after a restore has it. */
+    bool is_everywhere;  /* At some time every node with its master secret had it. */
     uint8_t sealed_len;
     enum durability durability;
     uint32_t boot;
@@ -345,8 +346,14 @@ struct restore {
     uint32_t boot;
 };
 
+enum story { STORY_NONE, STORY_TRANSFER, STORY_RETURN }; /* survivor.c */
+
 struct disaster {
-    bool is_drawn; /* Most seeds have none. */
+    enum story story;
+    struct machine *survivor;  /* NULL until the story begins. */
+    size_t return_first_write; /* The first write after the survivor became unreachable. */
+    uint64_t last_copy_at_ms;  /* No backup is taken later; 0: no limit. */
+    bool is_drawn;             /* Most seeds have none. */
     uint32_t stops_left;
     uint64_t stop_at_ms;
     uint32_t secret;        /* Whose shares custodians have; 0: of none. */
@@ -535,8 +542,9 @@ void fault_stumble(struct world *w, struct machine *m);
 void fault_draw(struct world *w);
 void fault_heal(struct world *w);
 void fault_heal_hash(struct world *w);
-/* All nodes stop at once, and new instances start. False: there have been too many. */
-bool fault_stop_all(struct world *w);
+/* All nodes but `spared`, which may be NULL, stop at once, and new instances start. False: there have been
+ * too many. */
+bool fault_stop_all(struct world *w, const struct machine *spared);
 
 /* ---- disaster.c, restore.c ---- */
 
@@ -558,7 +566,24 @@ bool disaster_take(struct world *w, struct machine *m);
 void restore_step(struct world *w);
 void restore_close(struct world *w);
 
+/* ---- survivor.c ---- */
+
+/* Draws the story of a disaster. */
+void survivor_init(struct world *w);
+/* Picks the survivor when the disaster is due. Returns false if it has to be tried again. */
+bool survivor_begin(struct world *w);
+/* To be called after each event. */
+void survivor_step(struct world *w);
+void survivor_note_restored(struct world *w);
+/* After convergence: m must have every write of the survivor, and every write since the disaster. */
+void survivor_check(struct world *w, const struct machine *m);
+
 /* ---- check.c ---- */
+
+/* Returns the stamp of what a node holds for a cell, dead or alive; none for nothing. */
+struct store_stamp check_held_stamp(const struct machine *m, unsigned cell);
+/* Returns true if the node has the write or a later one, or if that was collected. */
+bool check_has(const struct world *w, const struct machine *m, const struct write *write);
 
 /* After records were merged or written. */
 void check_held(struct world *w, struct machine *m, uint64_t app_id, struct span key);

@@ -43,6 +43,8 @@
     X(FAULT_HOSTILE, "fault: member turned hostile", 100)                          \
     X(FAULT_ALL_STOPPED, "fault: all nodes stopped at once", 30)                   \
     X(FAULT_ALL_STOPPED_AGAIN, "fault: the same after a recovery", 5)              \
+    X(FAULT_DIED_IN_TRANSFER, "fault: last holder died during a transfer", 5)      \
+    X(FAULT_RETURN_AFTER_RESTORE, "fault: old node returned after a restore", 5)   \
     X(LIE_MALFORMED, "lie: malformed record", 50)                                  \
     X(LIE_OVERSIZED, "lie: oversized record", 50)                                  \
     X(LIE_FUTURE, "lie: record from the future", 50)                               \

@@ -281,6 +281,7 @@ void world_run(uint64_t seed, FILE *trace, struct tallies *sum) {
         w->event_count++;
         hash = rng_mix(hash ^ w->rng.state ^ event.at_ms << 8 ^ (uint64_t)event.kind);
         happen(w, &event);
+        survivor_step(w);
         look_for_end(w);
         if (w->event_count > EVENT_COUNT_MAX) {
             world_fail(w, "more than %d events", EVENT_COUNT_MAX);

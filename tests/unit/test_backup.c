@@ -6,6 +6,7 @@
 
 #include "auth/rules.h"
 #include "backup/bring.h"
+#include "backup/horizon.h"
 #include "backup/take.h"
 #include "store_fixture.h"
 
@@ -438,9 +439,9 @@ static void test_restored_stamps_are_known(void **state) {
     bring_all(f, back, &all, NOW + 10);
     assert_ok(store_get(back, 1, SPAN_LIT("key-99"), NOW, &record));
     assert_false(store_covers(back, &record.stamp));
-    assert_true(backup_bring_covers(back, &record.stamp));
-    assert_false(backup_bring_covers(back, &lost));
-    assert_false(backup_bring_covers(s, &record.stamp));
+    assert_true(backup_horizon_covers(back, &record.stamp));
+    assert_false(backup_horizon_covers(back, &lost));
+    assert_false(backup_horizon_covers(s, &record.stamp));
     store_close(&back);
     store_close(&s);
     file_free(f);

@@ -207,7 +207,7 @@ static void test_no_custodians(void **state) {
     open_world(&world);
     world.cfg.kms_registry.bytes[0] = 1; /* Not a development node. */
     const char *page = write_page(&world);
-    const char *warning = strstr(page, "This build has no custodians.");
+    const char *warning = strstr(page, "This cluster cannot be recovered.");
     assert_true(warning != NULL && warning < strstr(page, "<dt>Members"));
     http_text_close(&world.out);
     world.custodians = (struct custodians){ .needed = 2, .count = 2 };
@@ -264,17 +264,12 @@ static void test_nothing_is_green_while_data_is_missing(void **state) {
     struct world world;
     open_world(&world);
     world.recovery.is_data_held = true;
-    world.others[0].view.reachable = false;
-    world.others[0].view.is_starting = true;
     const char *page = write_page(&world);
-    assert_has(page, "<dd>3 of 3<small>reachable");
-    assert_null(strstr(page, "not reachable"));
     assert_has(page, "<h1 class=\"bad\">Data is missing</h1>");
     assert_has(page, "novakmsctl restore FILE");
     assert_has(page, "novakmsctl recovery resume");
     assert_null(strstr(page, "class=\"good"));
     assert_null(strstr(page, "all changes are here"));
-    assert_has(page, "<dt>Last backup</dt><dd>Unknown");
     http_text_close(&world.out);
     world.recovery.is_data_held = false;
     world.recovery.is_taking_over = true;

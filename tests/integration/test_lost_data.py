@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The last node with data dies during a transfer; an old node returns after a restore."""
+import contextlib
+import pathlib
+import re
+import signal
+import subprocess
+import time
+from collections.abc import Iterator
+
+import pytest
+
+import harness
+from chain import Chain, Cluster, Gate, LiveNode, Odyn, WallClock, calldata
+from harness import NOT_FOUND, UNAVAILABLE, CallError, Conn, fails, program
+from test_recovery import Custodian, recovery_of
+
+QUORUM = 2
+MONTH_S = 30 * 86400
+SETTINGS = {"DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "2", "NODE_WORKERS": "1",
+            "RATE_LIMIT_PER_MINUTE": "0"}
+
+
+def ctl(node: LiveNode, *words: object, env: dict[str, str] | None = None) -> str:
+    """Runs novakmsctl against the node, and returns its output. The command must succeed."""
+    port = node.await_log(r"tls\.renew done .*port=(\d+)")
+    done = subprocess.run(
+        [program("novakmsctl"), "--server", "127.0.0.1:" + port, "--server-wallet", node.odyn.wallet,
+         *map(str, words)], capture_output=True, text=True, timeout=harness.DEADLINE_S, check=False,
+        stdin=subprocess.DEVNULL, env=harness.plain_environment(env or {}))
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@pytest.fixture
+def owner(tmp_path: pathlib.Path) -> tuple[pathlib.Path, str]:
+    """A key file and its wallet, which a test makes the owner of KMSRegistry."""
+    key = tmp_path / "owner.key"
+    done = subprocess.run([program("novakmsctl"), "identity", "new", key], text=True, check=True,
+                          capture_output=True)
+    return key, done.stdout.strip()
+
+
+@contextlib.contextmanager
+def open_cluster(owner_wallet: str, behind_s: int = 0) -> Iterator[Cluster]:
+    with contextlib.closing(Chain(behind_s)) as chain:
+        chain.run(chain.kms, "transferOwnership(address)", owner_wallet)
+        chain.fund(owner_wallet)
+        chain.rpc("anvil_impersonateAccount", owner_wallet)
+        chain.wait(chain.rpc("eth_sendTransaction", {"from": owner_wallet, "to": chain.kms,
+                                                     "data": calldata("acceptOwnership()")}))
+        with contextlib.closing(Cluster(chain, 0)) as cluster:
+            yield cluster
+
+
+def add_node(cluster: Cluster, **env: str) -> LiveNode:
+    odyn = Odyn()
+    node = LiveNode(cluster.chain, odyn, {**cluster.admit(odyn), **SETTINGS, **env})
+    cluster.nodes.append(node)
+    return node
+
+
+def contents(cluster: Cluster, node: LiveNode) -> dict[bytes, bytes] | None:
+    """Returns all keys and values, or None while the node refuses data calls."""
+    with node.connect_known(cluster.caller) as kms:
+        try:
+            keys = [entry.key for entry in kms.call("List", limit=1000).entries]
+            return {key: kms.call("Get", key=key).value for key in keys}
+        except CallError as error:
+            assert error.code in (UNAVAILABLE, NOT_FOUND), error
+            return None
+
+
+def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
+                                                tmp_path: pathlib.Path) -> None:
+    """The build has no custodians. The new node must not say that the records do not exist."""
+    key, wallet = owner
+    values = {b"key-%d" % i: bytes([i]) * 20000 for i in range(100)}
+    with open_cluster(wallet) as cluster, contextlib.closing(Gate(cluster.host.env["https_proxy"])) as egress:
+        old = add_node(cluster)
+        old.await_ready()
+        with old.connect_known(cluster.caller) as kms:
+            for name, value in values.items():
+                kms.call("Put", key=name, value=value, durability=QUORUM)
+            derived = kms.call("Derive", path=b"p").key
+        ctl(old, "backup", tmp_path / "backup", "--identity", key)
+
+        egress.bytes_left = 300000
+        new = add_node(cluster, https_proxy=egress.url)
+        new.eventually("the transfer stalls", lambda: egress.swallowed)
+        old.kill()
+        cluster.chain.stop_instance(old.odyn.wallet)
+        new.await_ready()
+        assert recovery_of(new).is_data_held
+        with new.connect_known(cluster.caller) as kms:
+            assert kms.call("Derive", path=b"p").key == derived
+            with fails(UNAVAILABLE, "restore a backup"):
+                kms.call("Get", key=b"key-99")
+            with fails(UNAVAILABLE, "restore a backup"):
+                kms.call("Put", key=b"key-99", value=b"another wallet", only_new=True)
+
+        ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
+        new.eventually("the data is back", lambda: contents(cluster, new) == values)
+
+
+def write_in_the_past(cluster: Cluster, node: LiveNode, **values: bytes | None) -> None:
+    """None deletes a key."""
+    then = int(time.time()) - MONTH_S
+    pem = cluster.caller.pem(not_before=then - 60, not_after=then + 3600)
+    port = int(node.await_log(r"tls\.renew done .*port=(\d+)"))
+    with Conn(("127.0.0.1", port), pem=pem) as kms:
+        for name, value in values.items():
+            if value is None:
+                kms.call("Delete", key=name.encode(), durability=QUORUM)
+            else:
+                kms.call("Put", key=name.encode(), value=value, durability=QUORUM)
+
+
+def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
+        owner: tuple[pathlib.Path, str], tmp_path: pathlib.Path) -> None:
+    key, wallet = owner
+    custodians = [Custodian(tmp_path, i + 1) for i in range(2)]
+    listed = tmp_path / "custodians.txt"
+    listed.write_text("needed 2\n" + "".join("%s\n" % c.recipient for c in custodians))
+    clock = WallClock()
+    clock.set_ahead(-MONTH_S)
+    with open_cluster(wallet, MONTH_S) as cluster:
+        # Helios has today's date, and would refuse this chain as out of sync.
+        old = add_node(cluster, RECOVERY_CUSTODIANS=str(listed), HELIOS_RPC_URL=cluster.chain.url, **clock.env)
+        old.await_ready()
+        write_in_the_past(cluster, old, same=b"backup", changed=b"backup", deleted=b"backup",
+                          deleted_today=b"backup")
+        ctl(old, "backup", tmp_path / "backup", "--identity", key, env=clock.env)
+        write_in_the_past(cluster, old, changed=b"later", deleted=None, added=b"later")
+
+        # A month passes. The node collects the tombstone, so only its floor tells of the delete.
+        cluster.chain.rpc("evm_setTime", int(time.time()))
+        clock.set_ahead(0)
+        old.await_log(r"(clock\.step) taken_over_ms")
+        old.await_ready()
+        old.eventually("the delete is collected",
+                       lambda: re.search(r"^nova_kms_store_tombstones 0$", old.metrics(), re.M))
+        with old.connect_known(cluster.caller) as kms:
+            kms.call("Delete", key=b"deleted_today", durability=QUORUM)
+        for custodian in custodians:
+            custodian.confirm(old)
+
+        old.process.send_signal(signal.SIGSTOP)
+        try:
+            new = add_node(cluster, RECOVERY_CUSTODIANS=str(listed))
+            new.await_reason("waiting for 2 of 2 custodians")
+            for custodian in custodians:
+                custodian.give(new)
+            new.await_ready()
+            ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
+            new.eventually("the backup is served", lambda: contents(cluster, new) == dict.fromkeys(
+                (b"same", b"changed", b"deleted", b"deleted_today"), b"backup"))
+            with new.connect_known(cluster.caller) as kms:
+                kms.call("Put", key=b"after", value=b"the restore", durability=QUORUM)
+        finally:
+            old.process.send_signal(signal.SIGCONT)
+
+        expected = {b"same": b"backup", b"changed": b"later", b"added": b"later", b"after": b"the restore"}
+        for node in (old, new):
+            node.eventually("both sides' writes are kept", lambda n=node: contents(cluster, n) == expected)
+            with node.connect_known(cluster.caller) as kms:
+                seen = kms.call("Get", key=b"after").stamp
+                assert not kms.call("Get", key=b"same", seen=seen).may_miss
+        assert "replication.reset" in new.output() and "replication.reset" not in old.output()
