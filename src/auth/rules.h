@@ -21,22 +21,21 @@ enum auth_role { AUTH_CALLER, AUTH_PEER };
 #define AUTH_ROLE_COUNT 2
 
 /* In the order in which the rules are checked: the first that fails is the verdict. */
-#define AUTH_VERDICT_MAP(X)                                                                   \
-    X(PERMITTED, "permitted")                                                                 \
-    X(NOT_REGISTERED, "wallet is not registered")                                             \
-    X(INSTANCE_STOPPED, "instance is STOPPED")                                                \
-    X(INSTANCE_FAILED, "instance is FAILED")                                                  \
-    X(INSTANCE_STATUS_UNKNOWN, "instance has a status unknown to this node")                  \
-    X(NOT_ZK_VERIFIED, "instance is not zk-verified")                                         \
-    X(APP_ID_RESERVED, "the app's id is reserved")                                            \
-    X(APP_INACTIVE, "app is INACTIVE")                                                        \
-    X(APP_REVOKED, "app is REVOKED")                                                          \
-    X(APP_STATUS_UNKNOWN, "app has a status unknown to this node")                            \
-    X(VERSION_REVOKED, "version is REVOKED")                                                  \
-    X(VERSION_STATUS_UNKNOWN, "version has a status unknown to this node")                    \
-    X(OTHER_APP, "instance belongs to another app than the KMS")                              \
-    X(VERSION_DEPRECATED, "version is DEPRECATED, and only ENROLLED versions get the master " \
-                          "secret")
+#define AUTH_VERDICT_MAP(X)                                                  \
+    X(PERMITTED, "permitted")                                                \
+    X(NOT_REGISTERED, "wallet is not registered")                            \
+    X(INSTANCE_STOPPED, "instance is STOPPED")                               \
+    X(INSTANCE_FAILED, "instance is FAILED")                                 \
+    X(INSTANCE_STATUS_UNKNOWN, "instance has a status unknown to this node") \
+    X(NOT_ZK_VERIFIED, "instance is not zk-verified")                        \
+    X(APP_ID_RESERVED, "the app's id is reserved")                           \
+    X(APP_INACTIVE, "app is INACTIVE")                                       \
+    X(APP_REVOKED, "app is REVOKED")                                         \
+    X(APP_STATUS_UNKNOWN, "app has a status unknown to this node")           \
+    X(VERSION_REVOKED, "version is REVOKED")                                 \
+    X(VERSION_STATUS_UNKNOWN, "version has a status unknown to this node")   \
+    X(OTHER_APP, "instance belongs to another app than the KMS")             \
+    X(VERSION_DEPRECATED, "version is DEPRECATED and gets no master secret")
 
 #define AUTH_VERDICT_ENUM(name, text) AUTH_VERDICT_##name,
 enum auth_verdict { AUTH_VERDICT_MAP(AUTH_VERDICT_ENUM) AUTH_VERDICT_COUNT };

@@ -193,7 +193,7 @@ def test_fetch_returns_the_share_of_the_newest_version(chain: Chain, cluster: Cl
 
 
 def test_a_new_instance_of_a_deprecated_version_gets_no_secret(nodes: tuple[LiveNode, LiveNode]) -> None:
-    nodes[0].await_reason("only ENROLLED versions get the master secret")
+    nodes[0].await_reason("DEPRECATED and gets no master secret")
     assert not nodes[0].page("/status")[1]["node"]["master_secret_initialized"]
 
 

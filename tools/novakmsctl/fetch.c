@@ -67,11 +67,12 @@ static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, const struct ctl
                                        char *recipient, struct ctl_answer *answer) {
     Novakms__V1__FetchShareRequest request = NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT;
     request.recipient = recipient;
+    const size_t count = nodes->count;
     /* Newest first: only newer nodes write the cluster's app into the text. */
-    for (size_t i = 0; i < 2 * nodes->count; i++) {
-        struct ctl_node *node = &nodes->at[i % nodes->count];
+    for (size_t i = 0; i < 2 * count; i++) {
+        struct ctl_node *node = &nodes->at[i < count ? i : i - count];
         bool is_newest = ctl_node_version(nodes, node) == ctl_node_version(nodes, source);
-        if (is_newest == (i < nodes->count) && ctl_node_recovery(node) != NULL &&
+        if (is_newest == (i < count) && ctl_node_recovery(node) != NULL &&
             ctl_recovery_same_list(node, source)) {
             ctl_node_call(nodes, node, "FetchShare", &request.base, answer);
         }
