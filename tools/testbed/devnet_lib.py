@@ -137,7 +137,8 @@ class Devnet:
         devnet_custody.write_owner_key(self.dir)
         if getattr(options, "custodians", False) and "RECOVERY_CUSTODIANS" not in self.state["settings"]:
             self.state["settings"]["RECOVERY_CUSTODIANS"] = str(devnet_custody.make_custodians(self.dir))
-            self.state["has_custodians"] = True
+            # `backup` refuses to replace the file of an earlier devnet, which had another secret.
+            self.state["drill_backup"] = str(self.dir / time.strftime("kms-%Y%m%d-%H%M%S.backup"))
         self.start_chain()
         self.way.prepare()
         self.deploy()

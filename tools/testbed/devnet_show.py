@@ -64,7 +64,7 @@ def drill(net: Devnet) -> list[str]:
              "NOVAKMS_KMS_APP_ID=%d" % KMS_APP_ID]
     app = ["--identity", shown(state["sample_app"]["key_file"])]
     owner = ["--identity", shown(owner_key(net.dir))]
-    backup = shown(net.dir / "kms.backup")
+    backup = shown(state["drill_backup"])
     servers = ["--chain-rpc", state["rpc_url"], "--chain-rpc", other_host(state["rpc_url"])]
     compare = [["ctl", "derive", "disk", *app], ["ctl", "get", "greeting", *app]]
 
@@ -138,7 +138,7 @@ def show(net: Devnet) -> None:
             environment, command = net.way.start_command(node)
             print("    env %s %s" % (" ".join("%s=%s" % kv for kv in environment.items()),
                                      shlex.join([shown(command[0]), *command[1:]])))
-    if net.nodes and state.get("has_custodians"):
+    if net.nodes and "drill_backup" in state:
         print("\n" + "\n".join(drill(net)))
     print(flush=True)
 
