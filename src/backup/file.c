@@ -209,28 +209,16 @@ RC backup_file_add(struct backup_file *file, struct span chunks, struct status *
     return OK;
 }
 
-RC backup_file_read_range(const struct backup_file *file, const struct backup_range *range,
-                          struct arena *arena, struct span *out, struct status *why) {
-    ASSERT(range->first_idx < file->count);
-    size_t len = (size_t)chunk_len_at(file, range->first_idx);
-    for (size_t i = range->first_idx + 1;
-         i < file->count && len + chunk_len_at(file, i) <= range->bytes_max; i++) {
-        len += (size_t)chunk_len_at(file, i);
-    }
-    uint8_t *bytes = arena_take(arena, len);
-    ENSURE(bytes != NULL, NOMEM);
-    if (read_at(file, file->places[range->first_idx], bytes, len).err != E_OK) {
-        return fail_io(file, "read", why);
-    }
-    *out = (struct span){ bytes, len };
-    return OK;
-}
-
 RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,
                     struct backup_chunk *out, struct status *why) {
-    struct span bytes = SPAN_EMPTY;
-    TRY(backup_file_read_range(file, &(struct backup_range){ idx, 0 }, arena, &bytes, why));
-    struct reader r = { bytes.ptr, bytes.len };
+    ASSERT(idx < file->count);
+    size_t len = (size_t)chunk_len_at(file, idx);
+    uint8_t *bytes = arena_take(arena, len);
+    ENSURE(bytes != NULL, NOMEM);
+    if (read_at(file, file->places[idx], bytes, len).err != E_OK) {
+        return fail_io(file, "read", why);
+    }
+    struct reader r = { bytes, len };
     return backup_chunk_read(&r, out).err == E_OK ? OK : fail_damaged(file, why);
 }
 

@@ -41,13 +41,6 @@ RC backup_file_add(struct backup_file *file, struct span chunks, struct status *
 /* Reads a chunk into the arena. IO, NOMEM. */
 RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,
                     struct backup_chunk *out, struct status *why);
-struct backup_range {
-    size_t first_idx;
-    size_t bytes_max; /* The first chunk is read even if it is larger. */
-};
-/* Reads consecutive chunks into the arena, as they are in the file. IO, NOMEM. */
-RC backup_file_read_range(const struct backup_file *file, const struct backup_range *range,
-                          struct arena *arena, struct span *out, struct status *why);
 
 /* Flushes a complete file to disk. IO. */
 RC backup_file_sync(const struct backup_file *file, struct status *why);

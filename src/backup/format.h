@@ -7,7 +7,7 @@
  * says that the file is whole, when it was, and how much it holds.
  *
  * A node fills chunks from its change log, in short sections under the store's lock, as it answers
- * pulls (take.h). It keeps nothing between them: the last head is the cursor. The file ends where the
+ * pulls (take.h). The last head is the cursor from which it continues the file. The file ends where the
  * log did, so it holds the whole store as it was at that moment, whatever was written meanwhile; a key
  * that changed after its record was read stands in a later chunk once more.
  *
@@ -15,7 +15,7 @@
  * (bring.h). A development node's own file is the
  * same, written and read by itself.
  *
- * Here is the form: pure, for any thread, and for programs without keys as far as they need it. */
+ * This header has the encoding. Pure, any thread; programs without keys can read headers and frames. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/raw.h"
 
+#include <stdlib.h>
+
 #include "client/client.h"
 
 /* It is only read. */
@@ -22,9 +24,8 @@ static bool read_answer(struct client_result *r, const ProtobufCMessage *answer,
     return true;
 }
 
-enum novakms_code client_raw_call(struct novakms *client, const struct client_raw *raw,
-                                  struct novakms_result **out) {
-    const struct client_op op = {
+static struct client_op op_of(const struct client_raw *raw) {
+    return (struct client_op){
         .method = raw->method,
         .service = raw->service,
         .is_read = true,
@@ -32,7 +33,37 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
         .build = build,
         .read = read_answer,
     };
+}
+
+enum novakms_code client_raw_call(struct novakms *client, const struct client_raw *raw,
+                                  struct novakms_result **out) {
+    const struct client_op op = op_of(raw);
     return client_wait(client, &op, raw, out);
+}
+
+/* A call borrows its op until it ends. */
+struct started {
+    struct client_op op;
+    void *data;
+    novakms_result_cb result_cb;
+};
+
+static void started_cb(void *data, struct novakms_result *result) {
+    struct started *started = data;
+    started->result_cb(started->data, result);
+    free(started);
+}
+
+RC client_raw_start(struct novakms *client, const struct client_raw *raw, void *data,
+                    novakms_result_cb result_cb) {
+    struct started *started = malloc(sizeof(*started));
+    ENSURE(started != NULL, NOMEM);
+    *started = (struct started){ op_of(raw), data, result_cb };
+    if (client_start(client, &started->op, raw, started, started_cb) == 0) {
+        free(started);
+        return ERR(NOMEM);
+    }
+    return OK;
 }
 
 const ProtobufCMessage *client_answer(const struct novakms_result *result) {

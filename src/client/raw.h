@@ -20,6 +20,11 @@ struct client_raw {
 enum novakms_code client_raw_call(struct novakms *client, const struct client_raw *raw,
                                   struct novakms_result **out);
 
+/* Starts such a call; novakms_poll runs it. Borrows the request and the method's name until result_cb, in
+ * which client_answer returns the response. NOMEM: then result_cb never runs. */
+RC client_raw_start(struct novakms *client, const struct client_raw *raw, void *data,
+                    novakms_result_cb result_cb);
+
 /* Starts one of the calls of novakms.h from its generated request, whatever fields that has. Of the request's
  * stamps and the client's the greater ones are shown; the client keeps only what nodes answer. The request
  * is lent until the result or novakms_cancel, and its stamps are overwritten. Sets *id first: when memory is

@@ -1,5 +1,5 @@
 nova_room(service
-  SOURCES absence.c agreement.c backup.c backup_check.c backup_job.c backup_read.c backup_records.c own_records.c
+  SOURCES absence.c agreement.c backup.c backup_check.c backup_read.c backup_records.c own_records.c
     backup_restore.c backup_service.c
     batch.c checks.c clock.c conditional.c
     create.c data.c durability.c kms.c kms_methods.c kv.c moment.c node_service.c readiness.c restore.c restore_wallet.c seal.c

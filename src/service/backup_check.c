@@ -1,67 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The calls about a finished backup. CheckBackup verifies chunks with the file's key, which only nodes
+/* The calls about a finished backup. CheckBackup verifies a chunk with the file's key, which only nodes
  * have. ConfirmBackup records that the caller has stored a complete file. */
 #include <inttypes.h>
 
 #include "backup/check.h"
-#include "service/backup_job.h"
+#include "base/clock.h"
+#include "service/backup_taking.h"
 
 /* ---- CheckBackup ---- */
 
-struct checking {
-    struct backup_job job; /* First. */
-    struct reader chunks;  /* Those that are left. */
-    struct backup_position position;
-    Novakms__V1__BackupSummary summary;
-    Novakms__V1__CheckBackupResponse out;
-};
-
-static RC check_next(struct checking *k) {
-    struct backup_call *c = &k->job.call;
-    struct backup_chunk chunk;
-    AUTO(arena_close) struct arena arena = { 0 };
-    arena_init(&arena, 2 * BACKUP_BODY_BYTES_MAX);
-    TRY(backup_chunk_read(&k->chunks, &chunk));
-    uint8_t *scratch = arena_take(&arena, chunk.body.len + 1);
-    ENSURE(scratch != NULL, NOMEM);
-    return backup_check_chunk(&c->key, &c->header, &chunk, scratch, &k->position);
-}
-
-static RC step_cb(struct backup_job *job) {
-    struct checking *k = (struct checking *)(void *)job;
-    struct rc rc = k->chunks.len > 0 ? check_next(k) : OK;
-    if (rc.err != E_OK && rc.err != E_NOMEM) {
-        return FAIL(&job->call.why, MALFORMED, "the backup is damaged at chunk %" PRIu64,
-                    backup_position_count(&k->position));
-    }
-    TRY(rc);
-    if (k->chunks.len == 0) {
-        novakms__v1__check_backup_response__init(&k->out);
-        backup_summary_fill(&k->position.head, &k->summary);
-        k->out.summary = k->position.head.is_end ? &k->summary : NULL;
-        job->response = &k->out.base;
-    }
-    return OK;
-}
-
-static RC prepare(struct checking *k, const Novakms__V1__CheckBackupRequest *in) {
-    struct backup_call *c = &k->job.call;
+static RC check(struct backup_call *c, const Novakms__V1__CheckBackupRequest *in,
+                struct backup_position *position) {
+    const struct backup_chunk chunk = { { in->head.data, in->head.len },
+                                        { in->body.data, in->body.len } };
     TRY(backup_call_check_taker(c, in->pass, in->permission));
     rpc_call_trust(c->call);
     TRY(backup_call_read_header(c, in->header));
-    k->chunks = (struct reader){ in->chunks.data, in->chunks.len };
-    return backup_call_position(c, in->head, &k->position);
+    if (chunk.head.len == 0) {
+        return OK;
+    }
+    TRY(backup_call_position(c, in->previous, position));
+    uint8_t *scratch = arena_take(rpc_call_arena(c->call), chunk.body.len + 1);
+    ENSURE(scratch != NULL, NOMEM);
+    if (backup_check_chunk(&c->key, &c->header, &chunk, scratch, position).err != E_OK) {
+        return FAIL(&c->why, MALFORMED, "the backup is damaged at chunk %" PRIu64,
+                    backup_position_count(position));
+    }
+    return OK;
 }
 
 void backup_check(Novakms__V1__BackupService_Service *service,
                   const Novakms__V1__CheckBackupRequest *in,
                   Novakms__V1__CheckBackupResponse_Closure closure, void *closure_data) {
-    struct checking *k = backup_job_make(service, closure_data, sizeof(*k));
-    if (k != NULL) {
-        k->job.step = step_cb;
-        k->job.closure = (ProtobufCClosure)closure;
-        backup_job_run(&k->job, prepare(k, in));
+    Novakms__V1__CheckBackupResponse out = NOVAKMS__V1__CHECK_BACKUP_RESPONSE__INIT;
+    Novakms__V1__BackupSummary summary;
+    struct backup_position position = { 0 };
+    uint64_t began_us = clock_mono_us();
+    struct backup_call c = backup_call_begin(service, closure_data);
+    struct rc rc = check(&c, in, &position);
+    xaes_key_close(&c.key);
+    if (rc.err != E_OK) {
+        backup_call_fail(&c, rc);
+        return;
     }
+    backup_summary_fill(&position.head, &summary);
+    out.summary = position.head.is_end ? &summary : NULL;
+    out.work_us = clock_mono_us() - began_us;
+    closure(&out, closure_data);
 }
 
 /* ---- ConfirmBackup ---- */

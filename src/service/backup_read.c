@@ -1,41 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ReadBackup: returns the next chunks of a backup. The node keeps no state between calls.
+/* ReadBackup: returns the next chunk of a backup. A response is small, so that it does not delay the
+ * worker's other callers.
  *
- * A file ends only in a call that has proved that this node has every write that was acknowledged with
- * QUORUM before the call began (docs/replication-proof.md, section 9). The call then reads the log to its
- * end, so the file has these writes too, even if an earlier run began it long ago. The call that begins a
- * file makes the same proof: the header needs the current history, and a node that is cut off should refuse
- * before the transfer. */
+ * Each head names the one before it, so a request that carries the last head costs a round trip for each
+ * chunk. The node therefore remembers where the latest files of version 2 stand, and a caller may send many
+ * requests that "follow" that position without waiting for the responses.
+ *
+ * A file ends only after a proof that this node has every write that was acknowledged with QUORUM before
+ * the caller's run began (docs/replication-proof.md, section 9). The file is then read to the end of the log,
+ * so it has these writes too, even if an earlier run began it long ago. In version 2 every request that does
+ * not follow makes the proof, and only such a request lets others follow. In version 1 the requests that
+ * begin and end the file make it. */
 #include <inttypes.h>
 
+#include "base/clock.h"
+#include "base/secret.h"
 #include "service/backup.h"
-#include "service/backup_job.h"
+#include "service/backup_taking.h"
+#include "service/checks.h"
 #include "service/internal.h"
 
-/* Of the chunks in one response, unless a single chunk is larger. */
-#define RESPONSE_BYTES_MAX ((size_t)3 * 1024 * 1024)
 #define PROOF_WAIT_MS_MAX 5000u
+/* Requests that follow are not verified again for this long: that would be half of their cost. */
+#define VERIFIED_US 1000000u
 
+/* One call, in its arena. */
 struct reading {
-    struct backup_job job; /* First. */
+    struct service_wait wait; /* First. */
+    struct backup_call call;
     const Novakms__V1__ReadBackupRequest *in;
+    Novakms__V1__ReadBackupResponse_Closure closure;
     uint8_t incarnation[STORE_WRITER_BYTES]; /* Of the store when the call began. */
-    uint64_t respond_at_ms;                  /* Halfway to the call's deadline. */
+    uint64_t began_us;                       /* Of the work since the last wait. */
     uint64_t proof_moment;                   /* 0: the members were not asked yet. */
+    struct backup_verified verified;
     bool needs_proof;
+    bool is_parked;
+    struct backup_position position; /* Before the chunk. */
     struct service_backup backup;
-    struct writer chunks;
-    uint8_t header[BACKUP_HEADER_BYTES_MAX];
-    Novakms__V1__BackupSummary summary;
-    Novakms__V1__ReadBackupResponse out;
 };
 
 static const struct service_shared *shared_of(const struct reading *r) {
-    return r->job.call.service->cfg.shared;
-}
-
-static uint64_t now_ms_of(const struct reading *r) {
-    return uv_now(rpc_call_loop(r->job.call.call));
+    return r->call.service->cfg.shared;
 }
 
 static RC check_not_held(struct backup_call *c) {
@@ -46,7 +52,96 @@ static RC check_not_held(struct backup_call *c) {
     return OK;
 }
 
+/* ---- Positions ---- */
+
+RC backup_call_position(struct backup_call *c, ProtobufCBinaryData sealed,
+                        struct backup_position *out) {
+    const struct span bytes = { sealed.data, sealed.len };
+    struct backup_head head;
+    *out = (struct backup_position){ 0 };
+    if (bytes.len > 0) {
+        TRY(backup_call_open_head(c, bytes, &head));
+        backup_position_set(out, &head, bytes);
+    }
+    return OK;
+}
+
+/* With the store's lock. Returns the place of the call's file, or else that of the file that was read least
+ * recently. The whole header is compared, because no head authenticates it in a request that follows. */
+static struct backup_followed *find_place(const struct backup_call *c, bool *is_found) {
+    uint8_t wanted[BACKUP_HEADER_BYTES_MAX];
+    const struct span header = backup_header_write(&c->header, wanted);
+    struct backup_followed *all = c->service->followed;
+    size_t idx = 0;
+    *is_found = false;
+    for (size_t i = 0; i < BACKUP_FOLLOWED_COUNT_MAX && !*is_found; i++) {
+        *is_found = span_equal(header, (struct span){ all[i].header, sizeof(all[i].header) });
+        if (*is_found || all[i].position.head.unix_ms < all[idx].position.head.unix_ms) {
+            idx = i;
+        }
+    }
+    return &all[idx];
+}
+
+static RC recall_position(struct reading *r) {
+    bool is_found = false;
+    (void)service_kv_lock(shared_of(r)->kv);
+    r->position = find_place(&r->call, &is_found)->position;
+    service_kv_unlock(shared_of(r)->kv, false);
+    return is_found && r->position.has_head
+               ? OK
+               : FAIL(&r->call.why, NOT_FOUND, "follow: the node is not reading that backup");
+}
+
+/* With the store's lock. */
+static void remember_position(const struct reading *r) {
+    bool is_found = false;
+    struct backup_followed *place = find_place(&r->call, &is_found);
+    (void)backup_header_write(&r->call.header, place->header);
+    place->verified = r->verified;
+    place->position = r->backup.position;
+    if (r->backup.is_whole) {
+        *place = (struct backup_followed){ 0 };
+    }
+}
+
+/* ---- The caller ---- */
+
+static RC add_digest(struct writer *w, const Novakms__V1__SignedUntil *in) {
+    uint8_t hash[SHA256_BYTES];
+    TRY(sha256(in == NULL ? SPAN_EMPTY : service_span(in->signature), hash));
+    TRY(write_u64(w, in == NULL ? 0 : in->until));
+    return write_span(w, (struct span){ hash, sizeof(hash) });
+}
+
+/* Returns true, and sets r->verified.at_us, if the same signatures were verified a moment ago. */
+static bool was_verified(struct reading *r) {
+    bool was = false;
+    (void)service_kv_lock(shared_of(r)->kv);
+    for (size_t i = 0; i < BACKUP_FOLLOWED_COUNT_MAX && !was; i++) {
+        const struct backup_verified *known = &r->call.service->followed[i].verified;
+        was = r->began_us < known->at_us + VERIFIED_US &&
+              secret_equal(known->digest, r->verified.digest, sizeof(known->digest));
+        r->verified.at_us = known->at_us;
+    }
+    service_kv_unlock(shared_of(r)->kv, false);
+    return was;
+}
+
+static RC check_caller(struct reading *r) {
+    struct writer w = { r->verified.digest, 0, sizeof(r->verified.digest) };
+    TRY(add_digest(&w, r->in->pass));
+    TRY(add_digest(&w, r->in->permission));
+    if (r->in->follow && was_verified(r)) {
+        return OK;
+    }
+    r->verified.at_us = r->began_us;
+    return backup_call_check_taker(&r->call, r->in->pass, r->in->permission);
+}
+
 /* ---- The proof ---- */
+
+static void run(struct reading *r, struct rc prepared);
 
 static bool is_proven_cb(const struct service_wait *wait, const struct store *store) {
     const struct reading *r = (const struct reading *)(const void *)wait;
@@ -56,126 +151,152 @@ static bool is_proven_cb(const struct service_wait *wait, const struct store *st
     return absence.is_proven;
 }
 
-/* The first call asks the members and may wait. The call after the wait succeeds or fails. */
-static RC prove(struct reading *r) {
-    const struct backup_service_cfg *cfg = &r->job.call.service->cfg;
-    bool has_waited = r->proof_moment != 0;
-    struct replica_absence absence;
-    (void)service_kv_lock(cfg->shared->kv);
-    if (!has_waited) {
-        r->proof_moment = replica_ask_absence(cfg->shared->replica);
+static void resume_cb(struct service_wait *wait, bool is_due) {
+    struct reading *r = (struct reading *)(void *)wait;
+    (void)is_due;
+    r->is_parked = false;
+    r->began_us = clock_mono_us();
+    r->call.now_unix_ms = service_clock_unix_ms(shared_of(r)->clock, r->began_us / 1000);
+    run(r, OK);
+}
+
+static void abandon_cb(struct service_wait *wait) {
+    xaes_key_close(&((struct reading *)(void *)wait)->call.key);
+}
+
+/* The wait ends halfway to the deadline, so that the caller can try another node. */
+static RC park(struct reading *r) {
+    const struct backup_service_cfg *cfg = &r->call.service->cfg;
+    const uv_loop_t *loop = rpc_call_loop(r->call.call);
+    struct service_waits *waits = cfg->waits(cfg->ctx, loop);
+    uint64_t now_ms = uv_now(loop);
+    uint64_t deadline_at_ms = rpc_call_deadline_at_ms(r->call.call);
+    uint64_t wait_ms = deadline_at_ms > now_ms ? (deadline_at_ms - now_ms) / 2 : 0;
+    if (!service_waits_has_room(waits, r->call.call)) {
+        return FAIL(&r->call.why, UNAVAILABLE, "too many calls are waiting on this node");
     }
-    replica_prove_absence(cfg->shared->replica, r->proof_moment, &absence);
-    service_kv_unlock(cfg->shared->kv, false);
-    if (absence.is_proven) {
-        r->needs_proof = false;
-        return OK;
-    }
-    if (has_waited) {
-        return FAIL(&r->job.call.why, UNAVAILABLE,
-                    "the node cannot prove that it has every acknowledged write: %" PRIu32
-                    " of the %" PRIu32 " members that it needs responded. If it is the last "
-                    "survivor, use backup --unproven",
-                    absence.asked_count, absence.needed_count);
-    }
-    uint64_t until_ms = now_ms_of(r) + PROOF_WAIT_MS_MAX;
-    r->job.is_waiting = true;
-    r->job.wait.until_ms = until_ms < r->respond_at_ms ? until_ms : r->respond_at_ms;
-    r->job.wait.is_due = is_proven_cb;
+    r->is_parked = true;
+    r->wait = (struct service_wait){
+        .call = r->call.call,
+        .until_ms = now_ms + (wait_ms < PROOF_WAIT_MS_MAX ? wait_ms : PROOF_WAIT_MS_MAX),
+        .is_due = is_proven_cb,
+        .resume = resume_cb,
+        .abandon = abandon_cb,
+    };
+    service_waits_add(waits, &r->wait);
     if (cfg->ask_members != NULL) {
         cfg->ask_members(cfg->ctx);
     }
     return OK;
 }
 
-/* ---- The response ---- */
+/* Returns AGAIN after parking the call. It is then called once more, and succeeds or fails. */
+static RC prove(struct reading *r) {
+    const struct service_shared *shared = shared_of(r);
+    bool has_waited = r->proof_moment != 0;
+    struct replica_absence absence;
+    (void)service_kv_lock(shared->kv);
+    if (!has_waited) {
+        r->proof_moment = replica_ask_absence(shared->replica);
+    }
+    replica_prove_absence(shared->replica, r->proof_moment, &absence);
+    service_kv_unlock(shared->kv, false);
+    if (absence.is_proven) {
+        r->needs_proof = false;
+        return OK;
+    }
+    if (has_waited) {
+        return FAIL(&r->call.why, UNAVAILABLE,
+                    "the node cannot prove that it has every acknowledged write: %" PRIu32
+                    " of the %" PRIu32 " members that it needs responded. If it is the last "
+                    "survivor, use backup --unproven",
+                    absence.asked_count, absence.needed_count);
+    }
+    TRY(park(r));
+    return ERR(AGAIN);
+}
+
+/* ---- The chunk ---- */
+
+/* An unproven backup must not begin a history: the node may only have missed the current one. */
+static RC set_history(struct backup_call *c) {
+    const struct service_own own = backup_call_own(c);
+    return c->header.is_unproven ? service_history_read(&own, c->header.history)
+                                 : service_history_ensure(&own, c->header.history);
+}
+
+static RC take(struct reading *r) {
+    struct backup_call *c = &r->call;
+    r->backup = (struct service_backup){
+        .key = &c->key, .header = &c->header, .now_unix_ms = c->now_unix_ms, .position = r->position
+    };
+    /* The chunk of an earlier try stays in the arena, which has room for both. */
+    return service_backup_take(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
+}
+
+static RC read_chunk(struct reading *r) {
+    bool is_version_2 = r->call.header.version == BACKUP_VERSION_2;
+    if (r->needs_proof && (is_version_2 || !r->position.has_head || r->proof_moment != 0)) {
+        TRY(prove(r));
+    }
+    if (is_version_2 && !r->position.has_head) {
+        TRY(set_history(&r->call));
+    }
+    TRY(take(r));
+    if (r->needs_proof && r->backup.is_whole) {
+        TRY(prove(r));
+        TRY(take(r));
+    }
+    return check_not_held(&r->call);
+}
+
+/* ---- The call ---- */
 
 static ProtobufCBinaryData lend(struct span in) {
     return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
 }
 
 static RC respond(struct reading *r) {
-    struct backup_call *c = &r->job.call;
+    Novakms__V1__ReadBackupResponse out = NOVAKMS__V1__READ_BACKUP_RESPONSE__INIT;
+    Novakms__V1__BackupSummary summary;
+    uint8_t header[BACKUP_HEADER_BYTES_MAX];
     const struct store *store = service_kv_lock(shared_of(r)->kv);
+    /* The log of a store that was emptied ends early, and the proof was about the old store. */
     bool is_same_store = span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES },
                                     (struct span){ r->incarnation, STORE_WRITER_BYTES });
-    uint64_t log_last = store_log_last(store);
+    if (is_same_store && r->call.header.version == BACKUP_VERSION_2) {
+        remember_position(r);
+    }
+    out.total = store_log_last(store);
     service_kv_unlock(shared_of(r)->kv, false);
-    /* The log of a store that was emptied ends early, and the proof was about the old store. */
     if (!is_same_store) {
-        return FAIL(&c->why, UNAVAILABLE, "the node discarded its data during the call");
+        return FAIL(&r->call.why, UNAVAILABLE, "the node discarded its data during the call");
     }
-    TRY(check_not_held(c));
-    novakms__v1__read_backup_response__init(&r->out);
-    backup_summary_fill(&r->backup.position.head, &r->summary);
+    backup_summary_fill(&r->backup.position.head, &summary);
     if (r->in->header.len == 0) {
-        r->out.header = lend(backup_header_write(&c->header, r->header));
+        out.header = lend(backup_header_write(&r->call.header, header));
     }
-    r->out.chunks = lend(writer_span(&r->chunks));
-    r->out.is_whole = r->backup.is_whole;
-    r->out.done = r->backup.position.head.next;
-    r->out.total = log_last;
-    r->out.summary = &r->summary;
-    r->job.response = &r->out.base;
+    out.chunks = lend(r->backup.chunks);
+    out.is_whole = r->backup.is_whole;
+    out.done = r->backup.position.head.next;
+    out.summary = &summary;
+    out.previous = lend((struct span){ r->position.tag, r->in->follow ? XAES_TAG_BYTES : 0 });
+    out.work_us = clock_mono_us() - r->began_us;
+    r->closure(&out, r->call.call); /* This frees r. */
     return OK;
 }
 
-/* ---- Chunks ---- */
-
-/* Sizes the response by its first chunk: a short backup needs no large buffer. */
-static RC make_room(struct reading *r, const struct service_backup *first) {
-    size_t bytes = r->in->bytes_max < RESPONSE_BYTES_MAX ? r->in->bytes_max : RESPONSE_BYTES_MAX;
-    if (first->is_whole || bytes < first->chunks.len) {
-        bytes = first->chunks.len;
+static void run(struct reading *r, struct rc prepared) {
+    struct rc rc = prepared.err == E_OK ? read_chunk(r) : prepared;
+    if (r->is_parked) {
+        return;
     }
-    r->chunks = (struct writer){ arena_take(rpc_call_arena(r->job.call.call), bytes), 0, bytes };
-    ENSURE(r->chunks.ptr != NULL, NOMEM);
-    return OK;
+    xaes_key_close(&r->call.key);
+    rc = rc.err == E_OK ? respond(r) : rc;
+    if (rc.err != E_OK) {
+        backup_call_fail(&r->call, rc);
+    }
 }
-
-static RC add_chunk(struct reading *r) {
-    struct service_backup next = r->backup;
-    AUTO(arena_close) struct arena arena = { 0 };
-    arena_init(&arena, 2 * BACKUP_BODY_BYTES_MAX);
-    next.now_unix_ms = r->job.call.now_unix_ms;
-    TRY(service_backup_take(shared_of(r)->kv, &next, &arena, &r->job.call.why));
-    if (next.is_whole && r->needs_proof) {
-        return prove(r); /* The chunk is dropped, and read again after the proof. */
-    }
-    if (r->chunks.len == 0) {
-        TRY(make_room(r, &next));
-    }
-    if (write_span(&r->chunks, next.chunks).err != E_OK) {
-        return respond(r); /* The next call reads this chunk again. */
-    }
-    r->backup = next;
-    bool is_full = r->chunks.bytes - r->chunks.len < next.chunks.len;
-    return next.is_whole || is_full || now_ms_of(r) >= r->respond_at_ms ? respond(r) : OK;
-}
-
-/* An unproven backup must not begin a history: the node may only have missed the current one. */
-static RC set_history(struct backup_call *c) {
-    const struct service_own own = backup_call_own(c);
-    if (c->header.version == BACKUP_VERSION_1) {
-        return OK;
-    }
-    return c->header.is_unproven ? service_history_read(&own, c->header.history)
-                                 : service_history_ensure(&own, c->header.history);
-}
-
-static RC step_cb(struct backup_job *job) {
-    struct reading *r = (struct reading *)(void *)job;
-    bool is_beginning = r->in->header.len == 0 && r->chunks.len == 0;
-    if (r->needs_proof && (is_beginning || r->proof_moment != 0)) {
-        return prove(r);
-    }
-    if (is_beginning) {
-        TRY(set_history(&job->call));
-    }
-    return add_chunk(r);
-}
-
-/* ---- The call ---- */
 
 static RC begin_file(struct backup_call *c, const Novakms__V1__ReadBackupRequest *in) {
     c->header.version = in->version_max >= BACKUP_VERSION_2 ? BACKUP_VERSION_2 : BACKUP_VERSION_1;
@@ -187,33 +308,34 @@ static RC begin_file(struct backup_call *c, const Novakms__V1__ReadBackupRequest
 }
 
 static RC prepare(struct reading *r) {
-    struct backup_call *c = &r->job.call;
+    struct backup_call *c = &r->call;
     const Novakms__V1__ReadBackupRequest *in = r->in;
-    uint64_t now_ms = now_ms_of(r);
-    uint64_t deadline_at_ms = rpc_call_deadline_at_ms(c->call);
-    TRY(backup_call_check_taker(c, in->pass, in->permission));
+    TRY(check_caller(r));
     rpc_call_trust(c->call);
     service_kv_writer(shared_of(r)->kv, r->incarnation);
     TRY(check_not_held(c));
     TRY(in->header.len == 0 ? begin_file(c, in) : backup_call_read_header(c, in->header));
-    /* Only a head authenticates a header: the caller must not choose the history of a new file. */
+    if (in->follow) {
+        return recall_position(r);
+    }
+    /* Only a head authenticates a header: the caller must not choose the id of a new file. */
     if (in->header.len > 0 && in->head.len == 0 && c->header.version != BACKUP_VERSION_1) {
         return FAIL(&c->why, INVALID, "head: is required with a header");
     }
-    r->backup = (struct service_backup){ .key = &c->key, .header = &c->header };
     r->needs_proof = !c->header.is_unproven;
-    r->respond_at_ms = deadline_at_ms > now_ms ? now_ms + (deadline_at_ms - now_ms) / 2 : now_ms;
-    return backup_call_position(c, in->head, &r->backup.position);
+    return backup_call_position(c, in->head, &r->position);
 }
 
 void backup_read(Novakms__V1__BackupService_Service *service,
                  const Novakms__V1__ReadBackupRequest *in,
                  Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data) {
-    struct reading *r = backup_job_make(service, closure_data, sizeof(*r));
-    if (r != NULL) {
-        r->in = in;
-        r->job.step = step_cb;
-        r->job.closure = (ProtobufCClosure)closure;
-        backup_job_run(&r->job, prepare(r));
+    struct backup_call call = backup_call_begin(service, closure_data);
+    struct reading *r = arena_take(rpc_call_arena(call.call), sizeof(*r));
+    if (r == NULL) {
+        backup_call_fail(&call, ERR(NOMEM));
+        return;
     }
+    *r =
+        (struct reading){ .call = call, .in = in, .closure = closure, .began_us = clock_mono_us() };
+    run(r, prepare(r));
 }

@@ -86,7 +86,10 @@ static RC read_last(const struct service_own *own, struct service_last_backup *o
 
 struct service_last_backup service_last_backup_read(const struct service_own *own) {
     struct service_last_backup last = { 0 };
-    return read_last(own, &last).err == E_OK ? last : (struct service_last_backup){ 0 };
+    if (read_last(own, &last).err != E_OK) {
+        last = (struct service_last_backup){ 0 };
+    }
+    return last;
 }
 
 RC service_last_backup_note(const struct service_own *own, const struct service_last_backup *last) {

@@ -5,7 +5,7 @@
 #include "crypto/random.h"
 #include "keys/backup.h"
 #include "service/backup.h"
-#include "service/backup_job.h"
+#include "service/backup_taking.h"
 #include "service/checks.h"
 #include "service/internal.h"
 #include "service/restore.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* BackupService: gives KMSRegistry's owner, and whom he permits, the store in sealed chunks, and brings them
- * back for him. Nothing is kept of a backup that is taken; of one that is brought back, how far it is. All
+ * back for him. It keeps only the positions of recent backups, and how far a restore is. All
  * workers share it. */
 #pragma once
 
@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "backup/pass.h"
+#include "crypto/sha256.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
 #include "service/waits.h"
@@ -31,11 +32,26 @@ struct backup_service_cfg {
     void *ctx;
 };
 
+/* The signatures of a request, once they have been verified. */
+struct backup_verified {
+    uint8_t digest[2 * (8 + SHA256_BYTES)]; /* The expiry and the hash of each. */
+    uint64_t at_us;                         /* Monotonic. */
+};
+
+/* The position of a file of version 2 that is being taken. */
+#define BACKUP_FOLLOWED_COUNT_MAX 16
+struct backup_followed {
+    uint8_t header[BACKUP_HEADER_BYTES_MAX];
+    struct backup_position position; /* Without a head: the place is free. */
+    struct backup_verified verified; /* Of the last request. */
+};
+
 /* Embedded; zero is closed. */
 struct backup_service {
     Novakms__V1__BackupService_Service service; /* First: the generated code passes its address. */
     struct backup_service_cfg cfg;
-    pthread_mutex_t mutex;       /* Guards the next. */
+    struct backup_followed followed[BACKUP_FOLLOWED_COUNT_MAX]; /* Guarded by the store's lock. */
+    pthread_mutex_t mutex;                                      /* Guards the next. */
     struct restore_job *restore; /* The restore that is in progress or was the last; or NULL. */
 };
 

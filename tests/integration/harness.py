@@ -126,8 +126,8 @@ ALWAYS = kms_pb.CONDITION_NONE
 
 def messages(method):
     """The request and response classes of "KmsService/Derive"."""
-    module = {"KmsService": kms_pb, "NodeService": node_pb}[method.split("/")[0]]
-    name = method.split("/")[1]
+    service, name = method.split("/")
+    module = importlib.import_module("novakms.v1.%s_pb2" % service.removesuffix("Service").lower())
     return getattr(module, name + "Request"), getattr(module, name + "Response")
 
 

@@ -3,13 +3,17 @@
 files, the number of round trips, and the metrics. test_cluster_faults.py has the cases that need a
 cluster."""
 import concurrent.futures
+import contextlib
 import fcntl
 import json
 import os
 import pathlib
 import re
+import select
+import socket
 import stat
 import subprocess
+import threading
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -21,6 +25,7 @@ from harness import Node, Wallet, program
 
 DONE, OTHER, USAGE, _, PERMISSION = range(5)
 HEADER_BYTES, FRAME_BYTES = 97, 133
+REGISTRY = "0x" + "1" * 40
 VALUES = {b"%d" % i: b"%d " % i * 100 for i in range(600)}
 Done = subprocess.CompletedProcess[str]
 
@@ -70,7 +75,7 @@ def metric(node: Node, name: str) -> int:
 
 @pytest.fixture(scope="module")
 def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node(tmp_path_factory.mktemp("source") / "dev")
+    node = Node(tmp_path_factory.mktemp("source") / "dev", env={"KMS_REGISTRY_ADDRESS": REGISTRY})
     _, conn = node.new_app()
     with conn:
         for key, value in VALUES.items():
@@ -229,17 +234,69 @@ def test_an_unproven_backup_is_a_separate_file(fresh: Node, tmp_path: pathlib.Pa
     assert file.read_text() == "untouched" and metric(fresh, "backup_timestamp_seconds") == 0
 
 
-def test_few_round_trips(fresh: Node, tmp_path: pathlib.Path) -> None:
-    """10 MB/s from 50 ms away needs more than 500 kB for each round trip; these have over 1.5 MB."""
+class StalledWire(threading.Thread):
+    """Leads to a node, one connection at a time. After hold_at bytes of responses it passes none on, and
+    cuts the connection once the node has sent held_bytes more. The node sends these only if the client
+    asks for them without waiting for a response."""
+
+    def __init__(self, target: tuple[str, int], hold_at: int, held_bytes: int) -> None:
+        super().__init__(daemon=True)
+        self.target, self.hold_at, self.held_bytes, self.has_cut = target, hold_at, held_bytes, False
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
+        self.start()
+
+    def run(self) -> None:
+        while True:
+            client, _ = self.listener.accept()
+            with contextlib.suppress(OSError), client, socket.create_connection(self.target) as server:
+                self.carry(client, server)
+
+    def carry(self, client: socket.socket, server: socket.socket) -> None:
+        received = 0
+        while self.has_cut or received < self.hold_at + self.held_bytes:
+            for source in select.select([client, server], [], [])[0]:
+                data = source.recv(65536)
+                if not data:
+                    return
+                if source is client:
+                    server.sendall(data)
+                    continue
+                if self.has_cut or received < self.hold_at:
+                    client.sendall(data)
+                received += len(data)
+        self.has_cut = True
+
+
+def test_calls_are_pipelined(fresh: Node, tmp_path: pathlib.Path) -> None:
+    """10 MB/s from 50 ms away needs 500 kB for each round trip. Lost responses leave no gap."""
     _, conn = fresh.new_app()
     with conn:
         for i in range(600):
             conn.call("Put", key=b"%d" % i, value=bytes(10000))
         conn.call("Put", key=b"large", value=bytes(1 << 20))
-    assert take(fresh, tmp_path / "backup")["bytes"] > 7000000
-    assert 1 <= metric(fresh, r'calls_total\{[^}]*/ReadBackup"[^}]*\}') <= 4
+    wire = StalledWire(fresh.rpc, 3000000, 700000)
+    result = take(fresh, tmp_path / "backup", "--server", wire.address)
+    assert wire.has_cut and result["stderr"] == "" and result["bytes"] > 7000000
     assert dev(fresh, "backup", "--check", tmp_path / "backup").returncode == DONE
-    assert 1 <= metric(fresh, r'calls_total\{[^}]*/CheckBackup"[^}]*\}') <= 5
+
+
+def test_following_needs_the_permission(source: Node) -> None:
+    """The node remembers the position of a file, and the signatures that it verified for it."""
+    owner, until = Wallet((source.dir / "node.key").read_text()), int(time.time()) + 3600
+    text = b"NovaKMS:Backup:v1:%d:%s:%d" % (harness.CHAIN_ID, REGISTRY.encode(), until)
+    good: dict[str, Any] = {"until": until, "signature": owner.sign(text)}
+    with source.connect() as conn:
+        def read(signed: dict[str, Any], **fields: Any) -> Any:
+            return conn.call("BackupService/ReadBackup", **{"pass": signed}, **fields)
+        assert len(read(good).header) == 80  # An older novakmsctl reads only version 1.
+        first = read(good, version_max=2)
+        for bad in (dict(good, until=until + 1), dict(good, signature=Wallet().sign(text))):
+            with harness.fails(harness.PERMISSION_DENIED):
+                read(bad, header=first.header, follow=True)
+        with harness.fails(harness.NOT_FOUND):
+            read(good, header=flip(first.header, 96), follow=True)
+        assert read(good, header=first.header, follow=True).previous == first.chunks[117:133]
 
 
 def test_only_a_published_backup_counts(fresh: Node, tmp_path: pathlib.Path) -> None:

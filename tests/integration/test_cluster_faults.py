@@ -97,7 +97,9 @@ def test_a_cut_off_node_gives_no_backup(cluster: Cluster, tmp_path: pathlib.Path
     assert done.returncode == 0, done.stderr
     before, old = json.loads(done.stdout), file.read_bytes()
     cluster.order(2, "cut")
-    cluster.ask(1, lambda conn: conn.call("Put", key=b"keep/missed", value=b"x", durability=QUORUM))
+    missed = bytes(400000)  # Its size shows which files have it; the counts change as other keys expire.
+    cluster.ask(1, lambda conn: conn.call("Put", key=b"keep/missed", value=missed, durability=QUORUM))
+    between = len(old) + len(missed) // 2
     part.write_bytes(old[:-1])  # The node must not finish an earlier file either.
     done = backup(cluster, [2], file, "--timeout", "4s")
     assert done.returncode == 5 and "cannot prove" in done.stderr, done.stderr
@@ -105,11 +107,11 @@ def test_a_cut_off_node_gives_no_backup(cluster: Cluster, tmp_path: pathlib.Path
     part.unlink()
     done = backup(cluster, [2], file, "--unproven")
     assert done.returncode == 0, done.stderr
-    assert json.loads(done.stdout)["records"] == before["records"] and file.read_bytes() == old
+    assert json.loads(done.stdout)["bytes"] < between and file.read_bytes() == old
     done = backup(cluster, [2, 3], file)
     assert done.returncode == 0, done.stderr
     after = json.loads(done.stdout)
-    assert (after["records"], after["history"]) == (before["records"] + 1, before["history"])
+    assert after["bytes"] > between and after["history"] == before["history"]
     cluster.order(2, "heal")
 
     def all_know() -> bool:

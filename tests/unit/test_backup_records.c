@@ -26,7 +26,7 @@ static int teardown(void **state) {
 }
 
 static struct history current(void) {
-    struct history history;
+    struct history history = { 0 };
     assert_ok(service_history_read(&own, history.id));
     return history;
 }
@@ -43,7 +43,7 @@ static void test_a_history_lasts_until_data_is_lost(void **state) {
     assert_false(backup_history_is_known(first.id));
     assert_ok(service_history_ensure(&own, first.id));
     assert_true(backup_history_is_known(first.id));
-    struct history again;
+    struct history again = { 0 };
     assert_ok(service_history_ensure(&own, again.id));
     assert_ok(service_history_renew(&own)); /* Nothing is awaiting a restore. */
     assert_true(is_current(&first));

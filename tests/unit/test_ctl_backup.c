@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "backup_call.h"
+#include "backup_pipeline.h"
 #include "output.h"
 #include "test.h"
 
@@ -50,6 +50,19 @@ ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakm
                                       struct novakms_result **result) {
     (void)o;
     return ctl_backup_call(client, method, request, result);
+}
+
+/* One call at a time. */
+void ctl_pipeline_run(const struct ctl_pipeline *pipeline, struct ctl_pace first) {
+    bool goes_on = true;
+    for (size_t number = 0; goes_on; number++) {
+        struct novakms_result *result = NULL;
+        ProtobufCMessage *response =
+            ctl_backup_call(NULL, pipeline->method, pipeline->next(pipeline->ctx, NULL), &result);
+        assert_non_null(response);
+        goes_on = pipeline->receive(pipeline->ctx, number, response, &first);
+        protobuf_c_message_free_unpacked(response, NULL);
+    }
 }
 
 bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
@@ -155,6 +168,7 @@ static void answer_with(const Novakms__V1__ReadBackupRequest *request, uint16_t 
         (ProtobufCBinaryData){ (is_whole ? 2U : 1U) * BACKUP_FRAME_BYTES + body_len, chunks };
     the_answer.summary = &the_summary;
     the_answer.is_whole = is_whole;
+    the_answer.previous = (ProtobufCBinaryData){ XAES_TAG_BYTES, chunks + 4 }; /* Zeros. */
 }
 
 /* ---- Malformed responses ---- */
@@ -222,6 +236,24 @@ static void test_a_hot_key_does_not_fail_a_backup(void **state) {
     assert_int_equal(confirmed_count, 1);
 }
 
+/* The third response follows a chunk that never arrived. */
+static bool lossy_script(const Novakms__V1__ReadBackupRequest *request) {
+    answer_with(request, BACKUP_VERSION_2, 1, call_count >= 3);
+    assert_int_equal(request->follow, call_count == 2 || call_count == 3);
+    if (call_count == 3) {
+        static uint8_t unknown[XAES_TAG_BYTES] = { 1 };
+        the_answer.previous.data = unknown;
+    }
+    return true;
+}
+
+static void test_a_lost_response_leaves_no_gap(void **state) {
+    (void)state;
+    script = lossy_script;
+    assert_int_equal(run(), CTL_DONE);
+    assert_int_equal(call_count, 4 + confirmed_count);
+}
+
 /* ---- Nodes that write only version 1 ---- */
 
 static unsigned upgraded_idx; /* The node that writes version 2. */
@@ -256,12 +288,13 @@ static void test_older_nodes(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[3 + TEST_ROWS(rows)] = {
+    struct CMUnitTest tests[4 + TEST_ROWS(rows)] = {
         cmocka_unit_test_setup_teardown(test_a_backup_that_cannot_catch_up_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_hot_key_does_not_fail_a_backup, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lost_response_leaves_no_gap, setup, teardown),
         cmocka_unit_test_setup_teardown(test_older_nodes, setup, teardown),
     };
-    size_t count = 3;
+    size_t count = 4;
     TEST_ADD_ROWS(tests, count, test_answer, rows);
     return cmocka_run_group_tests_name("ctl_backup", tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 # The tests of its parts link what they need of it.
 add_library(ctl STATIC
-  backup.c backup_call.c backup_check.c backup_path.c
+  backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c
   batch.c certificate.c commands.c condition.c fetch.c give.c input.c key.c nodes.c
   options.c output.c permit.c recovery.c restore.c salvage.c share_file.c witness.c)
 target_include_directories(ctl PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})

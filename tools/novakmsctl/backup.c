@@ -9,6 +9,7 @@
 
 #include "backup_check.h"
 #include "backup_path.h"
+#include "backup_pipeline.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
@@ -16,9 +17,6 @@
 
 #define PASS_S 86400u
 
-/* Of the chunks in one response. One round trip of 50 ms then limits a backup to 60 MB/s. */
-#define RESPONSE_BYTES_MAX (3u * 1024 * 1024)
-#define RESPONSE_BYTES_MIN (32u * 1024)
 #define RESTART_COUNT_MAX 4u
 /* A backup fails after this many passes over the log without progress, if they had this many bytes. */
 #define STALLED_PASS_COUNT_MAX 4u
@@ -43,7 +41,6 @@ struct taking {
     bool is_continuing; /* The next call continues to.part. */
     bool is_resumed;    /* An earlier run wrote the start of to.part. */
     unsigned restart_count;
-    uint32_t response_bytes;
     struct passes passes;
     Novakms__V1__BackupSummary summary;
 };
@@ -102,23 +99,27 @@ static RC read_cursor(const struct backup_file *file, size_t idx, struct cursor 
     return span_copy(chunk.head, out->head, sizeof(out->head));
 }
 
-/* Asks for the chunks after the cursor, or for a new file if it is NULL. Replaces *result, which says why
- * if the response is NULL. */
-static Novakms__V1__ReadBackupResponse *ask(struct taking *t, const struct cursor *cursor,
-                                            struct novakms_result **result) {
+static Novakms__V1__ReadBackupRequest make_request(struct ctl_taker *taker) {
     Novakms__V1__ReadBackupRequest request = NOVAKMS__V1__READ_BACKUP_REQUEST__INIT;
-    struct ctl_taker *taker = &t->taker;
     request.pass = &taker->pass.message;
     request.permission = taker->o->permission != NULL ? &taker->permission.message : NULL;
     request.version_max = BACKUP_VERSION_2;
     request.unproven = taker->o->unproven;
-    request.bytes_max = t->response_bytes;
+    return request;
+}
+
+/* Asks for the chunk after the cursor, or for a new file if it is NULL. Replaces *result, which says why
+ * if the response is NULL. */
+static Novakms__V1__ReadBackupResponse *ask(struct taking *t, const struct cursor *cursor,
+                                            struct novakms_result **result) {
+    struct ctl_taker *taker = &t->taker;
+    Novakms__V1__ReadBackupRequest request = make_request(taker);
     if (cursor != NULL) {
         request.header = lend((struct span){ cursor->header, cursor->header_len });
         request.head = lend((struct span){ cursor->head, sizeof(cursor->head) });
     }
     novakms_free(result);
-    /* A node that writes only version 1 relies on the caller to rest between calls. */
+    /* A node that writes only version 1 gets one call at a time, with rests between them. */
     bool must_rest = cursor != NULL && cursor->header_len == BACKUP_HEADER_1_BYTES;
     ProtobufCMessage *response =
         must_rest
@@ -236,19 +237,68 @@ static RC add(struct taking *t, const Novakms__V1__ReadBackupResponse *response,
     return rc;
 }
 
-static bool shrink_responses(struct taking *t) {
-    bool can_shrink = t->response_bytes > RESPONSE_BYTES_MIN;
-    t->response_bytes /= can_shrink ? 4 : 1;
-    return can_shrink;
+/* The pipelined calls after one that named a head. */
+struct following {
+    struct taking *taking;
+    Novakms__V1__ReadBackupRequest request;
+    uint8_t tag[XAES_TAG_BYTES]; /* Of the file's last head. */
+    struct rc rc;
+    struct status *why;
+};
+
+static void note_last_head(struct following *f, const Novakms__V1__ReadBackupResponse *response) {
+    struct reader r = { response->chunks.data, response->chunks.len };
+    struct backup_chunk chunk;
+    while (backup_chunk_read(&r, &chunk).err == E_OK) {
+        memcpy(f->tag, backup_head_tag(chunk.head), sizeof(f->tag));
+    }
+}
+
+static const ProtobufCMessage *next_cb(void *ctx, struct arena *arena) {
+    const struct following *f = ctx;
+    (void)arena;
+    return &f->request.base;
+}
+
+static bool receive_cb(void *ctx, size_t number, const ProtobufCMessage *message,
+                       struct ctl_pace *pace) {
+    struct following *f = ctx;
+    const Novakms__V1__ReadBackupResponse *response = (const void *)message;
+    (void)number;
+    if (response == NULL ||
+        !span_equal((struct span){ response->previous.data, response->previous.len },
+                    (struct span){ f->tag, sizeof(f->tag) })) {
+        return false;
+    }
+    f->rc = add(f->taking, response, f->why);
+    note_last_head(f, response);
+    *pace = (struct ctl_pace){ response->chunks.len, response->work_us };
+    return f->rc.err == E_OK && !f->taking->to.part.is_whole;
+}
+
+/* Reads on until the file is complete, or a call fails or is lost. The next call then names a head again,
+ * and reports the failure if it lasts. */
+static RC follow(struct taking *t, const Novakms__V1__ReadBackupResponse *first,
+                 struct status *why) {
+    uint8_t header[BACKUP_HEADER_BYTES_MAX];
+    struct following f = { .taking = t, .request = make_request(&t->taker), .why = why };
+    const struct ctl_pipeline pipeline = { .o = t->taker.o,
+                                           .client = t->taker.client,
+                                           .method = "ReadBackup",
+                                           .next = next_cb,
+                                           .receive = receive_cb,
+                                           .ctx = &f };
+    f.request.header = lend(backup_header_write(&t->to.part.header, header));
+    f.request.follow = true;
+    note_last_head(&f, first);
+    ctl_pipeline_run(&pipeline, (struct ctl_pace){ first->chunks.len, first->work_us });
+    return f.rc;
 }
 
 static void begin_again(struct taking *t, const char *reason) {
     ctl_warn("begins again: %s", reason);
     t->is_continuing = false;
-    /* The client library moves to another node when a response takes too long. */
-    if (++t->restart_count > 1) {
-        (void)shrink_responses(t);
-    }
+    t->restart_count++;
 }
 
 /* Returns true if a node refused the file itself: it is damaged, or of another node or master secret. */
@@ -263,8 +313,7 @@ static enum ctl_exit recover(struct taking *t, const struct novakms_result *resu
         begin_again(t, result->text);
         return CTL_DONE;
     }
-    bool is_slow = result->code == NOVAKMS_DEADLINE_EXCEEDED;
-    return is_slow && shrink_responses(t) ? CTL_DONE : ctl_report(result);
+    return ctl_report(result);
 }
 
 static enum ctl_exit take_chunks(struct taking *t) {
@@ -285,6 +334,9 @@ static enum ctl_exit take_chunks(struct taking *t) {
         return recover(t, result);
     }
     struct rc rc = add(t, response, &why);
+    if (rc.err == E_OK && !t->to.part.is_whole && t->to.part.header.version != BACKUP_VERSION_1) {
+        rc = follow(t, response, &why);
+    }
     return rc.err == E_OK ? CTL_DONE : complain(rc, &why);
 }
 
@@ -475,7 +527,6 @@ enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
     }
     t->taker.o = o;
     t->taker.client = client;
-    t->response_bytes = RESPONSE_BYTES_MAX;
     enum ctl_exit code = o->check ? run_check(&t->taker) : run_backup(t);
     ctl_destination_close(&t->to);
     free(t);

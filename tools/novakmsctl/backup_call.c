@@ -15,7 +15,6 @@
 
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u
-#define TRANSFER_MS 60000u
 #define CONTRACT_RETRY_COUNT 40u
 #define CONTRACT_RETRY_MS 250
 
@@ -68,7 +67,7 @@ ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakm
     const struct client_raw raw = { .service = &novakms__v1__backup_service__descriptor,
                                     .method = method,
                                     .request = request,
-                                    .timeout_ms = o->where.timeout_ms == 0 ? TRANSFER_MS : 0 };
+                                    .timeout_ms = ctl_transfer_timeout_ms(o) };
     return call(client, &raw, result);
 }
 

@@ -32,8 +32,11 @@ void ctl_claim_show(const struct backup_claim *claim);
  * (novakms_free). */
 ProtobufCMessage *ctl_backup_call(struct novakms *client, const char *method,
                                   const ProtobufCMessage *request, struct novakms_result **result);
-/* As ctl_backup_call, for methods that the node paces itself: it does not rest, and without --timeout it
- * allows time for a large message on a slow link. */
+/* Without --timeout, a transfer allows time for a slow link. 0 means the client's timeout. */
+static inline uint32_t ctl_transfer_timeout_ms(const struct ctl_options *o) {
+    return o->where.timeout_ms == 0 ? 60000 : 0;
+}
+/* As ctl_backup_call, but with that timeout, and without a rest before the call. */
 ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakms *client,
                                       const char *method, const ProtobufCMessage *request,
                                       struct novakms_result **result);

@@ -22,8 +22,14 @@ static struct rc fail_io(const char *path, const char *what, struct status *why)
 }
 
 static RC join(char out[static PATH_MAX], const char *start, const char *end, struct status *why) {
-    int len = snprintf(out, PATH_MAX, "%s%s", start, end);
-    return len >= 0 && len < PATH_MAX ? OK : FAIL(why, INVALID, "the path is too long");
+    size_t start_len = strlen(start);
+    size_t end_len = strlen(end);
+    if (start_len + end_len >= PATH_MAX) {
+        return FAIL(why, INVALID, "the path is too long");
+    }
+    memcpy(out, start, start_len + 1);
+    memcpy(out + start_len, end, end_len + 1);
+    return OK;
 }
 
 /* ---- Streams ---- */

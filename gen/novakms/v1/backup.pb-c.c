@@ -808,12 +808,12 @@ static const ProtobufCFieldDescriptor novakms__v1__read_backup_request__field_de
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "bytes_max",
+    "follow",
     7,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_UINT32,
+    PROTOBUF_C_TYPE_BOOL,
     0,   /* quantifier_offset */
-    offsetof(Novakms__V1__ReadBackupRequest, bytes_max),
+    offsetof(Novakms__V1__ReadBackupRequest, follow),
     NULL,
     NULL,
     0,             /* flags */
@@ -821,7 +821,7 @@ static const ProtobufCFieldDescriptor novakms__v1__read_backup_request__field_de
   },
 };
 static const unsigned novakms__v1__read_backup_request__field_indices_by_name[] = {
-  6,   /* field[6] = bytes_max */
+  6,   /* field[6] = follow */
   3,   /* field[3] = head */
   2,   /* field[2] = header */
   0,   /* field[0] = pass */
@@ -849,7 +849,7 @@ const ProtobufCMessageDescriptor novakms__v1__read_backup_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__read_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__read_backup_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor novakms__v1__read_backup_response__field_descriptors[8] =
 {
   {
     "header",
@@ -923,19 +923,45 @@ static const ProtobufCFieldDescriptor novakms__v1__read_backup_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "previous",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ReadBackupResponse, previous),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "work_us",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ReadBackupResponse, work_us),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__read_backup_response__field_indices_by_name[] = {
   1,   /* field[1] = chunks */
   3,   /* field[3] = done */
   0,   /* field[0] = header */
   2,   /* field[2] = is_whole */
+  6,   /* field[6] = previous */
   5,   /* field[5] = summary */
   4,   /* field[4] = total */
+  7,   /* field[7] = work_us */
 };
 static const ProtobufCIntRange novakms__v1__read_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor novakms__v1__read_backup_response__descriptor =
 {
@@ -945,14 +971,14 @@ const ProtobufCMessageDescriptor novakms__v1__read_backup_response__descriptor =
   "Novakms__V1__ReadBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__ReadBackupResponse),
-  6,
+  8,
   novakms__v1__read_backup_response__field_descriptors,
   novakms__v1__read_backup_response__field_indices_by_name,
   1,  novakms__v1__read_backup_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__read_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__check_backup_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__check_backup_request__field_descriptors[6] =
 {
   {
     "pass",
@@ -991,8 +1017,20 @@ static const ProtobufCFieldDescriptor novakms__v1__check_backup_request__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "head",
+    "previous",
     4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupRequest, previous),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "head",
+    5,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
@@ -1003,12 +1041,12 @@ static const ProtobufCFieldDescriptor novakms__v1__check_backup_request__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "chunks",
-    5,
+    "body",
+    6,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
-    offsetof(Novakms__V1__CheckBackupRequest, chunks),
+    offsetof(Novakms__V1__CheckBackupRequest, body),
     NULL,
     NULL,
     0,             /* flags */
@@ -1016,16 +1054,17 @@ static const ProtobufCFieldDescriptor novakms__v1__check_backup_request__field_d
   },
 };
 static const unsigned novakms__v1__check_backup_request__field_indices_by_name[] = {
-  4,   /* field[4] = chunks */
-  3,   /* field[3] = head */
+  5,   /* field[5] = body */
+  4,   /* field[4] = head */
   2,   /* field[2] = header */
   0,   /* field[0] = pass */
   1,   /* field[1] = permission */
+  3,   /* field[3] = previous */
 };
 static const ProtobufCIntRange novakms__v1__check_backup_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__check_backup_request__descriptor =
 {
@@ -1035,14 +1074,14 @@ const ProtobufCMessageDescriptor novakms__v1__check_backup_request__descriptor =
   "Novakms__V1__CheckBackupRequest",
   "novakms.v1",
   sizeof(Novakms__V1__CheckBackupRequest),
-  5,
+  6,
   novakms__v1__check_backup_request__field_descriptors,
   novakms__v1__check_backup_request__field_indices_by_name,
   1,  novakms__v1__check_backup_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__check_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__check_backup_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor novakms__v1__check_backup_response__field_descriptors[2] =
 {
   {
     "summary",
@@ -1056,14 +1095,27 @@ static const ProtobufCFieldDescriptor novakms__v1__check_backup_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "work_us",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__CheckBackupResponse, work_us),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__check_backup_response__field_indices_by_name[] = {
   0,   /* field[0] = summary */
+  1,   /* field[1] = work_us */
 };
 static const ProtobufCIntRange novakms__v1__check_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor novakms__v1__check_backup_response__descriptor =
 {
@@ -1073,7 +1125,7 @@ const ProtobufCMessageDescriptor novakms__v1__check_backup_response__descriptor 
   "Novakms__V1__CheckBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__CheckBackupResponse),
-  1,
+  2,
   novakms__v1__check_backup_response__field_descriptors,
   novakms__v1__check_backup_response__field_indices_by_name,
   1,  novakms__v1__check_backup_response__number_ranges,

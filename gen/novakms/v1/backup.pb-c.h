@@ -82,10 +82,11 @@ struct  Novakms__V1__ReadBackupRequest
    */
   protobuf_c_boolean unproven;
   /*
-   * The response may hold this many bytes of chunks; the node returns at most 3 MiB. It always holds at
-   * least one chunk.
+   * Instead of head, for version 2: continue after the chunk that this node returned last for the header.
+   * Many such requests may be in flight. NOT_FOUND: the file is complete, or the node does not know its
+   * position; send a head again.
    */
-  uint32_t bytes_max;
+  protobuf_c_boolean follow;
 };
 #define NOVAKMS__V1__READ_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__read_backup_request__descriptor) \
@@ -116,10 +117,19 @@ struct  Novakms__V1__ReadBackupResponse
    * As of now, or when it is whole, of the backup.
    */
   Novakms__V1__BackupSummary *summary;
+  /*
+   * With follow: the last 16 bytes of the head that these chunks follow. If the caller's file ends with
+   * another head, a response was lost.
+   */
+  ProtobufCBinaryData previous;
+  /*
+   * The time that the node spent on the call. Callers space their calls by it.
+   */
+  uint64_t work_us;
 };
 #define NOVAKMS__V1__READ_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__read_backup_response__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, NULL }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, NULL, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__CheckBackupRequest
@@ -132,31 +142,35 @@ struct  Novakms__V1__CheckBackupRequest
   Novakms__V1__SignedUntil *permission;
   ProtobufCBinaryData header;
   /*
-   * The head of the chunk before `chunks`; empty at the start of the file.
+   * The head of the chunk before; empty at the start of the file.
+   */
+  ProtobufCBinaryData previous;
+  /*
+   * The chunk. A connection accepts a large request only after a small one, so send none at first.
    */
   ProtobufCBinaryData head;
-  /*
-   * Complete chunks, as in the file. A connection accepts large requests only after a small one succeeded,
-   * so send none in the first request.
-   */
-  ProtobufCBinaryData chunks;
+  ProtobufCBinaryData body;
 };
 #define NOVAKMS__V1__CHECK_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__check_backup_request__descriptor) \
-    , NULL, NULL, {0,NULL}, {0,NULL}, {0,NULL} }
+    , NULL, NULL, {0,NULL}, {0,NULL}, {0,NULL}, {0,NULL} }
 
 
 struct  Novakms__V1__CheckBackupResponse
 {
   ProtobufCMessage base;
   /*
-   * Set when the end of the file has been verified.
+   * Set if the chunk is the end of the file.
    */
   Novakms__V1__BackupSummary *summary;
+  /*
+   * As in ReadBackupResponse.
+   */
+  uint64_t work_us;
 };
 #define NOVAKMS__V1__CHECK_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__check_backup_response__descriptor) \
-    , NULL }
+    , NULL, 0 }
 
 
 struct  Novakms__V1__ConfirmBackupRequest
