@@ -1,23 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups with novakmsctl: who may take one, what is in it, and how it brings the data of a lost cluster
 back. The tests are one story, in their order."""
+import concurrent.futures
 import contextlib
+import json
 import pathlib
 import re
 import select
 import socket
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
 
 import pytest
 
 import harness
-from chain import SAMPLE_APP, Chain, Cluster, LiveNode, Odyn
+from chain import SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, calldata
 from harness import NOT_FOUND, UNAVAILABLE, Node, Wallet, fails, program
 from test_recovery import Custodian, join, recovery_of
+from test_restore import backup_pb
 
 DONE, OTHER, USAGE, _, PERMISSION = range(5)
+WALLET_KEY = b"wallet/eth/app/main/private_key"
 Done = subprocess.CompletedProcess[str]
 VALUES = {b"key-%d" % i: b"value %d of the test" % i * 40 for i in range(400)}
 
@@ -110,6 +115,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
         for name, value in VALUES.items():
             kms.call("Put", key=name, value=value)
         kms.call("Delete", key=b"key-0")
+        kms.call("Put", key=WALLET_KEY, value=b"the backup's wallet")
         key, wallet = taker
         file = directory / "backup"
         shown = ctl(node, "permit", wallet, "--ttl", "30d").stdout
@@ -118,7 +124,7 @@ def backup(chain: Chain, cluster: Cluster, custodians: list[Custodian], taker: t
         permission.write_text("%s %s\n" % (until, sign(chain, shown)))
         done = ctl(node, "backup", file, "--identity", key, "--permission", permission)
         assert done.returncode == DONE, done.stderr
-        assert re.search(r"1 app, 399 records, \d+ KiB$", done.stdout), done.stdout
+        assert re.search(r"1 app, 400 records, \d+ KiB$", done.stdout), done.stdout
         kms.call("Put", key=b"later", value=b"lost")
     assert [path.name for path in sorted(directory.iterdir())] == ["backup", "permission"]
     return file
@@ -160,7 +166,7 @@ def test_named_keys_come_back_while_data_is_served(chain: Chain, cluster: Cluste
         done = ctl(node, *words, "--signature", signature, "--yes", port=wire.port)
         assert done.returncode == DONE and done.stdout == "1 record restored\n", done.stderr
         assert wire.has_cut
-        assert "1 app, 399 records" in done.stderr
+        assert "1 app, 400 records" in done.stderr
         assert kms.call("Get", key=b"key-1").value == VALUES[b"key-1"]
         assert kms.call("Get", key=b"key-2").value == b"changed"
         with fails(NOT_FOUND):
@@ -169,34 +175,51 @@ def test_named_keys_come_back_while_data_is_served(chain: Chain, cluster: Cluste
     assert done.returncode == OTHER and "the cluster serves data" in done.stderr
 
 
-def test_a_lost_cluster_gets_its_data_back(chain: Chain, cluster: Cluster, custodians: list[Custodian],
-                                           backup: pathlib.Path) -> None:
-    cluster.nodes[0].kill()
+def lose_and_recover(cluster: Cluster, custodians: list[Custodian], count: int) -> list[LiveNode]:
+    """Kills every node. Returns new nodes, which have the secret and await a restore."""
+    for node in cluster.nodes:
+        if node.process is not None:
+            node.kill()
     names = "RECOVERY_CUSTODIANS", "START_WAIT_SECONDS", "DATA_SYNC_INTERVAL_SECONDS"
     env = {name: cluster.nodes[0].env[name] for name in names}
-    for _ in range(2):
+    for _ in range(count):
         odyn = Odyn()
-        cluster.nodes.append(LiveNode(chain, odyn, {**cluster.admit(odyn), **env}))
-    first, second = cluster.nodes[1:]
-    for node in (first, second):
+        cluster.nodes.append(LiveNode(cluster.chain, odyn, {**cluster.admit(odyn), **env}))
+    nodes: list[LiveNode] = cluster.nodes[-count:]
+    for node in nodes:
         node.await_reason("waiting for 2 of 2 custodians, none has given")
-    collector = first.eventually("both name one collector", lambda: next(
-        (node for node in (first, second) if all(
-            "0x" + recovery_of(n).collector.hex() == node.odyn.wallet for n in (first, second))), None))
+    collector = nodes[0].eventually("all name one collector", lambda: next(
+        (node for node in nodes if all(
+            "0x" + recovery_of(n).collector.hex() == node.odyn.wallet for n in nodes)), None))
     for custodian in custodians:
         custodian.give(collector)
-    for node in (first, second):
+    for node in nodes:
         node.await_ready()
+    return nodes
+
+
+def test_a_lost_cluster_gets_its_data_back(chain: Chain, cluster: Cluster, custodians: list[Custodian],
+                                           backup: pathlib.Path) -> None:
+    first, second = lose_and_recover(cluster, custodians, 2)
     with second.connect_known(cluster.caller) as kms, fails(UNAVAILABLE, "restore a backup"):
         kms.call("Get", key=b"key-1")
-    signature = sign(chain, ctl(first, "restore", backup).stdout)
+    shown = ctl(first, "restore", backup).stdout
+    assert ":records=400:app=all:hold=%s:" % recovery_of(first).hold_id.hex() in shown
+    signature = sign(chain, shown)
+    data, damaged = backup.read_bytes(), backup.parent.parent / "damaged"
+    damaged.write_bytes(data[:1000] + bytes([data[1000] ^ 1]) + data[1001:])
+    done = ctl(first, "restore", damaged, "--signature", signature, "--yes")
+    assert done.returncode == USAGE and "the backup is damaged" in done.stderr, done.stderr
+    assert recovery_of(first).held_data.records == 0
     done = ctl(first, "restore", backup, "--signature", signature, "--yes")
-    assert done.returncode == DONE and re.match(r"\d+ records restored\n", done.stdout), done.stderr
+    assert done.returncode == DONE and done.stdout == "400 records restored\n", done.stderr
     for node in (first, second):
         node.eventually("it serves data", lambda n=node: not recovery_of(n).is_data_held)
         with node.connect_known(cluster.caller) as kms:
             assert {key: kms.call("Get", key=key).value for key in list(VALUES)[1:]} == {
                 key: value for key, value in VALUES.items() if key != b"key-0"}
+            seen = kms.call("Get", key=b"key-1").stamp  # No version vector covers it.
+            assert not kms.call("Get", key=b"key-2", seen=seen).may_miss
             for key in (b"key-0", b"later"):
                 with fails(NOT_FOUND):
                     kms.call("Get", key=key)
@@ -213,6 +236,89 @@ def test_a_restore_begins_a_new_history(cluster: Cluster, backup: pathlib.Path,
         node.eventually("it gives a backup", lambda n=node: ctl(n, *words).returncode == DONE)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["backup", "backup.kept-1"]
     assert (tmp_path / "backup.kept-1").read_bytes() == backup.read_bytes()
+
+
+def test_a_signature_works_on_one_node_only(chain: Chain, cluster: Cluster,
+                                            backup: pathlib.Path) -> None:
+    nodes = cluster.nodes[1:]
+    with nodes[0].connect_known(cluster.caller) as kms:
+        kms.call("Put", key=b"key-1", value=b"changed")
+        kms.call("Delete", key=WALLET_KEY, durability=harness.kms_pb.DURABILITY_QUORUM)
+        words = "restore", backup, "key-1", WALLET_KEY.decode(), "--app-id", SAMPLE_APP, "--yes"
+        signature = sign(chain, ctl(nodes[0], *words).stdout)
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            results = list(pool.map(lambda node: ctl(node, *words, "--signature", signature), nodes))
+        won, lost = sorted(results, key=lambda done: done.returncode)
+        assert won.returncode == DONE and won.stdout == "2 records restored\n", won.stderr
+        assert lost.returncode == OTHER and "has been used already" in lost.stderr, lost.stderr
+        assert kms.call("GetLatest", key=WALLET_KEY).value == b"the backup's wallet"
+        kms.call("PutIf", key=b"key-1", value=b"later", condition=harness.ALWAYS)
+        for node in nodes:
+            assert "has been used already" in ctl(node, *words, "--signature", signature).stderr
+        assert kms.call("GetLatest", key=b"key-1").value == b"later"
+
+
+class Multisig:
+    """A 2-of-3 multisig that takes over KMSRegistry."""
+
+    def __init__(self, chain: Chain) -> None:
+        self.signers = sorted((Wallet() for _ in range(3)), key=lambda signer: signer.address)
+        address = chain.create("DevMultisig", *(signer.text for signer in self.signers))
+        chain.begin(chain.kms, "transferOwnership(address)", address)
+        chain.run(address, "acceptOwnership(address)", chain.kms)
+        call = {"to": chain.kms, "data": calldata("owner()")}
+        harness.eventually("nodes can see the new owner", lambda: address[2:] in str(
+            chain.helios.ask("eth_call", call, "latest")))
+
+    def sign(self, text: str, count: int = 2) -> str:
+        return "0x" + b"".join(signer.sign(text.encode()) for signer in self.signers[:count]).hex()
+
+
+def test_a_multisig_signs_every_action(chain: Chain, cluster: Cluster, custodians: list[Custodian],
+                                       backup: pathlib.Path, taker: tuple[pathlib.Path, str],
+                                       tmp_path: pathlib.Path) -> None:
+    multisig = Multisig(chain)
+    node, = lose_and_recover(cluster, custodians, 1)
+
+    def show(*words: object) -> dict[str, str]:
+        return dict(json.loads(ctl(node, *words, "--json").stdout))
+
+    text = show("restore", backup)["text"]
+    by_former_owner = chain.rpc("eth_sign", chain.owner, "0x" + text.encode().hex())
+    for_another_hold = multisig.sign(re.sub(r"hold=\w+", "hold=" + "0" * 32, text))
+    for signature in (by_former_owner, for_another_hold):
+        done = ctl(node, "restore", backup, "--signature", signature, "--yes")
+        assert done.returncode == PERMISSION, done.stderr
+        assert "backup.restore" not in node.output(), node.output()
+    assert "The nodes have no data." in ctl(node, "recovery", "resume").stdout
+    text = show("recovery", "resume")["text"]
+    done = ctl(node, "recovery", "resume", "--signature", multisig.sign(text, 1))
+    assert done.returncode == PERMISSION, done.stderr
+    done = ctl(node, "recovery", "resume", "--signature", multisig.sign(text))
+    assert done.returncode == DONE, done.stderr
+
+    words = "restore", backup, "--app-id", SAMPLE_APP, "--yes"
+    done = ctl(node, *words, "--signature", multisig.sign(show(*words)["text"], 3))
+    assert done.stdout == "400 records restored\n", done.stderr
+
+    shown, permission = show("permit", taker[1]), tmp_path / "permission"
+    done = ctl(node, "permit", taker[1], "--until", shown["until"], "--signature",
+               multisig.sign(shown["text"]), "--out", permission)
+    assert done.returncode == DONE, done.stderr
+    done = ctl(node, "backup", tmp_path / "backup", "--identity", taker[0], "--permission", permission)
+    assert done.returncode == DONE and "400 records" in done.stdout, done.stderr
+
+    request = backup_pb.ReadBackupRequest()
+    signed = getattr(request, "pass")
+    signed.until = int(time.time()) + 3600
+    signed.signature = bytes.fromhex(multisig.sign(
+        "NovaKMS:Backup:v1:%d:%s:%d" % (harness.CHAIN_ID, chain.kms, signed.until))[2:])
+
+    def read() -> bytes:
+        with node.connect() as conn, contextlib.suppress(harness.CallError):
+            return bytes(conn.call_raw("BackupService/ReadBackup", request.SerializeToString()))
+        return b""
+    node.eventually("the multisig itself may take a backup", read)
 
 
 def dev(node: Node, *words: object) -> Done:

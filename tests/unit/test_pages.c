@@ -46,6 +46,15 @@ void registry_service_silent(struct registry_service *service, struct registry_s
     *out = silent;
 }
 
+RC registry_service_verify(struct registry_service *service, const struct registry_signer *signer,
+                           struct span text, struct span signature, struct status *why) {
+    (void)service;
+    (void)signer;
+    (void)text;
+    (void)signature;
+    return FAIL(why, DENIED, "pages check no signatures");
+}
+
 static void auth_stats(void *ctx, struct auth_view_stats *out) {
     (void)ctx;
     *out = (struct auth_view_stats){ .pinned_count = 1 };

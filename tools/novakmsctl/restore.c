@@ -98,7 +98,12 @@ static RC open_parts(struct restoring *r, struct status *why) {
         r->header = &r->salvage.header;
         r->part_count = r->salvage.count;
     } else {
-        TRY(ctl_backup_open(&r->file, path, why));
+        struct rc rc = ctl_backup_open(&r->file, path, why);
+        if (rc.err != E_OK && strstr(why->text, "is damaged") != NULL) {
+            return FAIL(why, MALFORMED, "%s is damaged; --salvage restores its intact chunks",
+                        path);
+        }
+        TRY(rc);
         if (!r->file.is_whole) {
             return FAIL(why, MALFORMED, "%s is not whole; --salvage restores its intact chunks",
                         path);
