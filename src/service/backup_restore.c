@@ -229,6 +229,7 @@ static RC find_job(struct backup_call *c, const struct request *r) {
         TRY(restore_check_unused(s->cfg.shared, &r->claim, c->now_unix_ms, &c->why));
     }
     TRY(continues ? OK : start(c, r));
+    ASSERT(s->restore != NULL);
     s->restore->claim = r->claim;
     s->restore->called_at_ms = clock_mono_ms();
     return span_copy(service_span(r->in->restore_id), s->restore->id, sizeof(s->restore->id));

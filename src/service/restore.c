@@ -52,7 +52,7 @@ static void open_task(struct restore_task *task, uint64_t app_id) {
 static bool collect(struct restore_task *task) {
     const struct service_shared *shared = task->worker.shared;
     struct service_call *call = &task->call;
-    if (!service_agreement_is_open(call->agreements)) {
+    if (call->agreements == NULL || call->agreements->op == NULL) {
         return true;
     }
     (void)service_kv_lock(shared->kv);
