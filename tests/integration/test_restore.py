@@ -190,7 +190,7 @@ def test_a_selection_must_match(shared: App) -> None:
     assert shared.keys() == []
     assert shared.restore("a", "--prefix", "users/").stdout == "3 records restored\n"
     assert shared.keys() == [b"a", b"users/1", b"users/2"]
-    for options in ([], ["--salvage"]):
+    for options in ((), ("--salvage",)):
         done = shared.run("restore", "-", "b", "--app-id", shared.id, "--yes", *options, data=data)
         assert done.stdout == "1 record restored\n", done.stderr
     assert shared.summary(*(key.decode() for key in long_keys))["records"] == 30
@@ -236,8 +236,8 @@ def test_a_signature_covers_what_was_shown_and_works_once(own: App) -> None:
     text = own.text("settings")
     assert ":taken=%sT%s:apps=1:records=2:app=1001:keys=1:" % (date, clock) in text
     assert json.loads(own.restore("settings", "--json", has_key=False).stdout)["text"] == text
-    for words in ([], ["other"], ["settings", "other"], ["settings", "--salvage"]):
-        assert own.restore_signed(text, *words).returncode == PERMISSION
+    for words in ("", "other", "settings other", "settings --salvage"):
+        assert own.restore_signed(text, *words.split()).returncode == PERMISSION
     assert own.restore_signed(text, "settings").returncode == DONE
     assert (own.get(b"settings"), own.get(b"other")) == (b"old", b"new")
     own.put({b"settings": b"newer"})
