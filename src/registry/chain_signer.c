@@ -22,7 +22,7 @@ bool chain_may_be_contract(struct chain *chain, const struct wallet *wallet) {
 }
 
 static RC encode(const struct registry_signed *what, struct writer *out) {
-    static const uint8_t zeros[WORD_BYTES];
+    static const uint8_t zeros[WORD_BYTES] = { 0 };
     const struct abi_word offset = abi_word_of_number(2 * WORD_BYTES);
     const struct abi_word len = abi_word_of_number(what->signature_len);
     size_t padding_len = (WORD_BYTES - what->signature_len % WORD_BYTES) % WORD_BYTES;

@@ -21,7 +21,7 @@ static bool read_part(struct reader *r, size_t body_bytes_max, struct backup_chu
 }
 
 static bool begins_run(struct reader r) {
-    struct backup_chunk part;
+    struct backup_chunk part = { 0 };
     bool is_plausible = read_part(&r, LIKELY_BYTES_MAX, &part);
     for (unsigned i = 1; i < RUN_COUNT && is_plausible && r.len > 0; i++) {
         is_plausible = read_part(&r, BACKUP_BODY_BYTES_MAX, &part);
@@ -53,7 +53,7 @@ RC ctl_salvage_scan(struct ctl_salvage *salvage, struct span chunks) {
         r; /* Its length may be the damaged one, and may have skipped intact chunks. */
     while (r.len > 0) {
         const struct reader at = r;
-        struct backup_chunk part;
+        struct backup_chunk part = { 0 };
         if (read_part(&r, BACKUP_BODY_BYTES_MAX, &part)) {
             TRY(add(salvage, &part));
             last = at;
@@ -69,15 +69,17 @@ RC ctl_salvage_scan(struct ctl_salvage *salvage, struct span chunks) {
     return OK;
 }
 
-static RC read_all(struct ctl_salvage *salvage, FILE *file, size_t *len) {
-    for (size_t bytes = FIRST_BYTES; feof(file) == 0; bytes *= 2) {
+/* Returns false on error, with errno. */
+static bool read_all(struct ctl_salvage *salvage, FILE *file, size_t *len) {
+    for (size_t bytes = FIRST_BYTES; feof(file) == 0 && ferror(file) == 0; bytes *= 2) {
         uint8_t *grown = realloc(salvage->bytes, bytes);
-        ENSURE(grown != NULL, NOMEM);
+        if (grown == NULL) {
+            return false;
+        }
         salvage->bytes = grown;
         *len += fread(grown + *len, 1, bytes - *len, file);
-        ENSURE(ferror(file) == 0, IO);
     }
-    return OK;
+    return ferror(file) == 0;
 }
 
 RC ctl_salvage_open(struct ctl_salvage *salvage, const char *path, struct status *why) {
@@ -85,16 +87,15 @@ RC ctl_salvage_open(struct ctl_salvage *salvage, const char *path, struct status
     size_t len = 0;
     bool is_stdin = strcmp(path, "-") == 0;
     FILE *file = is_stdin ? stdin : fopen(path, "re");
-    struct rc rc = file == NULL ? ERR(IO) : read_all(salvage, file, &len);
-    if (rc.err != E_OK) {
-        status_set(why, STATUS_UNAVAILABLE, "%s could not be read: %s", file_shown(path, shown),
-                   strerror(errno));
-    }
+    bool is_read = file != NULL && read_all(salvage, file, &len);
+    int error = errno;
     if (file != NULL && !is_stdin) {
         (void)fclose(file);
     }
-    TRY(rc);
-    rc = backup_header_read((struct span){ salvage->bytes, len }, &salvage->header, why);
+    if (!is_read) {
+        return FAIL(why, IO, "%s could not be read: %s", file_shown(path, shown), strerror(error));
+    }
+    struct rc rc = backup_header_read((struct span){ salvage->bytes, len }, &salvage->header, why);
     if (rc.err != E_OK) {
         status_lead(why, "%s ", file_shown(path, shown));
         return rc;
