@@ -343,6 +343,7 @@ def test_a_node_is_killed(served):
     assert served.refused("kill", "1") == "node-1 does not run"
     assert served.refused("stop", "node-1") == "node-1 does not run"
     log = (served.dir / "node-1.log").read_text()
-    served.refused("start", "1", "--ready-seconds", "0")  # Its secret died with it.
+    assert "node-1 is up: " in served.do("start", "1")  # Its secret died with it.
+    eventually("it waits for custodians", lambda: "custodians" in health(served)["reason"], every_s=0.2)
     assert served.refused("start", "1") == "node-1 runs already"
     assert (served.dir / "node-1.log").read_text().startswith(log)

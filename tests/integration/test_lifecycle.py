@@ -122,7 +122,7 @@ def test_data_that_the_limits_do_not_allow_stays(tmp_path):
     node.stop()
     before = (tmp_path / "data.backup").read_bytes()
     done = run_dev(tmp_path, MASTER_SECRET_HEX=harness.MASTER_SECRET, MAX_VALUE_SIZE="1000")
-    assert done.returncode == 1 and "MAX_VALUE_SIZE has to be larger" in done.stderr, done.stderr
+    assert done.returncode == 1 and "raise MAX_VALUE_SIZE" in done.stderr, done.stderr
     assert (tmp_path / "data.backup").read_bytes() == before
 
 
