@@ -323,7 +323,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} serves keys and no data"
-          description: "The data was lost with the former nodes. Restore a backup, or say that there is none: docs/recovery.md."
+          description: "If another node serves data, fix the network between them. Otherwise restore a backup, or say that there is none: docs/recovery.md."
       - alert: NovaKmsNoCustodians
         expr: nova_kms_recovery_custodians == 0
         for: 5m

@@ -158,10 +158,15 @@ bool service_explain_hold(const struct service_shared *shared, struct status *wh
     (void)replica_is_held(shared->replica, hold);
     service_kv_unlock(shared->kv, false);
     bool is_takeover = replica_hold_is_takeover(hold);
-    status_set(why, STATUS_UNAVAILABLE, "%s",
-               is_takeover
-                   ? "the data of earlier nodes is still being taken over: they serve it"
-                   : "the cluster's data was lost: restore a backup, or say that there is none");
+    const char *reason = "the cluster's data was lost: restore a backup, or say that there is none";
+    if (is_takeover) {
+        reason = "the data of earlier nodes is still being taken over: they serve it";
+    } else if (replica_hold_is_snapshot(hold)) {
+        reason =
+            "this node has not received a member's complete data: use another node, or restore "
+            "a backup if none has the data";
+    }
+    status_set(why, STATUS_UNAVAILABLE, "%s", reason);
     return is_takeover;
 }
 

@@ -81,7 +81,8 @@ def test_behind_a_light_client_without_the_past(chain, make_live_node):
 
 
 def own_entries(kms):
-    return [(node.instance_id, node.url) for node in kms.call("NodeService/ListNodes").nodes if node.is_self]
+    nodes = kms.call("NodeService/ListNodes").nodes
+    return [(node.instance_id, node.url) for node in nodes if node.is_self]
 
 
 def test_membership_is_lost_and_won(chain, make_live_node):

@@ -13,7 +13,7 @@ import pytest
 import harness
 from chain import Chain, Cluster, Gate, LiveNode, Odyn, WallClock, calldata
 from harness import NOT_FOUND, UNAVAILABLE, CallError, Conn, fails, program
-from test_recovery import Custodian, recovery_of
+from test_recovery import Custodian
 
 QUORUM = 2
 MONTH_S = 30 * 86400
@@ -49,6 +49,10 @@ def open_cluster(owner_wallet: str, behind_s: int = 0) -> Iterator[Cluster]:
         chain.rpc("anvil_impersonateAccount", owner_wallet)
         chain.wait(chain.rpc("eth_sendTransaction", {"from": owner_wallet, "to": chain.kms,
                                                      "data": calldata("acceptOwnership()")}))
+        if not behind_s:  # A node keeps the first owner that it reads for minutes.
+            call = {"to": chain.kms, "data": calldata("owner()")}
+            harness.eventually("Helios has the new owner", lambda: owner_wallet[2:].lower() in str(
+                chain.helios.ask("eth_call", call, "latest")), every_s=0.1)
         with contextlib.closing(Cluster(chain, 0)) as cluster:
             yield cluster
 
@@ -76,7 +80,8 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
     """The build has no custodians. The new node must not say that the records do not exist."""
     key, wallet = owner
     values = {b"key-%d" % i: bytes([i]) * 20000 for i in range(100)}
-    with open_cluster(wallet) as cluster, contextlib.closing(Gate(cluster.host.env["https_proxy"])) as egress:
+    with (open_cluster(wallet) as cluster,
+          contextlib.closing(Gate(cluster.host.env["https_proxy"])) as egress):
         old = add_node(cluster)
         old.await_ready()
         with old.connect_known(cluster.caller) as kms:
@@ -91,12 +96,12 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
         old.kill()
         cluster.chain.stop_instance(old.odyn.wallet)
         new.await_ready()
-        assert recovery_of(new).is_data_held
+        assert "serves keys, but no data" in ctl(new, "recovery", "status")
         with new.connect_known(cluster.caller) as kms:
             assert kms.call("Derive", path=b"p").key == derived
-            with fails(UNAVAILABLE, "restore a backup"):
+            with fails(UNAVAILABLE, "has not received a member's complete data"):
                 kms.call("Get", key=b"key-99")
-            with fails(UNAVAILABLE, "restore a backup"):
+            with fails(UNAVAILABLE, "has not received a member's complete data"):
                 kms.call("Put", key=b"key-99", value=b"another wallet", only_new=True)
 
         ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
@@ -126,7 +131,8 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
     clock.set_ahead(-MONTH_S)
     with open_cluster(wallet, MONTH_S) as cluster:
         # Helios has today's date, and would refuse this chain as out of sync.
-        old = add_node(cluster, RECOVERY_CUSTODIANS=str(listed), HELIOS_RPC_URL=cluster.chain.url, **clock.env)
+        old = add_node(cluster, RECOVERY_CUSTODIANS=str(listed), HELIOS_RPC_URL=cluster.chain.url,
+                       **clock.env)
         old.await_ready()
         write_in_the_past(cluster, old, same=b"backup", changed=b"backup", deleted=b"backup",
                           deleted_today=b"backup")
@@ -145,6 +151,7 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
         for custodian in custodians:
             custodian.confirm(old)
 
+        assert old.process is not None
         old.process.send_signal(signal.SIGSTOP)
         try:
             new = add_node(cluster, RECOVERY_CUSTODIANS=str(listed))
@@ -160,9 +167,11 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
         finally:
             old.process.send_signal(signal.SIGCONT)
 
-        expected = {b"same": b"backup", b"changed": b"later", b"added": b"later", b"after": b"the restore"}
+        expected = {b"same": b"backup", b"changed": b"later", b"added": b"later",
+                    b"after": b"the restore"}
         for node in (old, new):
-            node.eventually("both sides' writes are kept", lambda n=node: contents(cluster, n) == expected)
+            node.eventually("both sides' writes are kept",
+                            lambda n=node: contents(cluster, n) == expected)
             with node.connect_known(cluster.caller) as kms:
                 seen = kms.call("Get", key=b"after").stamp
                 assert not kms.call("Get", key=b"same", seen=seen).may_miss

@@ -166,7 +166,10 @@ static void print_node(const struct ctl_node *node) {
     if (node->instance_id != 0) {
         printf("  instance %" PRIu64, node->instance_id);
     }
-    printf("\n    %s", status == NULL ? "does not answer: " : status->serving ? "serves" : "");
+    const recovery_state *state = ctl_node_recovery(node);
+    const char *serves =
+        state != NULL && state->is_data_held ? "serves keys, but no data" : "serves";
+    printf("\n    %s", status == NULL ? "does not answer: " : status->serving ? serves : "");
     ctl_print_text(stdout, reason_of(node));
     printf("%s\n", ctl_node_is_collector(node) ? " (shares are given to this one)" : "");
 }

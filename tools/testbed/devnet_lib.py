@@ -230,8 +230,8 @@ class Devnet:
 
     def add_nodes(self, count: int = 1, start: bool = True,
                   settings: dict[str, str] | None = None, **own: Any) -> list[Node]:
-        """So many more, registered and, unless told otherwise, started. own: their `version` on chain and
-        their `program`, if these are not the devnet's."""
+        """So many more, registered and, unless told otherwise, started. own: their `version` on chain
+        and their `program`, if these are not the devnet's."""
         last = max((int(n["name"][5:]) for n in self.nodes), default=0)
         nodes: list[Node] = [
             {"name": "node-%d" % number, "number": number, "app_id": KMS_APP_ID,
