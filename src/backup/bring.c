@@ -563,7 +563,8 @@ static RC mark_progress(struct backup_bring *bring, struct store *s, uint64_t no
                         struct status *why) {
     const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                        .key = SPAN_LIT(PROGRESS_KEY),
-                                       .now_unix_ms = now_unix_ms };
+                                       .now_unix_ms = now_unix_ms,
+                                       .was_here = true };
     struct store_written written;
     struct rc rc = store_delete(s, &write, &written);
     TRY(explain(rc, write.app_id, written.refusal, why));

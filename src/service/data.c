@@ -134,6 +134,7 @@ bool service_put_one(struct service_worker *worker, struct service_call *call,
         .now_unix_ms = call->now_unix_ms,
         .seen = service_stamp_to_follow(worker, call),
         .only_new = put->only_new,
+        .was_here = call->caller->app_id == AUTH_APP_ID_CLUSTER,
     };
     struct rc rc = service_seal_value(worker, call, put->key, put->value, &write.sealed);
     if (rc.err != E_OK) {

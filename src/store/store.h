@@ -100,9 +100,7 @@ struct store_write {
     uint64_t now_unix_ms;
     struct store_stamp seen; /* The highest stamp the caller has shown, or none. */
     bool only_new;           /* Not over a live value; not read by store_delete. */
-    bool
-        was_here; /* It is brought back: bounded as a merge is, by hard_bytes_max alone. Not read by
-                    * store_delete. */
+    bool was_here;           /* Restored, or the cluster's own: only hard_bytes_max limits it. */
 };
 
 struct store_written {

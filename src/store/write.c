@@ -85,7 +85,7 @@ static enum store_refusal over_bytes(const struct store *s, const struct app *ap
 static RC check_bytes(struct store *s, const struct store_write *w, const struct change *c,
                       struct store_written *out) {
     uint64_t new_bytes = record_bytes(c->key.len, c->sealed.len);
-    if (w->was_here && !c->tombstone) {
+    if (w->was_here) {
         REFUSE_UNLESS(change_fits(s, c->app, c->record, new_bytes), HARD_BYTES, QUOTA);
         return OK;
     }
@@ -122,7 +122,7 @@ static RC admit_change(struct store *s, const struct store_write *w, struct chan
     const struct record *r = c->record;
     out->existed = r != NULL && record_state(r, w->now_unix_ms) == STORE_LIVE;
     REFUSE_UNLESS(c->tombstone || !w->only_new || !out->existed, EXISTS, EXISTS);
-    TRY(check_counts(s, c, out));
+    TRY(w->was_here ? OK : check_counts(s, c, out));
     return check_bytes(s, w, c, out);
 }
 

@@ -422,6 +422,23 @@ static void test_reset(void **state) {
     store_close(&s);
 }
 
+/* A restore must be able to write its marks when the applications have used up every quota. */
+static void test_own_records_ignore_quotas(void **state) {
+    (void)state;
+    struct store_cfg cfg = fixture_cfg(7);
+    struct store *s = NULL;
+    struct store_written written;
+    cfg.namespace_count_max = 1;
+    assert_ok(store_init(&s, &cfg));
+    fixture_put(s, "k", "v", 0, NOW);
+    struct store_write mark = { .app_id = 2, .key = SPAN_LIT("mark"), .now_unix_ms = NOW };
+    assert_int_equal(store_delete(s, &mark, &written).err, E_QUOTA);
+    mark.was_here = true;
+    assert_ok(store_delete(s, &mark, &written));
+    store_check(s);
+    store_close(&s);
+}
+
 static void test_reset_keeping(void **state) {
     (void)state;
     struct store *s = fixture_open(7);
@@ -467,6 +484,7 @@ int main(void) {
         cmocka_unit_test(test_stale),
         cmocka_unit_test(test_reset),
         cmocka_unit_test(test_reset_keeping),
+        cmocka_unit_test(test_own_records_ignore_quotas),
         cmocka_unit_test(test_join_floor),
         cmocka_unit_test(test_late_page),
         cmocka_unit_test(test_collect_then_write),
