@@ -317,8 +317,11 @@ static uint32_t see_holders(const struct world *w, const struct machine *first, 
 static bool is_split(const struct world *w, const struct machine *m, uint32_t holders) {
     for (size_t i = 0; i < w->machine_count && w->durability_resets > 0; i++) {
         const struct machine *other = &w->machines[i];
-        bool is_apart =
-            (other->council == 0) != (m->council == 0) || other->council >> 16 != m->council >> 16;
+        /* It entered service cut off, and has not heard since that the voters have gone on without it. */
+        bool is_behind =
+            other->last_stats.durability_reset_count > 0 && other->council < m->council;
+        bool is_apart = (other->council == 0) != (m->council == 0) ||
+                        other->council >> 16 != m->council >> 16 || is_behind;
         if (is_apart && other->is_up && other->was_in_service && other->secret == m->secret &&
             (holders >> i & 1) == 0) {
             return true;
