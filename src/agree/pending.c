@@ -52,7 +52,12 @@ RC proposal_move(struct agree_proposal *p, struct arena *arena) {
 
 /* Below the horizon the record that replaced the proposal may be a tombstone that was collected. */
 bool proposal_is_obsolete(const struct agree_env *env, const struct agree_proposal *p) {
-    return p->ballot <= store_horizon_hlc(env->store) ||
+    uint64_t horizon_hlc = store_horizon_hlc(env->store);
+    /* An earlier ballot may have committed it. If that record has expired and was collected, completing the
+     * proposal again would revive the value. */
+    bool may_be_collected = p->expires_unix_ms != 0 && p->expires_unix_ms <= env->now.unix_ms &&
+                            p->version.hlc <= horizon_hlc;
+    return p->ballot <= horizon_hlc || may_be_collected ||
            p->ballot <= key_record(env, p->app_id, p->key).stamp.hlc;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Conditional writes in schedules that the simulator rarely finds. Each test delivers votes and pulls by
  * hand. Nodes are named by index, and sets of nodes by bit masks. */
+#include "agree/internal.h"
 #include "agree_fixture.h"
 #include "council_fixture.h"
 
@@ -106,7 +107,7 @@ static void decide(size_t idx, unsigned voters, const char *value) {
     expect(idx, op, AGREE_WRITTEN, NULL);
 }
 
-static bool can_vote(size_t idx) {
+static bool is_voter(size_t idx) {
     struct replica_voters voters;
     replica_voters(c.nodes[idx].replica, &voters);
     return voters.own_idx < voters.count;
@@ -140,6 +141,25 @@ static void test_a_decided_proposal_survives_all_its_voters(void **state) {
     expect(3, op, AGREE_FOUND, "a");
 }
 
+/* An earlier ballot has committed the version, which has since expired and was collected. */
+static void test_a_collected_version_is_not_completed_again(void **state) {
+    (void)state;
+    open_nodes(1, ALL, ALL);
+    const struct agree_env env = env_of(0);
+    const struct store_known floor = { .rest_hlc = HLC(env.now.unix_ms - 2000, 0) };
+    struct agree_proposal p = { .app_id = APP,
+                                .key = SPAN_LIT("k"),
+                                .sealed = SPAN_LIT("v"),
+                                .version.hlc = floor.rest_hlc,
+                                .ballot = floor.rest_hlc + 1,
+                                .expires_unix_ms = env.now.unix_ms };
+    assert_false(proposal_is_obsolete(&env, &p));
+    assert_ok(store_join_floor(env.store, &floor, env.now.unix_ms));
+    assert_true(proposal_is_obsolete(&env, &p));
+    p.expires_unix_ms++;
+    assert_false(proposal_is_obsolete(&env, &p));
+}
+
 /* Node 0 has a fast clock, and abandons a ballot after Prepare. */
 static void test_a_promise_survives_all_its_voters(void **state) {
     (void)state;
@@ -156,7 +176,7 @@ static void test_a_promise_survives_all_its_voters(void **state) {
     replica_own_state(c.nodes[0].replica, c.nodes[0].store, &env.now, &in.request.state);
     assert_ok(agree_serve(agrees[1], &env, &in, &arena, &response));
     assert_true(response.is_served && response.answers[0].is_granted);
-    for (int i = 0; i < 40 && !can_vote(3); i++) { /* The wall clock stands still. */
+    for (int i = 0; i < 40 && !is_voter(3); i++) { /* The wall clock stands still. */
         world.unix_ms -= 250;
         run(ALL, 250);
     }
@@ -174,15 +194,15 @@ static void test_a_new_voter_needs_a_handover_and_then_a_pull(void **state) {
     open_nodes(4, 0x7, ALL);
     live(ALL, 5000);
     expect_seats(ALL, "1 2 3 4 ");
-    assert_false(can_vote(3));
+    assert_false(is_voter(3));
     exchange(3, ALL);
     struct replica_now now = now_of(&c.nodes[3]);
     struct replica_todo todo;
     replica_next(c.nodes[3].replica, c.nodes[3].store, &now, &todo);
-    assert_false(can_vote(3));
+    assert_false(is_voter(3));
     node_pull_failed(&c.nodes[3], todo.ticket, "it does not answer");
     live(ALL, 1000);
-    assert_true(can_vote(3));
+    assert_true(is_voter(3));
 }
 
 /* Node 0 has missed its own removal. The votes that it asks for tell it. */
@@ -310,6 +330,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_a_read_waits_until_a_majority_has_the_record),
         TEST(test_a_decided_proposal_survives_all_its_voters),
+        TEST(test_a_collected_version_is_not_completed_again),
         TEST(test_a_promise_survives_all_its_voters),
         TEST(test_a_new_voter_needs_a_handover_and_then_a_pull),
         TEST(test_a_voter_refuses_a_ballot_of_an_earlier_voter_set),
