@@ -220,6 +220,13 @@ static void note_returned(struct replica *r, struct member *m) {
 
 void members_age(struct replica *r, uint64_t now_ms) {
     struct status why;
+    if (r->was_listed && r->self_id == 0) {
+        /* The members ignore a node that is not listed, so their silence does not count. */
+        for (size_t i = 0; i < r->count; i++) {
+            r->members[i].seen_ms = now_ms;
+        }
+        return;
+    }
     if (r->cfg.silent_keep_ms == 0 || r->council.number == 0 || !replica_can_agree(r, &why)) {
         return; /* It may be this node that is away. */
     }

@@ -140,6 +140,21 @@ static void test_a_waiting_node_keeps_its_vector_whole(void **state) {
     cluster_close(&c);
 }
 
+/* Otherwise it would shorten its vector over that member's writes once it is listed again. */
+static void test_an_unlisted_node_takes_nobody_for_away(void **state) {
+    (void)state;
+    open_as(3, ~0U, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = 60000 });
+    c.listed[2] = NULL;
+    node_list(&c.nodes[2], c.listed, 3);
+    set_link(0, 2, false);
+    for (unsigned i = 0; i < 70; i++) {
+        live(~0U, 1000);
+        (void)node_collect(&c.nodes[2]);
+        assert_false(view_of(&c.nodes[2]).is_away);
+    }
+    cluster_close(&c);
+}
+
 /* ---- An old node returns ---- */
 
 static void restore(struct node *n, const char *key, const struct store_stamp *stamp) {
@@ -254,6 +269,7 @@ int main(void) {
         cmocka_unit_test(test_a_member_that_knows_no_holds_ends_it),
         cmocka_unit_test(test_former_data_is_served),
         cmocka_unit_test(test_a_waiting_node_keeps_its_vector_whole),
+        cmocka_unit_test(test_an_unlisted_node_takes_nobody_for_away),
         cmocka_unit_test(test_both_sides_keep_their_writes),
         cmocka_unit_test(test_a_kept_record_never_outlives_a_collected_delete),
         cmocka_unit_test(test_a_node_that_was_unlisted_keeps_nothing),
