@@ -69,11 +69,19 @@ static const struct version *find_version(const struct key_history *key,
     return NULL;
 }
 
-/* By the fastest clock that a serving node can have. */
+/* A node that serves alone has nobody to compare its clock with, and may be further ahead than the skew. */
+static uint64_t fastest_unix_ms(const struct world *w) {
+    uint64_t unix_ms = EPOCH_MS + w->now_ms + SKEW_MS;
+    for (size_t i = 0; i < w->machine_count; i++) {
+        const struct machine *m = &w->machines[i];
+        unix_ms = m->is_serving && node_unix_ms(w, m) > unix_ms ? node_unix_ms(w, m) : unix_ms;
+    }
+    return unix_ms;
+}
+
 static bool may_be_absent(const struct world *w, const struct version *version) {
     return version == NULL || version->operation < 0 ||
-           (version->expires_unix_ms != 0 &&
-            version->expires_unix_ms <= EPOCH_MS + w->now_ms + SKEW_MS);
+           (version->expires_unix_ms != 0 && version->expires_unix_ms <= fastest_unix_ms(w));
 }
 
 static bool holds_for(const struct world *w, const struct operation *operation,

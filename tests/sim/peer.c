@@ -352,6 +352,7 @@ static void take_reset(struct world *w, struct machine *m, const struct message 
         world_fail(w, "n%u drops its state and was not told to", m->idx);
     }
     world_count(w, TALLY_RESET_TAKEN);
+    w->disaster.last_reset_ms = w->now_ms;
     for (size_t i = 0; i < CALL_COUNT_MAX; i++) {
         if (m->calls[i].is_used) {
             close_call(w, &m->calls[i]);

@@ -352,6 +352,7 @@ struct disaster {
     enum story story;
     struct machine *survivor;  /* NULL until the story begins. */
     size_t return_first_write; /* The first write after the survivor became unreachable. */
+    uint64_t last_reset_ms;    /* When a node last dropped its data. */
     uint64_t last_copy_at_ms;  /* No backup is taken later; 0: no limit. */
     bool is_drawn;             /* Most seeds have none. */
     uint32_t stops_left;

@@ -82,7 +82,10 @@ void survivor_check(struct world *w, const struct machine *m) {
     }
     for (size_t i = 0; i < w->write_count; i++) {
         const struct write *write = &w->writes[i];
-        if ((write->is_on_survivor || i >= d->return_first_write) && !check_has(w, m, write)) {
+        /* The promise to the new nodes ends with the retention, which a slow transfer can outlast here. */
+        bool is_recent =
+            i >= d->return_first_write && d->last_reset_ms < write->at_ms + UNREACHABLE_MS_MAX;
+        if ((write->is_on_survivor || is_recent) && !check_has(w, m, write)) {
             world_fail(w, "write %zu of cell %u is lost, though its node has returned", i,
                        write->cell);
         }
