@@ -528,8 +528,9 @@ static RC apply_record(struct backup_bring *bring, struct store *s,
         count(record, &bring->tally.expired_count);
         return OK;
     }
+    const struct store_stamp version = store_record_version(&here);
     if (!is_live_wallet && !store_stamp_is_none(&bring->begun) &&
-        store_stamp_compare(&here.stamp, &bring->begun) > 0) {
+        store_stamp_compare(&version, &bring->begun) > 0) {
         bool is_same = span_equal(here.sealed, record->sealed);
         count(record, is_same ? &bring->tally.restored_count : &bring->tally.newer_count);
         return OK;

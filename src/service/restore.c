@@ -181,6 +181,9 @@ static enum service_outcome mark_begun(struct restore_job *job) {
         (void)fail_used(&call->why);
         return SERVICE_FAILED;
     }
+    /* The mark must follow `seen` exactly. With may_miss it would follow only part of a timestamp that is
+     * ahead of the clock, as ballots are after a recovery, and that key would be skipped as newer. */
+    call->may_miss = false;
     return put_mark(job, false, &job->begun);
 }
 
