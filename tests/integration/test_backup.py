@@ -238,6 +238,20 @@ def test_a_restore_begins_a_new_history(cluster: Cluster, backup: pathlib.Path,
     assert (tmp_path / "backup.kept-1").read_bytes() == backup.read_bytes()
 
 
+def test_a_wallet_deleted_just_after_a_recovery_is_restored(chain: Chain, cluster: Cluster,
+                                                            backup: pathlib.Path) -> None:
+    """The new voters' first ballots are ahead of the clock. The other node restores."""
+    first, second = cluster.nodes[1:]
+    with first.connect_known(cluster.caller) as kms:
+        for _ in range(5):
+            kms.call("PutIf", key=b"key-3", value=b"raises the ballot", condition=harness.ALWAYS)
+        kms.call("Delete", key=WALLET_KEY, durability=harness.kms_pb.DURABILITY_QUORUM)
+        words = "restore", backup, WALLET_KEY.decode(), "--app-id", SAMPLE_APP, "--yes"
+        done = ctl(second, *words, "--signature", sign(chain, ctl(second, *words).stdout))
+        assert done.stdout == "1 record restored\n", done.stderr
+        assert kms.call("GetLatest", key=WALLET_KEY).value == b"the backup's wallet"
+
+
 def test_a_signature_works_on_one_node_only(chain: Chain, cluster: Cluster,
                                             backup: pathlib.Path) -> None:
     nodes = cluster.nodes[1:]
