@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* BackupService: gives KMSRegistry's owner, and whom he permits, the store in sealed chunks, and brings them
- * back for him. It keeps only the positions of recent backups, and how far a restore is. All
- * workers share it. */
+/* BackupService: returns the store in encrypted chunks to KMSRegistry's owner and to permitted wallets, and
+ * restores a backup for the owner. It keeps the positions of recent backups and the state of one restore.
+ * All workers share it. */
 #pragma once
 
 #include <novakms/v1/backup.pb-c.h>
