@@ -7,39 +7,61 @@
 
 _Static_assert(REPLICA_HOLD_BYTES == STORE_WRITER_BYTES, "ids of one size");
 
-static bool is_about(const struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES]) {
-    return !id_is_zero(r->hold.id) && hash_equal(r->hold.secret_hash, hash);
+/* Returns the index of the hold for that secret, or hold_count if it has none. */
+static size_t find_hold(const struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES]) {
+    size_t idx = 0;
+    while (idx < r->hold_count && !hash_equal(r->holds[idx].secret_hash, hash)) {
+        idx++;
+    }
+    return idx;
+}
+
+static void remove_hold(struct replica *r, size_t idx) {
+    if (idx < r->hold_count) {
+        r->hold_count--;
+        memmove(&r->holds[idx], &r->holds[idx + 1], (r->hold_count - idx) * sizeof(r->holds[0]));
+    }
+}
+
+/* Fills id with the id of the hold for that secret, or with zeros. Returns true if there is one. */
+static bool read_hold(const struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
+                      uint8_t id[static REPLICA_HOLD_BYTES]) {
+    size_t idx = find_hold(r, hash);
+    memset(id, 0, REPLICA_HOLD_BYTES);
+    if (idx < r->hold_count) {
+        memcpy(id, r->holds[idx].id, REPLICA_HOLD_BYTES);
+    }
+    return !id_is_zero(id);
 }
 
 void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                       const uint8_t id[static REPLICA_HOLD_BYTES]) {
-    memcpy(r->hold.secret_hash, hash, sizeof(r->hold.secret_hash));
-    memcpy(r->hold.id, id, sizeof(r->hold.id));
+    remove_hold(r, find_hold(r, hash));
+    if (r->hold_count == HOLD_COUNT_MAX) {
+        /* Evict the oldest hold, but never that of the secret in use. */
+        remove_hold(r, find_hold(r, r->secret_hash) == 0 ? 1 : 0);
+    }
+    struct hold *hold = &r->holds[r->hold_count++];
+    memcpy(hold->secret_hash, hash, sizeof(hold->secret_hash));
+    memcpy(hold->id, id, sizeof(hold->id));
 }
 
 bool replica_is_held(const struct replica *r, uint8_t id[static REPLICA_HOLD_BYTES]) {
-    bool is_held = r->has_secret && is_about(r, r->secret_hash);
     memset(id, 0, REPLICA_HOLD_BYTES);
-    if (is_held) {
-        memcpy(id, r->hold.id, REPLICA_HOLD_BYTES);
-    }
-    return is_held;
+    return r->has_secret && read_hold(r, r->secret_hash, id);
 }
 
 void replica_end_hold(struct replica *r) {
     uint8_t id[REPLICA_HOLD_BYTES];
     r->vote.begins_anew = replica_is_held(r, id) && !replica_hold_is_takeover(id);
-    r->hold = (struct hold){ 0 };
+    remove_hold(r, find_hold(r, r->secret_hash));
     r->source = r->source == SOURCE_NONE ? SOURCE_OWN : r->source;
 }
 
 void hold_tell(const struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                struct replica_state *out) {
     out->tells_hold = true;
-    memset(out->hold, 0, sizeof(out->hold));
-    if (is_about(r, hash)) {
-        memcpy(out->hold, r->hold.id, sizeof(out->hold));
-    }
+    (void)read_hold(r, hash, out->hold);
 }
 
 void hold_note_pass(struct replica *r, const struct replica_state *state) {
@@ -60,7 +82,8 @@ void hold_note_pass(struct replica *r, const struct replica_state *state) {
 }
 
 bool hold_is_due(const struct replica *r) {
-    return r->source == SOURCE_NONE && r->cfg.seat_silence_ms != 0 && !is_about(r, r->secret_hash);
+    uint8_t id[REPLICA_HOLD_BYTES];
+    return r->source == SOURCE_NONE && r->cfg.seat_silence_ms != 0 && !replica_is_held(r, id);
 }
 
 void hold_if_incomplete(struct replica *r) {
@@ -77,6 +100,6 @@ void hold_update(struct replica *r) {
     uint8_t id[REPLICA_HOLD_BYTES];
     if (r->in_service && replica_is_held(r, id) &&
         r->source >= (replica_hold_is_snapshot(id) ? SOURCE_MEMBER : SOURCE_SERVING)) {
-        r->hold = (struct hold){ 0 };
+        remove_hold(r, find_hold(r, r->secret_hash));
     }
 }

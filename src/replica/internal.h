@@ -294,9 +294,12 @@ struct vote {
                         * is the same. */
 };
 
-/* The data of before a recovery is missing (hold.c). */
+/* As many as a node can have master secrets: the hash on chain may change, and change back. */
+#define HOLD_COUNT_MAX 16
+
+/* The data that belongs to one master secret is missing (hold.c). */
 struct hold {
-    uint8_t id[REPLICA_HOLD_BYTES]; /* All zero: nothing is held back. */
+    uint8_t id[REPLICA_HOLD_BYTES];
     uint8_t secret_hash[REPLICA_HASH_BYTES];
 };
 
@@ -337,7 +340,8 @@ struct replica {
     struct wallet self;
     struct replica_council council;
     struct vote vote;
-    struct hold hold;
+    struct hold holds[HOLD_COUNT_MAX]; /* Oldest first. */
+    size_t hold_count;
     enum source source;
     struct kept kept;
     uint64_t first_members_ms; /* When replica_set_members was first called. */

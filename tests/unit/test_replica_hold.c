@@ -60,6 +60,27 @@ static void test_it_is_of_one_secret(void **state) {
     cluster_close(&c);
 }
 
+static void test_holds_of_other_secrets_do_not_replace_it(void **state) {
+    (void)state;
+    struct cluster c;
+    cluster_boot(&c, 1);
+    struct node *n = &c.nodes[0];
+    replica_set_hold(n->replica, fixture_hash, hold);
+    cluster_join(&c, 0);
+    for (uint8_t i = 1; i <= 40; i++) {
+        replica_set_hold(n->replica, (const uint8_t[REPLICA_HASH_BYTES]){ 9, i }, hold);
+        assert_true(is_held(n));
+    }
+    replica_set_hold(n->replica, other_hash, hold);
+    replica_set_secret(n->replica, other_hash, false);
+    assert_true(is_held(n));
+    replica_end_hold(n->replica);
+    assert_false(is_held(n));
+    replica_set_secret(n->replica, fixture_hash, false);
+    assert_true(is_held(n));
+    cluster_close(&c);
+}
+
 /* It never lost the data: so it never held it back, and what it has is here now. */
 static void test_a_member_that_serves_ends_it(void **state) {
     (void)state;
@@ -139,6 +160,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_travels_with_the_secret),
         cmocka_unit_test(test_it_is_of_one_secret),
+        cmocka_unit_test(test_holds_of_other_secrets_do_not_replace_it),
         cmocka_unit_test(test_a_member_that_serves_ends_it),
         cmocka_unit_test(test_a_member_that_holds_does_not),
         cmocka_unit_test(test_a_page_counts_as_it_was_made),
