@@ -77,6 +77,12 @@ static bool is_late(const struct replica *r, const struct member *m, uint64_t no
     return now_ms - m->task.sent_ms > r->cfg.settle_ms - r->cfg.members_age_max_ms;
 }
 
+/* R5 does not apply to a member without a vector or a record. It has nothing to drop and is sent no
+ * RESET, so refusing its pages could keep two such nodes apart for ever. */
+static bool has_nothing(const struct replica_page *page) {
+    return known_is_empty(&page->known) && page->last == 0;
+}
+
 static const char *page_fault(const struct replica *r, const struct store *s,
                               const struct member *m, const struct replica_page *page,
                               const struct replica_now *now) {
@@ -93,7 +99,7 @@ static const char *page_fault(const struct replica *r, const struct store *s,
     if (fault == NULL && could_revive(s, &page->known)) {
         fault = "the member does not know of all that was collected here yet";
     }
-    if (fault == NULL &&
+    if (fault == NULL && !has_nothing(page) &&
         must_drop(r, s, m, &(struct back){ page->state.incarnation, &page->known }, now)) {
         fault = "the member was away for too long, and must drop its state first";
     }

@@ -59,6 +59,25 @@ static void test_the_only_listed_node_awaits_the_owner(void **state) {
     cluster_close(&c);
 }
 
+/* The third node is unlisted for longer than the retention, and returns as empty as it left. */
+static void test_an_empty_node_that_was_away_is_accepted(void **state) {
+    (void)state;
+    open_founder(3, 0);
+    c.listed[0] = NULL;
+    node_list(&c.nodes[1], c.listed, 3);
+    node_list(&c.nodes[2], c.listed, 3);
+    wait_out_start(~OLD);
+    node_list(&c.nodes[1], c.listed, 2);
+    pass_ms(2 * RETENTION_MS);
+    node_list(&c.nodes[1], c.listed, 3);
+    live(~OLD, 10000);
+    assert_true(is_held(1));
+    replica_end_hold(c.nodes[2].replica);
+    live(~OLD, 10000);
+    assert_false(is_held(1));
+    cluster_close(&c);
+}
+
 static void test_waiting_nodes_agree_on_one_id(void **state) {
     (void)state;
     uint8_t ids[2][REPLICA_HOLD_BYTES];
@@ -264,6 +283,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_interrupted_transfer_awaits_a_member),
         cmocka_unit_test(test_the_only_listed_node_awaits_the_owner),
+        cmocka_unit_test(test_an_empty_node_that_was_away_is_accepted),
         cmocka_unit_test(test_waiting_nodes_agree_on_one_id),
         cmocka_unit_test(test_one_complete_copy_is_enough),
         cmocka_unit_test(test_a_member_that_knows_no_holds_ends_it),
