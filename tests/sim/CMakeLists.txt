@@ -10,6 +10,11 @@ target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
 target_link_libraries(sim_parts PUBLIC agree auth backup bootstrap replica store base PRIVATE nova_warnings)
 # vote.c observes every commit of a conditional write.
 target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
+if(NOVA_SIMULATE)
+  # Link-time optimization could inline the function past its wrapper.
+  set_source_files_properties(${CMAKE_SOURCE_DIR}/src/store/merge.c TARGET_DIRECTORY store
+    PROPERTIES COMPILE_OPTIONS -fno-lto)
+endif()
 
 add_library(sim_main OBJECT main.c)
 target_link_libraries(sim_main PRIVATE sim_parts nova_warnings)

@@ -8,8 +8,9 @@ void queue_close(struct queue *queue) {
     *queue = (struct queue){ 0 };
 }
 
+/* Without a branch: the outcome is unpredictable, and this is the simulator's hottest comparison. */
 static bool is_before(const struct event *a, const struct event *b) {
-    return a->at_ms != b->at_ms ? a->at_ms < b->at_ms : a->seq < b->seq;
+    return a->at_ms < b->at_ms + (a->seq < b->seq ? 1U : 0U);
 }
 
 void queue_add(struct queue *queue, struct event event) {
@@ -37,8 +38,8 @@ bool queue_take(struct queue *queue, struct event *out) {
     size_t at = 0;
     while (2 * at + 1 < queue->count) {
         size_t child = 2 * at + 1;
-        if (child + 1 < queue->count && is_before(&queue->heap[child + 1], &queue->heap[child])) {
-            child++;
+        if (child + 1 < queue->count) {
+            child += is_before(&queue->heap[child + 1], &queue->heap[child]) ? 1 : 0;
         }
         if (!is_before(&queue->heap[child], &last)) {
             break;

@@ -60,7 +60,7 @@ elseif(NOVA_COVERAGE)
 elseif(NOVA_SIMULATE)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
   target_compile_options(nova_flags INTERFACE
-    -O3 -g -march=native -fPIC -fno-strict-overflow -fno-strict-aliasing
+    -O3 -g -march=native -fPIC -fno-semantic-interposition -fno-strict-overflow -fno-strict-aliasing
     -fno-delete-null-pointer-checks)
 elseif(NOVA_SANITIZE STREQUAL "")
   target_compile_options(nova_flags INTERFACE
