@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#define _GNU_SOURCE /* mkostemp */
+#define _GNU_SOURCE /* mkostemp; strerror_r that returns the text. */
 #include "base/file.h"
 
 #include <errno.h>
@@ -14,6 +14,34 @@
 
 /* A name of its own, as path's with something behind it could be too long. */
 #define BESIDE ".nova-kms.XXXXXX"
+
+static RC fail_to(const char *verb, int cause, struct status *why) {
+    char buf[96];
+    struct rc rc = cause == ENOENT ? ERR(NOT_FOUND) : cause == EACCES ? ERR(DENIED) : ERR(IO);
+    status_set(why, status_of_err(rc.err), "cannot be %s: %s", verb,
+               strerror_r(cause, buf, sizeof(buf)));
+    return rc;
+}
+
+RC file_read_text(const char *path, struct writer *buffer, struct span *text, struct status *why) {
+    *text = SPAN_EMPTY;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return fail_to("opened", errno, why);
+    }
+    buffer->len = fread(buffer->ptr, 1, buffer->bytes, file);
+    bool has_more = buffer->len == buffer->bytes && fgetc(file) != EOF;
+    int cause = ferror(file) != 0 ? errno : 0;
+    (void)fclose(file);
+    if (cause != 0) {
+        return fail_to("read", cause, why);
+    }
+    const char *fault = NULL;
+    if (text_read_document(writer_span(buffer), text, &fault).err != E_OK) {
+        return FAIL(why, MALFORMED, "%s", fault);
+    }
+    return has_more ? FAIL(why, TOO_BIG, "must have at most %zu bytes", buffer->bytes) : OK;
+}
 
 static RC write_all(int fd, struct span content) {
     while (content.len > 0) {

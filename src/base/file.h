@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Files that others read: written beside their place and put there in one step, so that nobody
+/* Small files. They are written beside their place and put there in one step, so that nobody
  * meets half of one, and a full disk takes nothing away. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
+#include "base/status.h"
+
+/* Reads a text file that a person may have saved, or a pipe, into buffer, which must be empty. *text
+ * borrows from buffer, and is as text_read_document returns it. *why completes a sentence that begins
+ * with the file's name, and quotes nothing. NOT_FOUND, DENIED, IO; TOO_BIG if it exceeds the buffer;
+ * MALFORMED for UTF-16. */
+RC file_read_text(const char *path, struct writer *buffer, struct span *text, struct status *why);
 
 /* Makes a file of mode 0600 that holds content. EXISTS when path is taken, which is then left as it
  * is; IO, with errno. */

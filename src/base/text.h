@@ -3,7 +3,8 @@
  * around it, lines that were wrapped, words in another letter case, the quotes of an environment file.
  * One reader for each kind of text, which takes what can mean only one thing:
  *
- *   a file or standard input          text_read_document
+ *   a small text file                 file_read_text (base/file.h)
+ *   standard input, a secret's file   text_read_document
  *   a variable of the environment     text_variable
  *   a value of an option or variable  text_setting, then text_is, text_read_wallet, bytes_parse_decimal
  *   a path that an option names       text_path

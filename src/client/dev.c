@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -8,17 +7,6 @@
 #include "client/client.h"
 
 #define NODE_JSON_BYTES_MAX 4096u
-
-/* Reads a small file whole. */
-static RC read_file(const char *path, uint8_t *bytes, size_t *len) {
-    FILE *file = fopen(path, "re");
-    ENSURE(file != NULL, NOT_FOUND);
-    *len = fread(bytes, 1, NODE_JSON_BYTES_MAX + 1, file);
-    bool ok = ferror(file) == 0;
-    ENSURE(fclose(file) == 0 && ok, IO);
-    ENSURE(*len <= NODE_JSON_BYTES_MAX, TOO_BIG);
-    return OK;
-}
 
 static RC parse_node(struct client_dev *dev, const json_t *node, const char **what) {
     const char *rpc = json_string_value(json_object_get(node, "rpc"));
@@ -33,18 +21,19 @@ static RC parse_node(struct client_dev *dev, const json_t *node, const char **wh
 }
 
 static RC read_node(struct client_dev *dev, const char *path, struct status *why) {
-    uint8_t text[NODE_JSON_BYTES_MAX + 1];
+    uint8_t bytes[NODE_JSON_BYTES_MAX];
     char shown[FILE_SHOWN_BYTES];
-    size_t len = 0;
-    if (read_file(path, text, &len).err != E_OK) {
-        status_set(why, STATUS_UNAVAILABLE, "%s cannot be read (%s): is `nova-kms --dev` running?",
-                   file_shown(path, shown), strerror(errno));
-        return ERR(UNAVAILABLE);
+    struct span text = SPAN_EMPTY;
+    struct status fault = { 0 };
+    if (file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, &fault).err !=
+        E_OK) {
+        return FAIL(why, UNAVAILABLE, "%s %s; is `nova-kms --dev` running?", file_shown(path, shown),
+                    fault.text);
     }
     json_t *node = NULL;
     char error[JSON_ERROR_BYTES] = "";
     const char *what = error;
-    struct rc rc = json_parse((struct span){ text, len }, NODE_JSON_BYTES_MAX, &node, error);
+    struct rc rc = json_parse(text, NODE_JSON_BYTES_MAX, &node, error);
     if (rc.err == E_OK) {
         rc = parse_node(dev, node, &what);
     }

@@ -126,7 +126,7 @@ RC config_load(struct node_config *out, config_get_fn get, void *ctx,
  * NULL: none. */
 const char *config_meant(struct span name);
 /* Fills config->custodians: those that this build names, or in a development build those of its file. On
- * error *why says what is wrong, a sentence for people. IO, MALFORMED. */
+ * error *why says what is wrong, a sentence for people. Errors are those of file_read_text. */
 RC config_read_custodians(struct node_config *config, struct status *why);
 /* Sets what a flag gives. BAD_CONFIG when text is not HOST:PORT with a numeric host or
  * "localhost". */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What only a development build reads from the environment. A production build has
  * config_production.c in its place. */
-#define _GNU_SOURCE /* strerror_r that gives text. */
-#include <errno.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -59,22 +57,10 @@ bool config_build_allows_rpc(const char *url) {
 #define CUSTODIANS_BYTES_MAX 8192
 
 static RC read_custodians(const char *path, struct custodians *out, struct status *why) {
-    uint8_t text[CUSTODIANS_BYTES_MAX + 1]; /* The byte more shows a file that is too long. */
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        char buf[96];
-        return FAIL(why, IO, "cannot be opened: %s", strerror_r(errno, buf, sizeof(buf)));
-    }
-    size_t len = fread(text, 1, sizeof(text), file);
-    bool is_read = ferror(file) == 0;
-    (void)fclose(file);
-    if (!is_read) {
-        return FAIL(why, IO, "cannot be read");
-    }
-    if (len > CUSTODIANS_BYTES_MAX) {
-        return FAIL(why, TOO_BIG, "must have at most %d bytes", CUSTODIANS_BYTES_MAX);
-    }
-    return custodians_read((struct span){ text, len }, out, why);
+    uint8_t bytes[CUSTODIANS_BYTES_MAX];
+    struct span text = SPAN_EMPTY;
+    TRY(file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, why));
+    return custodians_read(text, out, why);
 }
 
 RC config_read_custodians(struct node_config *config, struct status *why) {

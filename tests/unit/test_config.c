@@ -401,7 +401,7 @@ static void test_custodians(void **state) {
     assert_non_null(strstr(why.text, "RECOVERY_CUSTODIANS: /tmp/nova-custodians-"));
     assert_int_equal(close(fd), 0);
     assert_int_equal(unlink(path), 0);
-    assert_err(config_read_custodians(&config, &why), IO);
+    assert_err(config_read_custodians(&config, &why), NOT_FOUND);
     assert_non_null(strstr(why.text, "cannot be opened: No such file"));
 }
 

@@ -157,6 +157,37 @@ static void test_a_path_in_a_sentence(void **state) {
     assert_int_equal(strncmp(shown, "...d", 4), 0);
 }
 
+static void expect_text(const char *name, enum err want, const char *said) {
+    uint8_t bytes[8];
+    struct span text = SPAN_EMPTY;
+    struct status why = { 0 };
+    struct writer buffer = { bytes, 0, sizeof(bytes) };
+    assert_int_equal(file_read_text(name, &buffer, &text, &why).err, want);
+    assert_true(span_equal(want == E_OK ? text : span_str(why.text), span_str(said)));
+}
+
+static void test_reading_text(void **state) {
+    (void)state;
+    static const struct {
+        const char *content;
+        enum err want;
+        const char *said;
+    } rows[] = {
+        { "", E_OK, "" },
+        { "12345678", E_OK, "12345678" },
+        { "123456789", E_TOO_BIG, "must have at most 8 bytes" },
+        { "\xef\xbb\xbfok\r\n", E_OK, "ok\r\n" },
+        { "\xff\xfetoo long as well", E_MALFORMED, "is UTF-16; save it as UTF-8" },
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        assert_int_equal(file_replace(path, span_str(rows[i].content)).err, E_OK);
+        expect_text(path, rows[i].want, rows[i].said);
+    }
+    assert_int_equal(unlink(path), 0);
+    expect_text(path, E_NOT_FOUND, "cannot be opened: No such file or directory");
+    expect_text(dir, E_IO, "cannot be read: Is a directory");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_new_file),
@@ -165,6 +196,7 @@ int main(void) {
         cmocka_unit_test(test_a_file_that_is_mounted_alone),
         cmocka_unit_test(test_what_is_no_file),
         cmocka_unit_test(test_a_path_in_a_sentence),
+        cmocka_unit_test(test_reading_text),
     };
     return cmocka_run_group_tests_name("file", tests, make_dir, remove_dir);
 }

@@ -57,7 +57,7 @@ static enum ctl_exit read_text(struct share *share, const struct ctl_options *o,
         return CTL_USAGE;
     }
     if (!ctl_share_file_read(name, share->file, &why)) {
-        ctl_complain("%s cannot be read: %s.", name, why.text);
+        ctl_complain("%s %s.", name, why.text);
         return CTL_OTHER;
     }
     if (!share_text_names(&share->file->fields, share->file->fields.number,

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* permit, and the file that it writes: the expiry in Unix seconds, a blank, and the signature in hex. */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "backup_call.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "output.h"
@@ -18,16 +18,13 @@
 /* ---- Reading ---- */
 
 /* People type this file after signing elsewhere, so it may have quotes around the whole or either part. */
-static RC parse_permission(uint8_t *bytes, size_t len, struct ctl_signed *out, const char **why) {
+static RC parse_permission(struct writer *buffer, struct span text, struct ctl_signed *out) {
     struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
-    struct span text = SPAN_EMPTY;
     struct span number = SPAN_EMPTY;
     uint64_t until_unix_s = 0;
-    ENSURE(len <= FILE_BYTES_MAX, TOO_BIG);
-    for (size_t i = 0; i < len; i++) {
-        bytes[i] = bytes[i] == '"' || bytes[i] == '\'' ? ' ' : bytes[i];
+    for (size_t i = 0; i < buffer->len; i++) { /* text borrows from it. */
+        buffer->ptr[i] = buffer->ptr[i] == '"' || buffer->ptr[i] == '\'' ? ' ' : buffer->ptr[i];
     }
-    TRY(text_read_document((struct span){ bytes, len }, &text, why));
     ENSURE(text_next(&text, &number), MALFORMED);
     TRY(bytes_parse_decimal(number, UINT64_MAX, &until_unix_s));
     const char *hex_why = NULL;
@@ -38,20 +35,18 @@ static RC parse_permission(uint8_t *bytes, size_t len, struct ctl_signed *out, c
 }
 
 bool ctl_read_permission(const char *path, struct ctl_signed *out) {
-    uint8_t bytes[FILE_BYTES_MAX + 1];
-    const char *why = NULL;
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        ctl_complain("%s could not be opened: %s.", path, strerror(errno));
+    uint8_t bytes[FILE_BYTES_MAX];
+    struct writer buffer = { bytes, 0, sizeof(bytes) };
+    struct span text = SPAN_EMPTY;
+    struct status why = { 0 };
+    if (file_read_text(path, &buffer, &text, &why).err != E_OK) {
+        ctl_complain("%s %s.", path, why.text);
         return false;
     }
-    size_t len = fread(bytes, 1, sizeof(bytes), file);
-    (void)fclose(file);
-    if (parse_permission(bytes, len, out, &why).err != E_OK) {
-        ctl_complain("%s %s.", path,
-                     why != NULL ? why
-                                 : "is not what `novakmsctl permit` writes: an expiry in Unix "
-                                   "seconds, and a signature in hex");
+    if (parse_permission(&buffer, text, out).err != E_OK) {
+        ctl_complain("%s is not what `novakmsctl permit` writes: an expiry in Unix seconds, and a "
+                     "signature in hex.",
+                     path);
         return false;
     }
     return true;

@@ -11,6 +11,7 @@
 #include "backup_call.h"
 #include "backup_path.h"
 #include "base/clock.h"
+#include "base/text.h"
 #include "crypto/random.h"
 #include "output.h"
 #include "salvage.h"
@@ -317,7 +318,7 @@ static enum ctl_exit sign(struct restoring *r) {
 }
 
 static enum ctl_exit confirm(const struct restoring *r) {
-    char line[8] = "";
+    char line[16] = "";
     if (r->o->yes) {
         return CTL_DONE;
     }
@@ -326,7 +327,7 @@ static enum ctl_exit confirm(const struct restoring *r) {
         return CTL_OTHER;
     }
     (void)fprintf(stderr, "Restore it? Type yes: ");
-    if (fgets(line, sizeof(line), stdin) == NULL || strcmp(line, "yes\n") != 0) {
+    if (fgets(line, sizeof(line), stdin) == NULL || !text_is(text_setting(line), "yes")) {
         ctl_complain("nothing was restored.");
         return CTL_OTHER;
     }

@@ -1,23 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "share_file.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
+
 static RC read_file(const char *path, struct ctl_share_file *out, struct status *why) {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return FAIL(why, IO, "%s", strerror(errno));
+    struct writer buffer = { (uint8_t *)out->text, 0, SHARE_TEXT_BYTES_MAX };
+    struct span text = SPAN_EMPTY;
+    TRY(file_read_text(path, &buffer, &text, why));
+    struct rc rc = share_text_read(text, &out->fields, why);
+    if (rc.err != E_OK) {
+        status_lead(why, "cannot be read: ");
     }
-    size_t len = fread(out->text, 1, sizeof(out->text), file);
-    int cause = ferror(file) != 0 ? errno : 0;
-    (void)fclose(file);
-    if (cause != 0) {
-        return FAIL(why, IO, "%s", strerror(cause));
-    }
-    /* This refuses a text that leaves no room for the NUL. */
-    return share_text_read((struct span){ (const uint8_t *)out->text, len }, &out->fields, why);
+    return rc;
 }
 
 bool ctl_share_file_read(const char *path, struct ctl_share_file *out, struct status *why) {

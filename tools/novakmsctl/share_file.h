@@ -11,5 +11,6 @@ struct ctl_share_file {
     char text[SHARE_TEXT_BYTES_MAX + 1];
 };
 
-/* Reads and parses a file. Returns false if that fails, with the reason in *why and *out zeroed. */
+/* Reads and parses a file. Returns false if that fails: then *out is zeroed, and *why completes a sentence
+ * that begins with the file's name. */
 bool ctl_share_file_read(const char *path, struct ctl_share_file *out, struct status *why);

@@ -38,11 +38,10 @@ static RC load_keys(struct program *program, const struct options *options) {
     if (options->key_file == NULL) {
         TRY(sim_init(&program->sim));
     } else {
-        const char *why = "";
+        struct status why = { 0 };
         struct rc rc = sim_init_file(&program->sim, options->key_file, &why);
         if (rc.err != E_OK) {
-            (void)fprintf(stderr, "odyn-sim: key file %s: %s (%s)\n", options->key_file, why,
-                          err_text(rc.err));
+            (void)fprintf(stderr, "odyn-sim: key file %s %s\n", options->key_file, why.text);
             return rc;
         }
     }

@@ -2,7 +2,6 @@
 #include "sim.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,12 +14,6 @@
 #include "crypto/random.h"
 
 #define FILE_BYTES_MAX 1024
-
-static void close_fd(const int *fd) {
-    if (*fd >= 0) {
-        (void)close(*fd); /* Only read from. */
-    }
-}
 
 static void free_json(json_t **value) {
     json_decref(*value);
@@ -92,14 +85,10 @@ static RC take_hex(const json_t *root, const char *name, uint8_t *out, size_t le
     return hex_decode(span_str(json_string_value(value)), out, len);
 }
 
-static RC read_file(struct sim *sim, int fd) {
-    char text[FILE_BYTES_MAX];
-    ssize_t len = read(fd, text, sizeof(text));
-    ENSURE(len >= 0, IO);
+static RC read_keys(struct sim *sim, struct span text) {
     char error[JSON_ERROR_BYTES];
     AUTO(free_json) json_t *root = NULL;
-    TRY(json_parse((struct span){ (const uint8_t *)text, (size_t)len }, sizeof(text), &root,
-                   error));
+    TRY(json_parse(text, FILE_BYTES_MAX, &root, error));
     uint8_t wallet[ETH_KEY_BYTES];
     uint8_t scalar[ENVELOPE_SCALAR_BYTES];
     TRY(take_hex(root, "wallet", wallet, sizeof(wallet)));
@@ -108,18 +97,25 @@ static RC read_file(struct sim *sim, int fd) {
     return sim_set_key(sim, scalar);
 }
 
-RC sim_init_file(struct sim *sim, const char *path, const char **why) {
+RC sim_init_file(struct sim *sim, const char *path, struct status *why) {
+    uint8_t bytes[FILE_BYTES_MAX];
+    struct span text = SPAN_EMPTY;
     *sim = (struct sim){ .v_base = 27 };
-    *why = "it cannot be read or made";
-    AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0 && errno == ENOENT) {
-        TRY(sim_init(sim));
-        return write_file(sim, path);
+    struct rc rc = file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, why);
+    if (rc.err == E_NOT_FOUND) {
+        rc = sim_init(sim);
+        rc = rc.err == E_OK ? write_file(sim, path) : rc;
+        return rc.err == E_OK ? OK
+                              : FAIL(why, IO, "cannot be created: %s",
+                                     rc.err == E_IO ? strerror(errno) : err_text(rc.err));
     }
-    ENSURE(fd >= 0, IO);
-    *why = "it must hold {\"wallet\":\"0x<32 bytes>\",\"encryption\":\"0x<48 bytes>\"}, both valid "
-           "private keys";
-    return read_file(sim, fd);
+    TRY(rc);
+    if (read_keys(sim, text).err != E_OK) {
+        return FAIL(why, MALFORMED,
+                    "must hold {\"wallet\":\"0x<32 bytes>\",\"encryption\":\"0x<48 bytes>\"}, "
+                    "both valid private keys");
+    }
+    return OK;
 }
 
 RC sim_note_nonce(struct sim *sim, const struct envelope_public *sender,

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/secret.h"
+#include "base/status.h"
 #include "base/wallet.h"
 #include "crypto/envelope.h"
 #include "crypto/eth.h"
@@ -48,8 +49,8 @@ struct sim {
 /* New random keys. IO, CRYPTO, NOMEM. */
 RC sim_init(struct sim *sim);
 /* Keys from path, JSON {"wallet":"0x..","encryption":"0x.."}; a file that is not there is made,
- * with new keys and mode 0600. *why lends a sentence on error. MALFORMED, IO, CRYPTO, NOMEM. */
-RC sim_init_file(struct sim *sim, const char *path, const char **why);
+ * with new keys and mode 0600. Errors and *why are as those of file_read_text. */
+RC sim_init_file(struct sim *sim, const char *path, struct status *why);
 /* Wipes. Accepts a zeroed or closed sim. */
 void sim_close(struct sim *sim);
 
