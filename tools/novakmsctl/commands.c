@@ -237,27 +237,26 @@ static json_t *entry_json(const struct novakms_item *item, enum ctl_format forma
                      "expires_unix_ms", ctl_json_u64(item->expires_unix_ms));
 }
 
-/* Prints a page, or appends it to entries with --json. */
-static enum ctl_exit print_page(const struct ctl_options *o, const struct novakms_result *page,
-                                json_t *entries) {
-    for (size_t i = 0; i < page->item_count; i++) {
-        if (o->json) {
-            if (json_array_append_new(entries, entry_json(&page->items[i], o->key_format)) != 0) {
-                ctl_complain("out of memory.");
-                return CTL_OTHER;
-            }
-            continue;
+static enum ctl_exit print_page(const struct ctl_options *o, const struct novakms_result *page) {
+    enum ctl_exit code = CTL_DONE;
+    if (!o->json) {
+        for (size_t i = 0; code == CTL_DONE && i < page->item_count; i++) {
+            code = ctl_write_key(page->items[i].key, o->key_format);
         }
-        enum ctl_exit code = ctl_write_key(page->items[i].key, o->key_format);
-        if (code != CTL_DONE) {
-            return code;
+        return code;
+    }
+    json_auto_t *entries = json_array();
+    for (size_t i = 0; i < page->item_count; i++) {
+        if (json_array_append_new(entries, entry_json(&page->items[i], o->key_format)) != 0) {
+            ctl_complain("out of memory.");
+            return CTL_OTHER;
         }
     }
-    return CTL_DONE;
+    return ctl_json_stream("entries", entries);
 }
 
 static enum ctl_exit list_pages(const struct ctl_options *o, struct novakms *client,
-                                struct novakms_span prefix, json_t *entries, bool *is_empty) {
+                                struct novakms_span prefix, bool *is_empty) {
     RESULT page = NULL;
     *is_empty = true;
     uint64_t left = o->limit == 0 ? UINT64_MAX : o->limit;
@@ -276,7 +275,7 @@ static enum ctl_exit list_pages(const struct ctl_options *o, struct novakms *cli
         if (called != NOVAKMS_OK) {
             return ctl_report(page);
         }
-        enum ctl_exit code = print_page(o, page, entries);
+        enum ctl_exit code = print_page(o, page);
         if (code != CTL_DONE) {
             return code;
         }
@@ -292,18 +291,13 @@ static enum ctl_exit run_list(const struct ctl_options *o, struct novakms *clien
         !ctl_read_text("--prefix", novakms_text(o->prefix), o->key_format, &prefix)) {
         return CTL_USAGE;
     }
-    json_t *entries = o->json ? json_array() : NULL;
     bool is_empty = false;
-    enum ctl_exit code = list_pages(o, client, prefix, entries, &is_empty);
+    enum ctl_exit code = list_pages(o, client, prefix, &is_empty);
     if (code == CTL_DONE && is_empty && is_nodes_key(client)) {
         ctl_complain("the list is empty because --identity is a KMS node's key, not an "
                      "application's.");
     }
-    if (!o->json || code != CTL_DONE) {
-        json_decref(entries);
-        return code;
-    }
-    return ctl_json_print(json_pack("{s:o}", "entries", entries));
+    return code;
 }
 
 static enum ctl_exit run_whoami(const struct ctl_options *o, struct novakms *client) {

@@ -283,6 +283,35 @@ static void print_command_help(enum ctl_command command) {
     }
 }
 
+static json_t *command_json(size_t idx) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        const struct cli_option *o = &options[i];
+        if ((o->commands & BIT_OF(idx)) != 0 &&
+            json_array_append_new(list, json_pack("{s:s,s:s?,s:s?,s:s}", "name", o->name, "operand",
+                                                  o->operand, "environment", o->env, "help",
+                                                  o->help)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return json_pack("{s:s,s:s,s:s,s:o}", "name", commands[idx].name, "operands",
+                     commands[idx].operands, "help", commands[idx].help, "options", list);
+}
+
+/* --help --json: the commands whose names begin with start. */
+static enum ctl_exit print_json_help(const char *start) {
+    json_auto_t *list = json_array();
+    for (size_t i = 0; i < CTL_COMMAND_COUNT; i++) {
+        if (strncmp(commands[i].name, start, strlen(start)) == 0 &&
+            json_array_append_new(list, command_json(i)) != 0) {
+            ctl_complain("out of memory.");
+            return CTL_OTHER;
+        }
+    }
+    return ctl_json_print(json_pack("{s:O}", "commands", list));
+}
+
 const char *ctl_options_set(struct ctl_options *out, const char *name, const char *text) {
     size_t i = 0;
     while (strcmp(options[i].name, name) != 0) {
@@ -301,6 +330,7 @@ struct walk {
     struct cli_line line;
     bool options_ended;
     bool help;
+    bool wants_json; /* Anywhere on the line. */
     bool has_command;
     bool is_recovery; /* The first word of its command was there. */
 };
@@ -366,6 +396,14 @@ static bool read_operand(struct walk *w, struct ctl_options *out) {
     return true;
 }
 
+static enum ctl_exit print_version(const struct walk *w) {
+    if (w->wants_json) {
+        return ctl_json_print(json_pack("{s:s}", "version", novakms_version()));
+    }
+    printf("novakmsctl %s\n", novakms_version());
+    return CTL_DONE;
+}
+
 /* False when something was wrong, or --version printed all there is to print. */
 static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exit *exit_code) {
     for (; w->line.at < w->line.argc; w->line.at++) {
@@ -376,8 +414,7 @@ static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exi
         } else if (is_option && (strcmp(text, "--help") == 0 || strcmp(text, "-h") == 0)) {
             w->help = true;
         } else if (is_option && strcmp(text, "--version") == 0) {
-            printf("novakmsctl %s\n", novakms_version());
-            *exit_code = CTL_DONE;
+            *exit_code = print_version(w);
             return false;
         } else if (!(is_option ? read_option(w, out) : read_operand(w, out))) {
             return false;
@@ -429,6 +466,12 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
         ctl_complain("--json writes hex or base64, not --format raw.");
         return false;
     }
+    /* --out /dev/null with the same redirection is harmless, and a script may rely on it. */
+    if (out->json && out->out != NULL && ctl_is_standard_output(out->out) &&
+        !ctl_is_standard_output("/dev/null")) {
+        ctl_complain("--json and --out cannot both go to standard output.");
+        return false;
+    }
     if (out->command == CTL_IDENTITY && strcmp(out->operands[0], "new") != 0 &&
         strcmp(out->operands[0], "show") != 0) {
         ctl_complain("identity needs new or show, and a FILE.");
@@ -437,20 +480,33 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
     return check_condition(out);
 }
 
-/* Whether --json is among the arguments, also behind one that is wrong. */
+/* Whether --json is among the arguments, also behind one that is wrong, or wrongly with a value. */
 static bool wants_json(int argc, char *const argv[]) {
-    int at = 1;
-    while (at < argc && strcmp(argv[at], "--json") != 0 && strcmp(argv[at], "--") != 0) {
-        at++;
+    for (int at = 1; at < argc && strcmp(argv[at], "--") != 0; at++) {
+        if (strcmp(argv[at], "--json") == 0 || strncmp(argv[at], "--json=", 7) == 0) {
+            return true;
+        }
     }
-    return at < argc && strcmp(argv[at], "--json") == 0;
+    return false;
+}
+
+static enum ctl_exit answer_help(const struct walk *w, const struct ctl_options *out) {
+    if (out->json) {
+        const char *group = w->is_recovery ? RECOVERY : "";
+        return print_json_help(w->has_command ? commands[out->command].name : group);
+    }
+    if (w->has_command) {
+        print_command_help(out->command);
+    } else if (w->is_recovery) {
+        print_recovery_help();
+    } else {
+        print_help();
+    }
+    return CTL_DONE;
 }
 
 bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
                        enum ctl_exit *exit_code) {
-    if (wants_json(argc, argv)) {
-        ctl_json_expect();
-    }
     *out = (struct ctl_options){ 0 };
     *exit_code = CTL_USAGE;
     struct walk w = { .line = { .options = options,
@@ -458,19 +514,16 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
                                 .out = out,
                                 .argc = argc,
                                 .argv = argv,
-                                .at = 1 } };
+                                .at = 1 },
+                      .wants_json = wants_json(argc, argv) };
+    if (w.wants_json) {
+        ctl_json_expect();
+    }
     if (!walk_arguments(&w, out, exit_code)) {
         return false;
     }
     if (w.help) {
-        *exit_code = CTL_DONE;
-        if (w.has_command) {
-            print_command_help(out->command);
-        } else if (w.is_recovery) {
-            print_recovery_help();
-        } else {
-            print_help();
-        }
+        *exit_code = answer_help(&w, out);
         return false;
     }
     if (!w.has_command) {

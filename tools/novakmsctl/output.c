@@ -26,7 +26,9 @@
 /* What is told of a failure, and how. */
 static struct {
     bool is_json;
-    bool is_told; /* Standard output has got its object, or takes nothing. */
+    bool is_told;      /* Standard output has got its object, or takes nothing. */
+    bool is_streaming; /* The array of ctl_json_stream is open. */
+    bool has_items;
     char complaint[COMPLAINT_BYTES];
     struct novakms_result result; /* code is OK for a failure that no call has given. */
 } failure;
@@ -93,6 +95,7 @@ void ctl_json_expect(void) {
 
 static void complain_of_output(int cause) {
     failure.is_told = true;
+    failure.is_streaming = false;
     ctl_complain("the result could not be written: %s.",
                  cause == EBADF ? "standard output is closed" : strerror(cause));
 }
@@ -119,17 +122,41 @@ static enum ctl_exit write_all(int fd, const void *bytes, size_t len) {
     return CTL_DONE;
 }
 
-enum ctl_exit ctl_json_print(json_t *value) {
-    failure.is_told = value != NULL;
-    char *text = value == NULL ? NULL : json_dumps(value, JSON_PRESERVE_ORDER | JSON_COMPACT);
-    json_decref(value);
+/* Writes start, value and end. JSON_EMBED in flags leaves out the value's own brackets. */
+static enum ctl_exit write_json(const char *start, const json_t *value, size_t flags,
+                                const char *end) {
+    char *text =
+        value == NULL ? NULL : json_dumps(value, JSON_PRESERVE_ORDER | JSON_COMPACT | flags);
     if (text == NULL) {
         ctl_complain("out of memory.");
         return CTL_OTHER;
     }
-    enum ctl_exit code = write_all(STDOUT_FILENO, text, strlen(text));
+    failure.is_told = true;
+    enum ctl_exit code = write_all(STDOUT_FILENO, start, strlen(start));
+    code = code == CTL_DONE ? write_all(STDOUT_FILENO, text, strlen(text)) : code;
     ctl_free(text);
-    return code == CTL_DONE ? write_all(STDOUT_FILENO, "\n", 1) : code;
+    return code == CTL_DONE ? write_all(STDOUT_FILENO, end, strlen(end)) : code;
+}
+
+enum ctl_exit ctl_json_print(json_t *value) {
+    enum ctl_exit code = write_json("", value, 0, "\n");
+    json_decref(value);
+    return code;
+}
+
+enum ctl_exit ctl_json_stream(const char *name, const json_t *items) {
+    char start[64] = "";
+    bool has_items = json_array_size(items) > 0;
+    if (!failure.is_streaming) {
+        (void)snprintf(start, sizeof(start), "{\"%s\":[", name);
+    }
+    enum ctl_exit code =
+        write_json(failure.has_items && has_items ? "," : start, items, JSON_EMBED, "");
+    if (code == CTL_DONE) {
+        failure.is_streaming = true;
+        failure.has_items = failure.has_items || has_items;
+    }
+    return code;
 }
 
 enum ctl_format ctl_format_or(enum ctl_format given, enum ctl_format otherwise) {
@@ -401,6 +428,7 @@ enum ctl_exit ctl_report(const struct novakms_result *result) {
                                               .maybe_executed = result->maybe_executed,
                                               .version = result->version };
     memcpy(failure.result.text, result->text, sizeof(result->text));
+    hide_keys(failure.result.text);
     return exit_of(result->code);
 }
 
@@ -438,7 +466,19 @@ static json_t *failure_json(enum ctl_exit code) {
                      "version", shows_version ? ctl_json_version(&r->version) : NULL);
 }
 
+static enum ctl_exit close_stream(enum ctl_exit code) {
+    failure.is_streaming = false;
+    if (code == CTL_DONE) {
+        return write_all(STDOUT_FILENO, "]}\n", 3);
+    }
+    json_auto_t *error = failure_json(code);
+    return write_json("],", error, JSON_EMBED, "}\n") == CTL_DONE ? code : CTL_OTHER;
+}
+
 enum ctl_exit ctl_finish(enum ctl_exit code) {
+    if (failure.is_streaming) {
+        return close_stream(code);
+    }
     if (fflush(stdout) != 0 && code == CTL_DONE) {
         complain_of_output(errno);
         code = CTL_OTHER;

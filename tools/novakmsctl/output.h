@@ -31,6 +31,10 @@ void ctl_json_init(void);
 void ctl_json_expect(void);
 /* Takes value. Writes it to stdout as one line. */
 enum ctl_exit ctl_json_print(json_t *value);
+/* Writes the object {"<name>": [...]} in parts, so that memory does not grow with its length. Each call
+ * appends the items of an array, which it borrows. ctl_finish closes the object, with an "error" member
+ * if the command has failed. */
+enum ctl_exit ctl_json_stream(const char *name, const json_t *items);
 /* Gives a JSON string of bytes in format; NULL when memory is out. Raw bytes that are not UTF-8
  * cannot be one: they give NULL too. */
 json_t *ctl_json_bytes(struct novakms_span bytes, enum ctl_format format);

@@ -269,7 +269,11 @@ static enum ctl_exit show(struct restoring *r) {
     terms->app_count = r->summary.apps;
     terms->record_count = r->summary.records;
     struct rc rc = backup_terms_set_file(terms, r->header, (struct span){ r->end, sizeof(r->end) });
-    return rc.err == E_OK ? code : CTL_OTHER;
+    if (rc.err != E_OK) {
+        ctl_complain("the text to sign could not be made: %s.", err_text(rc.err));
+        return CTL_OTHER;
+    }
+    return code;
 }
 
 /* A signature that was made yesterday has yesterday's expiry. */
@@ -306,12 +310,21 @@ static enum ctl_exit show_text(const struct restoring *r) {
     return CTL_DONE;
 }
 
+/* Returns false after an error message. */
+static bool fill_random(uint8_t *bytes, size_t len) {
+    bool ok = random_bytes(bytes, len).err == E_OK;
+    if (!ok) {
+        ctl_complain("the system returned no random bytes.");
+    }
+    return ok;
+}
+
 static enum ctl_exit sign(struct restoring *r) {
     uint64_t *nonce = &r->claim.terms.nonce;
     if (r->o->signature != NULL) {
         return ctl_signed_read(r->o, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
     }
-    if (*nonce == 0 && random_bytes((uint8_t *)nonce, sizeof(*nonce)).err != E_OK) {
+    if (*nonce == 0 && !fill_random((uint8_t *)nonce, sizeof(*nonce))) {
         return CTL_OTHER;
     }
     return ctl_claim_sign(r->o, &r->claim, &r->pass);
@@ -551,7 +564,7 @@ static enum ctl_exit send_next(struct restoring *r, struct progress *p) {
 
 static enum ctl_exit restore(struct restoring *r) {
     struct progress p = { 0 };
-    enum ctl_exit code = random_bytes(r->id, sizeof(r->id)).err == E_OK ? CTL_DONE : CTL_OTHER;
+    enum ctl_exit code = fill_random(r->id, sizeof(r->id)) ? CTL_DONE : CTL_OTHER;
     while (code == CTL_DONE && !p.is_done) {
         code = send_next(r, &p);
     }
