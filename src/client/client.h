@@ -98,7 +98,7 @@ struct client_dev {
 };
 
 /* Fills what *cfg does not give from cfg->dev_dir; cfg then lends from dev. UNAVAILABLE with *why
- * when there is no node's directory. */
+ * when there is no node's directory, PERMISSION_DENIED when this user cannot read it. */
 RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, struct status *why);
 
 /* ---- Results (result.c) ---- */

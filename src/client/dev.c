@@ -25,15 +25,21 @@ static RC read_node(struct client_dev *dev, const char *path, struct status *why
     char shown[FILE_SHOWN_BYTES];
     struct span text = SPAN_EMPTY;
     struct status fault = { 0 };
-    if (file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, &fault).err !=
-        E_OK) {
-        return FAIL(why, UNAVAILABLE, "%s %s; is `nova-kms --dev` running?", file_shown(path, shown),
-                    fault.text);
+    struct rc rc = file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, &fault);
+    if (rc.err != E_OK) {
+        const char *advice =
+            rc.err == E_NOT_FOUND ? "; is `nova-kms --dev` running?"
+            : rc.err == E_DENIED
+                ? "; only the development node's user and root can use its directory"
+                : "";
+        status_set(why, rc.err == E_DENIED ? STATUS_PERMISSION_DENIED : STATUS_UNAVAILABLE,
+                   "%s %s%s", file_shown(path, shown), fault.text, advice);
+        return rc;
     }
     json_t *node = NULL;
     char error[JSON_ERROR_BYTES] = "";
     const char *what = error;
-    struct rc rc = json_parse(text, NODE_JSON_BYTES_MAX, &node, error);
+    rc = json_parse(text, NODE_JSON_BYTES_MAX, &node, error);
     if (rc.err == E_OK) {
         rc = parse_node(dev, node, &what);
     }

@@ -29,7 +29,8 @@ RC client_identity_init(struct client_identity *identity, const struct novakms_c
         return OK;
     }
     if (cfg->identity_path != NULL) {
-        struct rc rc = identity_keyfile_load(&identity->keyfile, cfg->identity_path, why);
+        struct rc rc =
+            identity_keyfile_load_dev(&identity->keyfile, cfg->identity_path, cfg->dev_dir, why);
         why->code = rc.err == E_OK ? STATUS_OK : STATUS_UNAUTHENTICATED;
         TRY(rc);
         identity->warning = *why;

@@ -82,9 +82,15 @@ static bool is_read_only(int fd, const struct stat *st) {
     return is_mounted_so || (st->st_mode & (S_IWUSR | S_IWGRP | S_IWOTH)) == 0;
 }
 
+static bool is_trusted_owner(uid_t owner, const char *dev_dir) {
+    struct stat dir;
+    return owner == geteuid() || owner == 0 ||
+           (dev_dir != NULL && stat(dev_dir, &dir) == 0 && owner == dir.st_uid);
+}
+
 /* Orchestrators give a secret to a container's user by its group, with root as the owner. That is taken,
  * with a warning in *why: who else is in that group is not for us to know. */
-static RC check_file(const char *path, int fd, struct status *why) {
+static RC check_file(const char *path, int fd, const char *dev_dir, struct status *why) {
     char shown[FILE_SHOWN_BYTES];
     struct stat st;
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
@@ -92,7 +98,7 @@ static RC check_file(const char *path, int fd, struct status *why) {
                    file_shown(path, shown));
         return ERR(DENIED);
     }
-    if (st.st_uid != geteuid() && st.st_uid != 0) {
+    if (!is_trusted_owner(st.st_uid, dev_dir)) {
         status_set(why, STATUS_PERMISSION_DENIED,
                    "The key file %s belongs to another user; it must be this user's or root's.",
                    file_shown(path, shown));
@@ -156,11 +162,16 @@ static RC parse_key(struct identity_keyfile *keyfile, int fd, const char **what)
 }
 
 RC identity_keyfile_load(struct identity_keyfile *keyfile, const char *path, struct status *why) {
+    return identity_keyfile_load_dev(keyfile, path, NULL, why);
+}
+
+RC identity_keyfile_load_dev(struct identity_keyfile *keyfile, const char *path,
+                             const char *dev_dir, struct status *why) {
     *keyfile = (struct identity_keyfile){ 0 };
     char shown[FILE_SHOWN_BYTES];
     AUTO(close_fd) int fd = -1;
     TRY(open_to_read(path, &fd, why));
-    TRY(check_file(path, fd, why));
+    TRY(check_file(path, fd, dev_dir, why));
     const char *what = "does not hold a secp256k1 private key in 64 hex digits";
     struct rc rc = parse_key(keyfile, fd, &what);
     if (rc.err == E_MALFORMED || rc.err == E_INVALID || rc.err == E_TOO_BIG) {

@@ -19,6 +19,10 @@ struct identity_keyfile {
  * byte of the file. On success it is OK, and its text empty or a warning: a group can read the key, as
  * where an orchestrator mounts it. NOT_FOUND, DENIED, MALFORMED, IO, NOMEM. */
 RC identity_keyfile_load(struct identity_keyfile *keyfile, const char *path, struct status *why);
+/* The same for a client of the development node in dev_dir, unless that is NULL. The file may also belong
+ * to the directory's owner, such as a service's user, who decides which node is called anyway. */
+RC identity_keyfile_load_dev(struct identity_keyfile *keyfile, const char *path,
+                             const char *dev_dir, struct status *why);
 /* Makes a random key and writes it to path, which must not exist yet (EXISTS: a key is never
  * overwritten). Nothing is left behind on error. IO, NOMEM. */
 RC identity_keyfile_create(struct identity_keyfile *keyfile, const char *path, struct status *why);

@@ -135,7 +135,7 @@ enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_cl
         ctl_complain("the path of the key file is too long.");
         return CTL_USAGE;
     }
-    struct rc rc = identity_keyfile_load(&keyfile, path, &why);
+    struct rc rc = identity_keyfile_load_dev(&keyfile, path, o->where.dev_dir, &why);
     if (rc.err == E_OK) {
         const struct identity_signer signer = identity_keyfile_signer(&keyfile);
         rc = signer.sign_text(signer.ctx, span_str(backup_claim_text(claim, text)), &signature);

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A development node in daily use: as a service, across restarts, and in a directory that is cleaned."""
+import os
+import pathlib
+import subprocess
+from typing import Any
+
+import pytest
+
+import harness
+from agent_process import Agent
+from harness import Node
+from test_cli import DONE, PERMISSION, run
+
+SERVICE_USER, OTHER_USER = 61234, 61235
+
+
+def ctl(node: Node, *arguments: object) -> bytes:
+    done = run("--dev-dir", node.dir, *arguments)
+    assert done.returncode == DONE, done.stderr
+    return bytes(done.stdout)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_root_calls_the_node_of_a_service_user(make_node: Any, tmp_path: pathlib.Path) -> None:
+    """As systemd's DynamicUser leaves it: a link to a directory whose files are another user's."""
+    node = make_node()
+    for path in node.dir, *node.dir.iterdir():
+        os.chown(path, SERVICE_USER, SERVICE_USER)
+    link = tmp_path / "nova-kms"
+    link.symlink_to(node.dir)
+    for words in ["derive", "disk"], ["backup", tmp_path / "backup"], ["permit", node.wallet]:
+        assert run("--dev-dir", link, *words).returncode == DONE, words
+    with Agent("--dev-dir", link) as agent:
+        agent.call("WhoAmI")
+
+    # The exception covers only that directory's owner, and only with --dev-dir.
+    alone = run("--server", node.info["rpc"], "--server-wallet", node.wallet, "--identity",
+                link / "app.key", "whoami")
+    os.chown(link / "app.key", OTHER_USER, OTHER_USER)
+    for done in alone, run("--dev-dir", link, "whoami"):
+        assert done.returncode == PERMISSION and b"belongs to another user" in done.stderr
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_another_user_is_not_told_to_start_the_node(node: Node) -> None:
+    with open(harness.program("novakmsctl"), "rb") as program:  # Its directory may be closed too.
+        done = subprocess.run([f"/proc/self/fd/{program.fileno()}", "--dev-dir", node.dir, "status"],
+                              pass_fds=[program.fileno()], user=OTHER_USER, capture_output=True, text=True,
+                              env=harness.plain_environment(), timeout=harness.DEADLINE_S, check=False)
+    assert "only the development node's user and root" in done.stderr and "running" not in done.stderr
+    assert done.returncode == PERMISSION
