@@ -352,6 +352,7 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
 
 static RC attempt(struct client_call *call, struct status *why) {
     struct novakms *client = call->client;
+    client_dev_follow(client);
     TRY(client_refresh(client, why));
     struct rpc_channel *channel = client->servers[call->server_idx].channel;
     ProtobufCService *service = rpc_channel_service(channel, call->op->service);

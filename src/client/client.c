@@ -236,11 +236,10 @@ static RC make(struct novakms **out, struct uv_loop_s *loop) {
 enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
                                   struct novakms **out, char error[NOVAKMS_TEXT_BYTES]) {
     struct status why = { 0 };
-    struct client_dev dev = { 0 };
     struct novakms_cfg full = *cfg;
     struct rc rc = make(out, loop);
     if (rc.err == E_OK) {
-        rc = client_dev_apply(&dev, &full, &why);
+        rc = client_dev_apply(&(*out)->dev, &full, &why);
     }
     if (rc.err == E_OK) {
         rc = fill(*out, &full, &why);
@@ -402,6 +401,7 @@ struct ProtobufCService *
 novakms_channel_service(struct novakms *client,
                         const struct ProtobufCServiceDescriptor *descriptor) {
     struct status why = { 0 };
+    client_dev_follow(client);
     /* Servers that the registry gives come and go, and its list is read for novakms's own calls. */
     if (client->finds_servers || client->members.is_chain ||
         client_refresh(client, &why).err != E_OK) {

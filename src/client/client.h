@@ -87,19 +87,31 @@ RC client_proxy_choose(const struct client_proxy *proxy, const char *target_text
 /* ---- Where things are (dev.c) ---- */
 
 #define CLIENT_PATH_BYTES 4096
-#define CLIENT_SERVER_TEXT_BYTES 300
 
-/* What a development node's directory gives; texts live here. */
-struct client_dev {
-    char server[CLIENT_SERVER_TEXT_BYTES];
-    char identity_path[CLIENT_PATH_BYTES];
-    char registry_path[CLIENT_PATH_BYTES];
+/* What a development node's node.json says. */
+struct client_dev_node {
+    char server[NET_URL_BYTES];
+    char wallet[WALLET_TEXT_BYTES];
     uint64_t chain_id;
 };
 
-/* Fills what *cfg does not give from cfg->dev_dir; cfg then lends from dev. UNAVAILABLE with *why
+/* A development node's directory. Paths are absolute, because the program may change its own. */
+struct client_dev {
+    char dir[CLIENT_PATH_BYTES];
+    char node_path[CLIENT_PATH_BYTES];
+    char identity_path[CLIENT_PATH_BYTES];
+    char registry_path[CLIENT_PATH_BYTES];
+    struct client_dev_node node;
+    bool gives_server; /* The program named none. */
+    bool gives_identity;
+};
+
+/* Fills what *cfg does not give from cfg->dev_dir; cfg then borrows from dev. UNAVAILABLE with *why
  * when there is no node's directory, PERMISSION_DENIED when this user cannot read it. */
 RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, struct status *why);
+/* Call before using a server. While the development node is not connected, reads its directory again:
+ * the node may have restarted on another port, or with new keys. Keeps what it cannot read. */
+void client_dev_follow(struct novakms *client);
 
 /* ---- Results (result.c) ---- */
 
@@ -223,6 +235,7 @@ struct novakms {
     struct client_trust trust;
     struct client_identity identity;
     struct client_proxy proxy;
+    struct client_dev dev;
     uint64_t chain_id;
     uint32_t timeout_ms;
     uint32_t attempt_count_max;

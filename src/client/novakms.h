@@ -158,7 +158,8 @@ struct novakms_cfg {
     void *sign_data;
     novakms_sign_cb sign_cb;
     /* The directory of a `nova-kms --dev`: gives servers, chain id, registry and identity where
-     * they are not given above. */
+     * they are not given above. Unless servers is given, the client follows that node when it
+     * restarts on another port, or in a directory that was created again. */
     const char *dev_dir;
     /* The chain that wallets are registered on; both sides' signatures name it.
      * NOVAKMS_CHAIN_ID_DEFAULT when 0. */

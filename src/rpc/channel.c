@@ -485,6 +485,17 @@ RC rpc_channel_init(struct rpc_channel **out, const struct rpc_channel_cfg *cfg,
     return OK;
 }
 
+RC rpc_channel_set_target(struct rpc_channel *channel, const char *target) {
+    struct net_target parsed;
+    ENSURE(net_target_parse(span_str(target), &parsed).err == E_OK, INVALID);
+    channel->target = parsed;
+    (void)net_target_format(&parsed, channel->target_text);
+    channel->knows_node = false;
+    channel->failure_count = 0;
+    channel->connect_at_ms = 0;
+    return OK;
+}
+
 /* Moves every call to the ending ones. */
 static void cancel_all(struct rpc_channel *c) {
     struct rpc_outcome outcome = { 0 };

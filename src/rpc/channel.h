@@ -90,6 +90,8 @@ size_t rpc_channel_call_count(const struct rpc_channel *channel);
 /* Uses another credential for connections from now on (adds a reference). The present connection
  * finishes its calls and closes; later calls get a new one. */
 void rpc_channel_set_tls(struct rpc_channel *channel, struct tls_config *tls);
+/* Makes connections from now on to another target, without waiting for the old one's backoff. INVALID. */
+RC rpc_channel_set_target(struct rpc_channel *channel, const char *target);
 /* Whether a connection is up, handshake included. */
 bool rpc_channel_is_connected(const struct rpc_channel *channel);
 /* Lends the TLS session of that connection until the loop turns. NULL without one, and where a web

@@ -2,13 +2,15 @@
 """A development node in daily use: as a service, across restarts, and in a directory that is cleaned."""
 import os
 import pathlib
+import shutil
+import socket
 import subprocess
 from typing import Any
 
 import pytest
 
 import harness
-from agent_process import Agent
+from agent_process import Agent, fails
 from harness import Node
 from test_cli import DONE, PERMISSION, run
 
@@ -50,3 +52,32 @@ def test_another_user_is_not_told_to_start_the_node(node: Node) -> None:
                               env=harness.plain_environment(), timeout=harness.DEADLINE_S, check=False)
     assert "only the development node's user and root" in done.stderr and "running" not in done.stderr
     assert done.returncode == PERMISSION
+
+
+def occupied(address: tuple[str, int]) -> socket.socket:
+    """Keeps a port from being assigned again, without listening on it."""
+    held = socket.socket()
+    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held.bind(address)
+    return held
+
+
+def test_the_agent_follows_a_restarted_node(make_node: Any) -> None:
+    node = make_node()
+    with Agent("--dev-dir", node.dir) as agent:
+        key = agent.call("Derive", path=b"disk").key
+        agent.call("Put", key=b"kept", value=b"yes")
+        node.stop()
+        with occupied(node.rpc):
+            with fails("UNAVAILABLE", "Connection refused"):
+                agent.call("WhoAmI")
+            node.start()
+            assert agent.call("Derive", path=b"disk").key == key
+            assert agent.call("Get", key=b"kept").value == b"yes"
+
+        node.stop()
+        shutil.rmtree(node.dir)
+        node.start()
+        assert agent.call("WhoAmI").wallet.hex() in ctl(node, "whoami").decode()
+        with fails("NOT_FOUND"):
+            agent.call("Get", key=b"kept")
