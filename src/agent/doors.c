@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/log.h"
 #include "net/listen.h"
 
@@ -66,37 +67,103 @@ static RC make_dir(const char *dir, struct status *why) {
     return OK;
 }
 
-/* A lock file that nobody holds shows that the socket beside it is of an agent that was killed. Nothing else
- * is ever removed. */
+static void close_fd(int *fd) {
+    if (*fd >= 0) {
+        (void)close(*fd);
+    }
+    *fd = -1;
+}
+
+/* Moves a descriptor out of a variable that would close it. */
+static int take_fd(int *fd) {
+    const int taken = *fd;
+    *fd = -1;
+    return taken;
+}
+
+static bool is_file_at(const char *path, const struct stat *file) {
+    struct stat found;
+    return lstat(path, &found) == 0 && found.st_dev == file->st_dev && found.st_ino == file->st_ino;
+}
+
+static struct sockaddr_un address_of(const struct agent_doors *doors) {
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    memcpy(address.sun_path, doors->path, sizeof(address.sun_path));
+    return address;
+}
+
+/* Whether no process has the socket open. A datagram socket cannot disturb a stream socket that is in use:
+ * connecting to it fails with EPROTOTYPE. */
+static bool is_abandoned(const struct agent_doors *doors) {
+    const struct sockaddr_un address = address_of(doors);
+    AUTO(close_fd) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    return fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 &&
+           errno == ECONNREFUSED;
+}
+
+static void release_path(struct agent_doors *doors) {
+    struct stat lock;
+    if (doors->lock_fd >= 0 && fstat(doors->lock_fd, &lock) == 0 &&
+        is_file_at(doors->lock_path, &lock)) {
+        (void)unlink(doors->lock_path);
+    }
+    close_fd(&doors->lock_fd);
+    close_fd(&doors->dir_fd);
+}
+
+/* A lock file that nobody holds shows that the socket beside it is of an agent that was killed. The lock file
+ * may have been cleaned away, so a socket that nobody has open is removed too. Nothing else ever is. */
 static RC claim_path(struct agent_doors *doors, struct status *why) {
     struct stat found;
     (void)snprintf(doors->lock_path, sizeof(doors->lock_path), "%s.lock", doors->path);
     bool was_agents = lstat(doors->lock_path, &found) == 0;
-    int fd = open(doors->lock_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    AUTO(close_fd) int fd = open(doors->lock_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
         return cannot_make(doors->lock_path, why);
     }
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &found) != 0 || found.st_nlink == 0) {
-        (void)close(fd);
+    bool is_locked = flock(fd, LOCK_EX | LOCK_NB) == 0;
+    if (!is_locked && errno != EWOULDBLOCK) {
+        return FAIL(why, IO, "%s cannot be locked (%s): " ELSEWHERE, doors->lock_path,
+                    strerror(errno));
+    }
+    if (!is_locked || fstat(fd, &found) != 0 || found.st_nlink == 0) {
         return FAIL(why, EXISTS, "another agent serves %s: stop it, or " ELSEWHERE, doors->path);
     }
-    doors->lock_fd = fd;
-    if (was_agents && lstat(doors->path, &found) == 0 && S_ISSOCK(found.st_mode)) {
+    doors->lock_fd = take_fd(&fd);
+    doors->dir_fd = file_hold_directory(doors->dir);
+    if (lstat(doors->path, &found) == 0 && S_ISSOCK(found.st_mode) &&
+        (was_agents || is_abandoned(doors))) {
         (void)unlink(doors->path);
     }
     return OK;
 }
 
 static RC open_socket(struct agent_doors *doors, struct status *why) {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    memcpy(address.sun_path, doors->path, sizeof(address.sun_path));
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    doors->fds[AGENT_DOOR_SOCKET] = fd;
-    doors->is_bound = fd >= 0 && bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
-    if (!doors->is_bound || listen(fd, SOMAXCONN) != 0 || chmod(doors->path, 0600) != 0) {
+    const struct sockaddr_un address = address_of(doors);
+    AUTO(close_fd) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0) {
         return cannot_make(doors->path, why);
     }
+    if (listen(fd, SOMAXCONN) != 0 || chmod(doors->path, 0600) != 0 ||
+        lstat(doors->path, &doors->bound) != 0) {
+        struct rc rc = cannot_make(doors->path, why);
+        (void)unlink(doors->path);
+        return rc;
+    }
+    close_fd(&doors->fds[AGENT_DOOR_SOCKET]);
+    doors->fds[AGENT_DOOR_SOCKET] = take_fd(&fd);
     return OK;
+}
+
+bool agent_doors_are_lost(const struct agent_doors *doors) {
+    return !is_file_at(doors->path, &doors->bound);
+}
+
+RC agent_doors_restore(struct agent_doors *doors, struct status *why) {
+    release_path(doors);
+    TRY(make_dir(doors->dir, why));
+    TRY(claim_path(doors, why));
+    return open_socket(doors, why);
 }
 
 static RC open_port(const struct agent_port *port, const char *name, int *fd, struct status *why) {
@@ -111,11 +178,9 @@ static RC open_port(const struct agent_port *port, const char *name, int *fd, st
 }
 
 RC agent_doors_init(struct agent_doors *doors, const struct agent_options *o, struct status *why) {
-    *doors = (struct agent_doors){ .fds = { -1, -1, -1 }, .lock_fd = -1 };
+    *doors = (struct agent_doors){ .fds = { -1, -1, -1 }, .lock_fd = -1, .dir_fd = -1 };
     TRY(o->socket == NULL ? choose_path(doors, o, why) : take_path(doors, o->socket, why));
-    TRY(make_dir(doors->dir, why));
-    TRY(claim_path(doors, why));
-    TRY(open_socket(doors, why));
+    TRY(agent_doors_restore(doors, why));
     TRY(open_port(&o->grpc_port, "grpc", &doors->fds[AGENT_DOOR_GRPC], why));
     TRY(open_port(&o->platform_port, "platform", &doors->fds[AGENT_DOOR_PLATFORM], why));
     LOG(INFO, "agent.listen", "socket=%s", doors->path);
@@ -123,18 +188,13 @@ RC agent_doors_init(struct agent_doors *doors, const struct agent_options *o, st
 }
 
 void agent_doors_close(struct agent_doors *doors) {
-    for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
-        if (doors->fds[i] >= 0) {
-            (void)close(doors->fds[i]);
-        }
-    }
-    if (doors->is_bound) {
+    if (!agent_doors_are_lost(doors)) { /* Otherwise the path may be another agent's by now. */
         (void)unlink(doors->path);
     }
-    if (doors->lock_fd >= 0) {
-        (void)unlink(doors->lock_path);
-        (void)close(doors->lock_fd);
+    for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
+        close_fd(&doors->fds[i]);
     }
+    release_path(doors);
     if (doors->is_temporary) {
         (void)rmdir(doors->dir);
     }

@@ -21,6 +21,8 @@
 #define STEADY_MS 10000u
 /* An agent that is told to stop may hang in the lookup of a name. */
 #define STOP_MS (AGENT_DRAIN_MS + 2000u)
+/* Between checks that the socket's file is still there. */
+#define WATCH_MS 1000u
 #define EXIT_SIGNAL_BASE 128
 #define NEVER UINT64_MAX
 
@@ -173,26 +175,47 @@ static void await_signal(struct parent *p, uint64_t until_ms) {
     const uint64_t left_ms = until_ms > now_ms ? until_ms - now_ms : 0;
     const struct timespec left = { (time_t)(left_ms / 1000), (long)(left_ms % 1000) * 1000000 };
     siginfo_t info;
-    if (sigtimedwait(&p->signals, &info, until_ms == NEVER ? NULL : &left) > 0) {
+    if (sigtimedwait(&p->signals, &info, &left) > 0) {
         take_signal(p, &info);
     }
 }
 
 /* ---- Its life ---- */
 
+/* The agent has the old descriptor: it finishes its calls, and the next agent gets the new one. */
+static void watch_socket(struct parent *p) {
+    struct status why = { 0 };
+    if (!agent_doors_are_lost(&p->doors)) {
+        return;
+    }
+    if (agent_doors_restore(&p->doors, &why).err != E_OK) {
+        LOG_LIMITED(ERROR, "agent.listen", "the socket was removed: %s", why.text);
+        return;
+    }
+    LOG(WARN, "agent.listen", "the socket was removed, and is created again: %s", p->doors.path);
+    if (p->agent != 0) {
+        (void)kill(p->agent, AGENT_SIGNAL);
+    }
+}
+
+static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
+    return a_ms < b_ms ? a_ms : b_ms;
+}
+
 static void supervise(struct parent *p) {
     p->is_held = p->options->command != NULL && p->options->wait_ms > 0;
     p->application_at_ms =
         p->options->command == NULL ? NEVER : clock_mono_ms() + p->options->wait_ms;
     while (!p->is_over) {
+        watch_socket(p);
         if (p->agent == 0 && clock_mono_ms() >= p->agent_at_ms) {
             start_agent(p);
         }
         if (p->options->command != NULL && clock_mono_ms() >= p->application_at_ms) {
             start_application(p);
         }
-        bool is_agent_next = p->agent == 0 && p->agent_at_ms < p->application_at_ms;
-        await_signal(p, is_agent_next ? p->agent_at_ms : p->application_at_ms);
+        const uint64_t until_ms = earlier(clock_mono_ms() + WATCH_MS, p->application_at_ms);
+        await_signal(p, p->agent == 0 ? earlier(until_ms, p->agent_at_ms) : until_ms);
     }
 }
 

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -187,4 +188,12 @@ const char *file_shown(const char *path, char out[static FILE_SHOWN_BYTES]) {
     memcpy(out, more, sizeof(more) - 1);
     memcpy(out + sizeof(more) - 1, path + len - room, room + 1);
     return out;
+}
+
+int file_hold_directory(const char *path) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)flock(fd, LOCK_SH | LOCK_NB); /* Not every file system has such locks. */
+    }
+    return fd;
 }

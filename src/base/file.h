@@ -25,3 +25,7 @@ RC file_replace(const char *path, struct span content);
 /* A path for a sentence: of a long one its end, after "...". A private key of age is not
  * shown. Returns path, out or a constant. */
 const char *file_shown(const char *path, char out[static FILE_SHOWN_BYTES]);
+
+/* Opens a directory with a shared flock, which keeps systemd-tmpfiles from cleaning it (tmpfiles.d(5)).
+ * Returns a descriptor that the caller closes, or -1. */
+int file_hold_directory(const char *path);

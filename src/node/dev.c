@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE /* F_OFD_SETLK */
 #include "node/dev.h"
 
 #include <errno.h>
@@ -25,12 +26,17 @@
 #define DEFAULT_NAME "nova-kms-dev"
 #define FILE_NAME_MAX 32
 #define DIR_BYTES (PATH_MAX - FILE_NAME_MAX)
+/* Between checks that the directory's files are still there. */
+#define WATCH_MS 1000u
 #define NODE_JSON_BYTES (2 * CONFIG_ADDRESS_TEXT_BYTES + 512)
 
 struct dev {
     char dir[DIR_BYTES];
     bool is_dir_given; /* By --dir. */
     int lock_fd;
+    int dir_fd;
+    uv_timer_t watch_timer;
+    char node_json[NODE_JSON_BYTES]; /* Empty until the node serves. */
     struct identity_keyfile node_key;
     struct identity_keyfile app_key;
     const char *version;
@@ -101,6 +107,15 @@ static RC open_dir(struct dev *dev, const char *dir, struct status *why) {
     return make_dirs(dev->dir, why);
 }
 
+/* The lock file may be cleaned away under a running node, so nodes also mark the directory itself. Only
+ * read locks work on a directory; asking for a write lock reveals those of others. */
+static bool is_marked_by_another(int dir_fd) {
+    const struct flock mark = { .l_type = F_RDLCK };
+    struct flock other = { .l_type = F_WRLCK };
+    return dir_fd >= 0 && fcntl(dir_fd, F_OFD_SETLK, &mark) == 0 &&
+           fcntl(dir_fd, F_OFD_GETLK, &other) == 0 && other.l_type != F_UNLCK;
+}
+
 static RC take_lock(struct dev *dev, struct status *why) {
     char path[PATH_MAX];
     char shown[FILE_SHOWN_BYTES];
@@ -109,7 +124,12 @@ static RC take_lock(struct dev *dev, struct status *why) {
     if (dev->lock_fd < 0) {
         return io_error(why, path, "opened");
     }
-    if (flock(dev->lock_fd, LOCK_EX | LOCK_NB) != 0) {
+    bool is_locked = flock(dev->lock_fd, LOCK_EX | LOCK_NB) == 0;
+    if (!is_locked && errno != EWOULDBLOCK) {
+        return io_error(why, path, "locked");
+    }
+    dev->dir_fd = is_locked ? file_hold_directory(dev->dir) : -1;
+    if (!is_locked || is_marked_by_another(dev->dir_fd)) {
         status_set(why, STATUS_ALREADY_EXISTS, "another node runs in %s",
                    file_shown(dev->dir, shown));
         return ERR(EXISTS);
@@ -206,6 +226,7 @@ RC dev_init(struct dev **out, const char *dir, const struct node_config *config,
     struct dev *dev = calloc(1, sizeof(*dev));
     ENSURE(dev != NULL, NOMEM);
     dev->lock_fd = -1;
+    dev->dir_fd = -1;
     dev->is_dir_given = dir != NULL;
     dev->chain_id = config->chain_id;
     struct rc rc = prepare(dev, dir, config, why);
@@ -227,6 +248,9 @@ void dev_close(struct dev **dev) {
     identity_keyfile_close(&(*dev)->node_key);
     identity_keyfile_close(&(*dev)->app_key);
     dev_data_close(&(*dev)->data);
+    if ((*dev)->dir_fd >= 0) {
+        (void)close((*dev)->dir_fd);
+    }
     if ((*dev)->lock_fd >= 0) {
         (void)close((*dev)->lock_fd);
     }
@@ -237,24 +261,22 @@ void dev_close(struct dev **dev) {
 /* ---- The node in it ---- */
 
 /* Whoever waits for node.json reads it at once. */
-static RC write_node_json(const struct dev *dev, const char *rpc, const char *http,
-                          struct status *why) {
+static RC write_node_json(struct dev *dev, const char *rpc, const char *http, struct status *why) {
     char path[PATH_MAX];
     char wallet[WALLET_TEXT_BYTES];
-    char text[NODE_JSON_BYTES];
     path_of(dev, "node.json", path);
-    int len = snprintf(text, sizeof(text),
+    int len = snprintf(dev->node_json, sizeof(dev->node_json),
                        "{\"rpc\":\"%s\",\"http\":\"%s\",\"wallet\":\"%s\",\"chain_id\":%" PRIu64
                        ",\"pid\":%d,\"version\":\"%s\"}\n",
                        rpc, http, wallet_format(&dev->node_key.wallet, wallet), dev->chain_id,
                        (int)getpid(), dev->version);
-    ENSURE(len > 0 && (size_t)len < sizeof(text), TOO_BIG);
-    struct rc rc = file_replace(path, (struct span){ (const uint8_t *)text, (size_t)len });
+    ENSURE(len > 0 && (size_t)len < sizeof(dev->node_json), TOO_BIG);
+    struct rc rc = file_replace(path, span_str(dev->node_json));
     return rc.err == E_OK ? OK : io_error(why, path, "written");
 }
 
 static RC ready_cb(void *ctx, const struct node_ready *ready, struct status *why) {
-    const struct dev *dev = ctx;
+    struct dev *dev = ctx;
     char rpc[CONFIG_ADDRESS_TEXT_BYTES];
     char http[CONFIG_ADDRESS_TEXT_BYTES];
     char wallet[WALLET_TEXT_BYTES];
@@ -315,10 +337,27 @@ static RC choose_secret(const struct dev *dev, const struct node_config *config,
     return OK;
 }
 
+static bool is_missing(const struct dev *dev, const char *name, char path[static PATH_MAX]) {
+    path_of(dev, name, path);
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
+static void watch_cb(uv_timer_t *timer) {
+    struct dev *dev = timer->data;
+    char path[PATH_MAX];
+    if (dev->node_json[0] != '\0' && is_missing(dev, "node.json", path) &&
+        file_create(path, span_str(dev->node_json)).err == E_OK) {
+        LOG(WARN, "node.files", "%s was removed, and is written again", path);
+    }
+}
+
 static RC data_begin_cb(void *ctx, uv_loop_t *loop, const struct service_shared *shared,
                         struct status *why) {
-    const struct dev *dev = ctx;
-    return dev_data_begin(dev->data, loop, shared, why);
+    struct dev *dev = ctx;
+    ASSERT(uv_timer_init(loop, &dev->watch_timer) == 0);
+    dev->watch_timer.data = dev;
+    ASSERT(uv_timer_start(&dev->watch_timer, watch_cb, WATCH_MS, WATCH_MS) == 0);
+    return dev->data == NULL ? OK : dev_data_begin(dev->data, loop, shared, why);
 }
 
 static RC data_end_cb(void *ctx, struct status *why) {
@@ -349,7 +388,7 @@ RC dev_run(struct dev *dev, const struct node_config *config, const char *versio
         .host = host[0] != '\0' ? host : config->rpc_listen.host,
         .master_secret = &secret,
         .ready_cb = ready_cb,
-        .data_begin_cb = dev->data == NULL ? NULL : data_begin_cb,
+        .data_begin_cb = data_begin_cb,
         .data_end_cb = dev->data == NULL ? NULL : data_end_cb,
         .ctx = dev,
     };

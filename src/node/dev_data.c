@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "backup/file.h"
 #include "base/clock.h"
@@ -43,6 +44,12 @@ static uint64_t log_last(const struct dev_data *data) {
     return last;
 }
 
+/* Whether the file has what the store has. It may have been cleaned away. */
+static bool is_saved(const struct dev_data *data) {
+    return log_last(data) == data->written_last &&
+           (data->written_last == 0 || access(data->path, F_OK) == 0);
+}
+
 /* ---- Writing ---- */
 
 static RC write_chunks(struct dev_data *data, struct backup_file *file, const struct xaes_key *key,
@@ -76,7 +83,7 @@ static RC write_file(struct dev_data *data, struct status *why) {
 /* On a thread that may block. */
 static RC write_changes(struct dev_data *data, struct status *why) {
     why->text[0] = '\0';
-    if (log_last(data) == data->written_last) {
+    if (is_saved(data)) {
         return OK;
     }
     uint64_t began_ms = clock_mono_ms();
@@ -111,8 +118,7 @@ static void after_work_cb(uv_work_t *work, int status) {
 
 static void look_cb(uv_timer_t *timer) {
     struct dev_data *data = timer->data;
-    if (log_last(data) == data->written_last ||
-        uv_queue_work(data->loop, &data->work, work_cb, after_work_cb) != 0) {
+    if (is_saved(data) || uv_queue_work(data->loop, &data->work, work_cb, after_work_cb) != 0) {
         rest(data);
     }
 }

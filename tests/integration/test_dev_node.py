@@ -5,13 +5,14 @@ import pathlib
 import shutil
 import socket
 import subprocess
+import tempfile
 from typing import Any
 
 import pytest
 
 import harness
 from agent_process import Agent, fails
-from harness import Node
+from harness import Node, eventually
 from test_cli import DONE, PERMISSION, run
 
 SERVICE_USER, OTHER_USER = 61234, 61235
@@ -81,3 +82,51 @@ def test_the_agent_follows_a_restarted_node(make_node: Any) -> None:
         assert agent.call("WhoAmI").wallet.hex() in ctl(node, "whoami").decode()
         with fails("NOT_FOUND"):
             agent.call("Get", key=b"kept")
+
+
+def is_held(directory: pathlib.Path) -> bool:
+    """Whether systemd-tmpfiles would skip it."""
+    return subprocess.run(["flock", "--nonblock", directory, "true"], check=False).returncode == 1
+
+
+def test_a_node_survives_the_loss_of_its_side_files(make_node: Any) -> None:
+    node = make_node()
+    ctl(node, "put", "kept", "yes")
+    node.stop()
+    node.start()
+    assert is_held(node.dir)
+    for name in "lock", "node.json", "data.backup":
+        (node.dir / name).unlink()
+    second = subprocess.run([harness.program("nova-kms"), "--dev", "--dir", node.dir, "--rpc", node.info["rpc"],
+                             "--http", "127.0.0.1:0"], capture_output=True, text=True, check=False,
+                            env=harness.plain_environment(), timeout=harness.DEADLINE_S)
+    assert "another node runs" in second.stderr
+    eventually("node.json is back", (node.dir / "node.json").exists)
+    assert ctl(node, "get", "kept") == b"yes"
+    node.stop()
+    node.start()
+    assert ctl(node, "get", "kept") == b"yes"
+
+
+def test_the_agent_survives_the_loss_of_its_socket(node: Node) -> None:
+    with Agent("--dev-dir", node.dir, "--", "cat") as agent:
+        agent.logged("agent.ready")
+        assert is_held(agent.socket.parent)
+        moved = agent.socket.parent.rename(agent.socket.parent.with_suffix(".cleaned"))  # In one step.
+        shutil.rmtree(moved)
+        agent.logged("created again")
+        agent.call("WhoAmI")
+    assert not agent.socket.parent.exists()
+
+
+def test_the_agent_starts_after_a_kill_without_its_lock_file(node: Node) -> None:
+    with tempfile.TemporaryDirectory() as name:
+        with socket.socket(socket.AF_UNIX) as killed:
+            killed.bind(name + "/s")
+        with Agent("--dev-dir", node.dir, "--socket", name + "/s") as agent:
+            os.unlink(name + "/s.lock")
+            second = subprocess.run([harness.program("novakms-agent"), "--dev-dir", node.dir, "--socket",
+                                     name + "/s", "--", "true"], capture_output=True, text=True, check=False,
+                                    env=harness.plain_environment(), timeout=harness.DEADLINE_S)
+            assert "in use" in second.stderr
+            agent.call("WhoAmI")
