@@ -292,6 +292,27 @@ static void write_about(struct page *page, const char *name, const char *value) 
     PRINT(page, "<div><dt>%s</dt><dd>%s</dd></div>\n", name, value);
 }
 
+/* A development node has no chain, and depends on neither custodians nor backups. */
+static void write_development(struct page *page) {
+    const struct http_front *front = page->front;
+    const struct service_development *dev = &front->cfg->development;
+    write_about(page, "Mode", "Development: a registry file, no chain and no enclave");
+    write_about(page, "Master secret",
+                dev->has_given_secret ? "From <code>MASTER_SECRET_HEX</code>"
+                : dev->has_directory  ? "From <code>master.key</code> in the node's directory"
+                                      : "Random: keys change at the next start");
+    write_about(page, "Stored data",
+                dev->has_directory ? "Saved in the node's directory every few seconds"
+                                   : "In memory only: lost when the node stops");
+    if (front->recovery->custodians->count > 0) {
+        write_about(page, "Recovery", http_recovery_line(front->recovery, page->arena));
+    }
+    write_about(page, "Last backup",
+                front->last_backup.unix_ms == 0
+                    ? "None"
+                    : http_backup_line(&front->last_backup, front->now->unix_ms, page->arena));
+}
+
 static void write_node(struct page *page) {
     const struct http_front *front = page->front;
     const struct service_snapshot *now = front->now;
@@ -307,6 +328,11 @@ static void write_node(struct page *page) {
     write_about(page, "Running for", html_duration(page->arena, now->uptime_ms));
     if (now->tls_not_after_unix_s != 0) {
         write_about(page, "TLS identity until", html_date(page->arena, now->tls_not_after_unix_s));
+    }
+    if (front->cfg->development.is_on) {
+        write_development(page);
+        PRINT(page, "</dl>\n");
+        return;
     }
     write_about(page, "Recovery", http_recovery_line(front->recovery, page->arena));
     write_about(page, "Last backup",

@@ -36,6 +36,8 @@ struct dev {
     int lock_fd;
     int dir_fd;
     uv_timer_t watch_timer;
+    bool was_used;                   /* A node has run in the directory before. */
+    bool keeps_secret;               /* In master.key. */
     char node_json[NODE_JSON_BYTES]; /* Empty until the node serves. */
     struct identity_keyfile node_key;
     struct identity_keyfile app_key;
@@ -46,6 +48,11 @@ struct dev {
 
 static void path_of(const struct dev *dev, const char *name, char path[static PATH_MAX]) {
     (void)snprintf(path, PATH_MAX, "%s/%s", dev->dir, name);
+}
+
+static bool is_missing(const struct dev *dev, const char *name, char path[static PATH_MAX]) {
+    path_of(dev, name, path);
+    return access(path, F_OK) != 0 && errno == ENOENT;
 }
 
 static RC io_error(struct status *why, const char *path, const char *what) {
@@ -154,7 +161,7 @@ static RC open_key(struct identity_keyfile *keyfile, const char *path, struct st
 
 static RC open_keys(struct dev *dev, struct status *why) {
     char path[PATH_MAX];
-    path_of(dev, "node.key", path);
+    dev->was_used = !is_missing(dev, "node.key", path);
     TRY(open_key(&dev->node_key, path, why));
     path_of(dev, "app.key", path);
     return open_key(&dev->app_key, path, why);
@@ -310,8 +317,8 @@ static RC check_app_id(const struct node_config *config, const struct registry *
 
 /* The one of the configuration, or that of a directory that the user has named, or a new one. Gives
  * *secret. */
-static RC choose_secret(const struct dev *dev, const struct node_config *config,
-                        struct secret *secret, struct status *why) {
+static RC choose_secret(struct dev *dev, const struct node_config *config, struct secret *secret,
+                        struct status *why) {
     struct rc rc = secret_init(secret, KDF_MASTER_BYTES);
     if (rc.err != E_OK) {
         status_set(why, STATUS_INTERNAL, "the node cannot start: %s", lock_limit_explain(rc));
@@ -329,17 +336,19 @@ static RC choose_secret(const struct dev *dev, const struct node_config *config,
     char path[PATH_MAX];
     struct identity_keyfile kept = { 0 }; /* As the wallets' keys it is 32 random bytes in hex. */
     _Static_assert(ETH_KEY_BYTES == KDF_MASTER_BYTES, "one kind of file for both");
-    path_of(dev, "master.key", path);
+    const bool is_new = is_missing(dev, "master.key", path);
     TRY(open_key(&kept, path, why));
     memcpy(secret->ptr, kept.key.ptr, KDF_MASTER_BYTES);
     identity_keyfile_close(&kept);
-    LOG(INFO, "node.secret", "kept in %s: keys stay the same", path);
+    dev->keeps_secret = true;
+    if (is_new && dev->was_used) {
+        LOG(WARN, "node.secret", "%s was missing, and is new: keys differ from earlier starts",
+            path);
+    } else {
+        LOG(INFO, "node.secret", "kept in %s: %s", path,
+            is_new ? "new, and keys stay the same from now on" : "keys are those of this file");
+    }
     return OK;
-}
-
-static bool is_missing(const struct dev *dev, const char *name, char path[static PATH_MAX]) {
-    path_of(dev, name, path);
-    return access(path, F_OK) != 0 && errno == ENOENT;
 }
 
 static void watch_cb(uv_timer_t *timer) {
@@ -348,6 +357,10 @@ static void watch_cb(uv_timer_t *timer) {
     if (dev->node_json[0] != '\0' && is_missing(dev, "node.json", path) &&
         file_create(path, span_str(dev->node_json)).err == E_OK) {
         LOG(WARN, "node.files", "%s was removed, and is written again", path);
+    }
+    if (dev->keeps_secret && is_missing(dev, "master.key", path)) {
+        dev->keeps_secret = false;
+        LOG(WARN, "node.secret", "%s was removed: keys change at the next start", path);
     }
 }
 
@@ -387,6 +400,9 @@ RC dev_run(struct dev *dev, const struct node_config *config, const char *versio
         .signer = identity_keyfile_signer(&dev->node_key),
         .host = host[0] != '\0' ? host : config->rpc_listen.host,
         .master_secret = &secret,
+        .development = { .is_on = true,
+                         .has_directory = dev->is_dir_given,
+                         .has_given_secret = config->has_master_secret },
         .ready_cb = ready_cb,
         .data_begin_cb = data_begin_cb,
         .data_end_cb = dev->data == NULL ? NULL : data_end_cb,

@@ -149,6 +149,7 @@ static RC make_status(struct node *node) {
         .started_at_ms = node->started_at_ms,
         .clock = &node->clock,
         .tls_lifetime_s = config->tls_lifetime_s,
+        .development = node->cfg->development,
     };
     memcpy(cfg.master_hash, node->shared.secret_hash, sizeof(cfg.master_hash));
     TRY(service_status_init(&node->status, &cfg));

@@ -12,6 +12,7 @@
 #include "identity/signer.h"
 #include "node/config.h"
 #include "registry/registry.h"
+#include "service/status.h"
 
 #define NODE_EXIT_OK 0
 #define NODE_EXIT_FAILED 1
@@ -37,6 +38,7 @@ struct node_cfg {
     atomic_bool *chain_stop; /* What *source was made with: set when the node closes. */
     struct identity_signer signer;
     struct secret *master_secret; /* KDF_MASTER_BYTES; closed when the node has it. */
+    struct service_development development;
     /* Once, on the controlling thread, when the node serves for the first time. An error stops it.
      * NULL: nobody waits for it. */
     RC (*ready_cb)(void *ctx, const struct node_ready *ready, struct status *why);

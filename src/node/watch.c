@@ -237,7 +237,10 @@ static void watch_cb(uv_timer_t *timer) {
 
 void node_watch_start(struct node *node) {
     if (!node->cfg->is_on_chain) {
-        node_set_gate(node, SERVICE_GATE_REGISTRY, "the registry has not been read yet");
+        /* Every start passes through this state for a moment, so it is no warning. */
+        (void)service_readiness_set(&node->readiness, SERVICE_GATE_REGISTRY,
+                                    "the registry has not been read yet");
+        (void)service_readiness_set(&node->readiness, SERVICE_GATE_STARTING, NULL);
     }
     node_set_gate(node, SERVICE_GATE_STARTING, NULL);
     uint64_t repeat_ms = node->cfg->is_on_chain ? WATCH_BECOMING_READY_MS : WATCH_STARTING_MS;

@@ -20,6 +20,13 @@ struct service_kept {
 };
 
 /* What a node starts with. Everything is lent until service_status_close. */
+/* What outlives a node of nova-kms --dev. Zero on chain. */
+struct service_development {
+    bool is_on;
+    bool has_directory;    /* --dir keeps the data, and the master secret unless it is given. */
+    bool has_given_secret; /* MASTER_SECRET_HEX. */
+};
+
 struct service_status_cfg {
     struct service_readiness *readiness;
     struct service_kv *kv;
@@ -28,12 +35,14 @@ struct service_status_cfg {
     struct wallet wallet; /* Zero: not known yet, as the hash. */
     uint64_t chain_id;
     uint64_t kms_app_id;
-    struct wallet kms_registry; /* The contract. Zero: a development node has none. */
+    struct wallet
+        kms_registry; /* The contract. A development node only names it in signed texts. */
     struct wallet app_registry; /* The platform's; likewise. */
     uint8_t master_hash[SERVICE_HASH_BYTES];
     uint64_t started_at_ms; /* Monotonic. */
     const struct service_clock *clock;
     uint64_t tls_lifetime_s; /* Of the credential, when it is made. */
+    struct service_development development;
 };
 
 struct service_status; /* Opaque. */

@@ -32,7 +32,7 @@ def test_root_calls_the_node_of_a_service_user(make_node: Any, tmp_path: pathlib
         os.chown(path, SERVICE_USER, SERVICE_USER)
     link = tmp_path / "nova-kms"
     link.symlink_to(node.dir)
-    for words in ["derive", "disk"], ["backup", tmp_path / "backup"], ["permit", node.wallet]:
+    for words in ["derive", "disk"], ["backup", f"{tmp_path}/backup"], ["permit", node.wallet]:
         assert run("--dev-dir", link, *words).returncode == DONE, words
     with Agent("--dev-dir", link) as agent:
         agent.call("WhoAmI")
@@ -49,8 +49,8 @@ def test_root_calls_the_node_of_a_service_user(make_node: Any, tmp_path: pathlib
 def test_another_user_is_not_told_to_start_the_node(node: Node) -> None:
     with open(harness.program("novakmsctl"), "rb") as program:  # Its directory may be closed too.
         done = subprocess.run([f"/proc/self/fd/{program.fileno()}", "--dev-dir", node.dir, "status"],
-                              pass_fds=[program.fileno()], user=OTHER_USER, capture_output=True, text=True,
-                              env=harness.plain_environment(), timeout=harness.DEADLINE_S, check=False)
+                              pass_fds=[program.fileno()], user=OTHER_USER, capture_output=True,
+                              text=True, env=harness.plain_environment(), timeout=harness.DEADLINE_S)
     assert "only the development node's user and root" in done.stderr and "running" not in done.stderr
     assert done.returncode == PERMISSION
 
@@ -84,6 +84,13 @@ def test_the_agent_follows_a_restarted_node(make_node: Any) -> None:
             agent.call("Get", key=b"kept")
 
 
+def refusal(name: str, *arguments: Any) -> str:
+    done = subprocess.run([harness.program(name), *arguments], capture_output=True, text=True,
+                          check=False, env=harness.plain_environment(), timeout=harness.DEADLINE_S)
+    assert done.returncode != 0
+    return done.stderr
+
+
 def is_held(directory: pathlib.Path) -> bool:
     """Whether systemd-tmpfiles would skip it."""
     return subprocess.run(["flock", "--nonblock", directory, "true"], check=False).returncode == 1
@@ -97,10 +104,8 @@ def test_a_node_survives_the_loss_of_its_side_files(make_node: Any) -> None:
     assert is_held(node.dir)
     for name in "lock", "node.json", "data.backup":
         (node.dir / name).unlink()
-    second = subprocess.run([harness.program("nova-kms"), "--dev", "--dir", node.dir, "--rpc", node.info["rpc"],
-                             "--http", "127.0.0.1:0"], capture_output=True, text=True, check=False,
-                            env=harness.plain_environment(), timeout=harness.DEADLINE_S)
-    assert "another node runs" in second.stderr
+    assert "another node runs" in refusal("nova-kms", "--dev", "--dir", node.dir, "--rpc",
+                                          node.info["rpc"], "--http", "127.0.0.1:0")
     eventually("node.json is back", (node.dir / "node.json").exists)
     assert ctl(node, "get", "kept") == b"yes"
     node.stop()
@@ -125,8 +130,37 @@ def test_the_agent_starts_after_a_kill_without_its_lock_file(node: Node) -> None
             killed.bind(name + "/s")
         with Agent("--dev-dir", node.dir, "--socket", name + "/s") as agent:
             os.unlink(name + "/s.lock")
-            second = subprocess.run([harness.program("novakms-agent"), "--dev-dir", node.dir, "--socket",
-                                     name + "/s", "--", "true"], capture_output=True, text=True, check=False,
-                                    env=harness.plain_environment(), timeout=harness.DEADLINE_S)
-            assert "in use" in second.stderr
+            assert "in use" in refusal("novakms-agent", "--dev-dir", node.dir, "--socket", name + "/s",
+                                       "--", "true")
             agent.call("WhoAmI")
+
+
+def status_page(node: Node) -> str:
+    return str(node.get("/", headers={"Accept": "text/html"})[2].decode())
+
+
+def test_the_page_and_the_log_report_no_false_problems(node: Node) -> None:
+    page = status_page(node)
+    assert "MASTER_SECRET_HEX" in page and "Saved in the node's directory" in page
+    for untrue in "cannot be recovered", "lost", "on chain", "KMS registry":
+        assert untrue not in page
+    assert "node.unavailable" not in node.output()
+
+
+def test_the_log_says_when_keys_change(tmp_path: pathlib.Path) -> None:
+    node = Node(tmp_path / "kms", start=False)
+    del node.env["MASTER_SECRET_HEX"]
+    shutil.rmtree(node.dir)
+    try:
+        node.start()
+        assert "new, and keys stay the same from now on" in node.output()
+        assert "master.key" in status_page(node)
+        key = ctl(node, "derive", "disk")
+        (node.dir / "master.key").unlink()
+        eventually("the warning", lambda: "was removed: keys change at the next start" in node.output())
+        node.stop()
+        node.start()
+        assert ctl(node, "derive", "disk") != key
+        assert "keys differ from earlier starts" in node.output() and "the same" not in node.output()
+    finally:
+        node.stop()
