@@ -243,7 +243,8 @@ static RC check_file(struct client_members *m, const struct wallet *wallet, stru
         return OK;
     } else {
         status_complete(why, rc);
-        status_lead(why, "its wallet %s is not a KMS member: ", wallet_format(wallet, text));
+        status_lead(why, "its wallet %s %s: ", wallet_format(wallet, text),
+                    rc.err == E_DENIED ? "is not a KMS member" : "cannot be checked");
         why->code = STATUS_UNAUTHENTICATED;
     }
     return rc;

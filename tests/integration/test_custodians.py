@@ -41,6 +41,12 @@ def test_the_two_servers_are_different_hosts(second: str) -> None:
         "--chain-rpc", "http://localhost:1", "--chain-rpc", second)
 
 
+def test_a_damaged_share_is_named_before_the_servers(tmp_path: pathlib.Path) -> None:
+    share = tmp_path / "share-1.age"
+    share.write_bytes((RELEASED / share.name).read_bytes()[:100])
+    assert "is damaged, or is not" in refusal("recovery", "give", share, "--identity", ALICE)
+
+
 @pytest.mark.parametrize("secret", [PRIVATE_KEY, PRIVATE_KEY.lower(), "0x" + "5e" * 32],
                          ids=["age", "lower", "hex"])
 def test_a_key_in_place_of_a_path_is_not_echoed(secret: str) -> None:

@@ -541,6 +541,12 @@ static void test_registry_file_that_is_gone_for_a_while(void **state) {
     assert_remembers(&w->client->members);
     age_list(w, CLIENT_LIST_TTL_DEFAULT_MS + 1);
     get_fails(w, NOVAKMS_UNAVAILABLE, "the registry cannot be read: ");
+
+    /* As for a program that has dropped root: the file is at fault, and not the server's wallet. */
+    struct status why = { 0 };
+    const struct wallet unseen = wallet_of(CLIENT_SEED);
+    assert_int_not_equal(client_members_check(&w->client->members, &unseen, &why).err, E_OK);
+    assert_non_null(strstr(why.text, " cannot be checked: registry file "));
     close_chain_world(w);
 }
 

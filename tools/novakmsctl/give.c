@@ -381,11 +381,9 @@ enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *n
     AUTO(ctl_witnesses_close) struct ctl_witnesses witnesses = { 0 };
     struct destination destination = { 0 };
     const struct ctl_options *to = &destination.options;
-    if (!ctl_witnesses_are_distinct(o)) {
-        return CTL_USAGE;
-    }
     enum ctl_exit code = ctl_key_init(&key, o);
     code = code == CTL_DONE ? read_files(&share, o, &key) : code;
+    code = code == CTL_DONE && !ctl_witnesses_are_distinct(o) ? CTL_USAGE : code;
     code = code == CTL_DONE ? find_destination(o, &share.file->fields, &destination) : code;
     code = code == CTL_DONE ? check_cluster(to, &share) : code;
     code = code == CTL_DONE ? ctl_witnesses_init(&witnesses, to) : code;
