@@ -357,9 +357,9 @@ static void on_field(struct h2 *h2, struct h2_stream *stream, struct span name, 
 }
 
 static void on_gone(struct h2 *h2, struct h2_stream *stream) {
-    (void)h2;
     if (stream_of(stream)->call != NULL) {
         call_drop(stream_of(stream)->call);
+        h2_guard_answered(&h2->guard); /* The rate limit has counted the call like any other. */
     }
     free(stream_of(stream)->failure);
 }
@@ -516,10 +516,12 @@ static void begin(struct link *link) {
     s->wire = &wire;
     s->conn->ops = &ops;
     g->state = s->has_wallet ? GRPC_ADMITTING : GRPC_ACTIVE;
+    /* A local peer is the agent's own application. Disconnecting it would protect nobody, and would
+     * fail all its other calls. */
     g->h2 = (struct h2){ .ops = &stream_ops,
                          .conn = s->conn,
                          .body_bytes_max = s->worker->server->cfg.frame_bytes_max,
-                         .guard.is_trusted = is_local };
+                         .guard = { .is_trusted = is_local, .is_unmetered = is_local } };
     struct rc rc = h2_init(&g->h2, s->has_wallet || is_local ? RPC_CALLS_IN_FLIGHT_MAX
                                                              : STREAM_COUNT_STRANGER);
     if (rc.err != E_OK) {

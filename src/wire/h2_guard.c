@@ -36,6 +36,9 @@ static RC charge(struct h2_guard *guard, uint8_t type, uint32_t len, const char 
     } else if (type == TYPE_DATA && len >= BYTES_PER_CREDIT && guard->is_trusted) {
         return OK;
     }
+    if (guard->is_unmetered) {
+        return OK;
+    }
     *why = "too many frames that lead to no answer; ping and cancel less often";
     ENSURE(guard->spent < (guard->is_trusted ? CREDIT_TRUSTED : CREDIT_STRANGER), QUOTA);
     guard->spent++;

@@ -15,7 +15,8 @@
 
 /* Embedded; zero is a stranger's new connection. */
 struct h2_guard {
-    bool is_trusted; /* Its owner sets it. */
+    bool is_trusted;   /* Set by the owner. */
+    bool is_unmetered; /* Set by the owner: frames cost no credit. Size limits still apply. */
     bool has_preface;
     uint32_t spent;       /* Of its credit. */
     uint32_t block_len;   /* Of the header fields that are coming, */
@@ -25,7 +26,7 @@ struct h2_guard {
 /* Takes the preface or one whole frame off *in. AGAIN when that is not complete, and nothing is taken. On
  * other errors *why is a sentence and the connection is to end: MALFORMED, TOO_BIG, QUOTA. */
 RC h2_guard_pass(struct h2_guard *guard, struct reader *in, const char **why);
-/* A request was worth an answer. */
+/* A request was answered, or was cancelled after its call had started. */
 void h2_guard_answered(struct h2_guard *guard);
 /* So many bytes of a message have left in one frame. */
 void h2_guard_sent(struct h2_guard *guard, size_t len);

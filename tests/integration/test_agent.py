@@ -23,6 +23,7 @@ import grpc
 import pytest
 
 import chain
+import h2_client as h2
 import harness
 from agent_process import Agent, fails, method
 from harness import DEADLINE_S, Node, eventually
@@ -97,6 +98,21 @@ def test_conditional_writes_keep_their_versions(agent: Agent) -> None:
 def test_a_wrong_stamp_spoils_only_its_call(agent: Agent, stamp: dict[str, Any]) -> None:
     assert "seen" in agent.begin("Put", key=b"s", value=b"v", seen=stamp).exception().details()
     assert not agent.call("Put", key=b"s", value=b"v").may_miss
+
+
+def frames(agent: Agent) -> "contextlib.closing[h2.Client]":
+    sock = socket.socket(socket.AF_UNIX)
+    sock.connect(str(agent.socket))
+    sock.settimeout(DEADLINE_S)
+    return contextlib.closing(h2.Client(sock))
+
+
+def test_the_application_may_cancel_without_limit(agent: Agent) -> None:
+    with frames(agent) as client:
+        client.send(h2.flood(client, "resets", 5000))
+        assert client.call(h2.KMS + "WhoAmI").status == (0, "")
+        client.send(h2.flood(client, "continuations", 8))
+        assert "less metadata" in str(client.end())
 
 
 # --- who may call ------------------------------------------------------------------------------------

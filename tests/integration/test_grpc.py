@@ -335,6 +335,20 @@ def test_who_gets_work_done_may_ping_and_cancel(connect: Connect, app: Wallet) -
         assert client.finish(client.last).status == (0, "")
 
 
+def test_cancelling_calls_that_wait_costs_no_credit(connect: Connect, app: Wallet) -> None:
+    """Each call waits for a write that never arrives. With its pings it costs seven frames."""
+    client = connect(app)
+    for _ in range(10):
+        first = client.last + 2
+        seen = {"hlc": int(time.time() * 1000) << 16, "writer": os.urandom(16)}
+        client.send(b"".join(client.request(KMS + "Get", body("Get", key=b"k", seen=seen))
+                             for _ in range(200)))
+        client.settle()
+        client.send(b"".join(h2.number(h2.RST_STREAM, stream, h2.CANCEL) + h2.flood(client, "pings", 4)
+                             for stream in range(first, client.last + 1, 2)))
+        assert client.call(KMS + "WhoAmI").status == (0, "")
+
+
 def test_what_is_no_http2(node: Node, connect: Connect) -> None:
     client = connect()
     client.send(frame(h2.DATA, 0, 1, bytes(16385))[:4])
