@@ -11,7 +11,7 @@
 
 /* NULL when it has none. */
 static struct net_conn **place_of(struct agent_platform_port *port, const struct net_conn *conn) {
-    for (size_t i = 0; i < AGENT_PLATFORM_CONN_COUNT_MAX; i++) {
+    for (size_t i = 0; i < AGENT_PLATFORM_SLOT_COUNT; i++) {
         if (port->conns[i] == conn) {
             return &port->conns[i];
         }
@@ -40,9 +40,12 @@ RC agent_platform_port_init(struct agent_platform_port *port, uv_loop_t *loop,
 
 void agent_platform_port_take(struct agent_platform_port *port, int fd) {
     struct net_conn **place = place_of(port, NULL);
-    if (place == NULL) {
+    const bool is_surplus = place == NULL || place >= &port->conns[AGENT_PLATFORM_CONN_COUNT_MAX];
+    if (is_surplus) {
         LOG_LIMITED(WARN, "agent.refuse", "the platform's port takes %u connections at most",
                     AGENT_PLATFORM_CONN_COUNT_MAX);
+    }
+    if (place == NULL) {
         (void)close(fd);
         return;
     }
@@ -61,13 +64,16 @@ void agent_platform_port_take(struct agent_platform_port *port, int fd) {
     port->ops = *ops; /* The same for every connection. */
     port->ops.closed = on_closed;
     port->http_closed = ops->closed;
+    if (is_surplus) {
+        http_stream_decline(*place, RPC_TOO_MANY_CONNECTIONS);
+    }
 }
 
 /* Runs until a turn finds no connection, as net_io_close asks. */
 static void on_closing(uv_timer_t *timer) {
     struct agent_platform_port *port = timer->data;
     bool is_empty = true;
-    for (size_t i = 0; i < AGENT_PLATFORM_CONN_COUNT_MAX; i++) {
+    for (size_t i = 0; i < AGENT_PLATFORM_SLOT_COUNT; i++) {
         if (port->conns[i] != NULL) {
             net_conn_close(port->conns[i], OK, "the agent stops");
             is_empty = false;

@@ -7,6 +7,8 @@
 #include "http/exchange.h"
 
 #define AGENT_PLATFORM_CONN_COUNT_MAX 128u
+/* The slots above the limit hold refused connections until their peers have read the reason. */
+#define AGENT_PLATFORM_SLOT_COUNT (AGENT_PLATFORM_CONN_COUNT_MAX + 32u)
 
 /* Embedded, and zeroed before. */
 struct agent_platform_port {
@@ -15,7 +17,7 @@ struct agent_platform_port {
     struct http_site site;
     struct net_conn_ops ops; /* HTTP's, but that the port hears of a connection's end. */
     void (*http_closed)(struct net_conn *conn);
-    struct net_conn *conns[AGENT_PLATFORM_CONN_COUNT_MAX]; /* NULL: a free place. */
+    struct net_conn *conns[AGENT_PLATFORM_SLOT_COUNT]; /* NULL: a free place. */
     uv_timer_t close_timer;
     void (*closed_cb)(void *ctx);
     void *closed_ctx;
@@ -24,7 +26,7 @@ struct agent_platform_port {
 /* loop and upstream are lent until it is closed. NOMEM. */
 RC agent_platform_port_init(struct agent_platform_port *port, uv_loop_t *loop,
                             struct agent_upstream *upstream);
-/* Takes fd, a connection. One too many is closed. */
+/* Takes ownership of fd, a connection. Over the limit it gets 503, unless many others are being refused. */
 void agent_platform_port_take(struct agent_platform_port *port, int fd);
 /* Ends its connections; closed_cb(ctx) runs when they are gone. */
 void agent_platform_port_close(struct agent_platform_port *port, void *ctx,

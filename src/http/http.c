@@ -186,6 +186,10 @@ static void answer_last(struct http *http, unsigned code, const char *why) {
     answer_refusal(http, &(struct http_refusal){ .code = code, .why = why });
 }
 
+void http_decline(struct http *http, const char *why) {
+    answer_last(http, 503, why);
+}
+
 /* ---- Requests ---- */
 
 static enum http_verb verb_of(const struct http *http) {

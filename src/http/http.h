@@ -57,6 +57,9 @@ bool http_is_upgrade(const struct http *http, struct span *address);
 /* Answers it, with the reason when why is not OK. Then the connection ends, or is another's. */
 void http_upgrade(struct http *http, const struct status *why);
 
+/* Responds 503 with the message why before any request is read, and finishes the connection. */
+void http_decline(struct http *http, const char *why);
+
 /* Whether a request has begun and not ended: such a connection may not stay silent for long. */
 bool http_is_mid_request(const struct http *http);
 /* Ends a connection that has been silent for too long; with an answer in the middle of a request. */

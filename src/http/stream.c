@@ -149,6 +149,12 @@ static const struct net_conn_ops *accept_cb(void *ctx, struct net_conn *conn) {
     return &ops;
 }
 
+void http_stream_decline(struct net_conn *conn, const char *why) {
+    const struct stream *stream = net_conn_user(conn);
+    http_decline(stream->http, why);
+    net_conn_finish(conn);
+}
+
 struct rpc_stream http_stream(const struct http_site *site) {
     /* net hands ctx back as it is, and nobody changes the site. */
     return (struct rpc_stream){ .ctx = (void *)(uintptr_t)site, .accept = accept_cb };

@@ -15,3 +15,6 @@
 
 /* Gives the factory of the site's connections. site is lent while the server runs. Any thread. */
 struct rpc_stream http_stream(const struct http_site *site);
+/* Responds 503 with the message why on a connection that the factory has just accepted, and closes it after
+ * the peer has had time to read that. The connection's thread. */
+void http_stream_decline(struct net_conn *conn, const char *why);

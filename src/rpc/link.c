@@ -22,7 +22,8 @@ void links_check_drained(struct rpc_worker *w) {
 
 static void go_home(struct link *link) {
     if (link->door != LINK_TLS) { /* No pool has made it. */
-        atomic_fetch_sub(&link->session.worker->server->conn_count, 1);
+        struct rpc_server *server = link->session.worker->server;
+        atomic_fetch_sub(link->is_surplus ? &server->surplus_count : &server->conn_count, 1);
         free(link);
         return;
     }

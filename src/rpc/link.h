@@ -38,6 +38,7 @@ struct link {
     struct rpc_session session; /* First. Its conn is the worker's; NULL before it arrives. */
     const struct protocol *protocol;
     enum link_door door;
+    bool is_surplus;        /* Adopted over the connection limit: it is only told so, and closed. */
     struct placed placed;   /* Known after the worker is gone. */
     struct mailbox *home;   /* Of the pool. */
     struct mail mail;       /* To the worker; */

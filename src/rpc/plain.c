@@ -182,8 +182,7 @@ static bool may_come_in(struct plain *plain, const struct visitor *visitor, stru
     } else if (atomic_load(&server->pool_count) == 0) {
         status_set(why, STATUS_UNAVAILABLE, "%s", "the node has no TLS credential yet");
     } else if (atomic_load(&server->conn_count) >= server->cfg.conn_count_max) {
-        status_set(why, STATUS_RESOURCE_EXHAUSTED, "%s",
-                   "too many connections; close some, or try later");
+        status_set(why, STATUS_RESOURCE_EXHAUSTED, "%s", RPC_TOO_MANY_CONNECTIONS);
     } else if (visitors_add(&plain->visitors, &visitor->address).err != E_OK) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED, "%s",
                    "too many connections, in all or from this address, have proved no wallet yet; "

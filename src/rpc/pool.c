@@ -35,7 +35,7 @@ struct verdict {
 };
 
 static const struct verdict too_many = { RPC_HANDSHAKE_LIMIT, STATUS_RESOURCE_EXHAUSTED,
-                                         "too many connections; close some, or try later" };
+                                         RPC_TOO_MANY_CONNECTIONS };
 
 /* What the port speaks, best first: browsers and curl offer the last two, and want pages. */
 #define PROTOCOLS(X)                     \

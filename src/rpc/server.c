@@ -20,6 +20,8 @@
 #define ANONYMOUS_CALLS_DEFAULT 20u
 /* Descriptors beside connections: loops, listeners, files, other clients of the process. */
 #define SPARE_FDS 256u
+/* Refused connections stay open until the peer has read the reason. They use spare descriptors. */
+#define SURPLUS_COUNT_MAX 32u
 #define MESSAGE_BYTES_DEFAULT ((size_t)16 * 1024 * 1024)
 #define BUFFER_BYTES_DEFAULT ((size_t)128 * 1024 * 1024)
 
@@ -222,12 +224,13 @@ void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls) {
     tls_config_close(&old);
 }
 
-static RC post_adopted(struct rpc_server *server, int fd, enum link_door door) {
+static RC post_adopted(struct rpc_server *server, int fd, enum link_door door, bool is_surplus) {
     struct link *link = calloc(1, grpc_protocol.link_bytes);
     ENSURE(link != NULL, NOMEM);
     link->session.worker = server->workers[0];
     link->protocol = &grpc_protocol;
     link->door = door;
+    link->is_surplus = is_surplus;
     link->parts.fd = fd;
     link->mail = (struct mail){ .fn = link_arrive, .arg = link };
     if (!mailbox_put(&server->workers[0]->thread.mailbox, &link->mail)) {
@@ -238,14 +241,20 @@ static RC post_adopted(struct rpc_server *server, int fd, enum link_door door) {
 }
 
 RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp) {
-    bool has_place = atomic_fetch_add(&server->conn_count, 1) < server->cfg.conn_count_max;
-    struct rc rc =
-        has_place ? post_adopted(server, fd, is_tcp ? LINK_LOOPBACK : LINK_SOCKET) : ERR(QUOTA);
+    const enum link_door door = is_tcp ? LINK_LOOPBACK : LINK_SOCKET;
+    atomic_uint *count = &server->conn_count;
+    const bool is_surplus = atomic_fetch_add(count, 1) >= server->cfg.conn_count_max;
+    if (is_surplus) {
+        atomic_fetch_sub(count, 1);
+        count = &server->surplus_count;
+    }
+    const bool has_place = !is_surplus || atomic_fetch_add(count, 1) < SURPLUS_COUNT_MAX;
+    struct rc rc = has_place ? post_adopted(server, fd, door, is_surplus) : ERR(QUOTA);
     if (rc.err != E_OK) {
-        atomic_fetch_sub(&server->conn_count, 1);
+        atomic_fetch_sub(count, 1);
         (void)close(fd);
     }
-    return rc;
+    return is_surplus ? ERR(QUOTA) : rc;
 }
 
 bool rpc_server_post(struct rpc_server *server, uint32_t worker_idx, void (*fn)(void *arg),

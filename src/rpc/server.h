@@ -145,10 +145,13 @@ uint32_t rpc_server_plain_worker(const struct rpc_server *server);
  * thread. */
 void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls);
 
+/* What a peer is told when the connection limit is reached. */
+#define RPC_TOO_MANY_CONNECTIONS "too many connections; close some, or try later"
+
 /* Takes fd, also on error: a connected socket whose peer the caller has judged. It speaks plain gRPC on worker
  * 0, reaches the public services, and has an admitted caller's limits. is_tcp: calls with an Origin, or for a
  * host that is not loopback, are refused. Any thread, after rpc_server_start; nothing has to listen. QUOTA over
- * conn_count_max, CLOSED, NOMEM. */
+ * conn_count_max: the peer gets a GOAWAY that says so, unless many others are being refused. CLOSED, NOMEM. */
 RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp);
 
 /* Runs fn(arg) on a worker's loop, in the order posted. False when the worker has stopped; then fn

@@ -34,7 +34,8 @@ struct rpc_server {
     uint16_t port;
     struct plain plain; /* Without a plain_host: unused. */
     uint16_t plain_port;
-    atomic_uint conn_count; /* On workers, or on their way to one. */
+    atomic_uint conn_count;    /* On workers, or on their way to one. */
+    atomic_uint surplus_count; /* Adopted connections that are being refused. */
     atomic_uint_least64_t conn_total;
     atomic_bool is_draining;
     atomic_uint drain_left; /* Threads that are not drained. */

@@ -61,6 +61,7 @@ class Client:
         self.last = -1  # The newest stream.
         self.answers: dict[int, Answer] = {}
         self.goaway: tuple[int, str] | None = None
+        self.last_accepted: int | None = None  # The last stream that the GOAWAY names.
         self.pongs = 0
         self.is_closed = False
         self.send(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window))
@@ -139,6 +140,7 @@ class Client:
             answer.window += int.from_bytes(payload, "big")
         elif kind == GOAWAY:
             self.goaway = int.from_bytes(payload[4:8], "big"), payload[8:].decode()
+            self.last_accepted = int.from_bytes(payload[:4], "big")
         elif kind == PING:
             self.pongs += 1
 

@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import pathlib
+import resource
 import select
 import shutil
 import socket
@@ -115,6 +116,20 @@ def test_the_application_may_cancel_without_limit(agent: Agent) -> None:
         assert "less metadata" in str(client.end())
 
 
+def test_a_full_agent_says_that_nothing_was_executed(node: Node) -> None:
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 2048), hard))
+    with contextlib.ExitStack() as stack, Agent("--dev-dir", node.dir) as agent:
+        held = [stack.enter_context(frames(agent)) for _ in range(1024)]
+        with frames(agent) as surplus:
+            surplus.send(surplus.request(h2.KMS + "WhoAmI"))
+            assert surplus.end() == (h2.REFUSED_STREAM, "too many connections; close some, or try later")
+            assert surplus.last_accepted == 0
+        assert held[-1].call(h2.KMS + "WhoAmI").status == (0, "")
+        stack.close()
+        eventually("a new connection is served", lambda: not agent.begin("WhoAmI").exception())
+
+
 # --- who may call ------------------------------------------------------------------------------------
 
 @as_root
@@ -197,7 +212,9 @@ def test_their_connections_are_bounded_and_do_not_keep_the_agent(node: Node) -> 
         conns = [stack.enter_context(platform(agent)) for _ in range(129)]
         for conn in conns:
             conn.connect()
-        assert conns[128].sock.recv(1) == b""
+        conns[128].request("POST", "/v1/kms/derive", '{"path": "p"}')
+        refusal = conns[128].getresponse()
+        assert refusal.status == 503 and b"too many connections" in refusal.read()
         conns[127].request("POST", "/v1/kms/derive", '{"path": "p"}')
         assert conns[127].getresponse().status == 200
 
