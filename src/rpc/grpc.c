@@ -61,12 +61,17 @@ static nghttp2_nv field(const char *name, const char *value) {
                          strlen(value), NGHTTP2_NV_FLAG_NO_COPY_NAME };
 }
 
+/* For a client that names a compression algorithm (gRPC's compression.md). */
+static nghttp2_nv accepted_encodings(void) {
+    return field("grpc-accept-encoding", "identity");
+}
+
 /* Lends the room for a message of len bytes. NULL: there is none. */
 static uint8_t *send_message(struct grpc *g, struct stream *stream, size_t len) {
-    const nghttp2_nv head[] = { field(":status", "200"),
-                                field("content-type", "application/grpc") };
-    uint8_t *room =
-        h2_send_body(&g->h2, &stream->h2, (struct h2_fields){ head, 2 }, GRPC_PREFIX_BYTES + len);
+    const nghttp2_nv head[] = { field(":status", "200"), field("content-type", "application/grpc"),
+                                accepted_encodings() };
+    const struct h2_fields fields = { head, stream->request.has_encoding ? 3 : 2 };
+    uint8_t *room = h2_send_body(&g->h2, &stream->h2, fields, GRPC_PREFIX_BYTES + len);
     if (room == NULL) {
         return NULL;
     }
@@ -108,11 +113,14 @@ static void send_status(struct grpc *g, struct stream *stream, const struct stat
     struct grpc_failure text;
     char pushback[16] = "-1"; /* Never again. */
     grpc_write_failure(why, call_pack_details(details, &packed) ? &packed : NULL, &text);
-    nghttp2_nv fields[6] = { field(":status", http_status_of(&stream->request)),
+    nghttp2_nv fields[7] = { field(":status", http_status_of(&stream->request)),
                              field("content-type", "application/grpc"),
                              field("grpc-status", text.status),
                              field("grpc-message", text.message) };
     size_t count = 4;
+    if (stream->request.has_encoding) {
+        fields[count++] = accepted_encodings();
+    }
     if (details != NULL) {
         fields[count++] = field("grpc-status-details-bin", text.details);
     }
@@ -264,6 +272,11 @@ static RC read_message(struct grpc *g, struct stream *stream, struct span *out,
     ENSURE(read_u8(&in, &is_compressed).err == E_OK && read_u32(&in, &len).err == E_OK, AGAIN);
     size_t len_max = g->h2.guard.is_trusted ? g->h2.body_bytes_max : FRAME_BYTES_MAX_STRANGER;
     len_max = stream->request.kind == GRPC_CALL ? len_max : REFLECTION_REQUEST_BYTES_MAX;
+    if (is_compressed > (stream->request.has_encoding ? 1 : 0)) {
+        status_set(why, STATUS_INTERNAL,
+                   "the compressed flag must be 0, or 1 with a grpc-encoding other than identity");
+        return ERR(MALFORMED);
+    }
     if (is_compressed != 0) {
         status_set(why, STATUS_UNIMPLEMENTED,
                    "compressed messages are not taken; turn compression off");
@@ -504,6 +517,7 @@ static void tick(struct link *link, uint64_t now_ms) {
     for (struct h2_stream *at = g->h2.streams; at != NULL; at = at->next) {
         if (stream_of(at)->request.kind == GRPC_HEALTH_WATCH && at->output == H2_ANSWERING) {
             tell_health(g, stream_of(at));
+            h2_keep_alive(&g->h2, now_ms);
         }
     }
     h2_tick(&g->h2, now_ms);

@@ -259,14 +259,27 @@ static int begin_fields_cb(nghttp2_session *session, const nghttp2_frame *frame,
 
 /* NOLINTBEGIN(readability-function-size): nghttp2's parameters. */
 
-/* Also for fields that HTTP forbids, which nghttp2 would pass over without a count. */
+static bool count_field(struct h2 *h2, size_t name_len, size_t value_len) {
+    h2->fields_len += name_len + value_len + 32; /* RFC 9113, 6.5.2. */
+    return h2->fields_len <= H2_FIELDS_BYTES_MAX;
+}
+
+/* A field that HTTP forbids makes the request malformed (RFC 9113, 8.2.1). nghttp2 resets the stream with
+ * PROTOCOL_ERROR; without this callback it would skip the field. */
+static int invalid_field_cb(nghttp2_session *session, const nghttp2_frame *frame,
+                            const uint8_t *name, size_t name_len, const uint8_t *value,
+                            size_t value_len, uint8_t flags, void *user) {
+    (void)session, (void)frame, (void)name, (void)value, (void)flags;
+    return count_field(user, name_len, value_len) ? NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE
+                                                  : NGHTTP2_ERR_CALLBACK_FAILURE;
+}
+
 static int field_cb(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                     size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags,
                     void *user) {
     (void)session, (void)frame, (void)flags;
     struct h2 *h2 = user;
-    h2->fields_len += name_len + value_len + 32; /* RFC 9113, 6.5.2. */
-    if (h2->fields_len > H2_FIELDS_BYTES_MAX) {
+    if (!count_field(h2, name_len, value_len)) {
         return NGHTTP2_ERR_CALLBACK_FAILURE; /* One byte may stand for thousands, again and again. */
     }
     if (h2->opening != NULL) {
@@ -425,6 +438,15 @@ size_t h2_input(struct h2 *h2, struct span input) {
     return input.len - in.len;
 }
 
+void h2_keep_alive(struct h2 *h2, uint64_t now_ms) {
+    const struct net_conn *conn = h2->conn;
+    const uint64_t due_at_ms = conn->read_at_ms + conn->limits.idle_timeout_ms / 2;
+    if (now_ms >= due_at_ms && h2->pinged_at_ms < due_at_ms) {
+        h2->pinged_at_ms = now_ms;
+        check(h2, nghttp2_submit_ping(h2->session, NGHTTP2_FLAG_NONE, NULL));
+    }
+}
+
 void h2_tick(struct h2 *h2, uint64_t now_ms) {
     const struct net_conn_limits *limits = &h2->conn->limits;
     h2_guard_tick(&h2->guard);
@@ -446,7 +468,7 @@ void h2_tick(struct h2 *h2, uint64_t now_ms) {
 static RC new_session(struct h2 *h2, nghttp2_session_callbacks *callbacks) {
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, begin_fields_cb);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, field_cb);
-    nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, field_cb);
+    nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, invalid_field_cb);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, body_cb);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, frame_cb);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, sent_cb);
@@ -456,6 +478,8 @@ static RC new_session(struct h2 *h2, nghttp2_session_callbacks *callbacks) {
     ENSURE(nghttp2_option_new(&option) == 0, NOMEM);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
+    /* gRPC allows metadata with spaces around it, and its libraries send them unchanged. */
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
     /* The guard bounds these. nghttp2's own limit would cut off a busy client that cancels one call in many. */
     nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
     nghttp2_option_set_max_outbound_ack(option, UINT32_MAX);

@@ -70,6 +70,7 @@ struct h2 {
     size_t unsent_len;      /* Of all streams' out. */
     uint64_t sent_at_ms;    /* Since when none of it has left. */
     uint64_t slice_at_us;   /* Since when it has kept the loop without making a call. */
+    uint64_t pinged_at_ms;  /* Of h2_keep_alive's last PING. */
     const char *fault;      /* What the peer did that ended the connection; NULL: nothing. */
 };
 
@@ -87,6 +88,9 @@ void h2_begin_slice(struct h2 *h2, uint64_t now_us);
 void h2_check_slice(const struct h2 *h2);
 /* Once a second: ends the connection of a peer that keeps a stream waiting past the connection's limits. */
 void h2_tick(struct h2 *h2, uint64_t now_ms);
+/* Once a second while the peer has reason to be silent. Sends one PING when half of the idle timeout has
+ * passed. A live peer's acknowledgement restarts the timeout; a dead peer is still disconnected. */
+void h2_keep_alive(struct h2 *h2, uint64_t now_ms);
 /* No new streams; the connection ends with its last one. why is a sentence for the GOAWAY, copied. */
 void h2_leave(struct h2 *h2, const char *why);
 /* Says why, and ends the connection now. */

@@ -95,6 +95,8 @@ void grpc_read_field(struct grpc_request *request, const struct method_table *me
         request->is_protobuf = is_protobuf(value);
     } else if (IS(name, "grpc-timeout")) {
         request->is_timeout_bad = read_timeout(value, &request->timeout_ms).err != E_OK;
+    } else if (IS(name, "grpc-encoding")) {
+        request->has_encoding = !IS(value, "identity");
     } else if (IS(name, ":authority") || IS(name, "host")) {
         request->is_foreign = request->is_foreign || !grpc_is_loopback(value);
     } else if (IS(name, "origin")) {

@@ -24,9 +24,10 @@ struct grpc_request {
     uint32_t timeout_ms;         /* Rounded up; 0: none was named. */
     bool is_timeout_bad;
     bool is_post;
-    bool is_protobuf; /* Its content type is gRPC's, with no other encoding. */
-    bool is_foreign;  /* It has an Origin, or names a host that is not loopback. */
-    uint8_t path_len; /* Of GRPC_UNKNOWN: how its path begins. */
+    bool is_protobuf;  /* Its content type is gRPC's, with no other encoding. */
+    bool is_foreign;   /* It has an Origin, or names a host that is not loopback. */
+    bool has_encoding; /* Its grpc-encoding names a compression algorithm. */
+    uint8_t path_len;  /* Of GRPC_UNKNOWN: how its path begins. */
     uint8_t path[FRAME_METHOD_BYTES_MAX];
 };
 /* Takes in one field; those that mean nothing here are passed over. methods is lent as long as request. */

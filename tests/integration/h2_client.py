@@ -15,7 +15,7 @@ import harness
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, _, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
 END_STREAM = ACK = 1
 END_HEADERS = 4
-REFUSED_STREAM, CANCEL, ENHANCE_YOUR_CALM = 7, 8, 11
+PROTOCOL_ERROR, REFUSED_STREAM, CANCEL, ENHANCE_YOUR_CALM = 1, 7, 8, 11
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 KMS = "/novakms.v1.KmsService/"
 STATUS = "/novakms.v1.NodeService/GetStatus"
@@ -63,6 +63,7 @@ class Client:
         self.goaway: tuple[int, str] | None = None
         self.last_accepted: int | None = None  # The last stream that the GOAWAY names.
         self.pongs = 0
+        self.pings = 0  # From the server. They are not acknowledged.
         self.is_closed = False
         self.send(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window))
                   + frame(SETTINGS, ACK) + number(WINDOW_UPDATE, 0, 1 << 30))
@@ -141,8 +142,10 @@ class Client:
         elif kind == GOAWAY:
             self.goaway = int.from_bytes(payload[4:8], "big"), payload[8:].decode()
             self.last_accepted = int.from_bytes(payload[:4], "big")
-        elif kind == PING:
+        elif kind == PING and flags & ACK:
             self.pongs += 1
+        elif kind == PING:
+            self.pings += 1
 
 
 def connect(address: tuple[str, int], pem: bytes | None = None, window: int = 1 << 30) -> Client:

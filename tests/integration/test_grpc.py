@@ -117,7 +117,10 @@ def test_browsers_keep_their_pages(node: Node) -> None:
     (STATUS, message(), {"content-type": "application/grpc-web"}, 415, INVALID_ARGUMENT, "only gRPC"),
     (STATUS, message(), {"grpc-timeout": "5s"}, 200, INVALID_ARGUMENT, "grpc-timeout"),
     (STATUS, message(), {"grpc-timeout": "100000000m"}, 200, INVALID_ARGUMENT, "grpc-timeout"),
-    (STATUS, b"\1\0\0\0\0", {}, 200, UNIMPLEMENTED, "compression"),
+    (STATUS, b"\1\0\0\0\0", {"grpc-encoding": "gzip"}, 200, UNIMPLEMENTED, "compression"),
+    (STATUS, b"\1\0\0\0\0", {}, 200, harness.INTERNAL, "compressed flag"),
+    (STATUS, b"\1\0\0\0\0", {"grpc-encoding": "identity"}, 200, harness.INTERNAL, "compressed flag"),
+    (STATUS, b"\2\0\0\0\0", {"grpc-encoding": "gzip"}, 200, harness.INTERNAL, "compressed flag"),
     (STATUS, b"", {}, 200, INVALID_ARGUMENT, "ends before"),
     (STATUS, struct.pack(">BI", 0, 4 * MIB), {}, 200, INVALID_ARGUMENT, "ends before"),
     (STATUS, struct.pack(">BI", 0, 4 * MIB + 1), {}, 200, RESOURCE_EXHAUSTED, "may have 4194304"),
@@ -135,6 +138,25 @@ def test_a_bad_call_fails_alone(connect: Connect, app: Wallet, path: str, sent: 
     assert (int(answer.fields[":status"]), answer.status[0]) == (http, code)
     assert text in answer.status[1]
     assert client.call(STATUS).status == (0, "")
+
+
+@pytest.mark.parametrize("sent, code", [(b"\1\0\0\0\0", UNIMPLEMENTED), (message(), 0)])
+def test_a_client_that_names_gzip_learns_what_is_accepted(connect: Connect, sent: bytes,
+                                                          code: int) -> None:
+    answer = connect().call(STATUS, sent, {"grpc-encoding": "gzip"})
+    assert (answer.status[0], answer.fields["grpc-accept-encoding"]) == (code, "identity")
+
+
+@pytest.mark.parametrize("field", [{"x": "a\r\nb"}, {"x": "a\0b"}, {"x y": "a"}])
+def test_an_invalid_field_is_a_reset(connect: Connect, app: Wallet, field: dict[str, str]) -> None:
+    client = connect(app)
+    answer = client.call(KMS + "Put", body("Put", key=b"malformed", value=b"v"), field)
+    assert (answer.reset, answer.fields) == (h2.PROTOCOL_ERROR, {})
+    assert client.call(KMS + "Get", body("Get", key=b"malformed")).status[0] == NOT_FOUND
+
+
+def test_metadata_may_have_spaces_around_it(connect: Connect) -> None:
+    assert connect().call(STATUS, changes={"x": " a "}).status == (0, "")
 
 
 def test_an_unknown_method_is_answered_before_its_request_ends(connect: Connect) -> None:
@@ -291,6 +313,15 @@ def test_who_keeps_a_stream_waiting_is_sent_away(connect: Connect, app: Wallet) 
     patient.settle()
     slow.send(slow.head(STATUS) + frame(h2.DATA, 0, 1, b"\0\0"))
     deaf.send(deaf.request(STATUS))
+    # The idle timeout without a certificate is as long, so this test also covers a silent Watch.
+    live, dead = connect(), connect()
+    for watcher in live, dead:
+        watcher.send(watcher.request(HEALTH + "Watch"))
+        watcher.settle()
+    live.until(lambda: live.pings)
+    live.send(frame(h2.PING, h2.ACK, 0, bytes(8)))
+    assert dead.end() == (0, "idle for too long") and dead.pings == 1
+    assert live.call(STATUS).status == (0, "") and not live.answers[1].is_over
     assert "not finished in time" in str(slow.end())
     assert "not taken in time" in str(deaf.end())
     assert patient.call(STATUS).status == (0, "")
