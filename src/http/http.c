@@ -3,9 +3,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include <jansson.h>
 
+#include "base/clock.h"
 #include "http/reading.h"
 #include "http/text.h"
 
@@ -13,6 +15,7 @@
 #define TEXT_TYPE "text/plain; charset=utf-8"
 #define ANSWER_HEAD_BYTES 1024
 #define ALLOW_BYTES 64
+#define DATE_FIELD_BYTES 64
 
 struct http_exchange {
     struct http *http;
@@ -101,17 +104,31 @@ static void write_text(struct http *http, const char *text) {
     http->cfg.write(http->cfg.ctx, span_str(text));
 }
 
+/* RFC 9110, 6.6.1. Empty if the clock has no date. The names are English, because no program here calls
+ * setlocale. */
+static void format_date(const struct http *http, char out[static DATE_FIELD_BYTES]) {
+    const uint64_t unix_ms = http->cfg.unix_ms != NULL ? http->cfg.unix_ms() : clock_unix_ms();
+    const time_t unix_s = (time_t)(unix_ms / 1000);
+    struct tm utc = { 0 };
+    if (gmtime_r(&unix_s, &utc) == NULL ||
+        strftime(out, DATE_FIELD_BYTES, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &utc) == 0) {
+        out[0] = '\0';
+    }
+}
+
 static void write_answer(struct http *http, const struct http_answer *answer) {
     char head[ANSWER_HEAD_BYTES];
+    char date[DATE_FIELD_BYTES];
+    format_date(http, date);
     const char *type = answer->content_type;
     int len = snprintf(head, sizeof(head),
                        "HTTP/1.1 %u %s\r\n"
-                       "%s%s%s"
+                       "%s%s%s%s"
                        "Content-Length: %zu\r\n"
                        "Cache-Control: no-store\r\n"
                        "X-Content-Type-Options: nosniff\r\n"
                        "Connection: %s\r\n",
-                       answer->code, status_text(answer->code),
+                       answer->code, status_text(answer->code), date,
                        type == NULL ? "" : "Content-Type: ", type == NULL ? "" : type,
                        type == NULL ? "" : "\r\n", answer->body.len,
                        http->is_last ? "close" : "keep-alive");

@@ -20,6 +20,7 @@ struct http_cfg {
     struct net_budget *budget;    /* For what is read of a request. Lent until the close. */
     bool is_plain;                /* The plain port's: with all of the site, and upgrades. */
     struct span peer;             /* The address of who has connected. Lent until the close. */
+    uint64_t (*unix_ms)(void);    /* The clock for the Date field. NULL: clock_unix_ms. */
     /* Sends, in order. */
     void (*write)(void *ctx, struct span bytes);
     /* An answer was written that did not come inside http_handle. */

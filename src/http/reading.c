@@ -69,6 +69,21 @@ static bool parse(struct http_reading *r, struct span bytes) {
     return error == HPE_OK || error == HPE_PAUSED_UPGRADE;
 }
 
+/* Passes each tab as a space. HTTP allows both around a field's value, but llhttp refuses a tab after
+ * Content-Length or Transfer-Encoding, and misses a "close" that a tab follows. */
+static bool parse_head(struct http_reading *r, struct span text) {
+    ASSERT(text.ptr != NULL); /* A complete head is never empty. */
+    const uint8_t *tab = NULL;
+    while ((tab = memchr(text.ptr, '\t', text.len)) != NULL) {
+        const size_t len = (size_t)(tab - text.ptr);
+        if (!parse(r, (struct span){ text.ptr, len }) || !parse(r, SPAN_LIT(" "))) {
+            return false;
+        }
+        text = (struct span){ tab + 1, text.len - len - 1 };
+    }
+    return parse(r, text);
+}
+
 /* Today's applications take this for a fault that passes (docs/http-api.md). */
 #define NO_MEMORY \
     "this node is out of sync with its callers: it has no memory for more requests; try again"
@@ -106,7 +121,7 @@ static enum http_read end_head(struct http_reading *r) {
     if (r->refusal.code != 0) {
         return HTTP_READ_FAULT;
     }
-    if (!parse(r, text)) {
+    if (!parse_head(r, text)) {
         return refuse_parsed(r);
     }
     if (r->is_over) {

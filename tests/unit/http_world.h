@@ -54,6 +54,11 @@ static void world_answered_cb(void *ctx) {
     ((struct http_world *)ctx)->answered_count++;
 }
 
+/* The date of RFC 9110's example. */
+static uint64_t world_unix_ms(void) {
+    return 784111777999;
+}
+
 static void world_open(struct http_world *world, bool is_plain) {
     const struct http_route routes[] = {
         { .path = "/page", .verbs = HTTP_VERB_BIT(GET), .handle = world_handle_path },
@@ -83,6 +88,7 @@ static void world_open(struct http_world *world, bool is_plain) {
     const struct http_cfg cfg = { .site = &world->site,
                                   .budget = &world->budget,
                                   .is_plain = is_plain,
+                                  .unix_ms = world_unix_ms,
                                   .write = world_write_cb,
                                   .answered = world_answered_cb,
                                   .ctx = world };

@@ -94,6 +94,10 @@ static struct request_row request_rows[] = {
       "\r\n\r\nab0123456789" },
     { "chunks_in_capitals", POST("TRANSFER-ENCODING: Chunked\r\n", "1\r\na\r\n0\r\n\r\n"), 200,
       false, "\r\n\r\na" },
+    { "tabs_around_length", POST("Content-Length:\t3\t \t\r\n", "abc"), 200, false, "\r\n\r\nabc" },
+    { "tab_after_chunked", POST("Transfer-Encoding: chunked\t\r\n", "1\r\na\r\n0\r\n\r\n"), 200,
+      false, "\r\n\r\na" },
+    { "tab_after_close", GET("/page", "Connection: close\t\r\n"), 200, true, NULL },
     { "no_chunks", POST(CHUNKED, "0\r\n\r\n"), 200, false, "Content-Length: 0\r\n" },
     { "chunk_extension", POST(CHUNKED, "1;a=b\r\na\r\n0;c\r\n\r\n"), 200, false, "\r\n\r\na" },
     { "trailer", POST(CHUNKED, "1\r\na\r\n0\r\nContent-Type: x\r\nX: y\r\n\r\n"), 200, false,
@@ -134,6 +138,7 @@ static struct request_row request_rows[] = {
     { "negative_length", POST("Content-Length: -1\r\n", "a"), 400, true, NULL },
     { "positive_length", POST("Content-Length: +1\r\n", "a"), 400, true, NULL },
     { "hex_length", POST("Content-Length: 0x1\r\n", "a"), 400, true, NULL },
+    { "tab_in_length", POST("Content-Length: 0\t1\r\n", "a"), 400, true, NULL },
     { "no_length", POST("Content-Length:\r\n", "a"), 400, true, NULL },
     { "huge_length", POST("Content-Length: 99999999999999999999\r\n", "a"), 400, true, NULL },
     { "length_that_wraps", POST("Content-Length: 18446744073709551617\r\n", "a"), 400, true, NULL },
@@ -243,6 +248,28 @@ static void test_request(void **state) {
     world_close(&world);
 }
 
+/* Versions of llhttp differ on these. Either the request is framed correctly, or the connection closes. */
+static void test_requests_that_llhttp_may_refuse(void **state) {
+    (void)state;
+    static const char *const requests[] = {
+        POST(CHUNKED, "1;a=\"b\\\"c\"\r\na\r\n0\r\n\r\n"),
+        POST(CHUNKED, "1\r\na\r\n0\r\nContent-Length: 5\r\n\r\n"),
+        "QUERY /page HTTP/1.1\r\n" HOST "\r\n",
+    };
+    for (size_t i = 0; i < TEST_ROWS(requests); i++) {
+        struct http_world world;
+        world_open(&world, true);
+        feed(&world, requests[i]);
+        feed(&world, GET("/tree/next", ""));
+        const char *text = answers(&world);
+        bool is_refused = span_has_prefix(span_str(text), SPAN_LIT("HTTP/1.1 400 "));
+        assert_int_equal(http_state(world.http) == HTTP_FINISHED, is_refused);
+        assert_int_equal(count_of(text, "HTTP/1.1 "), is_refused ? 1 : 2);
+        assert_int_equal(count_of(text, "\r\n\r\n/tree/next"), is_refused ? 0 : 1);
+        world_close(&world);
+    }
+}
+
 /* There is no way into the node through the node. */
 static void test_tls_port_has_less(void **state) {
     (void)state;
@@ -260,6 +287,7 @@ static void test_answer_bytes(void **state) {
     world_open(&world, true);
     feed(&world, GET("/page", ""));
     assert_string_equal(answers(&world), "HTTP/1.1 200 OK\r\n"
+                                         "Date: Sun, 06 Nov 1994 08:49:37 GMT\r\n"
                                          "Content-Type: text/plain\r\n"
                                          "Content-Length: 5\r\n"
                                          "Cache-Control: no-store\r\n"
@@ -582,10 +610,11 @@ static void test_refused_upgrade(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(request_rows) + 19];
+    struct CMUnitTest tests[TEST_ROWS(request_rows) + 20];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_request, request_rows);
     const struct CMUnitTest others[] = {
+        cmocka_unit_test(test_requests_that_llhttp_may_refuse),
         cmocka_unit_test(test_tls_port_has_less),
         cmocka_unit_test(test_answer_bytes),
         cmocka_unit_test(test_head_has_no_body),
