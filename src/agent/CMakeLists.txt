@@ -1,5 +1,6 @@
 nova_room(agent
-  SOURCES application.c doors.c options.c parent.c platform.c platform_port.c relay.c serve.c upstream.c
+  SOURCES application.c doors.c options.c parent.c platform.c platform_http.c platform_port.c
+    relay.c serve.c upstream.c
   ROOMS cli client nova http service rpc net identity wire base
   LIBRARIES gen_protobuf_c Uv::Uv)
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/platform.h"
 
+#include "agent/platform_http.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "nova/request.h"
 #include "service/checks.h"
-#include "wire/grpc.h"
 
 /* The largest value that a node can be set to take, in base64. */
 #define BODY_BYTES_MAX ((size_t)6 * 1024 * 1024)
@@ -18,8 +18,8 @@ static const struct route {
                       "the body must be a JSON object of path, and perhaps context and length" },
     [NOVA_PUT] = { "/v1/kms/kv/put",
                    "the body must be a JSON object of key, value, and perhaps ttl_ms" },
-    [NOVA_GET] = { "/v1/kms/kv/get", "the body must be a JSON object of key alone" },
-    [NOVA_DELETE] = { "/v1/kms/kv/delete", "the body must be a JSON object of key alone" },
+    [NOVA_GET] = { "/v1/kms/kv/get", "the body must be a JSON object with key" },
+    [NOVA_DELETE] = { "/v1/kms/kv/delete", "the body must be a JSON object with key" },
 };
 #define ROUTE_COUNT (sizeof(routes) / sizeof(routes[0]))
 
@@ -34,43 +34,34 @@ static enum nova_call_kind kind_of(const struct http_exchange *x) {
 
 /* ---- Answers ---- */
 
-static void refuse(struct http_exchange *x, unsigned code, const char *text) {
-    const struct http_answer answer = { .code = code,
-                                        .content_type = "text/plain; charset=utf-8",
-                                        .body = span_str(text),
-                                        .fields = code == 503 ? "Retry-After: 10\r\n" : NULL };
-    http_exchange_answer(x, &answer);
-}
-
-static void answer_json(struct http_exchange *x, struct span body) {
-    const struct http_answer answer = { .code = 200,
-                                        .content_type = "application/json",
-                                        .body = body };
-    http_exchange_answer(x, &answer);
-}
-
 /* An object that ends in a string of base64. In the arena, which is wiped. */
 static void answer_bytes(struct http_exchange *x, struct span start, ProtobufCBinaryData bytes) {
     const size_t len = start.len + BASE64_TEXT_BYTES(bytes.len) + 1;
     uint8_t *body = arena_take(http_exchange_arena(x), len);
     if (body == NULL) {
-        refuse(x, 503, "the agent has no memory for the answer");
+        agent_platform_refuse(x, 503, "the agent has no memory for the answer");
         return;
     }
     memcpy(body, start.ptr, start.len);
     base64_encode((struct span){ bytes.data, bytes.len }, (char *)body + start.len);
     body[len - 2] = '"';
     body[len - 1] = '}';
-    answer_json(x, (struct span){ body, len });
+    agent_platform_respond(x, 200, (struct span){ body, len });
 }
 
 static unsigned code_of(const struct agent_outcome *failure) {
     if (failure->maybe_executed) {
         return 500;
     }
+    const enum nova_fault fault =
+        nova_fault_of(&failure->why, failure->details.retry_after_ms != 0);
+    /* The runtime checks these in the registry itself, and tells the application to wait. */
+    if (fault == NOVA_FAULT_INSTANCE_UNKNOWN || fault == NOVA_FAULT_INSTANCE ||
+        fault == NOVA_FAULT_ZK || fault == NOVA_FAULT_APP) {
+        return 503;
+    }
     /* As the runtime reads what a node's own HTTP API says of it. */
-    const struct nova_fault_text *said =
-        nova_fault_text(nova_fault_of(&failure->why, failure->details.retry_after_ms != 0));
+    const struct nova_fault_text *said = nova_fault_text(fault);
     return nova_fault_reading(said->status, span_str(said->text)) == NOVA_READS_PASSING ? 503 : 400;
 }
 
@@ -79,9 +70,9 @@ static void on_ended(void *ctx, const struct agent_outcome *outcome) {
     const enum nova_call_kind kind = kind_of(x);
     const void *answer = outcome->answer;
     if (kind == NOVA_GET && outcome->why.code == STATUS_NOT_FOUND) {
-        answer_json(x, SPAN_LIT("{\"found\":false,\"value\":null}"));
+        agent_platform_respond(x, 404, SPAN_LIT("{\"found\":false,\"value\":null}"));
     } else if (answer == NULL) {
-        refuse(x, code_of(outcome), outcome->why.text);
+        agent_platform_refuse(x, code_of(outcome), outcome->why.text);
     } else if (kind == NOVA_DERIVE) {
         answer_bytes(x, SPAN_LIT("{\"key\":\""),
                      ((const Novakms__V1__DeriveResponse *)answer)->key);
@@ -89,28 +80,21 @@ static void on_ended(void *ctx, const struct agent_outcome *outcome) {
         answer_bytes(x, SPAN_LIT("{\"found\":true,\"value\":\""),
                      ((const Novakms__V1__GetResponse *)answer)->value);
     } else if (kind == NOVA_DELETE && !((const Novakms__V1__DeleteResponse *)answer)->existed) {
-        refuse(x, 400, nova_fault_text(NOVA_FAULT_NOT_FOUND)->text);
+        agent_platform_refuse(x, 400, nova_fault_text(NOVA_FAULT_NOT_FOUND)->text);
     } else {
-        answer_json(x, SPAN_LIT("{\"success\":true}"));
+        agent_platform_respond(x, 200, SPAN_LIT("{\"success\":true}"));
     }
 }
 
 /* ---- Requests ---- */
 
-/* A web page can make a browser post here, also under a name of its own that it has pointed at us. */
-static bool is_of_local_program(const struct http_exchange *x) {
-    struct span value = SPAN_EMPTY;
-    return http_exchange_field(x, "origin", &value).err == E_NOT_FOUND &&
-           http_exchange_field(x, "host", &value).err == E_OK && grpc_is_loopback(value);
-}
-
 /* NULL, or what is wrong. */
 static const char *read_fields(struct http_exchange *x, enum nova_call_kind kind,
                                struct nova_fields *out) {
     const enum nova_call_kind form = kind == NOVA_GET ? NOVA_DELETE : kind; /* Only a key. */
-    enum nova_fault fault =
-        nova_fields_read(form, http_exchange_request(x)->body, http_exchange_arena(x), out);
-    if (fault == NOVA_FAULT_CONTENT || fault == NOVA_FAULT_FIELDS) {
+    enum nova_fault fault = nova_fields_read_as_runtime(form, http_exchange_request(x)->body,
+                                                        http_exchange_arena(x), out);
+    if (fault == NOVA_FAULT_CONTENT) {
         return routes[kind].form;
     }
     if (fault != NOVA_FINE) {
@@ -128,21 +112,19 @@ static const char *read_fields(struct http_exchange *x, enum nova_call_kind kind
 }
 
 static void handle(void *ctx, struct http_exchange *x) {
-    if (!is_of_local_program(x)) {
-        refuse(x, 403,
-               "only this machine's programs are served: Host must be loopback, and Origin absent");
+    if (!agent_platform_admit(x)) {
         return;
     }
     const enum nova_call_kind kind = kind_of(x);
     struct nova_fields fields;
     const char *wrong = read_fields(x, kind, &fields);
     if (wrong != NULL) {
-        refuse(x, 400, wrong);
+        agent_platform_refuse(x, 400, wrong);
         return;
     }
     union nova_request *request = arena_take(http_exchange_arena(x), sizeof(*request));
     if (request == NULL) {
-        refuse(x, 503, "the agent has no memory for the call");
+        agent_platform_refuse(x, 503, "the agent has no memory for the call");
         return;
     }
     const struct agent_ask ask = {

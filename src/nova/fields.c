@@ -118,8 +118,8 @@ struct form {
                             struct nova_fields *out);
 };
 
-enum nova_fault nova_fields_read(enum nova_call_kind kind, struct span plain, struct arena *arena,
-                                 struct nova_fields *out) {
+static enum nova_fault read_form(enum nova_call_kind kind, struct span plain, bool is_runtime,
+                                 struct arena *arena, struct nova_fields *out) {
     static const struct form forms[] = {
         [NOVA_DERIVE] = { { "path", "context", "length" }, 3, take_derive },
         [NOVA_PUT] = { { "key", "value", "ttl_ms" }, 3, take_put },
@@ -138,7 +138,20 @@ enum nova_fault nova_fields_read(enum nova_call_kind kind, struct span plain, st
         !object.is_object) {
         return NOVA_FAULT_CONTENT;
     }
-    return object.has_others ? NOVA_FAULT_FIELDS : form->take(members, arena, out);
+    if (is_runtime && kind == NOVA_DERIVE && members[2].kind == NOVA_JSON_STRING) {
+        return NOVA_FAULT_LENGTH;
+    }
+    return object.has_others && !is_runtime ? NOVA_FAULT_FIELDS : form->take(members, arena, out);
+}
+
+enum nova_fault nova_fields_read(enum nova_call_kind kind, struct span plain, struct arena *arena,
+                                 struct nova_fields *out) {
+    return read_form(kind, plain, false, arena, out);
+}
+
+enum nova_fault nova_fields_read_as_runtime(enum nova_call_kind kind, struct span body,
+                                            struct arena *arena, struct nova_fields *out) {
+    return read_form(kind, body, true, arena, out);
 }
 
 /* ---- Answers ---- */

@@ -25,6 +25,10 @@ struct nova_fields {
  * is copied into the arena. */
 enum nova_fault nova_fields_read(enum nova_call_kind kind, struct span plain, struct arena *arena,
                                  struct nova_fields *out);
+/* The same for a request to the platform's runtime, which ignores unknown fields and does not accept a
+ * string as the length. */
+enum nova_fault nova_fields_read_as_runtime(enum nova_call_kind kind, struct span body,
+                                            struct arena *arena, struct nova_fields *out);
 
 /* An answer's fields; those that its kind has. */
 struct nova_result {

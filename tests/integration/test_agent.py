@@ -171,7 +171,9 @@ def post(agent: Agent, route: str, body: object, **headers: str) -> tuple[int, A
     with platform(agent) as conn:
         conn.request("POST", "/v1/kms/" + route, json.dumps(body), headers)
         answer = conn.getresponse()
-        return answer.status, json.load(answer) if answer.status == 200 else answer.read().decode()
+        assert answer.headers["Retry-After"] == ("10" if answer.status == 503 else None)
+        is_json = answer.headers["Content-Type"] == "application/json"
+        return answer.status, json.load(answer) if is_json else answer.read().decode()
 
 
 def b64(data: bytes) -> str:
@@ -186,17 +188,32 @@ def test_the_platforms_routes(agent: Agent, node: Node) -> None:
     assert agent.call("Get", key="é".encode()).expires_unix_ms
     assert post(agent, "kv/get", {"key": "é"}) == (200, {"found": True, "value": value})
     assert post(agent, "kv/delete", {"key": "é"}, Host="localhost") == done
-    assert post(agent, "kv/get", {"key": "é"}) == (200, {"found": False, "value": None})
+    assert post(agent, "kv/get", {"key": "é"}) == (404, {"found": False, "value": None})
 
 
 @pytest.mark.parametrize("route, body, text", [
     ("derive", [], "JSON object"), ("derive", {"path": "wallet/eth/app/main"}, "reserved"),
+    ("derive", {"path": "p", "length": "16"}, "integer"),
     ("derive", {"path": "p", "length": 1025}, "1024"), ("kv/get", {"key": " "}, "blank"),
     ("kv/get", {"key": "k" * 1025}, "1024"), ("kv/put", {"key": "k", "value": "?"}, "base64"),
     ("kv/put", {"key": "k", "value": ""}, "empty"), ("kv/delete", {"key": "never"}, "not found")])
 def test_they_refuse_what_the_platform_does(agent: Agent, route: str, body: object, text: str) -> None:
     status, sentence = post(agent, route, body)
     assert status == 400 and text in sentence
+
+
+def test_they_ignore_unknown_fields(agent: Agent) -> None:
+    for route in "derive", "kv/put", "kv/get", "kv/delete":
+        assert post(agent, route, {"path": "p", "key": "extra", "value": "dg==", "note": [1]})[0] == 200
+
+
+def test_they_tell_an_instance_to_wait_for_the_registry(node: Node, tmp_path: pathlib.Path) -> None:
+    wallet = harness.Wallet()
+    (tmp_path / "app.key").touch(0o600)
+    (tmp_path / "app.key").write_text(wallet.key.hex())
+    with Agent("--dev-dir", node.dir, "--identity", tmp_path / "app.key", "--platform-port", 0) as agent:
+        status, text = post(agent, "derive", {"path": "p"})
+        assert status == 503 and "not registered" in text
 
 
 def test_they_refuse_web_pages_and_upgrades(agent: Agent) -> None:

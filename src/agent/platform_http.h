@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What all routes of the platform port share: the check for web pages, and responses in the form of the
+ * platform's runtime. The worker's thread. */
+#pragma once
+
+#include "http/exchange.h"
+
+/* Returns true if the request comes from a local program. Otherwise responds 403, which ends the exchange. */
+bool agent_platform_admit(struct http_exchange *x);
+/* Ends the exchange with a plain-text error; a 503 also has Retry-After. Copies text. */
+void agent_platform_refuse(struct http_exchange *x, unsigned code, const char *text);
+/* Ends the exchange with a JSON body. Copies body. */
+void agent_platform_respond(struct http_exchange *x, unsigned code, struct span body);
