@@ -1,7 +1,7 @@
 nova_room(agent
-  SOURCES application.c doors.c options.c parent.c platform.c platform_http.c platform_port.c
-    relay.c serve.c upstream.c
-  ROOMS cli client nova http service rpc net identity wire base
+  SOURCES app_wallet.c application.c doors.c options.c parent.c platform.c platform_http.c
+    platform_port.c relay.c serve.c sign_request.c upstream.c
+  ROOMS cli client nova http service rpc net identity wire crypto base
   LIBRARIES gen_protobuf_c Uv::Uv)
 
 add_executable(novakms-agent main.c)

@@ -32,7 +32,7 @@ static const struct cli_option options[] = {
     { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
       "Serve gRPC on 127.0.0.1 too. Every local user gets keys." },
     { "platform-port", "PORT", NULL, 0, parse_port, FIELD(platform_port), PORT_ALLOWED,
-      "Serve the platform's /v1/kms/ routes on 127.0.0.1. Every local user gets keys." },
+      "Serve /v1/kms/ and /v1/app-wallet/ on 127.0.0.1. Every local user gets keys." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "agent/app_wallet.h"
 #include "agent/platform.h"
 #include "base/log.h"
 #include "http/stream.h"
@@ -35,6 +36,7 @@ RC agent_platform_port_init(struct agent_platform_port *port, uv_loop_t *loop,
     port->ops.closed = on_closed;
     port->site.has_no_upgrade = true;
     agent_platform_add_routes(&port->site, upstream);
+    agent_app_wallet_add_routes(&port->site, upstream);
     return net_io_init(&port->io, loop, &port->budget);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Transactions of type 2 (EIP-2718, EIP-1559) with an empty access list, to an existing account:
+/* Transactions of type 2 (EIP-2718, EIP-1559):
  *
  *     0x02 rlp([chain_id, nonce, max_priority_fee_per_gas, max_fee_per_gas, gas_limit, to, value,
  *               data, access_list, y_parity, r, s])
@@ -15,7 +15,9 @@
 #include "crypto/keccak.h"
 #include "crypto/rlp.h"
 
-/* Room for an encoding beside its data. */
+/* A storage key in an access list (EIP-2930). */
+#define EIP1559_STORAGE_KEY_BYTES 32
+/* Room for an encoding beside its data and access list. */
 #define EIP1559_OVERHEAD_BYTES 256
 
 /* 64 bits hold 18 ether for each unit of gas, which no chain asks; a fee above is refused. */
@@ -28,6 +30,8 @@ struct eip1559_tx {
     struct wallet to;
     uint8_t value_wei[RLP_U256_BYTES]; /* Big-endian. */
     struct span data;                  /* Lent. */
+    bool is_creation;        /* Deploys a contract: to is zero, and is encoded as empty. */
+    struct span access_list; /* Borrowed: the RLP of its entries, without the list's prefix. */
 };
 
 /* The fields in their order, for whoever says which one differs. */
@@ -39,7 +43,8 @@ struct eip1559_tx {
     X(GAS_LIMIT, "gas_limit")                               \
     X(TO, "to")                                             \
     X(VALUE, "value")                                       \
-    X(DATA, "data")
+    X(DATA, "data")                                         \
+    X(ACCESS_LIST, "access_list")
 #define EIP1559_FIELD_ENUM(name, text) EIP1559_##name,
 enum eip1559_field { EIP1559_FIELD_MAP(EIP1559_FIELD_ENUM) EIP1559_FIELD_NONE };
 #undef EIP1559_FIELD_ENUM
@@ -50,7 +55,7 @@ enum eip1559_field eip1559_compare(const struct eip1559_tx *a, const struct eip1
 const char *eip1559_field_name(enum eip1559_field field);
 
 /* Appends the raw transaction. The signature's v is the y parity, 0 or 1, with or without 27 added.
- * w has room for tx->data.len + EIP1559_OVERHEAD_BYTES. INVALID for another v; TOO_BIG. */
+ * w has room for the data, the access list and EIP1559_OVERHEAD_BYTES. INVALID for another v; TOO_BIG. */
 RC eip1559_encode(const struct eip1559_tx *tx, const struct eth_signature *signature,
                   struct writer *w);
 /* Signs with a local key. Low s, v 27 or 28. INVALID when key is no private key; CRYPTO. */
@@ -68,3 +73,6 @@ struct eip1559_signed {
  * a parity other than 0 or 1, a high s (EIP-2), and bytes after the end; TOO_BIG for a number over
  * 64 bits (256 in value, r and s); TRUNCATED; BAD_AUTH when no key could have signed it; CRYPTO. */
 RC eip1559_parse(struct span raw, struct eip1559_signed *out);
+/* Reads exactly one transaction without its signature, as it is hashed for signing. It may deploy a contract
+ * and have an access list. *out borrows from raw. MALFORMED, TOO_BIG and TRUNCATED as above. */
+RC eip1559_parse_unsigned(struct span raw, struct eip1559_tx *out);

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """novakms-agent as tests start it, with a stock gRPC client."""
 import contextlib
+import http.client
+import json
 import os
 import pathlib
 import re
@@ -90,3 +92,20 @@ class Agent:
     def is_serving(self) -> bool:
         answer = self.channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=DEADLINE_S)
         return {b"\x08\x01": True, b"\x08\x02": False}[answer]
+
+
+def platform(agent: Agent) -> "contextlib.closing[http.client.HTTPConnection]":
+    """A connection to the agent's platform port."""
+    address = agent.logged(r"WARNING.* platform=(\S+): every user")
+    return contextlib.closing(http.client.HTTPConnection(address, timeout=DEADLINE_S))
+
+
+def platform_request(agent: Agent, verb: str, path: str, body: object,
+                     headers: dict[str, str]) -> tuple[int, Any]:
+    """Returns the status, and the response's JSON or text. A body of None is not sent."""
+    with platform(agent) as conn:
+        conn.request(verb, path, None if body is None else json.dumps(body), headers)
+        response = conn.getresponse()
+        assert response.headers["Retry-After"] == ("10" if response.status == 503 else None)
+        is_json = response.headers["Content-Type"] == "application/json"
+        return response.status, json.load(response) if is_json else response.read().decode()

@@ -2,8 +2,6 @@
 """What an application gets from novakms-agent: calls, who may make them, and what a death does."""
 import base64
 import contextlib
-import http.client
-import json
 import os
 import pathlib
 import resource
@@ -26,7 +24,7 @@ import pytest
 import chain
 import h2_client as h2
 import harness
-from agent_process import Agent, fails, method
+from agent_process import Agent, fails, method, platform, platform_request
 from harness import DEADLINE_S, Node, eventually
 from test_proxy import Proxy
 from web_server import WebServer
@@ -162,18 +160,8 @@ def test_the_grpc_port_refuses_web_pages(agent: Agent) -> None:
 
 # --- the platform's routes ---------------------------------------------------------------------------
 
-def platform(agent: Agent) -> "contextlib.closing[http.client.HTTPConnection]":
-    address = agent.logged(r"WARNING.* platform=(\S+): every user")
-    return contextlib.closing(http.client.HTTPConnection(address, timeout=DEADLINE_S))
-
-
 def post(agent: Agent, route: str, body: object, **headers: str) -> tuple[int, Any]:
-    with platform(agent) as conn:
-        conn.request("POST", "/v1/kms/" + route, json.dumps(body), headers)
-        answer = conn.getresponse()
-        assert answer.headers["Retry-After"] == ("10" if answer.status == 503 else None)
-        is_json = answer.headers["Content-Type"] == "application/json"
-        return answer.status, json.load(answer) if is_json else answer.read().decode()
+    return platform_request(agent, "POST", "/v1/kms/" + route, body, headers)
 
 
 def b64(data: bytes) -> str:
@@ -245,13 +233,15 @@ if not harness.sanitized():  # Their shadow memory has terabytes.
                 agent.call("Put", key=b"wiped", value=value * count)
                 agent.call("Get", key=b"wiped")
             text = post(agent, "derive", {"path": "wiped"})[1]["key"].encode()
+            assert platform_request(agent, "POST", "/v1/app-wallet/sign", {"message": "m"}, {})[0] == 200
+            wallet = ctl(node, "get", "wallet/eth/app/main/private_key")
             key = agent.call("Derive", path=b"wiped").key
             # Past those calls and the loop's first tick, where libuv on Debian 13 spills registers.
             ticked = time.monotonic() + 0.5
             eventually("a tick", lambda: time.monotonic() > ticked)
             identity = bytes.fromhex((node.dir / "app.key").read_text())
             for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
-                secrets = identity, value, text, key
+                secrets = identity, value, text, key, wallet
                 eventually("all else is wiped", lambda: expected == [
                     s for s in secrets if harness.memory_has(pid, s)], deadline_s=10)
 
@@ -270,6 +260,7 @@ def test_the_enclave_signs_once_it_is_there_and_again_in_time(make_node: Any) ->
             with fails("UNAVAILABLE", "Odyn"):
                 agent.call("WhoAmI")
             assert not agent.is_serving() and post(agent, "derive", {"path": "p"})[0] == 503
+            assert platform_request(agent, "GET", "/v1/app-wallet/address", None, {})[0] == 503
             odyn.start()
             agent.logged("agent.unready .* is refused")  # It has a certificate, of 13 hours ago.
             with clock.open("r+b") as file:

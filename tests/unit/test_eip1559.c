@@ -114,6 +114,7 @@ static void test_compare(void **state) {
     other[EIP1559_TO].to.bytes[19] = 1;
     other[EIP1559_VALUE].value_wei[0] = 1;
     other[EIP1559_DATA].data.len = 2;
+    other[EIP1559_ACCESS_LIST].access_list = base.data;
     for (unsigned i = 0; i <= EIP1559_FIELD_NONE; i++) {
         assert_int_equal(eip1559_compare(&base, &other[i]), i);
     }
@@ -244,8 +245,8 @@ static void test_encode_refuses_v(void **state) {
 /* The longest of every field fits where it is said to. */
 static void test_room(void **state) {
     (void)state;
-    struct eip1559_tx tx = { UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX,
-                             UINT64_MAX, { { 0 } },  { 0 },      SPAN_EMPTY };
+    struct eip1559_tx tx = { UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX,
+                             { { 0 } },  { 0 },      SPAN_EMPTY, false,      SPAN_EMPTY };
     memset(tx.value_wei, 0xff, sizeof(tx.value_wei));
     struct eth_signature signature;
     memset(signature.bytes, 0xff, sizeof(signature.bytes));

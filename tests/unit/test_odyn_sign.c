@@ -257,7 +257,8 @@ static void refuse_tx(const struct signed_answer *answer, const char *why) {
 
 static void test_sign_tx_field_differs(void **state) {
     (void)state;
-    for (unsigned i = 0; i < EIP1559_FIELD_NONE; i++) {
+    /* An access list is refused before the comparison, by eip1559_parse. */
+    for (unsigned i = 0; i < EIP1559_ACCESS_LIST; i++) {
         struct eip1559_tx tx = good_tx();
         tx.chain_id += i == EIP1559_CHAIN_ID;
         tx.nonce += i == EIP1559_NONCE;
