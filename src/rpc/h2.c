@@ -317,6 +317,17 @@ static int frame_cb(nghttp2_session *session, const nghttp2_frame *frame, void *
     return 0;
 }
 
+/* When an application closes its connection, grpc-go names its own last stream in the GOAWAY, where RFC
+ * 9113, 6.8 asks for the server's. nghttp2 closes the connection; the first reason given to it counts. */
+static int invalid_frame_cb(nghttp2_session *session, const nghttp2_frame *frame, int error,
+                            void *user) {
+    (void)error;
+    if (frame->hd.type == NGHTTP2_GOAWAY && frame->hd.stream_id == 0) {
+        check(user, nghttp2_session_terminate_session(session, NGHTTP2_NO_ERROR));
+    }
+    return 0;
+}
+
 static int sent_cb(nghttp2_session *session, const nghttp2_frame *frame, void *user) {
     struct h2 *h2 = user;
     if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR) {
@@ -471,6 +482,7 @@ static RC new_session(struct h2 *h2, nghttp2_session_callbacks *callbacks) {
     nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, invalid_field_cb);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, body_cb);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, frame_cb);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, invalid_frame_cb);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, sent_cb);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, closed_cb);
     nghttp2_session_callbacks_set_send_data_callback(callbacks, write_body_cb);

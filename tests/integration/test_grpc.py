@@ -212,6 +212,14 @@ def test_a_connection_ends_with_its_identity(connect: Connect, app: Wallet) -> N
     assert goaway and goaway[0] == 0 and "ended" in goaway[1]
 
 
+def test_a_goaway_that_names_the_clients_own_stream_is_no_fault(connect: Connect, app: Wallet) -> None:
+    """grpc-go sends this frame when an application closes its connection."""
+    client = connect(app)
+    client.call(KMS + "WhoAmI")
+    client.send(h2.frame(h2.GOAWAY, 0, 0, struct.pack(">II", client.last, 0)))
+    assert client.end() == (0, "")
+
+
 def test_a_stop_finishes_what_has_begun(connect: Connect, make_node: Callable[..., Node]) -> None:
     node = make_node()
     client = connect(node.apps[0], node, window=0)
