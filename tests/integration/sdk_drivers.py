@@ -12,6 +12,9 @@ these compound methods, whose arguments are beside "method":
     Increment (key, ttlMs, attempts)           updates a decimal counter: {"value", "calls"}
     Acquire, TryAcquire (key, ttlMs, skewMs)   {"token", "remainingMs"}, or {"busy": true}
     Renew, Release, Lease                      the same, for the latest lock; Lease only reports
+    BecomeUser (uid)                           calls setuid: {"uid"}
+
+A failed item of BatchPut has a stamp if it is maybeExecuted.
 
 A stock client's driver also takes the methods Identity (use the certificates in "dir" from now on), Load
 (write without end, four at a time) and Count (how those went).

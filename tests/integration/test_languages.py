@@ -10,6 +10,7 @@ import re
 import signal
 import socket
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -21,6 +22,7 @@ import pytest
 import harness
 import sdk_cases
 import sdk_scripts
+import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
                      ROOT, UNAVAILABLE, Node, eventually)
 from sdk_drivers import Driver, Workshop, agent, blocks, ctl, first_key, running, shell
@@ -202,6 +204,18 @@ def test_options_arrive_and_errors_say_what_to_repeat(sdk: Driver, scripted: Dri
             assert error.items() >= {"message": "100 % «so»", "mayMiss": "mayMiss" in details,
                                      "retryAfterMs": details.get("retryAfterMs", 0)}.items()
 
+    # A failed item of a batch may have been stored, too. Drivers report maybeExecuted as a stamp.
+    items = [{"status": {"code": DEADLINE_EXCEEDED}}, {"status": {"code": RESOURCE_EXHAUSTED}},
+             {"status": {"code": PERMISSION_DENIED}, "stamp": {"hlc": 1}}]
+    results = play("BatchPut", WRITES["BatchPut"], response={"items": items})["response"]["items"]
+    assert ["stamp" in result for result in results] == [True, False, True]
+
+
+def test_the_table_of_transport_failures(sdk: Driver, path: Path) -> None:
+    with sdk_transport.MockAgent(path) as mock:
+        wrong = sdk_transport.run(sdk, mock)
+    assert not wrong, "\n".join(wrong)
+
 
 def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver) -> None:
     """One test runs all scripts, because starting the two processes is the slow part."""
@@ -218,6 +232,10 @@ def test_calls_end_when_cancelled_and_at_their_deadline(sdk: Driver, scripted: D
     assert error["code"] == CANCELLED and error.get("maybeExecuted", True)
     assert scripted.hear() == {"ended": True}
     assert verdict(sdk.call("Put", seconds=0)) == (DEADLINE_EXCEEDED, "retryable")
+    sdk.begin("Put")  # Leaves an open connection: a stopped agent completes no handshake.
+    scripted.hear()
+    scripted.say(response={})
+    assert "response" in sdk.hear()
     # A stopped agent leaves the deadline to the SDK. Under load it may pass before the write left.
     scripted.process.send_signal(signal.SIGSTOP)
     try:
@@ -251,6 +269,31 @@ def test_no_agent_then_one_then_another(sdk: Driver, node: Node, path: Path) -> 
     for _ in range(2):
         with agent(node, path):
             assert "response" in sdk.call("Put", {"key": b"k"})
+
+
+@pytest.mark.parametrize("name", SDKS[1:])
+@pytest.mark.parametrize("wrong", ["file/socket", "s" * 108], ids=["below_a_file", "too_long"])
+def test_an_impossible_socket_path_is_not_blamed_on_the_agent(shop: Workshop, path: Path, name: str,
+                                                              wrong: str) -> None:
+    path.with_name("file").touch()
+    with shop.start(name, NOVAKMS_SOCKET=path.parent / wrong) as sdk:
+        error = sdk.call("Put")
+    assert verdict(error) == (harness.INVALID_ARGUMENT, "") and "set NOVAKMS_SOCKET" in error["message"]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
+@pytest.mark.parametrize("name", SDKS[1:])
+def test_an_application_that_dropped_root_is_told_so(shop: Workshop, node: Node, name: str) -> None:
+    with (tempfile.TemporaryDirectory(dir="/tmp") as folder, agent(node, Path(folder, "socket")) as path,
+          shop.start(name, NOVAKMS_SOCKET=path) as sdk):
+        sdk.call("BecomeUser", uid=NOBODY)
+        # The directory refuses the user, then the socket, then the agent.
+        for folder_mode, socket_mode in (0o700, 0o600), (0o755, 0o600), (0o755, 0o666):
+            path.parent.chmod(folder_mode)
+            path.chmod(socket_mode)
+            error = sdk.call("Put")
+            assert verdict(error) == (PERMISSION_DENIED, ""), error
+            assert "runs as user %d" % NOBODY in error["message"]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can listen as another user")

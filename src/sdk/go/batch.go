@@ -69,7 +69,7 @@ func (c *Client) BatchPut(ctx context.Context, items []Item, options *WriteOptio
 	}
 	answer, err := c.stub.BatchPut(ctx, request)
 	for _, item := range answer.GetItems() {
-		results = append(results, itemError(item.Status))
+		results = append(results, writeItemError(item))
 	}
 	return results, err
 }

@@ -4,10 +4,6 @@ package novakms
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,6 +13,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	pb "novakms/novakmsv1"
 )
@@ -24,14 +22,14 @@ import (
 const (
 	defaultTimeout  = 10 * time.Second
 	messageBytesMax = 4 << 20
-	probeLifetime   = 100 * time.Millisecond
 )
 
-// agentSocket is where the agent listens.
-type agentSocket struct {
-	path    string
-	mutex   sync.Mutex
-	foundAt time.Time // When probe last found the agent. Under mutex.
+// refusals are grpc-go's messages for a stream that the agent did not process: REFUSED_STREAM, or a stream
+// after the last one of a GOAWAY. It has no other way to tell. Any other message means an unknown outcome.
+var refusals = map[string]bool{
+	"stream terminated by RST_STREAM with error code: REFUSED_STREAM":  true,
+	"the stream is rejected because server is draining the connection": true,
+	"the connection is draining":                                       true,
 }
 
 func (s *agentSocket) channel() (*grpc.ClientConn, error) {
@@ -39,79 +37,91 @@ func (s *agentSocket) channel() (*grpc.ClientConn, error) {
 	pauses := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 2, MaxDelay: 250 * time.Millisecond}
 	return grpc.NewClient("passthrough:///localhost",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return s.dial() }),
+		grpc.WithContextDialer(s.dial),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: defaultTimeout}),
-		grpc.WithDefaultCallOptions(grpc.WaitForReady(true), grpc.MaxCallSendMsgSize(messageBytesMax)),
 		grpc.WithUnaryInterceptor(s.call))
 }
 
-// dial connects, which never waits on a Unix socket, and refuses another user's listener.
-func (s *agentSocket) dial() (net.Conn, error) {
-	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Net: "unix", Name: s.path})
-	if err != nil {
-		return nil, s.noAgent(err)
+// awaitConnection waits for gRPC to connect, but only while an agent accepts connections.
+func (s *agentSocket) awaitConnection(ctx context.Context, channel *grpc.ClientConn) error {
+	for {
+		state := channel.GetState()
+		if state == connectivity.Ready || state == connectivity.Shutdown {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return s.notAccepted(ctx)
+		}
+		if err := s.probe(ctx); err != nil {
+			return err
+		}
+		channel.Connect()
+		untilNextProbe, cancel := context.WithTimeout(ctx, probeLifetime)
+		channel.WaitForStateChange(untilNextProbe, state)
+		cancel()
 	}
-	uid, err := peerUID(conn)
-	if err == nil && (uid == 0 || uid == os.Geteuid()) {
-		return conn, nil
-	}
-	conn.Close()
-	if err != nil {
-		return nil, s.noAgent(err)
-	}
-	return nil, &Error{Code: codes.PermissionDenied, Message: fmt.Sprintf(
-		"%s belongs to user %d, who is neither this user nor root: "+
-			"set NOVAKMS_SOCKET to the socket of your own novakms-agent", s.path, uid)}
-}
-
-// probe says why there is no agent. A burst of first calls shares one, or it would fill the backlog.
-func (s *agentSocket) probe() error {
-	s.mutex.Lock()
-	defer s.mutex.Unlock()
-	if time.Since(s.foundAt) < probeLifetime {
-		return nil
-	}
-	conn, err := s.dial()
-	if err == nil {
-		conn.Close()
-		s.foundAt = time.Now()
-	}
-	return err
-}
-
-func (s *agentSocket) noAgent(why error) error {
-	if dialing, ok := why.(*net.OpError); ok {
-		why = dialing.Err
-	}
-	return &Error{Code: codes.Unavailable, Message: fmt.Sprintf(
-		"no agent answers at %s (%v): start this program as `novakms-agent [OPTIONS] -- COMMAND`", s.path, why)}
 }
 
 // call stands around every call of the stub: it sees to a deadline, and makes an *Error of a failure.
 func (s *agentSocket) call(ctx context.Context, method string, request, response any,
 	channel *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	if size := proto.Size(request.(proto.Message)); size > messageBytesMax {
+		return errorf(codes.ResourceExhausted, "the request has %d bytes; at most 4 MiB are allowed", size)
+	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, defaultTimeout)
 		defer cancel()
 	}
-	// Calls wait for the connection, but not for an agent that is not there.
-	if state := channel.GetState(); state != connectivity.Ready && state != connectivity.Shutdown {
-		if err := s.probe(); err != nil {
-			return err
-		}
+	if err := s.awaitConnection(ctx, channel); err != nil {
+		return err
 	}
-	var agent peer.Peer
+	var agent peer.Peer // Stays empty if the call never had a stream.
 	var trailers metadata.MD
 	options = append([]grpc.CallOption{grpc.Peer(&agent), grpc.Trailer(&trailers)}, options...)
 	err := invoke(ctx, method, request, response, channel, options...)
 	if err == nil {
 		return nil
 	}
-	e := errorOf(err, isWrite(request) && agent.Addr != nil, len(trailers) > 0)
-	if e.Code == codes.FailedPrecondition && comparesVersion(request) {
-		e.kind = conditionFailed
+	if sent, ok := agentStatus(err, trailers); ok {
+		e := errorOf(sent, isWrite(request))
+		if e.Code == codes.FailedPrecondition && comparesVersion(request) {
+			e.kind = conditionFailed
+		}
+		return e
 	}
+	local := status.Convert(err)
+	isCancelled := ctx.Err() != nil || channel.GetState() == connectivity.Shutdown
+	return transportError(local, isCancelled, isWrite(request) && agent.Addr != nil && !refusals[local.Message()])
+}
+
+// agentStatus returns the status of err if the agent sent it. gRPC makes up statuses with the same codes,
+// which say nothing about a write. The agent's errors are Trailers-Only, so they include the content type.
+func agentStatus(err error, trailers metadata.MD) (*status.Status, bool) {
+	sent, isStatus := status.FromError(err)
+	types := trailers.Get("content-type")
+	if !isStatus || len(types) != 1 || types[0] != "application/grpc" {
+		return nil, false
+	}
+	for _, details := range trailers.Get("grpc-status-details-bin") {
+		if proto.Unmarshal([]byte(details), sent.Proto()) != nil { // Into a copy. gRPC ignores this error.
+			return nil, false
+		}
+	}
+	return sent, true
+}
+
+// transportError is the error of a call without a status from the agent.
+func transportError(local *status.Status, isCancelled, maybeExecuted bool) *Error {
+	e := &Error{Code: local.Code(), Message: local.Message(), MaybeExecuted: maybeExecuted}
+	if e.Code == codes.DeadlineExceeded || e.Code == codes.Canceled && isCancelled {
+		return e
+	}
+	e.Code = codes.Unavailable
+	if maybeExecuted {
+		e.Code = codes.Unknown
+	}
+	e.Message = "the connection to novakms-agent failed during the call (" + e.Message + ")"
 	return e
 }
 

@@ -89,7 +89,7 @@ func New() (*Client, error) {
 
 // NewAt gives a client of the agent whose socket is at path.
 func NewAt(path string) (*Client, error) {
-	channel, err := (&agentSocket{path: path}).channel()
+	channel, err := newAgentSocket(path).channel()
 	if err != nil {
 		return nil, err
 	}

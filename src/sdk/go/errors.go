@@ -4,6 +4,7 @@ package novakms
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -69,21 +70,26 @@ func (e *Error) Retryable() bool {
 	return !e.MaybeExecuted && (passes || e.RetryAfter > 0)
 }
 
-// errorOf reads gRPC's error. wrote: a write was sent. answered: trailers came back.
-func errorOf(err error, wrote, answered bool) *Error {
-	s := status.Convert(err)
-	e := &Error{Code: s.Code(), Message: s.Message()}
-	// The agent's Unavailable says that nothing was done. That of gRPC itself does not.
-	if e.Code == codes.Unavailable && !answered {
-		e.Message = "the connection to novakms-agent failed during the call (" + e.Message + ")"
-		if wrote {
-			e.Code = codes.Unknown
-		}
+func errorf(code codes.Code, format string, arguments ...any) error {
+	return &Error{Code: code, Message: fmt.Sprintf(format, arguments...)}
+}
+
+// newError converts a code and a message of the agent. Some codes leave the outcome of a write unknown.
+func newError(code codes.Code, message string, wrote bool) *Error {
+	if code > codes.Unauthenticated {
+		code = codes.Unknown
 	}
-	switch e.Code {
+	e := &Error{Code: code, Message: message}
+	switch code {
 	case codes.Canceled, codes.Unknown, codes.DeadlineExceeded, codes.Internal:
 		e.MaybeExecuted = wrote
 	}
+	return e
+}
+
+// errorOf converts a status that the agent sent. wrote: the call was a write.
+func errorOf(s *status.Status, wrote bool) *Error {
+	e := newError(s.Code(), s.Message(), wrote)
 	for _, detail := range s.Details() {
 		if details, ok := detail.(*pb.ErrorDetails); ok {
 			e.RetryAfter = time.Duration(details.RetryAfterMs) * time.Millisecond
@@ -99,5 +105,14 @@ func itemError(s *pb.ItemStatus) error {
 	if s.GetCode() == 0 {
 		return nil
 	}
-	return &Error{Code: codes.Code(s.Code), Message: s.Message}
+	return newError(codes.Code(s.Code), s.Message, false)
+}
+
+func writeItemError(item *pb.BatchPutItem) error {
+	if item.Status.GetCode() == 0 {
+		return nil
+	}
+	e := newError(codes.Code(item.Status.Code), item.Status.Message, true)
+	e.MaybeExecuted = e.MaybeExecuted || item.Stamp != nil
+	return e
 }

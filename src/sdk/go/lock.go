@@ -158,7 +158,7 @@ func (l *Lock) inTurn(ctx context.Context, operation func(*retry) error) error {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	case <-ctx.Done():
-		return errorOf(status.FromContextError(ctx.Err()).Err(), false, false)
+		return errorOf(status.FromContextError(ctx.Err()), false)
 	}
 	r, cancel := newRetry(ctx)
 	defer cancel()

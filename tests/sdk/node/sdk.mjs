@@ -13,8 +13,12 @@ const item = (r) => ({ ...r, ttlMs: Number(r.ttlMs) || undefined });
 const expiring = (r) => ({ ...r, expiresUnixMs: BigInt(r.expires?.getTime() ?? 0) });
 const failure = (error) => ({ ...error, code: status[error.code], message: error.message });
 const condition = (r) => [undefined, "absent", r.version, "none"][r.condition];
+const failedItem = (e) => ({
+  status: failure(e),
+  stamp: e.maybeExecuted ? { hlc: 1n } : undefined,
+});
 const items = (results, name) => ({
-  items: results.map((r) => (r instanceof KmsError ? { status: failure(r) } : { [name]: r })),
+  items: results.map((r) => (r instanceof KmsError ? failedItem(r) : { [name]: r })),
 });
 
 const calls = {
@@ -63,6 +67,10 @@ const compound = {
   Renew: (_, o) => lock.renew(o).then(lease),
   Release: (_, o) => lock.release(o).then(lease),
   Lease: lease,
+  BecomeUser(_, { uid }) {
+    process.setuid(uid);
+    return { uid };
+  },
 };
 
 async function single(method, request, options) {

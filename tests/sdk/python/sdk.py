@@ -2,6 +2,7 @@
 """Drives the Python SDK: Client, or with the argument `async` AsyncClient."""
 import asyncio
 import inspect
+import os
 import signal
 import sys
 from datetime import datetime
@@ -44,9 +45,13 @@ def unix_ms(moment: datetime | None) -> int:
     return round(moment.timestamp() * 1000) if moment else 0
 
 
+def failed_item(error: novakms.Error) -> dict[str, Any]:
+    return {"status": {"code": error.code, "message": str(error)},
+            **({"stamp": {"hlc": 1}} if error.maybe_executed else {})}
+
+
 def items(results: list[Any], name: str) -> dict[str, Any]:
-    return {"items": [{"status": {"code": r.code, "message": str(r)}} if isinstance(r, novakms.Error)
-                      else {name: r} for r in results]}
+    return {"items": [failed_item(r) if isinstance(r, novakms.Error) else {name: r} for r in results]}
 
 
 def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
@@ -105,6 +110,9 @@ def compound(order: Any) -> Any:
                 options["attempts"] = order["attempts"]
             stored = wait_for(kms.update(order["key"], increment, **options))
             return {"value": stored.value.decode(), "calls": len(seen)}
+        case "BecomeUser":
+            os.setuid(order["uid"])
+            return {"uid": os.geteuid()}
         case "Acquire":
             lock = wait_for(kms.acquire(order["key"], **options))
         case "TryAcquire":

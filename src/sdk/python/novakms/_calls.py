@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
 
 from ._conditions import Condition, Version, Versioned, version_of
-from ._errors import Error, InvalidArgument, error_of
+from ._errors import UNDECIDED, Error, InvalidArgument, error_of
 from .v1 import kms_pb2 as pb
 from .v1.frame_pb2 import Stamp
 
@@ -114,6 +114,12 @@ def _moment(unix_ms: int) -> datetime | None:
 
 def _failure(status: pb.ItemStatus) -> Error | None:
     return error_of(status.code, status.message) if status.code else None
+
+
+def _write_failure(item: pb.BatchPutItem) -> Error | None:
+    if error := _failure(item.status):
+        error.maybe_executed = error.code in UNDECIDED or item.HasField("stamp")
+    return error
 
 
 def _condition(condition: Condition) -> dict[str, Any]:
@@ -227,7 +233,7 @@ def batch_put(items: Iterable[Item], *, durability: Durability = "local",
                                 ttl_ms=ttl_ms(item.ttl)) for item in items]
     request = pb.BatchPutRequest(entries=entries,
                                  durability=_choice("durability", _DURABILITIES, durability))
-    return Call("BatchPut", request, lambda answer: [_failure(i.status) for i in answer.items], timeout)
+    return Call("BatchPut", request, lambda answer: list(map(_write_failure, answer.items)), timeout)
 
 
 def whoami(*, timeout: float | None = None) -> Call[Identity]:

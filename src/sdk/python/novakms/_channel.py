@@ -6,7 +6,6 @@ when another thread is in a call, and it cannot tell who listens on a socket. No
 call is a generator that yields what it waits for, so that one code serves threads and asyncio."""
 import base64
 import math
-import os
 import socket
 import struct
 import time
@@ -22,17 +21,19 @@ from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.exceptions import H2Error
 
+from . import _socket
 from ._calls import Call
 from ._conditions import version_of
-from ._errors import (Code, ConditionFailed, DeadlineExceeded, Error, PermissionDenied,
-                      ResourceExhausted, Unavailable, error_of)
+from ._errors import (UNDECIDED, Code, ConditionFailed, DeadlineExceeded, Error, ResourceExhausted,
+                      error_of)
 from .v1.frame_pb2 import ErrorDetails
 
 T = TypeVar("T")
 _MESSAGE_BYTES_MAX = 4 << 20
 _PREFIX = struct.Struct(">BI")  # Of a gRPC message: whether it is compressed, and its length.
-_PEER = struct.Struct("iII")  # struct ucred: pid, uid, gid.
-_UNDECIDED = (Code.CANCELLED, Code.UNKNOWN, Code.DEADLINE_EXCEEDED, Code.INTERNAL)
+_FRAME_HEAD_BYTES = 9  # RFC 9113, 4.1: three bytes of length, then the type.
+_GOAWAY_TYPE = 7
+_GOAWAY = struct.Struct(">II")  # The last stream id and the error code. A text follows.
 
 
 class Wait(NamedTuple):
@@ -49,23 +50,6 @@ def seconds_left(deadline: float) -> float:
     return left
 
 
-def _connect(path: str) -> socket.socket:
-    sock = socket.socket(socket.AF_UNIX)
-    try:
-        sock.setblocking(False)
-        sock.connect(path)
-        _, uid, _ = _PEER.unpack(sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _PEER.size))
-    except OSError as why:
-        sock.close()
-        raise Unavailable(f"no agent answers at {path} ({why.strerror or why}): start this program as "
-                          "`novakms-agent [OPTIONS] -- COMMAND`") from None
-    if uid not in (0, os.geteuid()):
-        sock.close()
-        raise PermissionDenied(f"{path} belongs to user {uid}, who is neither this user nor root: "
-                               "set NOVAKMS_SOCKET to the socket of your own novakms-agent")
-    return sock
-
-
 def _refusal(fields: dict[str, str], call: Call[Any]) -> Error:
     error = error_of(int(fields["grpc-status"]), unquote(fields.get("grpc-message", "")),
                      compares_version=call.compares_version)
@@ -75,7 +59,7 @@ def _refusal(fields: dict[str, str], call: Call[Any]) -> Error:
         packed.Unpack(details)
     error.retry_after = details.retry_after_ms / 1000
     error.may_miss = details.may_miss
-    error.maybe_executed = call.is_write and (error.code in _UNDECIDED or details.HasField("stamp"))
+    error.maybe_executed = call.is_write and (error.code in UNDECIDED or details.HasField("stamp"))
     if isinstance(error, ConditionFailed) and details.HasField("version"):
         error.version = version_of(details.version)
     return error
@@ -83,12 +67,17 @@ def _refusal(fields: dict[str, str], call: Call[Any]) -> Error:
 
 class _Connection:
     def __init__(self, path: str) -> None:
-        self.sock = _connect(path)
-        self.is_idle = True  # Between two calls, and good for the next.
-        self.has_sent = False  # The agent may have the whole request.
+        self.sock, self._agent_uid = _socket.connect(path)
+        self.is_idle = False  # Between two calls, and good for the next.
+        self.has_sent = False  # The agent may execute the request.
+        self._path = path
         self._h2 = H2Connection(H2Configuration(header_encoding="utf-8"))
         self._h2.initiate_connection()
+        self._input = bytearray()  # An incomplete frame.
         self._output = bytearray()
+        self._is_established = False  # The agent's SETTINGS have arrived.
+        self._last_stream: int | None = None  # Of the agent's GOAWAY: it executes no later stream.
+        self._reason = ""  # The text of that GOAWAY.
 
     def is_alive(self) -> bool:
         """Reads what came while nobody called, so that no request is sent to an agent that is gone."""
@@ -96,19 +85,56 @@ class _Connection:
             self._receive()
             self._receive()  # The end of the input comes by itself, after the last bytes.
             self._h2.get_next_available_stream_id()
-        except (OSError, H2Error):
+        except (OSError, H2Error, struct.error):
             return False
-        return True
+        return self._last_stream is None
 
     def _receive(self) -> list[Any]:
+        """Returns h2's events. GOAWAY is handled here: h2 would reject the response that follows it."""
         try:
             data = self.sock.recv(1 << 16)
         except BlockingIOError:
             return []
-        happened: list[Any] = self._h2.receive_data(data)
-        if not data or any(isinstance(event, events.ConnectionTerminated) for event in happened):
-            raise ConnectionError("it was closed")
+        except ConnectionResetError:
+            data = b""
+        if not data:
+            raise ConnectionError(self._reason or "it was closed")
+        self._input += data
+        happened: list[Any] = []
+        while len(self._input) >= (end := _FRAME_HEAD_BYTES + int.from_bytes(self._input[:3], "big")):
+            frame = bytes(self._input[:end])
+            del self._input[:end]
+            if frame[3] == _GOAWAY_TYPE:
+                self._last_stream = _GOAWAY.unpack_from(frame, _FRAME_HEAD_BYTES)[0] & 0x7fff_ffff
+                self._reason = frame[_FRAME_HEAD_BYTES + _GOAWAY.size:].decode(errors="replace")
+            else:
+                happened += self._h2.receive_data(frame)
+        if len(self._input) > _FRAME_HEAD_BYTES + self._h2.max_inbound_frame_size:
+            raise ConnectionError("a frame is too large")
         return happened
+
+    def _flush(self) -> None:
+        self._output += self._h2.data_to_send()
+        try:
+            if self._output:
+                del self._output[:self.sock.send(self._output, socket.MSG_NOSIGNAL)]
+        except BlockingIOError:
+            pass
+        except (BrokenPipeError, ConnectionResetError):
+            self._output.clear()  # The agent's response or GOAWAY may still wait to be read.
+
+    def _establish(self, deadline: float) -> Generator[Wait, None, None]:
+        """Waits for the agent's SETTINGS, so that a call on a declined connection is never sent."""
+        try:
+            while not self._is_established:
+                self._flush()
+                yield Wait(self.sock.fileno(), bool(self._output), seconds_left(deadline))
+                self._is_established = any(isinstance(event, events.RemoteSettingsChanged)
+                                           for event in self._receive())
+        except ConnectionError:
+            pass
+        if not self._is_established or self._last_stream is not None:
+            raise _socket.declined(self._path, self._agent_uid, self._reason)
 
     def _send(self, stream: int, rest: memoryview) -> memoryview:
         """Sends what the agent's window and the socket take; gives what is left of the request."""
@@ -118,23 +144,21 @@ class _Connection:
             self.has_sent = len(rest) <= size
             h2.send_data(stream, bytes(rest[:size]), end_stream=self.has_sent)
             rest = rest[size:]
-        self._output += h2.data_to_send()
-        try:
-            if self._output:
-                del self._output[:self.sock.send(self._output, socket.MSG_NOSIGNAL)]
-        except BlockingIOError:
-            pass
+        self._flush()
         return rest
 
     def exchange(self, method: str, request: bytes,
                  deadline: float) -> Generator[Wait, None, tuple[dict[str, str], bytes]]:
         """Gives the answer's headers and trailers, and its body."""
-        self.is_idle = self.has_sent = False
+        self.has_sent = False
+        yield from self._establish(deadline)
+        timeout_ms = math.ceil(seconds_left(deadline) * 1000)
+        self.is_idle = False
         stream = self._h2.get_next_available_stream_id()
         self._h2.send_headers(stream, [
             (":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
             (":path", "/novakms.v1.KmsService/" + method), ("content-type", "application/grpc"),
-            ("te", "trailers"), ("grpc-timeout", f"{math.ceil(seconds_left(deadline) * 1000)}m")])
+            ("te", "trailers"), ("grpc-timeout", f"{timeout_ms}m")])
         rest = memoryview(_PREFIX.pack(0, len(request)) + request)
         fields: dict[str, str] = {}
         body = bytearray()
@@ -149,10 +173,13 @@ class _Connection:
                     self._h2.acknowledge_received_data(event.flow_controlled_length, stream)
                 elif isinstance(event, events.StreamReset):
                     self.has_sent &= event.error_code != ErrorCodes.REFUSED_STREAM
-                    raise ConnectionError("the call was reset")
+                    raise ConnectionError(self._reason or "the call was reset")
                 elif isinstance(event, events.StreamEnded):
-                    self.is_idle = self.has_sent
+                    self.is_idle = self.has_sent and self._last_stream is None
                     return fields, bytes(body)
+            if self._last_stream is not None and stream > self._last_stream:
+                self.has_sent = False
+                raise ConnectionError(self._reason or "the call was refused")
         raise ValueError("the answer is too large")
 
 
@@ -197,6 +224,8 @@ class Channel:
                 if _PREFIX.unpack_from(body) != (0, len(body) - _PREFIX.size):
                     raise ValueError("the answer is not one message")
                 return call.read(body[_PREFIX.size:])
+            if body:
+                raise ValueError("the response has both a message and an error")
             error = _refusal(fields, call)
         except DeadlineExceeded as late:
             late.maybe_executed = call.is_write and connection.has_sent

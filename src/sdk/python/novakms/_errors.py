@@ -77,7 +77,7 @@ class LockLost(Error):
 
 
 class PermissionDenied(Error):
-    """The registry does not permit the application's wallet, or the socket is another user's."""
+    """The registry does not permit the application's wallet, or the agent runs as another user."""
     code = Code.PERMISSION_DENIED
 
 
@@ -90,6 +90,9 @@ class Unavailable(Error):
     """There is no agent, or no node that serves. Nothing was written."""
     code = Code.UNAVAILABLE
 
+
+UNDECIDED = (Code.CANCELLED, Code.UNKNOWN, Code.DEADLINE_EXCEEDED, Code.INTERNAL)
+"""After these codes, the outcome of a write is unknown."""
 
 _CLASSES = {kind.code: kind for kind in (InvalidArgument, DeadlineExceeded, NotFound, AlreadyExists,
                                          PermissionDenied, ResourceExhausted, Unavailable)}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // gRPC calls to the agent's socket.
-import { lstatSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { resolve } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import {
   type DescMessage,
   type DescMethodUnary,
@@ -13,6 +13,7 @@ import {
 } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { KmsError, errorOf } from "./errors";
+import { checkOwner, connectError, probe } from "./socket";
 
 export interface ClientOptions {
   /** Without it $NOVAKMS_SOCKET, else the agent's usual place. */
@@ -31,55 +32,24 @@ const State = grpc.connectivityState;
 const WRITES = ["Put", "Delete", "BatchPut", "PutIf", "DeleteIf"];
 const TIMEOUT_MS_MAX = 300_000; // As much as a node gives a call.
 const MESSAGE_BYTES_MAX = 4 << 20;
-const WRITABLE_BY_OTHERS = 0o022;
-const STICKY = 0o1000;
+const CONNECT_ATTEMPTS_MAX = 3;
 
-function noAgent(path: string, why: unknown): KmsError {
-  return new KmsError(
-    "UNAVAILABLE",
-    `no agent answers at ${path} (${why}): start this program as \`novakms-agent [OPTIONS] -- COMMAND\``,
-  );
-}
-
-/** Node cannot ask who listens, so nobody else may be able to have put the socket there. */
-function checkOwner(path: string): void {
-  for (const at of [dirname(path), path]) {
-    let why: string | undefined;
-    try {
-      const file = lstatSync(at);
-      if (file.uid !== 0 && file.uid !== process.geteuid?.()) {
-        why = `belongs to user ${file.uid}, who is neither this user nor root`;
-      } else if (file.isSymbolicLink()) {
-        why = "is a symbolic link";
-      } else if (file.isDirectory() && file.mode & WRITABLE_BY_OTHERS && !(file.mode & STICKY)) {
-        why = "can be changed by other users";
-      }
-    } catch (error) {
-      throw noAgent(path, (error as NodeJS.ErrnoException).code);
-    }
-    if (why) {
-      throw new KmsError(
-        "PERMISSION_DENIED",
-        `${at} ${why}: set NOVAKMS_SOCKET to the socket of your own novakms-agent`,
-      );
-    }
-  }
-}
-
-/** Resolves when the channel has left that state, at the deadline, or at the signal. */
-function change(
-  client: grpc.Client,
-  state: grpc.connectivityState,
+/** Resolves as the promise does, or to undefined at the deadline or the signal. */
+function within<T>(
+  promise: Promise<T>,
   deadline: number,
   signal?: AbortSignal,
-): Promise<void> {
+): Promise<T | undefined> {
   return new Promise((succeed) => {
-    const done = () => {
-      signal?.removeEventListener("abort", done);
-      succeed();
+    const done = (result?: T) => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", stop);
+      succeed(result);
     };
-    signal?.addEventListener("abort", done);
-    client.getChannel().watchConnectivityState(state, deadline, done);
+    const stop = () => done();
+    const timer = setTimeout(stop, Math.max(deadline - Date.now(), 0));
+    signal?.addEventListener("abort", stop);
+    promise.then(done);
   });
 }
 
@@ -87,6 +57,8 @@ export class Channel {
   private readonly path: string;
   readonly timeoutMs: number;
   private client?: grpc.Client;
+  /** The probe in progress, which concurrent calls share. */
+  private probing?: Promise<KmsError | undefined>;
   private isClosed = false;
 
   constructor({ socket, timeoutMs = 10_000 }: ClientOptions) {
@@ -116,20 +88,8 @@ export class Channel {
       );
     }
     const deadline = Date.now() + Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX);
-    const client = this.open();
-    // The connection comes first, so that a call that finds none is known not to have been sent.
-    for (;;) {
-      if (signal?.aborted || this.isClosed)
-        throw new KmsError("CANCELLED", "the call was cancelled before it was sent");
-      if (Date.now() >= deadline)
-        throw new KmsError("DEADLINE_EXCEEDED", "the call's time was over before it was sent");
-      client.getChannel().getConnectivityState(true); // Connects, and gives the state before that.
-      const state = client.getChannel().getConnectivityState(false);
-      if (state === State.READY) break;
-      if (state === State.TRANSIENT_FAILURE || state === State.SHUTDOWN)
-        throw noAgent(this.path, "no connection");
-      await change(client, state, deadline, signal);
-    }
+    const client = await this.connect(deadline, signal);
+    this.checkMaySend(deadline, signal);
     const kind = { isWrite: WRITES.includes(method.name), comparesVersion: "version" in fields };
     return new Promise((succeed, fail) => {
       const cancel = () => call.cancel();
@@ -141,18 +101,54 @@ export class Channel {
         { deadline },
         (error, answer) => {
           signal?.removeEventListener("abort", cancel);
-          if (error) fail(errorOf(error, kind));
-          else succeed(answer as MessageShape<O>);
+          if (!error) return succeed(answer as MessageShape<O>);
+          // The status follows, as it was received: grpc-js makes an error of OK without a message.
+          call.once("status", ({ code }) => {
+            const status = { ...error, code };
+            fail(errorOf(status, { ...kind, isCancelled: signal?.aborted || this.isClosed }));
+          });
         },
       );
       signal?.addEventListener("abort", cancel);
     });
   }
 
-  private open(): grpc.Client {
+  private checkMaySend(deadline: number, signal?: AbortSignal): void {
     if (this.isClosed) throw new KmsError("CANCELLED", "the client is closed");
-    // For each call, since grpc-js connects whenever it likes.
-    checkOwner(this.path);
+    if (signal?.aborted)
+      throw new KmsError("CANCELLED", "the call was cancelled before it was sent");
+    if (Date.now() >= deadline)
+      throw new KmsError("DEADLINE_EXCEEDED", "the call's time was over before it was sent");
+  }
+
+  /** The connection comes first, so that a call that finds none is known not to have been sent. */
+  private async connect(deadline: number, signal?: AbortSignal): Promise<grpc.Client> {
+    for (let attempt = 0; attempt < CONNECT_ATTEMPTS_MAX; attempt++) {
+      this.checkMaySend(deadline, signal);
+      const owner = checkOwner(this.path); // For each call, since grpc-js connects whenever it likes.
+      const client = this.open();
+      const channel = client.getChannel();
+      channel.getConnectivityState(true); // Connects, and returns the state before that.
+      while (channel.getConnectivityState(false) === State.CONNECTING) {
+        const change = new Promise((done) =>
+          channel.watchConnectivityState(State.CONNECTING, deadline, done),
+        );
+        await within(change, deadline, signal);
+        await setImmediate(); // A GOAWAY that came with the agent's SETTINGS is processed first.
+        this.checkMaySend(deadline, signal);
+      }
+      if (channel.getConnectivityState(false) === State.READY) return client;
+      this.probing ??= probe(this.path, owner).finally(() => {
+        this.probing = undefined;
+      });
+      const error = await within(this.probing, deadline, signal);
+      if (error) throw error;
+    }
+    this.checkMaySend(deadline, signal);
+    throw connectError(this.path, "the HTTP/2 handshake failed");
+  }
+
+  private open(): grpc.Client {
     // A channel that has failed refuses calls for a growing time; a new one tries at once.
     if (this.client?.getChannel().getConnectivityState(false) === State.TRANSIENT_FAILURE) {
       this.client.close();

@@ -2,7 +2,7 @@
 // The methods: arguments into requests, responses into plain values.
 import { type CallOptions, Channel, type ClientOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
-import { KmsError, codeOf } from "./errors";
+import { KmsError, itemError } from "./errors";
 import { Lease, type Lock, type LockOptions } from "./lock";
 import { Retry } from "./retry";
 import { type UpdateOptions, type Updater, update } from "./update";
@@ -158,10 +158,6 @@ function versioned(value: Buffer, response: pb.PutIfResponse | pb.GetLatestRespo
   return { value, version: versionOf(version), expires: moment(expiresUnixMs), mayMiss };
 }
 
-function failure({ status }: { status?: pb.ItemStatus }): KmsError | undefined {
-  return status?.code ? new KmsError(codeOf(status.code), status.message) : undefined;
-}
-
 /** Connects at the first call, and keeps no process alive between calls. Calls reject with KmsError. */
 export class Client {
   private readonly channel: Channel;
@@ -296,14 +292,14 @@ export class Client {
   ): Promise<(Buffer | KmsError)[]> {
     const request = { items: specs.map(deriveRequest) };
     const { items } = await this.channel.call(METHOD.batchDerive, request, options);
-    return items.map((item) => failure(item) ?? own(item.key));
+    return items.map((item) => itemError(item) ?? own(item.key));
   }
 
   /** 1 to 256 values in one call; for each, in order, the value or its error. */
   async batchGet(keys: readonly Data[], options: CallOptions = {}): Promise<(Buffer | KmsError)[]> {
     const request = { keys: keys.map((key) => bytes("key", key)) };
     const { items } = await this.channel.call(METHOD.batchGet, request, options);
-    return items.map((item) => failure(item) ?? own(item.value));
+    return items.map((item) => itemError(item) ?? own(item.value));
   }
 
   /** 1 to 256 writes in one call, which is no transaction; for each, in order, its error if any. */
@@ -312,7 +308,8 @@ export class Client {
     options: WriteOptions = {},
   ): Promise<(KmsError | undefined)[]> {
     const request = { entries: items.map(putEntry), durability: durabilityOf(options) };
-    return (await this.channel.call(METHOD.batchPut, request, options)).items.map(failure);
+    const response = await this.channel.call(METHOD.batchPut, request, options);
+    return response.items.map((item) => itemError(item, true));
   }
 
   /** Who the nodes take this application for. */

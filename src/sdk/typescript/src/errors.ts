@@ -3,9 +3,10 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { AnySchema, anyUnpack } from "@bufbuild/protobuf/wkt";
-import { type ServiceError, status } from "@grpc/grpc-js";
+import { type StatusObject, status } from "@grpc/grpc-js";
 import { type Version, versionOf } from "./conditions";
 import { type ErrorDetails, ErrorDetailsSchema } from "./v1/frame_pb";
+import type { ItemStatus } from "./v1/kms_pb";
 
 /** gRPC's canonical codes by name, such as "NOT_FOUND". */
 export type Code = Exclude<keyof typeof status, "OK">;
@@ -13,6 +14,9 @@ export type Code = Exclude<keyof typeof status, "OK">;
 const PASSING: Code[] = ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"];
 const UNDECIDED: Code[] = ["CANCELLED", "UNKNOWN", "DEADLINE_EXCEEDED", "INTERNAL"];
 const STATUS_DETAILS_FIELD = 3; // Of google.rpc.Status.
+// grpc-js's message for REFUSED_STREAM, and for a stream after the last one of a graceful GOAWAY. It has
+// no other way to tell. Any other message means an unknown outcome.
+const REFUSED = "Stream refused by server";
 
 /** A failed call, or item of a batch. Its message is one sentence for people. */
 export class KmsError extends Error {
@@ -59,11 +63,11 @@ export class LockLostError extends KmsError {
   }
 }
 
-export function codeOf(number: number): Code {
+function codeOf(number: number): Code {
   return (status[number] ?? "UNKNOWN") as Code;
 }
 
-function detailsOf(error: ServiceError): ErrorDetails | undefined {
+function detailsOf(error: StatusObject): ErrorDetails | undefined {
   const reader = new BinaryReader(
     Buffer.from(error.metadata.get("grpc-status-details-bin")[0] ?? ""),
   );
@@ -79,26 +83,54 @@ function detailsOf(error: ServiceError): ErrorDetails | undefined {
   return undefined;
 }
 
-/** The error of a call that was handed to a connection. */
-export function errorOf(
-  error: ServiceError,
-  { isWrite, comparesVersion }: { isWrite: boolean; comparesVersion: boolean },
-): KmsError {
+interface FailedCall {
+  isWrite: boolean;
+  comparesVersion: boolean;
+  /** By the application. */
+  isCancelled: boolean;
+}
+
+/** Throws if the error's details do not decode. */
+function agentError(error: StatusObject, { isWrite, comparesVersion }: FailedCall): KmsError {
   const code = codeOf(error.code);
-  // The agent's UNAVAILABLE says that nothing was done. grpc-js's own, without trailers, does not.
-  if (code === "UNAVAILABLE" && Object.keys(error.metadata.getMap()).length === 0) {
-    const message = `the connection to novakms-agent failed during the call (${error.details})`;
-    return new KmsError(isWrite ? "UNKNOWN" : code, message, { maybeExecuted: isWrite });
+  const details = detailsOf(error);
+  const maybeExecuted = isWrite && (UNDECIDED.includes(code) || details?.stamp !== undefined);
+  if (code === "ALREADY_EXISTS" || (code === "FAILED_PRECONDITION" && comparesVersion)) {
+    const version = details?.version && versionOf(details.version);
+    return new ConditionFailedError(code, error.details, version, { ...details, maybeExecuted });
   }
-  try {
-    const details = detailsOf(error);
-    const maybeExecuted = isWrite && (UNDECIDED.includes(code) || details?.stamp !== undefined);
-    if (code === "ALREADY_EXISTS" || (code === "FAILED_PRECONDITION" && comparesVersion)) {
-      const version = details?.version && versionOf(details.version);
-      return new ConditionFailedError(code, error.details, version, { ...details, maybeExecuted });
+  return new KmsError(code, error.details, { ...details, maybeExecuted });
+}
+
+function transportError(why: string, maybeExecuted: boolean): KmsError {
+  const message = `the connection to novakms-agent failed during the call (${why})`;
+  return new KmsError(maybeExecuted ? "UNKNOWN" : "UNAVAILABLE", message, { maybeExecuted });
+}
+
+/** The error of a call that was handed to a connection. */
+export function errorOf(error: StatusObject, call: FailedCall): KmsError {
+  // grpc-js makes up statuses with the agent's codes, which say nothing about a write. The agent's
+  // errors are Trailers-Only, so they include the content type.
+  if (error.code !== status.OK && error.metadata.get("content-type")[0] === "application/grpc") {
+    try {
+      return agentError(error, call);
+    } catch {
+      return transportError("the error's details do not decode", call.isWrite);
     }
-    return new KmsError(code, error.details, { ...details, maybeExecuted });
-  } catch {
-    return new KmsError(code, error.details, { maybeExecuted: isWrite });
   }
+  const code = codeOf(error.code);
+  if (code === "DEADLINE_EXCEEDED" || (code === "CANCELLED" && call.isCancelled))
+    return new KmsError(code, error.details, { maybeExecuted: call.isWrite });
+  return transportError(error.details, call.isWrite && error.details !== REFUSED);
+}
+
+/** The error of a batch's item, if it failed. A write's item has a stamp if it was stored. */
+export function itemError(
+  item: { status?: ItemStatus; stamp?: unknown },
+  isWrite = false,
+): KmsError | undefined {
+  if (!item.status?.code) return undefined;
+  const code = codeOf(item.status.code);
+  const maybeExecuted = isWrite && (UNDECIDED.includes(code) || item.stamp !== undefined);
+  return new KmsError(code, item.status.message, { maybeExecuted });
 }

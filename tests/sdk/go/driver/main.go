@@ -25,7 +25,7 @@ type order struct {
 	// For compound orders.
 	Key           string
 	TTLMs, SkewMs uint64
-	Attempts      int
+	Attempts, UID int
 }
 
 type object = map[string]any

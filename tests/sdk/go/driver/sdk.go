@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -20,6 +21,10 @@ func sdk() func(context.Context, order) object {
 	kms := must(novakms.New())
 	state := &compound{kms: kms}
 	return func(ctx context.Context, o order) object {
+		if o.Method == "BecomeUser" {
+			check(syscall.Setuid(o.UID))
+			return object{"uid": o.UID}
+		}
 		if result, err := state.obey(ctx, o); err != nil {
 			return failure(err.(*novakms.Error))
 		} else if result != nil {
@@ -106,7 +111,11 @@ func batch(ctx context.Context, kms *novakms.Client, request proto.Message) (pro
 			return novakms.Item{Key: string(e.Key), Value: e.Value, TTL: span(e.TtlMs)}
 		}), &novakms.WriteOptions{Durability: r.Durability})
 		return &pb.BatchPutResponse{Items: each(results, func(err error) *pb.BatchPutItem {
-			return &pb.BatchPutItem{Status: itemStatus(err)}
+			item := &pb.BatchPutItem{Status: itemStatus(err)}
+			if err != nil && err.(*novakms.Error).MaybeExecuted {
+				item.Stamp = &pb.Stamp{Hlc: 1}
+			}
+			return item
 		})}, err
 	}
 	panic("no such method")
