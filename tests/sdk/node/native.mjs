@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { chmodSync, mkdtempSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
+import { runInNewContext } from "node:vm";
 import { Client, KmsError, LockLostError } from "novakms";
 
 const kms = new Client({ timeoutMs: 120_000 });
@@ -31,6 +32,59 @@ test("arguments that would mean something else are refused", async () => {
   }
   await assert.rejects(kms.derive("\ud800"), refused);
   await assert.rejects(kms.put("k", 5), refused);
+});
+
+test("every method refuses options that it does not know", async () => {
+  const lock = await kms.acquire("node/options-lock", { ttlMs: 3_600_000 });
+  const key = "node/options";
+  const calls = {
+    constructor: async (o) => new Client(o),
+    derive: (o) => kms.derive(key, o),
+    put: (o) => kms.put(key, "v", o),
+    get: (o) => kms.get(key, o),
+    read: (o) => kms.read(key, o),
+    delete: (o) => kms.delete(key, o),
+    getLatest: (o) => kms.getLatest(key, o),
+    putIf: (o) => kms.putIf(key, "v", "none", o),
+    deleteIf: (o) => kms.deleteIf(key, "none", o),
+    update: (o) => kms.update(key, () => "v", o),
+    acquire: (o) => kms.acquire(key, o),
+    tryAcquire: (o) => kms.tryAcquire(key, o),
+    withLock: (o) => kms.withLock(key, o, () => {}),
+    list: (o) => kms.list(key, o).next(),
+    batchDerive: (o) => kms.batchDerive([{ path: key }], o),
+    batchGet: (o) => kms.batchGet([key], o),
+    batchPut: (o) => kms.batchPut([{ key, value: "v" }], o),
+    whoami: (o) => kms.whoami(o),
+  };
+  const untested = Object.getOwnPropertyNames(Client.prototype).filter((name) => !calls[name]);
+  assert.deepEqual(untested, ["close", "retry", "lease"]);
+  const invalid = (message) => ({ code: "INVALID_ARGUMENT", message });
+  for (const call of [...Object.values(calls), (o) => lock.renew(o), (o) => lock.release(o)]) {
+    await assert.rejects(call({ ttl: 60 }), invalid(/unknown option "ttl"/));
+    for (const wrong of [60, "quorum", null, [], new Map()])
+      await assert.rejects(call(wrong), invalid(/must be an object/));
+  }
+  await assert.rejects(kms.batchDerive([{ path: key, contex: "a" }]), invalid(/"contex"/));
+  await assert.rejects(kms.batchPut([{ key, value: "v", ttl: 60 }]), invalid(/"ttl"/));
+  await assert.rejects(kms.putIf(key, "v", "none", { onlyNew: true }), invalid(/"onlyNew"/));
+  await assert.rejects(kms.put(key, "v", { signal: new AbortController() }), invalid(/signal/));
+  await assert.rejects(kms.getLatest(key), { code: "NOT_FOUND" });
+  await lock.release({ ttl: undefined });
+});
+
+test("an inherited option is not left out", async () => {
+  const key = await kms.derive("p", Object.create({ context: "north" }));
+  assert.deepEqual(key, await kms.derive("p", { context: "north" }));
+});
+
+test("bytes and options may come from another vm context", async () => {
+  const foreign = (data) => runInNewContext("Uint8Array.of(0, ...data).subarray(1)", { data });
+  const key = Buffer.from("node/foreign");
+  const options = runInNewContext("({ ttlMs: 3600000 })");
+  const { version } = await kms.putIf(foreign(key), foreign([1, 2]), "absent", options);
+  assert.deepEqual(await kms.get(key), Buffer.of(1, 2));
+  assert.ok(await kms.deleteIf(key, { ...version, writer: foreign(version.writer) }));
 });
 
 test("a signal is let go after a call, and one that has fired keeps a write from being sent", async () => {

@@ -8,8 +8,14 @@ import { KmsService } from "novakms/v1/kms_pb";
 import { serve } from "./lines.mjs";
 
 const kms = new Client();
-const spec = (r) => ({ ...r, length: r.length || undefined, kdf: ["nova-v1", "nova-v2"][r.kdf] });
-const item = (r) => ({ ...r, ttlMs: Number(r.ttlMs) || undefined });
+const keyOptions = ({ context, length, kdf }) => ({
+  context,
+  length: length || undefined,
+  kdf: ["nova-v1", "nova-v2"][kdf],
+});
+const spec = (r) => ({ path: r.path, ...keyOptions(r) });
+const ttl = (r) => ({ ttlMs: Number(r.ttlMs) || undefined });
+const item = (r) => ({ key: r.key, value: r.value, ...ttl(r) });
 const expiring = (r) => ({ ...r, expiresUnixMs: BigInt(r.expires?.getTime() ?? 0) });
 const failure = (error) => ({ ...error, code: status[error.code], message: error.message });
 const condition = (r) => [undefined, "absent", r.version, "none"][r.condition];
@@ -22,13 +28,13 @@ const items = (results, name) => ({
 });
 
 const calls = {
-  Derive: async (r, o) => ({ key: await kms.derive(r.path, { ...spec(r), ...o }) }),
-  Put: (r, o) => kms.put(r.key, r.value, { ...item(r), ...o }),
-  Get: async (r, o) => expiring(await kms.read(r.key, { ...r, ...o })),
+  Derive: async (r, o) => ({ key: await kms.derive(r.path, { ...keyOptions(r), ...o }) }),
+  Put: (r, o) => kms.put(r.key, r.value, { ...ttl(r), onlyNew: r.onlyNew, ...o }),
+  Get: async (r, o) => expiring(await kms.read(r.key, { provenAbsence: r.provenAbsence, ...o })),
   Delete: async (r, o) => ({ existed: await kms.delete(r.key, o) }),
   GetLatest: async (r, o) => expiring(await kms.getLatest(r.key, o)),
   PutIf: async (r, o) =>
-    expiring(await kms.putIf(r.key, r.value, condition(r), { ...item(r), ...o })),
+    expiring(await kms.putIf(r.key, r.value, condition(r), { ...ttl(r), orSame: r.orSame, ...o })),
   DeleteIf: async (r, o) => ({ existed: await kms.deleteIf(r.key, condition(r), o) }),
   BatchDerive: async (r, o) => items(await kms.batchDerive(r.items.map(spec), o), "key"),
   BatchGet: async (r, o) => items(await kms.batchGet(r.keys, o), "value"),

@@ -3,6 +3,8 @@
 import asyncio
 import os
 import pickle
+import resource
+import select
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -67,6 +69,19 @@ class Native(unittest.TestCase):
             self.assertRaises(novakms.InvalidArgument, self.kms.derive, "p", **wrong)
         self.assertRaises(TypeError, self.kms.put, "k", 5)
         self.assertRaises(TypeError, self.kms.batch_get, "key")
+
+    def test_calls_work_without_poll_as_under_eventlet(self) -> None:
+        with mock.patch.dict(vars(select)):
+            del select.poll, select.epoll
+            self.assertEqual(self.kms.derive(PATHS[0]), self.keys[0])
+            self.kms.put("python/large", bytes(1 << 20))  # Waits for the socket to become writable.
+
+    def test_a_lack_of_descriptors_is_not_blamed_on_the_agent(self) -> None:
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
+        self.assertRaisesRegex(novakms.Unavailable, r"cannot connect .*Too many open files",
+                               novakms.Client().whoami)
 
     def test_text_is_utf8_and_values_are_in_no_repr(self) -> None:
         self.kms.put("ключ", "secret")

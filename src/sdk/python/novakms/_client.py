@@ -80,6 +80,16 @@ def _blocking(make: Callable[P, Call[T]]) -> Callable[Concatenate["Client", P], 
     return method
 
 
+def _block_until(wait: Wait) -> None:
+    # eventlet removes poll and replaces select. The system's own select fails above descriptor 1023.
+    if hasattr(select, "poll"):
+        poll = select.poll()
+        poll.register(wait.fd, select.POLLIN | (select.POLLOUT if wait.writes else 0))
+        poll.poll(wait.seconds * 1000)
+    else:
+        select.select([wait.fd], [wait.fd] if wait.writes else [], [], wait.seconds)
+
+
 class Client(_Base):
     """For any number of threads. After a fork, parent and child both go on using it."""
 
@@ -169,10 +179,7 @@ class Client(_Base):
         try:
             with closing(self._channel.call(call, deadline)) as steps:
                 while True:
-                    wait = next(steps)
-                    poll = select.poll()
-                    poll.register(wait.fd, select.POLLIN | (select.POLLOUT if wait.writes else 0))
-                    poll.poll(wait.seconds * 1000)
+                    _block_until(next(steps))
         except StopIteration as end:
             return cast(T, end.value)
         finally:

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The methods: arguments into requests, responses into plain values.
+import { isUint8Array } from "node:util/types";
 import { type CallOptions, Channel, type ClientOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
-import { KmsError, itemError } from "./errors";
+import { type KmsError, itemError } from "./errors";
 import { Lease, type Lock, type LockOptions } from "./lock";
+import { checkNames, checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
 import { type UpdateOptions, type Updater, update } from "./update";
 import * as pb from "./v1/kms_pb";
@@ -90,12 +92,8 @@ const DURABILITIES = {
   quorum: pb.Durability.QUORUM,
 };
 
-function refuse(message: string): never {
-  throw new KmsError("INVALID_ARGUMENT", message);
-}
-
 function bytes(name: string, data: Data): Uint8Array {
-  if (data instanceof Uint8Array) return data;
+  if (isUint8Array(data)) return data; // instanceof fails for those of another vm context.
   // Encoding would make U+FFFD of every lone surrogate, and so one key of different paths.
   if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
     refuse(`${name}: must be a Uint8Array or a well-formed string`);
@@ -117,7 +115,7 @@ function durabilityOf({ durability = "local" }: WriteOptions): pb.Durability {
   return choice("durability", DURABILITIES, durability);
 }
 
-function deriveRequest({ path, context = "", length = 32, kdf = "nova-v1" }: KeySpec) {
+function deriveRequest(path: Data, { context = "", length = 32, kdf = "nova-v1" }: DeriveOptions) {
   if (length === 0 || length >>> 0 !== length) refuse("length: must be 1 to 1024 bytes");
   return {
     path: bytes("path", path),
@@ -148,7 +146,7 @@ function conditionFields(condition: Condition) {
   if (condition === "none") return { condition: pb.Condition.NONE };
   // Undefined is rejected too: it could mean "absent" as well as "none".
   const { hlc, writer } = condition ?? {};
-  if (typeof hlc !== "bigint" || BigInt.asUintN(64, hlc) !== hlc || !(writer instanceof Uint8Array))
+  if (typeof hlc !== "bigint" || BigInt.asUintN(64, hlc) !== hlc || !isUint8Array(writer))
     refuse('condition: must be a Version, "absent" or "none"');
   return { condition: pb.Condition.VERSION, version: { hlc, writer } };
 }
@@ -163,20 +161,20 @@ export class Client {
   private readonly channel: Channel;
 
   constructor(options: ClientOptions = {}) {
+    checkNames("options", options, ["socket", "timeoutMs"]);
     this.channel = new Channel(options);
   }
 
   /** The same arguments give the same key, always; nothing is stored. */
   async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Buffer> {
-    // A context given in place of the options would be left out, and give another key unnoticed.
-    if (typeof options !== "object" || options instanceof Uint8Array)
-      refuse("options: must be an object, such as { context, length }");
-    const request = deriveRequest({ ...options, path });
+    checkOptions(options, "context", "length", "kdf");
+    const request = deriveRequest(path, options);
     return own((await this.channel.call(METHOD.derive, request, options)).key);
   }
 
   /** Stores a value, in place of what the key held. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<void> {
+    checkOptions(options, "ttlMs", "durability", "onlyNew");
     const entry = putEntry({ key, value, ttlMs: options.ttlMs });
     const request = { ...entry, durability: durabilityOf(options), onlyNew: options.onlyNew };
     await this.channel.call(METHOD.put, request, options);
@@ -189,6 +187,7 @@ export class Client {
 
   /** As get, with what else is known. */
   async read(key: Data, options: ReadOptions = {}): Promise<Value> {
+    checkOptions(options, "provenAbsence");
     const request = { key: bytes("key", key), provenAbsence: options.provenAbsence };
     const { value, expiresUnixMs, mayMiss } = await this.channel.call(METHOD.get, request, options);
     return { value: own(value), expires: moment(expiresUnixMs), mayMiss };
@@ -196,12 +195,14 @@ export class Client {
 
   /** Deletes a value; gives whether the node held one. */
   async delete(key: Data, options: WriteOptions = {}): Promise<boolean> {
+    checkOptions(options, "durability");
     const request = { key: bytes("key", key), durability: durabilityOf(options) };
     return (await this.channel.call(METHOD.delete, request, options)).existed;
   }
 
   /** A linearizable read: returns the current value and its version, or throws NOT_FOUND. */
   async getLatest(key: Data, options: CallOptions = {}): Promise<Versioned> {
+    checkOptions(options);
     const response = await this.channel.call(METHOD.getLatest, { key: bytes("key", key) }, options);
     return versioned(own(response.value), response);
   }
@@ -213,6 +214,7 @@ export class Client {
     condition: Condition,
     options: PutIfOptions = {},
   ): Promise<Versioned> {
+    checkOptions(options, "ttlMs", "orSame");
     const entry = putEntry({ key, value, ttlMs: options.ttlMs });
     const request = { ...entry, ...conditionFields(condition), orSame: options.orSame };
     return versioned(own(entry.value), await this.channel.call(METHOD.putIf, request, options));
@@ -227,6 +229,7 @@ export class Client {
     condition: Version | "none",
     options: CallOptions = {},
   ): Promise<boolean> {
+    checkOptions(options);
     const request = { key: bytes("key", key), ...conditionFields(condition) };
     return (await this.channel.call(METHOD.deleteIf, request, options)).existed;
   }
@@ -237,6 +240,7 @@ export class Client {
    * out, the last error is thrown. An error with maybeExecuted is never retried.
    */
   async update(key: Data, updater: Updater, options: UpdateOptions = {}): Promise<Versioned> {
+    checkOptions(options, "ttlMs", "attempts");
     putEntry({ key, value: "", ttlMs: options.ttlMs }); // Reject bad arguments before the updater runs.
     return update(this, key, updater, options, this.retry(options));
   }
@@ -274,6 +278,7 @@ export class Client {
 
   /** The keys that start with the prefix, in byte order. The timeout is for each page of them. */
   async *list(prefix: Data = "", options: CallOptions = {}): AsyncIterableIterator<Entry> {
+    checkOptions(options);
     let pageToken = new Uint8Array();
     do {
       const request = { prefix: bytes("prefix", prefix), limit: PAGE_KEYS, pageToken };
@@ -290,13 +295,16 @@ export class Client {
     specs: readonly KeySpec[],
     options: CallOptions = {},
   ): Promise<(Buffer | KmsError)[]> {
-    const request = { items: specs.map(deriveRequest) };
+    checkOptions(options);
+    for (const spec of specs) checkNames("specs", spec, ["path", "context", "length", "kdf"]);
+    const request = { items: specs.map((spec) => deriveRequest(spec.path, spec)) };
     const { items } = await this.channel.call(METHOD.batchDerive, request, options);
     return items.map((item) => itemError(item) ?? own(item.key));
   }
 
   /** 1 to 256 values in one call; for each, in order, the value or its error. */
   async batchGet(keys: readonly Data[], options: CallOptions = {}): Promise<(Buffer | KmsError)[]> {
+    checkOptions(options);
     const request = { keys: keys.map((key) => bytes("key", key)) };
     const { items } = await this.channel.call(METHOD.batchGet, request, options);
     return items.map((item) => itemError(item) ?? own(item.value));
@@ -307,6 +315,8 @@ export class Client {
     items: readonly Item[],
     options: WriteOptions = {},
   ): Promise<(KmsError | undefined)[]> {
+    checkOptions(options, "durability");
+    for (const item of items) checkNames("items", item, ["key", "value", "ttlMs"]);
     const request = { entries: items.map(putEntry), durability: durabilityOf(options) };
     const response = await this.channel.call(METHOD.batchPut, request, options);
     return response.items.map((item) => itemError(item, true));
@@ -314,6 +324,7 @@ export class Client {
 
   /** Who the nodes take this application for. */
   async whoami(options: CallOptions = {}): Promise<Identity> {
+    checkOptions(options);
     const { wallet, appId, versionId, instanceId } = await this.channel.call(
       METHOD.whoAmI,
       {},
@@ -332,6 +343,7 @@ export class Client {
   }
 
   private lease(key: Data, options: LockOptions): Lease {
-    return new Lease(this, own(bytes("key", key)), { ...options }, (call) => this.retry(call));
+    checkOptions(options, "ttlMs", "maxClockSkewMs");
+    return new Lease(this, own(bytes("key", key)), options, (call) => this.retry(call));
   }
 }

@@ -9,6 +9,7 @@ import type { CallOptions } from "./channel";
 import type { Client } from "./client";
 import type { Version } from "./conditions";
 import { ConditionFailedError, KmsError, LockLostError } from "./errors";
+import { checkOptions } from "./options";
 import { Retry } from "./retry";
 
 export interface LockOptions extends CallOptions {
@@ -89,6 +90,7 @@ export class Lease implements Lock {
 
   renew(options: CallOptions = {}): Promise<void> {
     return this.enqueue(async () => {
+      checkOptions(options);
       if (this.releasedInTime !== undefined) throw new LockLostError("the lock was released");
       if (!this.version || !(await this.extend(this.retryOf(options))))
         throw new LockLostError(LOST);
@@ -97,6 +99,7 @@ export class Lease implements Lock {
 
   release(options: CallOptions = {}): Promise<void> {
     return this.enqueue(async () => {
+      checkOptions(options);
       if (this.isRemoved) return;
       this.releasedInTime ??= this.remainingMs > 0;
       const wasHeld = this.version && (await this.remove(this.retryOf(options)));
