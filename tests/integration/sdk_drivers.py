@@ -63,7 +63,7 @@ def ctl(node: harness.Node, *words: Any, stdin: bytes = b"") -> Any:
 
 def first_key(node: harness.Node) -> str:
     """What every page's example prints."""
-    return str(ctl(node, "derive", "signing-key", "--context", "payments")["key"])
+    return str(ctl(node, "derive", "signing-key", "--context", "payments", "--kdf", "nova-v2")["key"])
 
 
 @contextlib.contextmanager

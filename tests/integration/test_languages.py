@@ -357,6 +357,7 @@ def test_the_readmes_examples(shop: Workshop, node: Node, agent_socket: Path, la
                               folder: str) -> None:
     for page in "README.md", "src/sdk/%s/README.md" % folder:
         source, = blocks(page, language)
+        assert "quorum" in source.lower()
         printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket)
         assert printed.split()[0] == first_key(node)
 

@@ -59,7 +59,7 @@ func (c *Client) BatchGet(ctx context.Context, keys []string) (results []Result,
 // BatchPut makes 1 to 256 writes in one call, which is no transaction. For each, in order, it gives
 // nil or its error.
 func (c *Client) BatchPut(ctx context.Context, items []Item, options *WriteOptions) (results []error, err error) {
-	request := &pb.BatchPutRequest{Durability: orZero(options).Durability}
+	request := &pb.BatchPutRequest{Durability: c.durabilityFor(orZero(options).Durability)}
 	for _, item := range items {
 		entry := &pb.BatchPutEntry{Key: []byte(item.Key), Value: item.Value}
 		if entry.TtlMs, err = ttlMs(item.TTL); err != nil {

@@ -46,13 +46,13 @@ type DeriveOptions struct {
 // PutOptions are the options of Put.
 type PutOptions struct {
 	TTL        time.Duration // 0 means that the value stays.
-	Durability Durability
-	OnlyNew    bool // ErrAlreadyExists if the key holds a value.
+	Durability Durability    // The zero value, Local, means the client's default.
+	OnlyNew    bool          // ErrAlreadyExists if the key holds a value.
 }
 
 // WriteOptions are the options of Delete and BatchPut.
 type WriteOptions struct {
-	Durability Durability
+	Durability Durability // The zero value, Local, means the client's default.
 }
 
 // ReadOptions are the options of Read.
@@ -75,8 +75,9 @@ type Identity struct {
 
 // Client is for any number of goroutines. It connects at the first call, and again when it must.
 type Client struct {
-	channel *grpc.ClientConn
-	stub    pb.KmsServiceClient
+	channel    *grpc.ClientConn
+	stub       pb.KmsServiceClient
+	durability Durability // For writes that name none.
 }
 
 // New gives a client of the agent at $NOVAKMS_SOCKET, or else at its usual place.
@@ -93,7 +94,7 @@ func NewAt(path string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{channel, pb.NewKmsServiceClient(channel)}, nil
+	return &Client{channel, pb.NewKmsServiceClient(channel), Local}, nil
 }
 
 // Close closes the connection, and cancels the calls under way.
@@ -117,7 +118,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options *Put
 		return err
 	}
 	_, err = c.stub.Put(ctx, &pb.PutRequest{
-		Key: []byte(key), Value: value, TtlMs: ttl, Durability: o.Durability, OnlyNew: o.OnlyNew})
+		Key: []byte(key), Value: value, TtlMs: ttl, Durability: c.durabilityFor(o.Durability), OnlyNew: o.OnlyNew})
 	return err
 }
 
@@ -136,7 +137,7 @@ func (c *Client) Read(ctx context.Context, key string, options *ReadOptions) (Va
 
 // Delete deletes a value, and says whether the node held one.
 func (c *Client) Delete(ctx context.Context, key string, options *WriteOptions) (bool, error) {
-	request := &pb.DeleteRequest{Key: []byte(key), Durability: orZero(options).Durability}
+	request := &pb.DeleteRequest{Key: []byte(key), Durability: c.durabilityFor(orZero(options).Durability)}
 	answer, err := c.stub.Delete(ctx, request)
 	return answer.GetExisted(), err
 }

@@ -58,7 +58,7 @@ test("every method refuses options that it does not know", async () => {
     whoami: (o) => kms.whoami(o),
   };
   const untested = Object.getOwnPropertyNames(Client.prototype).filter((name) => !calls[name]);
-  assert.deepEqual(untested, ["close", "retry", "lease"]);
+  assert.deepEqual(untested, ["close", "durabilityOf", "retry", "lease"]);
   const invalid = (message) => ({ code: "INVALID_ARGUMENT", message });
   for (const call of [...Object.values(calls), (o) => lock.renew(o), (o) => lock.release(o)]) {
     await assert.rejects(call({ ttl: 60 }), invalid(/unknown option "ttl"/));
@@ -71,6 +71,25 @@ test("every method refuses options that it does not know", async () => {
   await assert.rejects(kms.put(key, "v", { signal: new AbortController() }), invalid(/signal/));
   await assert.rejects(kms.getLatest(key), { code: "NOT_FOUND" });
   await lock.release({ ttl: undefined });
+});
+
+test("a client's defaults apply unless a call names its own", async () => {
+  // A node without peers refuses "one-peer", which shows the durability that was sent.
+  const own = new Client({ timeoutMs: 120_000, kdf: "nova-v2", durability: "one-peer" });
+  const [v1, v2] = [await kms.derive("p"), await kms.derive("p", { kdf: "nova-v2" })];
+  assert.deepEqual([await own.derive("p", { kdf: "nova-v1" }), await own.derive("p")], [v1, v2]);
+  assert.deepEqual(await own.batchDerive([{ path: "p", kdf: "nova-v1" }, { path: "p" }]), [v1, v2]);
+  for (const write of [
+    (client, o) => client.put("node/defaults", "v", o),
+    (client, o) => client.delete("node/defaults", o),
+    (client, o) => client.batchPut([{ key: "node/defaults", value: "v" }], o),
+  ]) {
+    await assert.rejects(write(own), { code: "FAILED_PRECONDITION" });
+    await write(own, { durability: "local" });
+    await write(kms);
+  }
+  for (const wrong of [{ kdf: "v2" }, { durability: "all" }])
+    assert.throws(() => new Client(wrong), { code: "INVALID_ARGUMENT" });
 });
 
 test("an inherited option is not left out", async () => {

@@ -70,6 +70,26 @@ class Native(unittest.TestCase):
         self.assertRaises(TypeError, self.kms.put, "k", 5)
         self.assertRaises(TypeError, self.kms.batch_get, "key")
 
+    def test_a_clients_defaults_apply_unless_a_call_names_its_own(self) -> None:
+        # A node without peers refuses "one-peer", which shows the durability that was sent.
+        own = self.enterContext(novakms.Client(timeout=120, kdf="nova-v2", durability="one-peer"))
+        v1, v2 = self.kms.derive("p"), self.kms.derive("p", kdf="nova-v2")
+        self.assertEqual([own.derive("p", kdf="nova-v1"), own.derive("p")], [v1, v2])
+        specs = [novakms.KeySpec("p", kdf="nova-v1"), novakms.KeySpec("p")]
+        self.assertEqual(own.batch_derive(specs), [v1, v2])
+        self.assertEqual(asyncio.run(novakms.AsyncClient(timeout=120, kdf="nova-v2").derive("p")), v2)
+        writes: dict[str, list[Any]] = {"put": ["k", "v"], "delete": ["k"],
+                                        "batch_put": [[novakms.Item("k", "v")]]}
+        for method, arguments in writes.items():
+            with self.assertRaises(novakms.Error) as caught:
+                getattr(own, method)(*arguments)
+            self.assertEqual(caught.exception.code, novakms.Code.FAILED_PRECONDITION)
+            getattr(own, method)(*arguments, durability="local")
+            getattr(self.kms, method)(*arguments)
+        wrong: Any
+        for wrong in ({"kdf": "v2"}, {"kdf": ""}, {"durability": "all"}):
+            self.assertRaises(novakms.InvalidArgument, novakms.Client, **wrong)
+
     def test_calls_work_without_poll_as_under_eventlet(self) -> None:
         with mock.patch.dict(vars(select)):
             del select.poll, select.epoll

@@ -21,6 +21,7 @@ _DURABILITIES = {"local": pb.DURABILITY_LOCAL, "one-peer": pb.DURABILITY_ONE_PEE
                  "quorum": pb.DURABILITY_QUORUM}
 _CONDITIONS = {"absent": pb.CONDITION_ABSENT, "none": pb.CONDITION_NONE}
 _PAGE_KEYS = 250
+_UNSET: Any = -1  # A KDF or durability in a request, until Defaults.fill replaces it. Nodes reject it.
 
 
 @dataclass(frozen=True)
@@ -29,7 +30,7 @@ class KeySpec:
     path: Data
     context: Data = b""
     length: int = 32
-    kdf: Kdf = "nova-v1"
+    kdf: Kdf | None = None
 
 
 @dataclass(frozen=True)
@@ -93,10 +94,28 @@ def as_bytes(name: str, data: Data) -> bytes:
     raise TypeError(f"{name}: must be bytes or str, not {type(data).__name__}")
 
 
-def _choice(name: str, choices: dict[str, T], word: str) -> T:
+def _choice(name: str, choices: dict[str, Any], word: str | None) -> Any:
+    if word is None:
+        return _UNSET
     if word not in choices:
         raise InvalidArgument(f"{name}: must be one of {', '.join(choices)}")
     return choices[word]
+
+
+class Defaults:
+    """A client's KDF and durability, for calls that name none."""
+
+    def __init__(self, kdf: Kdf | None, durability: Durability | None) -> None:
+        self._kdf = _choice("kdf", _KDFS, "nova-v1" if kdf is None else kdf)
+        self._durability = _choice("durability", _DURABILITIES,
+                                   "local" if durability is None else durability)
+
+    def fill(self, request: Any) -> None:
+        for item in request.items if isinstance(request, pb.BatchDeriveRequest) else [request]:
+            if getattr(item, "kdf", None) == _UNSET:
+                item.kdf = self._kdf
+        if getattr(request, "durability", None) == _UNSET:
+            request.durability = self._durability
 
 
 def ttl_ms(ttl: float | None) -> int:
@@ -144,14 +163,15 @@ def _derive_request(spec: KeySpec) -> pb.DeriveRequest:
                             length=spec.length, kdf=_choice("kdf", _KDFS, spec.kdf))
 
 
-def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf = "nova-v1",
+def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf | None = None,
            timeout: float | None = None) -> Call[bytes]:
-    """A key of `length` bytes. The same arguments give the same key, always; nothing is stored."""
+    """A key of `length` bytes. The same arguments give the same key, always; nothing is stored.
+    Without `kdf`, the client's KDF applies."""
     request = _derive_request(KeySpec(path, context, length, kdf))
     return Call("Derive", request, lambda answer: bytes(answer.key), timeout)
 
 
-def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability = "local",
+def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability | None = None,
         only_new: bool = False, timeout: float | None = None) -> Call[None]:
     """Stores a value, for `ttl` seconds or for ever. With only_new, AlreadyExists if there is one."""
     request = pb.PutRequest(key=as_bytes("key", key), value=as_bytes("value", value), ttl_ms=ttl_ms(ttl),
@@ -172,7 +192,8 @@ def read(key: Data, *, proven_absence: bool = False, timeout: float | None = Non
                 timeout)
 
 
-def delete(key: Data, *, durability: Durability = "local", timeout: float | None = None) -> Call[bool]:
+def delete(key: Data, *, durability: Durability | None = None,
+           timeout: float | None = None) -> Call[bool]:
     """Deletes a value; gives whether the node held one."""
     request = pb.DeleteRequest(key=as_bytes("key", key),
                                durability=_choice("durability", _DURABILITIES, durability))
@@ -226,7 +247,7 @@ def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[lis
                 lambda answer: [_failure(item.status) or item.value for item in answer.items], timeout)
 
 
-def batch_put(items: Iterable[Item], *, durability: Durability = "local",
+def batch_put(items: Iterable[Item], *, durability: Durability | None = None,
               timeout: float | None = None) -> Call[list[Error | None]]:
     """1 to 256 writes in one call, which is no transaction; for each, in order, None or its error."""
     entries = [pb.BatchPutEntry(key=as_bytes("key", item.key), value=as_bytes("value", item.value),

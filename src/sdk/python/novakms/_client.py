@@ -12,7 +12,7 @@ from contextlib import closing
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from . import _calls
-from ._calls import Call, Data, Entry
+from ._calls import Call, Data, Defaults, Durability, Entry, Kdf
 from ._channel import Channel, Wait, seconds_left
 from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
@@ -29,9 +29,12 @@ _NO_TURN = f"the call's time was over while it waited behind {_CALLS_MAX} others
 
 
 class _Base:
-    def __init__(self, socket: str | os.PathLike[str] | None = None, *, timeout: float = 10.0) -> None:
+    def __init__(self, socket: str | os.PathLike[str] | None = None, *, timeout: float = 10.0,
+                 kdf: Kdf | None = None, durability: Durability | None = None) -> None:
         """Connects at the first call: to `socket`, else $NOVAKMS_SOCKET, else the agent's usual place.
-        `timeout` is in seconds, for calls that name none."""
+        `timeout` (seconds), `kdf` and `durability` apply to calls that name none. The last two default
+        to "nova-v1" and "local"; new applications should pass "nova-v2" and "quorum"."""
+        self._defaults = Defaults(kdf, durability)
         self._path = os.path.abspath(socket or os.environ.get("NOVAKMS_SOCKET")
                                      or f"/tmp/novakms-{os.geteuid()}/agent.sock")
         self._timeout = timeout
@@ -43,11 +46,12 @@ class _Base:
         self._pid = os.getpid()  # Last: other threads go by it.
 
     def _begin(self, call: Call[T]) -> float:
-        """Gives the call's deadline on the monotonic clock."""
+        """Applies the client's defaults to the call. Returns its deadline on the monotonic clock."""
         if self._is_closed:
             raise error_of(Code.CANCELLED, "the client is closed")
         if self._pid != os.getpid():
             self._enter_process()
+        self._defaults.fill(call.request)
         timeout = self._timeout if call.timeout is None else call.timeout
         if math.isnan(timeout):
             raise InvalidArgument("timeout: must be a number of seconds")

@@ -15,7 +15,7 @@ import * as grpc from "@grpc/grpc-js";
 import { KmsError, errorOf } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
 
-export interface ClientOptions {
+export interface ChannelOptions {
   /** Without it $NOVAKMS_SOCKET, else the agent's usual place. */
   socket?: string;
   /** For calls that name none; 10,000 without it. */
@@ -61,7 +61,7 @@ export class Channel {
   private probing?: Promise<KmsError | undefined>;
   private isClosed = false;
 
-  constructor({ socket, timeoutMs = 10_000 }: ClientOptions) {
+  constructor({ socket, timeoutMs = 10_000 }: ChannelOptions) {
     this.path = resolve(
       socket || process.env.NOVAKMS_SOCKET || `/tmp/novakms-${process.geteuid?.()}/agent.sock`,
     );

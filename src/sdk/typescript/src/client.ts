@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The methods: arguments into requests, responses into plain values.
 import { isUint8Array } from "node:util/types";
-import { type CallOptions, Channel, type ClientOptions } from "./channel";
+import { type CallOptions, Channel, type ChannelOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
 import { type KmsError, itemError } from "./errors";
 import { Lease, type Lock, type LockOptions } from "./lock";
@@ -15,11 +15,18 @@ export type Data = Uint8Array | string;
 export type Kdf = "nova-v1" | "nova-v2";
 export type Durability = "local" | "one-peer" | "quorum";
 
+export interface ClientOptions extends ChannelOptions {
+  /** For calls that name none; "nova-v1" by default. New applications should use "nova-v2". */
+  kdf?: Kdf;
+  /** For calls that name none; "local" by default. New applications should use "quorum". */
+  durability?: Durability;
+}
+
 export interface DeriveOptions {
   context?: Data;
   /** 1 to 1024 bytes; 32 without it. */
   length?: number;
-  /** "nova-v1" without it. */
+  /** The client's by default. */
   kdf?: Kdf;
 }
 
@@ -28,7 +35,7 @@ export interface KeySpec extends DeriveOptions {
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Who holds a write when it is answered; "local" without it. */
+  /** Who holds a write when it is answered; the client's by default. */
   durability?: Durability;
 }
 
@@ -111,11 +118,8 @@ function choice<K extends string, T>(name: string, choices: Record<K, T>, word: 
   refuse(`${name}: must be one of ${Object.keys(choices).join(", ")}`);
 }
 
-function durabilityOf({ durability = "local" }: WriteOptions): pb.Durability {
-  return choice("durability", DURABILITIES, durability);
-}
-
-function deriveRequest(path: Data, { context = "", length = 32, kdf = "nova-v1" }: DeriveOptions) {
+function deriveRequest(path: Data, options: DeriveOptions, defaultKdf: Kdf) {
+  const { context = "", length = 32, kdf = defaultKdf } = options;
   if (length === 0 || length >>> 0 !== length) refuse("length: must be 1 to 1024 bytes");
   return {
     path: bytes("path", path),
@@ -159,16 +163,23 @@ function versioned(value: Buffer, response: pb.PutIfResponse | pb.GetLatestRespo
 /** Connects at the first call, and keeps no process alive between calls. Calls reject with KmsError. */
 export class Client {
   private readonly channel: Channel;
+  private readonly kdf: Kdf;
+  private readonly durability: Durability;
 
   constructor(options: ClientOptions = {}) {
-    checkNames("options", options, ["socket", "timeoutMs"]);
+    checkNames("options", options, ["socket", "timeoutMs", "kdf", "durability"]);
+    const { kdf = "nova-v1", durability = "local" } = options;
+    choice("kdf", KDFS, kdf);
+    choice("durability", DURABILITIES, durability);
+    this.kdf = kdf;
+    this.durability = durability;
     this.channel = new Channel(options);
   }
 
   /** The same arguments give the same key, always; nothing is stored. */
   async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Buffer> {
     checkOptions(options, "context", "length", "kdf");
-    const request = deriveRequest(path, options);
+    const request = deriveRequest(path, options, this.kdf);
     return own((await this.channel.call(METHOD.derive, request, options)).key);
   }
 
@@ -176,7 +187,7 @@ export class Client {
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<void> {
     checkOptions(options, "ttlMs", "durability", "onlyNew");
     const entry = putEntry({ key, value, ttlMs: options.ttlMs });
-    const request = { ...entry, durability: durabilityOf(options), onlyNew: options.onlyNew };
+    const request = { ...entry, durability: this.durabilityOf(options), onlyNew: options.onlyNew };
     await this.channel.call(METHOD.put, request, options);
   }
 
@@ -196,7 +207,7 @@ export class Client {
   /** Deletes a value; gives whether the node held one. */
   async delete(key: Data, options: WriteOptions = {}): Promise<boolean> {
     checkOptions(options, "durability");
-    const request = { key: bytes("key", key), durability: durabilityOf(options) };
+    const request = { key: bytes("key", key), durability: this.durabilityOf(options) };
     return (await this.channel.call(METHOD.delete, request, options)).existed;
   }
 
@@ -297,7 +308,7 @@ export class Client {
   ): Promise<(Buffer | KmsError)[]> {
     checkOptions(options);
     for (const spec of specs) checkNames("specs", spec, ["path", "context", "length", "kdf"]);
-    const request = { items: specs.map((spec) => deriveRequest(spec.path, spec)) };
+    const request = { items: specs.map((spec) => deriveRequest(spec.path, spec, this.kdf)) };
     const { items } = await this.channel.call(METHOD.batchDerive, request, options);
     return items.map((item) => itemError(item) ?? own(item.key));
   }
@@ -317,7 +328,7 @@ export class Client {
   ): Promise<(KmsError | undefined)[]> {
     checkOptions(options, "durability");
     for (const item of items) checkNames("items", item, ["key", "value", "ttlMs"]);
-    const request = { entries: items.map(putEntry), durability: durabilityOf(options) };
+    const request = { entries: items.map(putEntry), durability: this.durabilityOf(options) };
     const response = await this.channel.call(METHOD.batchPut, request, options);
     return response.items.map((item) => itemError(item, true));
   }
@@ -336,6 +347,10 @@ export class Client {
   /** Closes the connection. Later calls are CANCELLED. */
   close(): void {
     this.channel.close();
+  }
+
+  private durabilityOf({ durability = this.durability }: WriteOptions): pb.Durability {
+    return choice("durability", DURABILITIES, durability);
   }
 
   private retry({ timeoutMs = this.channel.timeoutMs, signal }: CallOptions): Retry {

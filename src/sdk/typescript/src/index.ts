@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys and data of an enclave application, from Nova KMS through novakms-agent.
-export type { CallOptions, ClientOptions } from "./channel";
+export type { CallOptions } from "./channel";
 export * from "./client";
 export type { Condition, Version } from "./conditions";
 export { type Code, ConditionFailedError, KmsError, LockLostError } from "./errors";

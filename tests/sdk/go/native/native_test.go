@@ -53,6 +53,33 @@ func TestABurstOfFirstCallsAndAListThatIsLeft(t *testing.T) {
 	}
 }
 
+func TestAClientsDefaults(t *testing.T) {
+	kms, ctx := open(t)
+	// A node without peers refuses OnePeer, which shows the durability that was sent.
+	own := kms.WithDefaults(novakms.NovaV2, novakms.OnePeer)
+	options := novakms.KeyOptions{Context: []byte("c"), Length: 16}
+	for kdf, client := range map[novakms.KDF]*novakms.ConfiguredClient{
+		novakms.NovaV2: own, novakms.NovaV1: own.WithDefaults(novakms.NovaV1, novakms.Local)} {
+		want, err := kms.Derive(ctx, "p", &novakms.DeriveOptions{Context: options.Context, Length: 16, KDF: kdf})
+		expect(t, err, nil)
+		key, _ := client.Derive(ctx, "p", &options)
+		batch, _ := client.BatchDerive(ctx, []novakms.KeyPath{{Path: "p", KeyOptions: options}})
+		if !bytes.Equal(key, want) || len(batch) != 1 || !bytes.Equal(batch[0].Bytes, want) {
+			t.Error("wrong key with", kdf)
+		}
+	}
+	write := func(client *novakms.Client, durability novakms.Durability, want error) {
+		expect(t, client.Put(ctx, "k", nil, &novakms.PutOptions{Durability: durability}), want)
+		_, err := client.Delete(ctx, "k", &novakms.WriteOptions{Durability: durability})
+		expect(t, err, want)
+		_, err = client.BatchPut(ctx, []novakms.Item{{Key: "k"}}, &novakms.WriteOptions{Durability: durability})
+		expect(t, err, want)
+	}
+	write(own.Client, 0, &novakms.Error{Code: codes.FailedPrecondition})
+	write(own.Client, novakms.Quorum, nil)
+	write(kms, 0, nil)
+}
+
 func TestErrorsIs(t *testing.T) {
 	kms, ctx := open(t)
 	_, err := kms.Get(ctx, "absent")
