@@ -1,6 +1,6 @@
 nova_room(client
-  SOURCES call.c client.c dev.c identity.c members.c ops.c policy.c proxy.c raw.c result.c servers.c
-          trust.c
+  SOURCES call.c client.c defaults.c dev.c identity.c members.c ops.c policy.c proxy.c raw.c result.c
+          servers.c trust.c
   ROOMS base identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 target_compile_definitions(client PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")

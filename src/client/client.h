@@ -241,6 +241,8 @@ struct novakms {
     uint32_t attempt_count_max;
     uint32_t connect_timeout_ms;
     uint32_t keepalive_ms;
+    uint32_t default_kdf; /* As the wire numbers them (defaults.c). */
+    uint32_t default_durability;
     struct identity_credential *credential;
     struct tls_config *tls;
     uint64_t refresh_at_ms; /* Not before. */

@@ -94,17 +94,44 @@ struct novakms_stamp {
     uint8_t writer[NOVAKMS_WRITER_BYTES];
 };
 
+/* NOVAKMS_USE_DEFAULTS: define it for every file of a program that calls novakms_set_defaults.
+ *
+ * Without it, a kdf or durability of zero is NOVAKMS_KDF_NOVA_V1 or NOVAKMS_DURABILITY_LOCAL, and cannot be
+ * told from a field that was left out. With it, zero means the client's default, those two constants have
+ * other numbers, and the calls that take them are other symbols. So code that was compiled without the macro
+ * derives the same keys as always, even on a client that has defaults. */
+#ifdef NOVAKMS_USE_DEFAULTS
+#define NOVAKMS_EXPLICIT_ZERO 256
+#define NOVAKMS_KDF_DEFAULT ((enum novakms_kdf)0)
+#define NOVAKMS_DURABILITY_DEFAULT ((enum novakms_durability)0)
+#define novakms_derive novakms_derive_with_defaults
+#define novakms_derive_start novakms_derive_with_defaults_start
+#define novakms_put novakms_put_with_defaults
+#define novakms_put_start novakms_put_with_defaults_start
+#define novakms_put_new novakms_put_new_with_defaults
+#define novakms_put_new_start novakms_put_new_with_defaults_start
+#define novakms_delete novakms_delete_with_defaults
+#define novakms_delete_start novakms_delete_with_defaults_start
+#define novakms_batch_derive novakms_batch_derive_with_defaults
+#define novakms_batch_derive_start novakms_batch_derive_with_defaults_start
+#define novakms_batch_put novakms_batch_put_with_defaults
+#define novakms_batch_put_start novakms_batch_put_with_defaults_start
+#else
+#define NOVAKMS_EXPLICIT_ZERO 0
+#endif
+
 /* How a key is made from the cluster's secret (docs/protocol.md). */
 enum novakms_kdf {
-    NOVAKMS_KDF_NOVA_V1 = 0, /* As every earlier node: ("a:b", "") and ("a", "b") give one key. */
-    NOVAKMS_KDF_NOVA_V2 = 1  /* No two different inputs give the same key. */
+    /* As every earlier node: ("a:b", "") and ("a", "b") give one key. */
+    NOVAKMS_KDF_NOVA_V1 = NOVAKMS_EXPLICIT_ZERO,
+    NOVAKMS_KDF_NOVA_V2 = 1 /* No two different inputs give the same key. */
 };
 
 /* When a write is answered. */
 enum novakms_durability {
-    NOVAKMS_DURABILITY_LOCAL = 0,    /* When the node that was called holds it. */
-    NOVAKMS_DURABILITY_ONE_PEER = 1, /* When one other node has acknowledged it. */
-    NOVAKMS_DURABILITY_QUORUM = 2    /* When a majority of the cluster holds it. */
+    NOVAKMS_DURABILITY_LOCAL = NOVAKMS_EXPLICIT_ZERO, /* When the node that was called holds it. */
+    NOVAKMS_DURABILITY_ONE_PEER = 1,                  /* When one other node has acknowledged it. */
+    NOVAKMS_DURABILITY_QUORUM = 2                     /* When a majority of the cluster holds it. */
 };
 
 /* What must be true of a key for novakms_put_if or novakms_delete_if to write. */
@@ -195,6 +222,14 @@ NOVAKMS_API enum novakms_code novakms_open(const struct novakms_cfg *cfg, struct
  * client's memory is gone (novakms_close). */
 NOVAKMS_API enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
                                               struct novakms **out, char error[NOVAKMS_TEXT_BYTES]);
+
+#ifdef NOVAKMS_USE_DEFAULTS
+/* Sets what a kdf or durability of zero means in this client's later calls, batches included. Until then,
+ * and for an argument of zero, that is NOVAKMS_KDF_NOVA_V1 and NOVAKMS_DURABILITY_LOCAL. Another KDF gives
+ * other keys: set it once, right after opening. INVALID_ARGUMENT for an unknown value; nothing changes then. */
+NOVAKMS_API enum novakms_code novakms_set_defaults(struct novakms *client, enum novakms_kdf kdf,
+                                                   enum novakms_durability durability);
+#endif
 
 typedef void (*novakms_close_cb)(void *data);
 /* Takes *client and sets it NULL; accepts NULL. Calls in flight end with CANCELLED, inside this

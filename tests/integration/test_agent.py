@@ -75,6 +75,12 @@ def test_every_method_is_passed_on(agent: Agent, node: Node) -> None:
     assert b"novakms.v1.KmsService" in services and b"PeerService" not in services
 
 
+def test_the_environment_never_changes_an_applications_key(agent: Agent, node: Node) -> None:
+    with Agent("--dev-dir", node.dir, NOVAKMS_KDF="nova-v2") as other:
+        v1, v2 = (other.call("Derive", path=b"p", kdf=kdf).key for kdf in ("KDF_NOVA_V1", "KDF_NOVA_V2"))
+    assert agent.call("Derive", path=b"p").key == v1 != v2
+
+
 def test_errors_keep_their_details(agent: Agent) -> None:
     stamp = agent.call("Delete", key=b"gone").stamp
     error = agent.begin("Get", key=b"gone").exception()

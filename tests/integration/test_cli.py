@@ -119,6 +119,16 @@ def test_derive_context_and_kdf(ctl):
     assert ctl("derive", "a", "--context", "") == ctl("derive", "a")
 
 
+def test_a_default_kdf_in_the_environment(ctl):
+    v1, v2 = (ctl("derive", "p", "--kdf", kdf) for kdf in ("nova-v1", "nova-v2"))
+    assert ctl("derive", "p") == v1 != v2 == ctl("derive", "p", NOVAKMS_KDF="nova-v2")
+    assert ctl("derive", "p", "--kdf", "nova-v1", NOVAKMS_KDF="nova-v2") == v1
+    items = ctl("batch", "derive", "-", stdin=b'[{"path": "p"}, {"path": "p", "kdf": "nova-v1"}]',
+                NOVAKMS_KDF="nova-v2")
+    assert [item["key"].encode() + b"\n" for item in as_json(items)["items"]] == [v2, v1]
+    ctl("derive", "p", NOVAKMS_KDF="nova-2", code=USAGE)
+
+
 def test_derive_refused_by_the_node(ctl):
     ctl("derive", " ", code=USAGE)
     ctl("derive", "data_key", code=USAGE)
@@ -445,6 +455,14 @@ def test_durability_without_peers(ctl):
     ctl("put", "k", "v", "--durability", "local")
 
 
+def test_a_default_durability_in_the_environment(ctl):
+    """A single node refuses one-peer, which shows that it was asked for."""
+    for words in ["put", "k", "v"], ["delete", "k"], ["batch", "put", "-"]:
+        more = {"NOVAKMS_DURABILITY": "one-peer", "stdin": b'[{"key": "k", "value": "v"}]'}
+        ctl(*words, code=OTHER, **more)
+        ctl(*words, "--durability", "local", **more)
+
+
 def test_rate_limit_is_said(make_node):
     node = make_node(RATE_LIMIT_PER_MINUTE=1)
     codes = []
@@ -614,6 +632,18 @@ def test_the_man_page_names_everything():
     for command in [[c] for c in COMMANDS] + [["recovery", verb] for verb in RECOVERY]:
         for option in options_of(command):
             assert option in page, option
+
+
+def test_the_examples_use_nova_v2_and_quorum():
+    """Conditional writes have quorum durability by themselves."""
+    pages = [page for name in ("README.md", "docs/*.md", "src/*/*.1", "tools/*/*.1")
+             for page in ROOT.glob(name)]
+    text = "".join(page.read_text() for page in pages).replace("\\-", "-")
+    lines = re.findall(r"^(?: {4}.*)?novakmsctl .*", re.sub(r"\\e?\n", "", text), re.M)
+    derives = [line for line in lines if " derive " in line]
+    writes = [line for line in lines if re.search(" (put|delete) ", line) and "--if-version" not in line]
+    assert derives and [line for line in derives if "--kdf nova-v2" not in line] == []
+    assert writes and [line for line in writes if "--durability quorum" not in line] == []
 
 
 def complete(*words):

@@ -278,7 +278,7 @@ def health(net):
 
 def sample_derives(net):
     """The exit status of the printed command."""
-    command = re.search(r"^    (.* derive disk)$", net.do("show"), re.M).group(1)
+    command = re.search(r"^    (.* derive disk --kdf nova-v2)$", net.do("show"), re.M).group(1)
     return subprocess.run(["bash", "-c", command], cwd=ROOT, capture_output=True,
                           timeout=DEADLINE_S, check=False).returncode
 

@@ -205,6 +205,7 @@ def test_the_command_line_installs_with_its_pages(tmp_path):
 
 def test_only_the_public_functions_can_be_seen(sdk):
     declared = set(re.findall(r"\b(novakms_[a-z_]+)\((?!\*)", HEADER.read_text()))
+    declared |= set(re.findall(r"^#define novakms_\w+ (novakms_\w+)$", HEADER.read_text(), re.M))
     so, = [p for p in sdk.rglob("libnovakms.so.*") if not p.is_symlink()]
     archive, = sdk.rglob("libnovakms.a")
     instrumented = {n for n in exported(["-D"], so) if n.startswith("__")}  # A sanitizer's own.

@@ -190,6 +190,7 @@ static bool read_item(const struct batch *b, size_t idx, json_t *object) {
         ctl_complain("item %zu must be an object with: %s.", idx + 1, b->kind->needed);
         return false;
     }
+    b->items[idx].options.kdf = b->options->kdf;
     bool ok = true;
     for (void *at = json_object_iter(object); ok && at != NULL;
          at = json_object_iter_next(object, at)) {

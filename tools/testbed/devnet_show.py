@@ -14,6 +14,7 @@ from devnet_lib import Devnet
 from devnet_ways import Node
 
 Steps = list[tuple[str, list[list[str]]]]
+KDF = ["--kdf", "nova-v2"]
 
 
 def quoted(word: str) -> str:
@@ -51,7 +52,7 @@ def commands(net: Devnet) -> Steps:
         ctl = [*through(net), shown(state["programs"]["novakmsctl"]), *rpc, "--registry",
                state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID), "--identity",
                shown(state["sample_app"]["key_file"])]
-        steps.append(("the sample app", [ctl + ["whoami"], ctl + ["derive", "disk"]]))
+        steps.append(("the sample app", [ctl + ["whoami"], ctl + ["derive", "disk", *KDF]]))
     return steps
 
 
@@ -66,7 +67,7 @@ def drill(net: Devnet) -> list[str]:
     owner = ["--identity", shown(owner_key(net.dir))]
     backup = shown(state["drill_backup"])
     servers = ["--chain-rpc", state["rpc_url"], "--chain-rpc", other_host(state["rpc_url"])]
-    compare = [["ctl", "derive", "disk", *app], ["ctl", "get", "greeting", *app]]
+    compare = [["ctl", "derive", "disk", *KDF, *app], ["ctl", "get", "greeting", *app]]
 
     def custodian(number: int) -> list[str]:
         return ["--identity", shown(key_file(net.dir, number))]

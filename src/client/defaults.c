@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The calls of programs that define NOVAKMS_USE_DEFAULTS (novakms.h). Each copies its arguments, replaces kdf
+ * and durability with the numbers of the wire, and goes on as the call of other programs does. */
+#define NOVAKMS_USE_DEFAULTS
+#include "client/client.h"
+
+/* An unknown number goes to the node, which refuses it. */
+static uint32_t resolve(uint32_t given, uint32_t fallback) {
+    if (given == 0) {
+        return fallback;
+    }
+    return given == NOVAKMS_EXPLICIT_ZERO ? 0 : given;
+}
+
+enum novakms_code novakms_set_defaults(struct novakms *client, enum novakms_kdf kdf,
+                                       enum novakms_durability durability) {
+    const uint32_t wire_kdf = resolve(kdf, 0);
+    const uint32_t wire_durability = resolve(durability, 0);
+    if (wire_kdf > NOVAKMS_KDF_NOVA_V2 || wire_durability > NOVAKMS_DURABILITY_QUORUM) {
+        return NOVAKMS_INVALID_ARGUMENT;
+    }
+    client->default_kdf = wire_kdf;
+    client->default_durability = wire_durability;
+    return NOVAKMS_OK;
+}
+
+static void resolve_derive(const struct novakms *client, struct novakms_derive_args *args) {
+    args->kdf = (enum novakms_kdf)resolve(args->kdf, client->default_kdf);
+}
+
+static void resolve_durability(const struct novakms *client, enum novakms_durability *durability) {
+    *durability = (enum novakms_durability)resolve(*durability, client->default_durability);
+}
+
+static void resolve_batch(const struct novakms *client, struct novakms_batch_derive_args *args,
+                          struct novakms_derive_args items[static NOVAKMS_BATCH_COUNT_MAX]) {
+    if (args->item_count > NOVAKMS_BATCH_COUNT_MAX) {
+        return; /* The call refuses it. */
+    }
+    for (size_t i = 0; i < args->item_count; i++) {
+        items[i] = args->items[i];
+        resolve_derive(client, &items[i]);
+    }
+    args->items = items;
+}
+
+/* resolve_copy is an expression that changes `copy`. */
+#define DEFINE_CALL(name, kind, resolve_copy)                                                  \
+    enum novakms_code novakms_##name##_with_defaults(struct novakms *client,                   \
+                                                     const struct novakms_##kind##_args *args, \
+                                                     struct novakms_result **out) {            \
+        struct novakms_##kind##_args copy = *args;                                             \
+        (resolve_copy);                                                                        \
+        return client_wait(client, &client_op_##name, &copy, out);                             \
+    }                                                                                          \
+    uint64_t novakms_##name##_with_defaults_start(struct novakms *client,                      \
+                                                  const struct novakms_##kind##_args *args,    \
+                                                  void *data, novakms_result_cb result_cb) {   \
+        struct novakms_##kind##_args copy = *args;                                             \
+        (resolve_copy);                                                                        \
+        return client_start(client, &client_op_##name, &copy, data, result_cb);                \
+    }
+
+DEFINE_CALL(derive, derive, resolve_derive(client, &copy))
+DEFINE_CALL(put, put, resolve_durability(client, &copy.durability))
+DEFINE_CALL(put_new, put, resolve_durability(client, &copy.durability))
+DEFINE_CALL(delete, delete, resolve_durability(client, &copy.durability))
+DEFINE_CALL(batch_put, batch_put, resolve_durability(client, &copy.durability))
+DEFINE_CALL(batch_derive, batch_derive,
+            resolve_batch(client, &copy,
+                          (struct novakms_derive_args[NOVAKMS_BATCH_COUNT_MAX]){ 0 }))
