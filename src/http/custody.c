@@ -190,7 +190,8 @@ static void write_restore(const struct service_status_cfg *cfg, struct http_text
 void http_write_recovery_notice(const struct http_front *front, const char *collector_url,
                                 struct arena *arena, struct http_text *out) {
     const struct recovery_view *view = front->recovery;
-    bool is_on_chain = !front->cfg->development.is_on && !wallet_is_zero(&front->cfg->kms_registry);
+    bool is_on_chain =
+        front->cfg->development.secret == NULL && !wallet_is_zero(&front->cfg->kms_registry);
     if (view->custodians->count == 0 && is_on_chain) {
         PRINT("<div class=\"card note notice warn\"><p><b>This cluster cannot be recovered.</b> "
               "Its build "

@@ -297,13 +297,8 @@ static void write_development(struct page *page) {
     const struct http_front *front = page->front;
     const struct service_development *dev = &front->cfg->development;
     write_about(page, "Mode", "Development: a registry file, no chain and no enclave");
-    write_about(page, "Master secret",
-                dev->has_given_secret ? "From <code>MASTER_SECRET_HEX</code>"
-                : dev->has_directory  ? "From <code>master.key</code> in the node's directory"
-                                      : "Random: keys change at the next start");
-    write_about(page, "Stored data",
-                dev->has_directory ? "Saved in the node's directory every few seconds"
-                                   : "In memory only: lost when the node stops");
+    write_about(page, "Master secret", dev->secret);
+    write_about(page, "Stored data", dev->data);
     if (front->recovery->custodians->count > 0) {
         write_about(page, "Recovery", http_recovery_line(front->recovery, page->arena));
     }
@@ -329,7 +324,7 @@ static void write_node(struct page *page) {
     if (now->tls_not_after_unix_s != 0) {
         write_about(page, "TLS identity until", html_date(page->arena, now->tls_not_after_unix_s));
     }
-    if (front->cfg->development.is_on) {
+    if (front->cfg->development.secret != NULL) {
         write_development(page);
         PRINT(page, "</dl>\n");
         return;

@@ -378,6 +378,20 @@ static RC data_end_cb(void *ctx, struct status *why) {
     return dev_data_end(dev->data, why);
 }
 
+static struct service_development describe(const struct dev *dev,
+                                           const struct node_config *config) {
+    struct service_development out = { .secret = "Random: keys change at the next start",
+                                       .data = "In memory only: lost when the node stops" };
+    if (dev->is_dir_given) {
+        out.secret = "From <code>master.key</code> in the node's directory";
+        out.data = "Saved in the node's directory every few seconds";
+    }
+    if (config->has_master_secret) {
+        out.secret = "From <code>MASTER_SECRET_HEX</code>";
+    }
+    return out;
+}
+
 RC dev_run(struct dev *dev, const struct node_config *config, const char *version,
            struct status *why) {
     dev->version = version;
@@ -400,9 +414,7 @@ RC dev_run(struct dev *dev, const struct node_config *config, const char *versio
         .signer = identity_keyfile_signer(&dev->node_key),
         .host = host[0] != '\0' ? host : config->rpc_listen.host,
         .master_secret = &secret,
-        .development = { .is_on = true,
-                         .has_directory = dev->is_dir_given,
-                         .has_given_secret = config->has_master_secret },
+        .development = describe(dev, config),
         .ready_cb = ready_cb,
         .data_begin_cb = data_begin_cb,
         .data_end_cb = dev->data == NULL ? NULL : data_end_cb,

@@ -20,11 +20,10 @@ struct service_kept {
 };
 
 /* What a node starts with. Everything is lent until service_status_close. */
-/* What outlives a node of nova-kms --dev. Zero on chain. */
+/* What outlives a node of nova-kms --dev, as constant HTML for its page. Both are NULL on chain. */
 struct service_development {
-    bool is_on;
-    bool has_directory;    /* --dir keeps the data, and the master secret unless it is given. */
-    bool has_given_secret; /* MASTER_SECRET_HEX. */
+    const char *secret;
+    const char *data;
 };
 
 struct service_status_cfg {
