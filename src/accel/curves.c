@@ -3,6 +3,7 @@
 #define OPENSSL_API_COMPAT 10101
 #include "accel/curves.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 
 #include <openssl/ec.h>
@@ -30,7 +31,9 @@ RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_
     uint8_t product[ACCEL_KEY_BYTES]; /* libsodium works in its output before it reads the point. */
     int ret = point == NULL ? crypto_scalarmult_curve25519_base(product, key)
                             : crypto_scalarmult_curve25519(product, key, point);
-    memcpy(out, product, sizeof(product));
+    if (ret == 0) {
+        memcpy(out, product, sizeof(product));
+    }
     secret_wipe(product, sizeof(product));
     ENSURE(ret == 0, CRYPTO);
     return OK;
@@ -70,12 +73,13 @@ RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t 
     TRY(begin_p256(&h, key));
     const BIGNUM *factor = EC_KEY_get0_private_key(h.key);
     h.product = EC_POINT_new(p256());
-    ENSURE(h.product != NULL, CRYPTO);
+    ENSURE(factor != NULL && h.product != NULL, CRYPTO);
     if (point == NULL) {
         ENSURE(EC_POINT_mul(p256(), h.product, factor, NULL, NULL, NULL) == 1, CRYPTO);
     } else {
         ENSURE(EC_KEY_oct2key(h.key, point, ACCEL_P256_POINT_BYTES, NULL) == 1, CRYPTO);
         const EC_POINT *peer = EC_KEY_get0_public_key(h.key);
+        ENSURE(peer != NULL, CRYPTO);
         ENSURE(EC_POINT_mul(p256(), h.product, NULL, peer, factor, NULL) == 1, CRYPTO);
     }
     size_t len = EC_POINT_point2oct(p256(), h.product, POINT_CONVERSION_UNCOMPRESSED, out,
@@ -95,6 +99,8 @@ RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
     unsigned written = 0;
     TRY(begin_p256(&h, key));
     ENSURE(ECDSA_sign(0, hash.ptr, used_len(hash), out, &written, h.key) == 1, CRYPTO);
+    /* If an allocation fails while it encodes the DER, ECDSA_sign returns 1 and a length of -1. */
+    ENSURE(written > 0 && written <= ACCEL_P256_SIGNATURE_BYTES_MAX, CRYPTO);
     *len = written;
     return OK;
 }
@@ -105,8 +111,12 @@ RC accel_p256_verify(struct span point, struct span hash, struct span signature)
     ENSURE(point.len == ACCEL_P256_POINT_BYTES, BAD_AUTH);
     ENSURE(signature.len <= ACCEL_P256_SIGNATURE_BYTES_MAX, BAD_AUTH);
     TRY(begin_p256(&h, NULL));
-    ENSURE(EC_KEY_oct2key(h.key, point.ptr, point.len, NULL) == 1, BAD_AUTH);
-    ENSURE(ECDSA_verify(0, hash.ptr, used_len(hash), signature.ptr, (int)signature.len, h.key) == 1,
-           BAD_AUTH);
-    return OK;
+    /* libcrypto returns the same values for malformed input and for a failed allocation, and its error
+     * queue needs memory itself. Only errno tells them apart. Either way the signature is rejected. */
+    errno = 0;
+    if (EC_KEY_oct2key(h.key, point.ptr, point.len, NULL) == 1 &&
+        ECDSA_verify(0, hash.ptr, used_len(hash), signature.ptr, (int)signature.len, h.key) == 1) {
+        return OK;
+    }
+    return errno == ENOMEM ? ERR(CRYPTO) : ERR(BAD_AUTH);
 }

@@ -35,6 +35,10 @@ int accel_gcm_setkey(mbedtls_gcm_context *ctx, mbedtls_cipher_id_t id, const uns
 /* False: it is not like a record of TLS. */
 static bool prepare(mbedtls_gcm_context *ctx, struct aes_gcm_message *m, size_t iv_len,
                     size_t tag_len) {
+    static uint8_t unused; /* mbedTLS accepts NULL for an empty message, and libsodium does not. */
+    if (m->in.len == 0) {
+        m->out = &unused;
+    }
     if (key_of(ctx)->state == NULL || iv_len != AES_GCM_NONCE_BYTES ||
         tag_len != AES_GCM_TAG_BYTES || m->in.len > UINT32_MAX || m->out == NULL) {
         return false;

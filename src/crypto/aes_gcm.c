@@ -48,7 +48,7 @@ static struct aes_gcm_key choose(size_t key_len) {
 
 static void expand(const struct aes_gcm_key *key, const uint8_t *bytes) {
     if (key->nettle == NULL) {
-        (void)crypto_aead_aes256gcm_beforenm(key->state, bytes);
+        ASSERT(crypto_aead_aes256gcm_beforenm(key->state, bytes) == 0);
         return;
     }
     struct nettle_state *state = key->state;
@@ -90,9 +90,11 @@ void aes_gcm_key_seal(const struct aes_gcm_key *key, const struct aes_gcm_messag
         run_nettle(key, m, gcm_encrypt, tag);
         return;
     }
-    (void)crypto_aead_aes256gcm_encrypt_detached_afternm(m->out, tag, NULL, m->in.ptr, m->in.len,
-                                                         m->aad.ptr, m->aad.len, NULL, m->nonce,
-                                                         key->state);
+    /* It fails only on a CPU without AES instructions, or for a message of 64 GiB. */
+    int ret = crypto_aead_aes256gcm_encrypt_detached_afternm(m->out, tag, NULL, m->in.ptr,
+                                                             m->in.len, m->aad.ptr, m->aad.len,
+                                                             NULL, m->nonce, key->state);
+    ASSERT(ret == 0);
 }
 
 static bool opens(const struct aes_gcm_key *key, const struct aes_gcm_message *m,

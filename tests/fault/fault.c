@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fault.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@ static bool fails(void) {
     }
     if (now == 1) {
         atomic_store(&hit, true);
+        errno = ENOMEM;
     }
     return now == 1;
 }

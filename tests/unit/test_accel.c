@@ -193,6 +193,29 @@ static void test_a_signature_of_zeros(void **state) {
                      MBEDTLS_ERR_ECP_VERIFY_FAILED);
 }
 
+static void test_gcm_empty_message_needs_no_buffers(void **state) {
+    (void)state;
+    static const uint8_t b[32];
+    for (unsigned bits = 128; bits <= 256; bits += 128) {
+        AUTO(mbedtls_gcm_free) mbedtls_gcm_context ours;
+        AUTO(stock_gcm_free) mbedtls_gcm_context stock;
+        uint8_t tag[16];
+        uint8_t want[16];
+        mbedtls_gcm_init(&ours);
+        stock_gcm_init(&stock);
+        assert_false(mbedtls_gcm_setkey(&ours, MBEDTLS_CIPHER_ID_AES, b, bits));
+        assert_false(stock_gcm_setkey(&stock, MBEDTLS_CIPHER_ID_AES, b, bits));
+        assert_false(stock_gcm_crypt_and_tag(&stock, MBEDTLS_GCM_ENCRYPT, 0, b, 12, NULL, 0, NULL,
+                                             NULL, 16, want));
+        assert_false(mbedtls_gcm_crypt_and_tag(&ours, MBEDTLS_GCM_ENCRYPT, 0, b, 12, NULL, 0, NULL,
+                                               NULL, 16, tag));
+        assert_memory_equal(tag, want, sizeof(tag));
+        assert_false(mbedtls_gcm_auth_decrypt(&ours, 0, b, 12, NULL, 0, tag, 16, NULL, NULL));
+        assert_int_equal(mbedtls_gcm_auth_decrypt(&ours, 0, b, 12, NULL, 0, b, 16, NULL, NULL),
+                         MBEDTLS_ERR_GCM_AUTH_FAILED);
+    }
+}
+
 static void test_gcm_refuses(void **state) {
     (void)state;
     const int bad = MBEDTLS_ERR_GCM_BAD_INPUT;
@@ -225,6 +248,7 @@ int main(void) {
         cmocka_unit_test(test_public_vectors),
         cmocka_unit_test(test_as_mbedtls),
         cmocka_unit_test(test_a_signature_of_zeros),
+        cmocka_unit_test(test_gcm_empty_message_needs_no_buffers),
         cmocka_unit_test(test_gcm_refuses),
     };
     return cmocka_run_group_tests_name("accel", tests, NULL, NULL);

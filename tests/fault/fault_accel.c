@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Every allocation under the accelerated functions fails once: ours, mbedTLS's (linked statically, so
+ * --wrap reaches it) and libcrypto's (through its allocation hooks). Each call must either report that
+ * memory ran out or return the right result. libsodium and nettle do not allocate. */
+#define MBEDTLS_ALLOW_PRIVATE_ACCESS
+#include <pthread.h>
+
+#include <openssl/crypto.h>
+#include <openssl/err.h>
+
+#include "accel/accel.h"
+#include "accel/curves.h"
+#include "fault.h"
+#include "test.h"
+
+static const uint8_t hash[32] = { 1, 2, 3 };
+
+struct world {
+    mbedtls_ecp_keypair pair;
+    mbedtls_ecp_point product;
+    mbedtls_ecp_point want;
+    uint8_t der[MBEDTLS_ECDSA_MAX_LEN];
+    size_t der_len;
+};
+
+struct row {
+    const char *name;
+    mbedtls_ecp_group_id curve;
+    int want; /* With enough memory. */
+    int (*run)(struct world *w);
+    void (*check)(struct world *w); /* Of a result; NULL if the code is all there is. */
+};
+
+static unsigned libcrypto_failure_count;
+
+static void *counted(void *ptr) {
+    libcrypto_failure_count += ptr == NULL ? 1 : 0;
+    return ptr;
+}
+
+static void *malloc_cb(size_t bytes, const char *file, int line) {
+    (void)file;
+    (void)line;
+    return counted(fault_malloc(bytes));
+}
+
+static void *realloc_cb(void *ptr, size_t bytes, const char *file, int line) {
+    (void)file;
+    (void)line;
+    return counted(realloc(ptr, bytes));
+}
+
+static void free_cb(void *ptr, const char *file, int line) {
+    (void)file;
+    (void)line;
+    free(ptr);
+}
+
+static int draw(void *ctx, unsigned char *out, size_t len) {
+    (void)ctx;
+    memset(out, 0x42, len);
+    return 0;
+}
+
+static int sign(struct world *w) {
+    w->der_len = 0;
+    return mbedtls_ecdsa_write_signature(&w->pair, MBEDTLS_MD_SHA256, hash, sizeof(hash), w->der,
+#if MBEDTLS_VERSION_MAJOR >= 3
+                                         sizeof(w->der),
+#endif
+                                         &w->der_len, draw, NULL);
+}
+
+static void check_signature(struct world *w) {
+    assert_in_range(w->der_len, 1, ACCEL_P256_SIGNATURE_BYTES_MAX);
+    assert_false(stock_ecdsa_read_signature(&w->pair, hash, sizeof(hash), w->der, w->der_len));
+}
+
+static int verify(struct world *w) {
+    return mbedtls_ecdsa_read_signature(&w->pair, hash, sizeof(hash), w->der, w->der_len);
+}
+
+static int verify_other_hash(struct world *w) {
+    static const uint8_t other[32] = { 4 };
+    return mbedtls_ecdsa_read_signature(&w->pair, other, sizeof(other), w->der, w->der_len);
+}
+
+static int verify_truncated(struct world *w) {
+    return mbedtls_ecdsa_read_signature(&w->pair, hash, sizeof(hash), w->der, w->der_len - 1);
+}
+
+static int multiply_base(struct world *w) {
+    return mbedtls_ecp_mul(&w->pair.grp, &w->product, &w->pair.d, &w->pair.grp.G, draw, NULL);
+}
+
+static void check_public_key(struct world *w) {
+    assert_false(mbedtls_ecp_point_cmp(&w->product, &w->pair.Q));
+}
+
+static int multiply_peer(struct world *w) {
+    return mbedtls_ecp_mul(&w->pair.grp, &w->product, &w->pair.d, &w->pair.Q, draw, NULL);
+}
+
+static void check_shared_point(struct world *w) {
+    assert_false(mbedtls_ecp_point_cmp(&w->product, &w->want));
+}
+
+static int set_gcm_key(struct world *w) {
+    (void)w;
+    AUTO(mbedtls_gcm_free) mbedtls_gcm_context gcm;
+    mbedtls_gcm_init(&gcm);
+    return mbedtls_gcm_setkey(&gcm, MBEDTLS_CIPHER_ID_AES, hash, 256);
+}
+
+#define P256 MBEDTLS_ECP_DP_SECP256R1
+#define X25519 MBEDTLS_ECP_DP_CURVE25519
+
+static struct row rows[] = {
+    { "sign", P256, 0, sign, check_signature },
+    { "verify", P256, 0, verify, NULL },
+    { "verify_other_hash", P256, MBEDTLS_ERR_ECP_VERIFY_FAILED, verify_other_hash, NULL },
+    { "verify_truncated", P256, MBEDTLS_ERR_ECP_VERIFY_FAILED, verify_truncated, NULL },
+    { "p256_base", P256, 0, multiply_base, check_public_key },
+    { "p256_peer", P256, 0, multiply_peer, check_shared_point },
+    { "x25519_base", X25519, 0, multiply_base, check_public_key },
+    { "x25519_peer", X25519, 0, multiply_peer, check_shared_point },
+    { "gcm_key", X25519, 0, set_gcm_key, NULL },
+};
+
+static void world_init(struct world *w, mbedtls_ecp_group_id curve) {
+    mbedtls_ecp_keypair *p = &w->pair;
+    mbedtls_ecp_keypair_init(p);
+    mbedtls_ecp_point_init(&w->product);
+    mbedtls_ecp_point_init(&w->want);
+    assert_false(mbedtls_ecp_group_load(&p->grp, curve));
+    assert_false(mbedtls_ecp_gen_privkey(&p->grp, &p->d, draw, NULL));
+    assert_false(stock_ecp_mul(&p->grp, &p->Q, &p->d, &p->grp.G, draw, NULL));
+    assert_false(stock_ecp_mul(&p->grp, &w->want, &p->d, &p->Q, draw, NULL));
+    /* This also runs libcrypto's one-time setup, as the node's first certificate does at startup. */
+    assert_true(curve != P256 || sign(w) == 0);
+}
+
+static void world_close(struct world *w) {
+    mbedtls_ecp_keypair_free(&w->pair);
+    mbedtls_ecp_point_free(&w->product);
+    mbedtls_ecp_point_free(&w->want);
+}
+
+struct round {
+    const struct row *row;
+    struct world *world;
+    unsigned nth;
+    int code;
+    int next_code; /* Of the same call afterwards, if the first one failed. */
+    unsigned long queued_error;
+};
+
+static void *run_round(void *arg) {
+    struct round *round = arg;
+    fault_arm(round->nth);
+    round->code = round->row->run(round->world);
+    (void)fault_disarm();
+    round->queued_error = ERR_peek_error();
+    round->next_code =
+        round->code == round->row->want ? round->code : round->row->run(round->world);
+    return NULL;
+}
+
+static bool is_out_of_memory(int code) {
+    return code == MBEDTLS_ERR_ECP_ALLOC_FAILED || code == MBEDTLS_ERR_MPI_ALLOC_FAILED ||
+           code == MBEDTLS_ERR_CIPHER_ALLOC_FAILED;
+}
+
+/* Each round has a new thread, because libcrypto allocates a thread's random generator and error queue
+ * during that thread's first handshake. */
+static void test_each_allocation(void **state) {
+    const struct row *row = *state;
+    struct world w = { 0 };
+    unsigned failure_count = 0;
+    world_init(&w, row->curve);
+    libcrypto_failure_count = 0;
+    FAULT_EACH(nth) {
+        struct round round = { .row = row, .world = &w, .nth = nth };
+        pthread_t thread = 0;
+        mbedtls_ecp_point_free(&w.product);
+        assert_false(pthread_create(&thread, NULL, run_round, &round));
+        assert_false(pthread_join(thread, NULL));
+        if (round.code != row->want && !(fault_was_hit() && is_out_of_memory(round.code))) {
+            fail_msg("allocation %u: code %d", nth, round.code);
+        }
+        failure_count += round.code != row->want ? 1 : 0;
+        assert_int_equal(round.queued_error, 0);
+        assert_int_equal(round.next_code, row->want);
+        if (row->check != NULL) {
+            row->check(&w);
+        }
+    }
+    assert_true(failure_count > 0);
+    assert_int_equal(libcrypto_failure_count > 0, row->curve == P256);
+    world_close(&w);
+}
+
+int main(void) {
+    struct CMUnitTest tests[TEST_ROWS(rows)];
+    size_t count = 0;
+    ASSERT(CRYPTO_set_mem_functions(malloc_cb, realloc_cb, free_cb) == 1);
+    TEST_ADD_ROWS(tests, count, test_each_allocation, rows);
+    return _cmocka_run_group_tests("fault_accel", tests, count, NULL, NULL);
+}
