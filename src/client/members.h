@@ -20,8 +20,8 @@
 #define CLIENT_LIST_RECENT_MS 1000u
 /* For a read of the chain: below the time that a call has by default, so that the call can say what
  * was wrong. */
-#define CLIENT_RPC_TIMEOUT_MS 3000u
-#define CLIENT_RPC_TOTAL_MS 6000u
+#define CLIENT_RPC_TIMEOUT_MS 8000u
+#define CLIENT_RPC_TOTAL_MS 9000u
 #define CLIENT_RPC_ATTEMPT_COUNT 2u
 /* A read that failed before this is made once more: servers of the same URL may know of different
  * blocks. */

@@ -46,6 +46,9 @@ static const struct config_row common_rows[] = {
       "Lines below this level are not logged." },
     { "HELIOS_RPC_URL", CONFIG_URL, FIELD(helios_rpc_url), "http://127.0.0.1:18545", 0, 0,
       "JSON-RPC of the light client." },
+    NUMBER("HELIOS_RPC_TIMEOUT_MS", helios_rpc_timeout_ms, "10000", 100, 60000,
+           "How long one request to the light client may take. Raise it if the light client's "
+           "upstream server is slow."),
     { "https_proxy", CONFIG_PROXY, FIELD(proxy), "", 0, 0,
       "The proxy through which peers are reached, with CONNECT. HTTPS_PROXY counts when it is not "
       "set. Not used with --dev." },
@@ -488,6 +491,7 @@ struct registry_chain_cfg config_chain(const struct node_config *config, const a
         .nova_app_registry = config->nova_app_registry,
         .kms_registry = config->kms_registry,
         .kms_app_id = config->kms_app_id,
+        .timeout_ms = (uint32_t)config->helios_rpc_timeout_ms,
         .head_stall_ms = (uint32_t)config->head_stall_s * 1000,
         .head_skew_ms = (uint32_t)config->clock_skew_max_ms,
         .confirmation_count = (uint32_t)config->hash_confirmations,

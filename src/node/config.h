@@ -35,6 +35,7 @@ struct node_config {
     uint64_t connections_max;
     char node_url[CONFIG_URL_BYTES]; /* Empty when not set. */
     char helios_rpc_url[CONFIG_URL_BYTES];
+    uint64_t helios_rpc_timeout_ms;
     char odyn_url[CONFIG_URL_BYTES];
     uint64_t log_level;     /* An enum log_level. */
     struct net_proxy proxy; /* For peers. Its credentials are wiped by config_close. */

@@ -167,6 +167,17 @@ static void log_state(struct driver *driver) {
     }
 }
 
+/* A node that is not a member polls its registry entry. While that fails, the last verdict may be out of
+ * date, so the failure is the reason. Returns bootstrap's text or why->text. */
+static const char *find_reason(const struct bootstrap *bootstrap, struct status *why) {
+    const char *failure = bootstrap->tasks[BOOTSTRAP_MEMBERSHIP].failure;
+    if (bootstrap->state != BOOTSTRAP_NOT_MEMBER || failure[0] == '\0') {
+        return bootstrap_reason(bootstrap);
+    }
+    status_set(why, STATUS_UNAVAILABLE, "the node's membership is not known: %s", failure);
+    return why->text;
+}
+
 static void step(struct driver *driver, struct bootstrap_event *event) {
     struct bootstrap_actions actions;
     if (!event->is_tick && event->reason != NULL) {
@@ -178,7 +189,8 @@ static void step(struct driver *driver, struct bootstrap_event *event) {
     ASSERT(rc.err == E_OK);
     bootstrap_step(&driver->bootstrap, event, &actions);
     /* Out of service before anything is changed, in service only after. */
-    const char *reason = bootstrap_reason(&driver->bootstrap);
+    struct status why;
+    const char *reason = find_reason(&driver->bootstrap, &why);
     bool is_serving = bootstrap_is_serving(&driver->bootstrap);
     if (!is_serving) {
         driver->cfg.reason_cb(driver->cfg.ctx, reason);

@@ -12,6 +12,8 @@
 #include "registry/url.h"
 
 #define POST_RETRY_MS 10u
+/* A member makes two eth_calls in a row before it sends the master secret. This is for everything else. */
+#define FETCH_MARGIN_MS 5000u
 
 /* ---- On the driver's thread ---- */
 
@@ -215,6 +217,7 @@ RC node_on_chain_prepare(struct node *node) {
         .own_url = config->node_url,
         .sync_interval_ms = config->data_sync_interval_s * 1000,
         .members_ttl_ms = config->peer_cache_ttl_s * 1000,
+        .fetch_timeout_ms = 2 * (uint32_t)config->helios_rpc_timeout_ms + FETCH_MARGIN_MS,
         .reason_cb = cluster_reason_cb,
         .ctx = node,
     };

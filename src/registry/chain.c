@@ -329,7 +329,7 @@ uint32_t chain_take_rest_ms(struct chain *chain) {
 static void set_defaults(struct registry_chain_cfg *cfg) {
     DEFAULT(cfg->connect_timeout_ms, CHAIN_RPC_CONNECT_TIMEOUT_MS);
     DEFAULT(cfg->timeout_ms, CHAIN_RPC_TIMEOUT_MS);
-    DEFAULT(cfg->total_ms, CHAIN_RPC_TOTAL_MS);
+    DEFAULT(cfg->total_ms, cfg->timeout_ms + CHAIN_RPC_RETRY_MS);
     DEFAULT(cfg->attempt_count_max, CHAIN_RPC_ATTEMPT_COUNT);
     DEFAULT(cfg->backoff_ms, CHAIN_RPC_BACKOFF_MS);
     DEFAULT(cfg->answer_bytes_max, CHAIN_RPC_ANSWER_BYTES);

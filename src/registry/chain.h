@@ -26,8 +26,8 @@
 #include "registry/registry.h"
 
 #define CHAIN_RPC_CONNECT_TIMEOUT_MS 2000
-#define CHAIN_RPC_TIMEOUT_MS 5000
-#define CHAIN_RPC_TOTAL_MS 12000
+#define CHAIN_RPC_TIMEOUT_MS 10000 /* As in the platform's own client of Helios. */
+#define CHAIN_RPC_RETRY_MS 2000    /* What retries may add to it. */
 #define CHAIN_RPC_ATTEMPT_COUNT 3
 #define CHAIN_RPC_BACKOFF_MS 200
 #define CHAIN_RPC_ANSWER_BYTES (4u * 1024 * 1024)
@@ -47,6 +47,8 @@
  * that rests three times as long as it worked has ten requests a second. */
 #define CHAIN_REST_FACTOR 3
 #define CHAIN_REST_MS_MAX 120000u
+/* A slower call counts as this long, so that a long timeout does not postpone the next refresh. */
+#define CHAIN_BUSY_MS_MAX 5000u
 
 struct chain; /* Opaque. */
 
@@ -60,7 +62,7 @@ struct registry_chain_cfg {
     uint64_t kms_app_id; /* Not 0. */
     uint32_t connect_timeout_ms;
     uint32_t timeout_ms; /* One exchange, */
-    uint32_t total_ms;   /* and one with its retries. */
+    uint32_t total_ms;   /* and one with its retries; 0: CHAIN_RPC_RETRY_MS more. */
     uint32_t attempt_count_max;
     uint32_t backoff_ms;
     uint32_t answer_bytes_max;

@@ -36,6 +36,9 @@ struct chain {
     uint64_t single_until_ms; /* There is no Multicall3. */
     uint64_t few_until_ms;    /* The server does not take as much in one call as others. */
     uint64_t busy_ms;
+    /* Limits learned from timeouts; 0 means none. */
+    uint32_t slot_count_max; /* Storage slots in one eth_call. */
+    uint32_t call_count_max; /* eth_calls in one request. */
 
     struct chain_size sizes[CHAIN_SIZE_COUNT];
 
@@ -117,7 +120,7 @@ RC chain_reads_want(struct chain_reads *reads, const struct chain_want *want, si
 /* Whether it is wanted or made. */
 bool chain_reads_has(const struct chain_reads *reads, const struct chain_want *want);
 /* Makes the calls that were not made, in as few eth_calls as the server takes. OK: none is wanted any
- * more. */
+ * more. After TIMEOUT the following requests are smaller. */
 RC chain_reads_make(struct chain *chain, struct chain_reads *reads, struct status *why);
 /* Lends what the idx-th returned. MALFORMED: it reverted, or there is no contract. UNAVAILABLE. */
 RC chain_reads_data(struct chain *chain, const struct chain_reads *reads, size_t idx,

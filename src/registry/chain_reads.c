@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Many reads in few eth_calls. A light client runs each eth_call itself and proves what it read: that
- * takes some 15 requests of its server one after the other, and 20 in all, whatever the call reads. */
+ * takes some 15 requests of its server one after the other, and 20 in all, whatever the call reads.
+ * If that server creates no access lists, each storage slot costs one more request. The size of a request
+ * therefore adapts: it shrinks after a timeout, and grows again while responses are fast. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +19,8 @@
 #define SINGLE_COUNT_MAX 32u
 /* What was found out about the server counts for so long. */
 #define LEARNT_MS 600000u
+/* A timeout divides the size of a request by this, and a response multiplies it by this at most. */
+#define RESIZE_FACTOR 4u
 
 /* ---- What is wanted ---- */
 
@@ -151,6 +155,7 @@ static RC add_call(struct jsonrpc_batch *batch, const struct wallet *contract, s
 struct group {
     size_t first;
     size_t count;
+    uint32_t slot_count;
 };
 
 static RC add_single(struct chain *chain, const struct chain_reads *reads, size_t idx,
@@ -292,6 +297,61 @@ static RC take_group(struct chain *chain, struct chain_reads *reads, const struc
     return take_many(chain, reads, group, data, why);
 }
 
+/* ---- The size of a request ---- */
+
+static uint32_t limited(uint32_t count, uint32_t limit) {
+    return limit != 0 && limit < count ? limit : count;
+}
+
+/* The size of a request that was sent. */
+struct load {
+    uint32_t call_count;
+    uint32_t slot_count; /* Of its largest call. */
+    bool can_split;      /* One of its calls makes several reads. */
+};
+
+static struct load load_of(const struct answer *answers, size_t count) {
+    struct load load = { .call_count = (uint32_t)count };
+    for (size_t i = 0; i < count; i++) {
+        const struct group *group = &answers[i].group;
+        load.slot_count = group->slot_count > load.slot_count ? group->slot_count : load.slot_count;
+        load.can_split = load.can_split || group->count > 1;
+    }
+    return load;
+}
+
+static uint32_t shrunk(uint32_t sent_count, uint32_t limit) {
+    uint32_t count = limited(sent_count, limit) / RESIZE_FACTOR;
+    return count == 0 ? 1 : count;
+}
+
+/* Makes calls smaller first, and then sends fewer at once. */
+static void shrink(struct chain *chain, const struct load *load) {
+    if (load->can_split) {
+        chain->slot_count_max = shrunk(load->slot_count, chain->slot_count_max);
+    } else {
+        chain->call_count_max = shrunk(load->call_count, chain->call_count_max);
+    }
+}
+
+/* Raises a limit to what would take two thirds of the timeout if time grew in proportion to size. That
+ * overestimates the time, so the size settles below the timeout instead of oscillating around it. */
+static void grow(struct chain *chain, const struct load *load, uint64_t took_ms) {
+    bool is_full = load->call_count == chain->call_count_max;
+    uint32_t *limit = is_full ? &chain->call_count_max : &chain->slot_count_max;
+    uint64_t sent_count = is_full ? load->call_count : load->slot_count;
+    uint64_t goal_ms = (uint64_t)chain->cfg.timeout_ms * 2 / 3;
+    if (*limit == 0 || took_ms >= goal_ms) {
+        return;
+    }
+    uint64_t count = took_ms * RESIZE_FACTOR <= goal_ms
+                         ? sent_count * RESIZE_FACTOR
+                         : (sent_count * goal_ms + took_ms - 1) / took_ms;
+    if (count > *limit) {
+        *limit = count < (is_full ? SINGLE_COUNT_MAX : SLOT_COUNT_MAX) ? (uint32_t)count : 0;
+    }
+}
+
 /* ---- All of them ---- */
 
 /* Shares what is to be made among eth_calls; gives how many. The rest is for the next request. */
@@ -300,13 +360,15 @@ static size_t plan(const struct chain *chain, const struct chain_reads *reads,
     uint64_t now_ms = chain->cfg.mono_ms();
     bool is_single = now_ms < chain->single_until_ms;
     bool is_few = now_ms < chain->few_until_ms;
-    uint32_t slot_max = is_few ? SLOT_COUNT_FEW : SLOT_COUNT_MAX;
-    size_t answer_max = is_single ? SINGLE_COUNT_MAX : GROUP_COUNT_MAX;
+    bool has_lists_alone = is_few || chain->slot_count_max != 0;
+    uint32_t slot_max = limited(is_few ? SLOT_COUNT_FEW : SLOT_COUNT_MAX, chain->slot_count_max);
+    size_t answer_max =
+        limited(is_single ? SINGLE_COUNT_MAX : GROUP_COUNT_MAX, chain->call_count_max);
     size_t count = 0;
     uint32_t slot_count = 0;
     for (size_t i = reads->made_count; i < reads->count; i++) {
         /* A list may be what was too much: alone. */
-        bool is_alone = is_few && reads->at[i].function == ABI_GET_ACTIVE_INSTANCES;
+        bool is_alone = has_lists_alone && reads->at[i].function == ABI_GET_ACTIVE_INSTANCES;
         slot_count = is_alone ? slot_max : slot_count;
         if (count == 0 || is_single || slot_count >= slot_max) {
             if (count == answer_max) {
@@ -317,9 +379,30 @@ static size_t plan(const struct chain *chain, const struct chain_reads *reads,
             slot_count = 0;
         }
         answers[count - 1].group.count++;
+        answers[count - 1].group.slot_count += reads->at[i].slot_count;
         slot_count += is_alone ? slot_max : reads->at[i].slot_count;
     }
     return count;
+}
+
+/* A timeout fails the whole read. The next read then starts from a new head, and a server that hangs blocks
+ * this thread for one timeout only. */
+static RC send_calls(struct chain *chain, struct jsonrpc_batch *batch, struct load load,
+                     struct status *why) {
+    uint64_t start_ms = chain->cfg.mono_ms();
+    struct rc rc = chain_send(chain, batch, why);
+    uint64_t took_ms = chain->cfg.mono_ms() - start_ms;
+    if (rc.err == E_TIMEOUT) {
+        shrink(chain, &load);
+        rc =
+            FAIL(why, TIMEOUT, "eth_call timed out after %u ms: the server or its upstream is slow",
+                 chain->cfg.timeout_ms);
+        return chain_blame(chain, rc, why);
+    }
+    TRY(rc);
+    grow(chain, &load, took_ms);
+    chain->busy_ms += load.call_count * (took_ms < CHAIN_BUSY_MS_MAX ? took_ms : CHAIN_BUSY_MS_MAX);
+    return OK;
 }
 
 static RC make_some(struct chain *chain, struct chain_reads *reads, struct status *why) {
@@ -329,9 +412,7 @@ static RC make_some(struct chain *chain, struct chain_reads *reads, struct statu
     for (size_t i = 0; i < count; i++) {
         TRY(add_group(chain, reads, &answers[i].group, &batch));
     }
-    uint64_t start_ms = chain->cfg.mono_ms();
-    TRY(chain_send(chain, &batch, why));
-    chain->busy_ms += count * (chain->cfg.mono_ms() - start_ms);
+    TRY(send_calls(chain, &batch, load_of(answers, count), why));
     for (size_t i = 0; i < count; i++) {
         answers[i].batch = &batch;
         struct rc rc = take_group(chain, reads, &answers[i], why);

@@ -187,11 +187,13 @@ static RC take_receipt(struct chain *chain, const json_t *value, const uint8_t *
     return OK;
 }
 
-/* "receipt not found", and "block not found" for one that is in a block which the server has not
- * seen: what others say with null. */
+/* Helios returns an error where other servers return null: "receipt not found", and for a block that it has
+ * not seen yet "block not found" or "block 92 is in the future (latest: 91)". */
 static bool is_not_yet(const struct jsonrpc_batch *batch) {
     struct jsonrpc_error error;
-    return jsonrpc_batch_error(batch, 0, &error) && strcasestr(error.message, "not found") != NULL;
+    return jsonrpc_batch_error(batch, 0, &error) &&
+           (strcasestr(error.message, "not found") != NULL ||
+            strcasestr(error.message, "in the future") != NULL);
 }
 
 RC chain_tx_receipt(struct chain *chain, const uint8_t hash[static CHAIN_TX_HASH_BYTES],

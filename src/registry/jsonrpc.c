@@ -123,6 +123,15 @@ static RC judge_failure(const struct jsonrpc *rpc, const char *what, CURLcode co
     return FAIL(why, IO, "%s: %s", what, registry_escape(span_str(words), shown, sizeof(shown)));
 }
 
+static RC judge_timeout(const struct jsonrpc *rpc, uint32_t timeout_ms, struct status *why) {
+    long sent_bytes = 0;
+    if (curl_easy_getinfo(rpc->easy, CURLINFO_REQUEST_SIZE, &sent_bytes) == CURLE_OK &&
+        sent_bytes == 0 && rpc->cfg.connect_timeout_ms < timeout_ms) {
+        return FAIL(why, UNAVAILABLE, "cannot connect within %u ms", rpc->cfg.connect_timeout_ms);
+    }
+    return FAIL(why, TIMEOUT, "no complete answer within %u ms", timeout_ms);
+}
+
 static RC judge_code(const struct jsonrpc *rpc, CURLcode code, uint32_t timeout_ms,
                      struct status *why) {
     if (rpc->is_too_big || rpc->is_nomem) {
@@ -132,7 +141,7 @@ static RC judge_code(const struct jsonrpc *rpc, CURLcode code, uint32_t timeout_
         return OK;
     }
     if (code == CURLE_OPERATION_TIMEDOUT) {
-        return FAIL(why, TIMEOUT, "no complete answer within %u ms", timeout_ms);
+        return judge_timeout(rpc, timeout_ms, why);
     }
     if (code == CURLE_ABORTED_BY_CALLBACK) {
         return FAIL(why, UNAVAILABLE, "it was stopped");
@@ -199,8 +208,9 @@ static uint64_t backoff_ms(const struct jsonrpc *rpc, uint32_t attempt) {
     return step_ms / 2 + random % (step_ms / 2 + 1);
 }
 
+/* Not after a timeout: a light client is still working on the request, and a copy would slow it more. */
 static bool may_pass(struct rc rc) {
-    return rc.err == E_TIMEOUT || rc.err == E_UNAVAILABLE || rc.err == E_IO;
+    return rc.err == E_UNAVAILABLE || rc.err == E_IO;
 }
 
 /* Exchanges until one succeeds, or the attempts or the time are used up. */

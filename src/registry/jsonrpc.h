@@ -33,10 +33,10 @@ RC jsonrpc_init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct stat
 /* Takes *rpc: closes the connection, frees, sets NULL. Accepts a closed one. */
 void jsonrpc_close(struct jsonrpc **rpc);
 
-/* Sends the batch and reads its answer (jsonrpc_batch_answer). Tries again after what may pass: no
- * connection, a timeout, an answer cut short, HTTP status 429 or 5xx. OK says that every call has
- * its answer, which may be an error. *why names the server. TIMEOUT,
- * UNAVAILABLE (also when it was stopped), IO, MALFORMED, TOO_BIG, NOMEM. */
+/* Sends the batch and reads its answer (jsonrpc_batch_answer). Retries after a failed connection, a
+ * truncated response, and HTTP status 429 or 5xx, but not after a response timed out. OK says that every
+ * call has its answer, which may be an error. *why names the server. TIMEOUT, UNAVAILABLE (also when it was
+ * stopped, or connecting timed out), IO, MALFORMED, TOO_BIG, NOMEM. */
 RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status *why);
 
 /* "127.0.0.1:8545". Lent for rpc's life. */

@@ -80,6 +80,23 @@ def test_behind_a_light_client_without_the_past(chain, make_live_node):
         helios.close()
 
 
+def test_a_slow_light_client_is_the_reason(chain, make_live_node):
+    """The last verdict, that the wallet is not registered, may no longer be true."""
+    helios = Helios(chain.url)
+    try:
+        node = make_live_node(register=False, HELIOS_RPC_URL=helios.url, HELIOS_RPC_TIMEOUT_MS="500",
+                              REGISTRY_CACHE_TTL_SECONDS="3600")
+        node.await_reason("waiting until wallet ")
+        helios.set(access_lists=False, call_ms=7500)
+        cause = ("the node's membership is not known: chain RPC %s: eth_call timed out after 500 ms"
+                 % helios.url.removeprefix("http://"))
+        node.await_reason(cause)
+        node.eventually("/status", lambda: node.page("/status")[1]["reason"].startswith(cause))
+        node.await_log('node.unavailable reason="(%s)' % cause)
+    finally:
+        helios.close()
+
+
 def own_entries(kms):
     nodes = kms.call("NodeService/ListNodes").nodes
     return [(node.instance_id, node.url) for node in nodes if node.is_self]

@@ -2,6 +2,7 @@
 """tools/helios-sim: it must be as strict as Helios, or what passes here fails in an enclave."""
 import contextlib
 import json
+import re
 import socket
 import time
 import urllib.error
@@ -61,7 +62,9 @@ def test_a_receipt_is_an_error_until_its_block_is_seen(chain: Chain, helios: Hel
     helios.set(follows=False)
     sent = chain.begin(chain.kms, "resetMasterSecretHash()")
     chain.wait(sent)
-    assert helios.ask("eth_getTransactionReceipt", sent) == NO_BLOCK
+    refusal = helios.ask("eth_getTransactionReceipt", sent)
+    assert refusal["code"] == 1
+    assert re.fullmatch(r"block \d+ is in the future \(latest: \d+\)", refusal["message"])
     helios.set(follows=True)
     eventually("the receipt", lambda: "status" in helios.ask("eth_getTransactionReceipt", sent))
 
@@ -133,6 +136,22 @@ def test_many_reads_are_one_call_that_is_counted_with_its_requests(
     assert single["upstream"] == before["upstream"] + 22
     helios.ask("eth_call", own_id(chain), "latest")
     assert helios.counts()["upstream"] == single["upstream"] + 20
+
+
+def test_without_access_lists_each_slot_is_a_request(chain: Chain, helios: Helios) -> None:
+    def cost(wallet_count: int) -> tuple[int, float]:
+        """Each wallet is one slot of a mapping."""
+        reads = [(chain.kms, 1, bytes.fromhex(calldata("isOperator(address)", "0x%040x" % (i + 1))[2:]))
+                 for i in range(wallet_count)]
+        before, began = helios.counts()["upstream"], time.monotonic()
+        assert helios.ask("eth_call", aggregate3(reads), "latest").startswith("0x")
+        return helios.counts()["upstream"] - before, time.monotonic() - began
+
+    helios.set(access_lists=False, call_ms=30)
+    few, many = cost(1), cost(101)
+    helios.set(access_lists=True, call_ms=0)
+    assert many[0] == few[0] + 100
+    assert many[1] >= (15 + 101) * 0.002
 
 
 def test_the_calls_of_a_batch_run_side_by_side(chain: Chain, helios: Helios) -> None:

@@ -187,6 +187,7 @@ static void test_defaults(void **state) {
     assert_int_equal(config.tombstones_per_app_max, 200000);
     assert_int_equal(config.rate_limit_per_minute, 60000);
     assert_string_equal(config.helios_rpc_url, "http://127.0.0.1:18545");
+    assert_int_equal(config_chain(&config, NULL).timeout_ms, CHAIN_RPC_TIMEOUT_MS);
     assert_int_equal(config.chain_id, 84532);
     assert_int_equal(config.kms_app_id, 49);
     assert_false(config.has_master_secret);

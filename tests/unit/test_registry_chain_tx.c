@@ -239,6 +239,10 @@ static void test_receipt_errors(void **state) {
     assert_ok(chain_tx_receipt(chain, hash, &got, &why));
     assert_false(got.is_mined);
     fake_tell(fake, "eth_getTransactionReceipt", NULL,
+              "{\"code\":1,\"message\":\"block 92 is in the future (latest: 91)\"}");
+    assert_ok(chain_tx_receipt(chain, hash, &got, &why));
+    assert_false(got.is_mined);
+    fake_tell(fake, "eth_getTransactionReceipt", NULL,
               "{\"code\":1,\"message\":\"error sending request\"}");
     assert_err(chain_tx_receipt(chain, hash, &got, &why), UNAVAILABLE);
     assert_says("eth_getTransactionReceipt failed with error 1 (error sending request)");

@@ -400,6 +400,7 @@ static void test_transport(void **state) {
     struct jsonrpc_cfg cfg = cfg_of(server->url);
     if (row->want == E_TIMEOUT) {
         cfg.timeout_ms = 150;
+        cfg.attempt_count_max = 3;
     }
     struct jsonrpc *rpc = NULL;
     assert_ok(jsonrpc_init(&rpc, &cfg, &why));
@@ -409,6 +410,7 @@ static void test_transport(void **state) {
         (void)snprintf(want, sizeof(want), "chain RPC %s: %s", jsonrpc_where(rpc), row->why);
     }
     assert_starts(why.text, want);
+    assert_true(script_request_count(server) <= 1); /* A timeout is not retried. */
     jsonrpc_close(&rpc);
     jsonrpc_close(&rpc);
     script_stop(&server);
@@ -501,6 +503,28 @@ static void test_total(void **state) {
     assert_int_equal(script_request_count(server), 1);
     jsonrpc_close(&rpc);
     script_stop(&server);
+}
+
+/* The server never accepts, so the TLS handshake stalls. No request was sent that could be too large. */
+static void test_connect_timeout(void **state) {
+    (void)state;
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t at_len = sizeof(at);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_true(fd >= 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
+    assert_int_equal(listen(fd, 1), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &at_len), 0);
+    char url[64];
+    (void)snprintf(url, sizeof(url), "https://127.0.0.1:%u", ntohs(at.sin_port));
+    struct jsonrpc_cfg cfg = cfg_of(url);
+    cfg.connect_timeout_ms = 50;
+    struct jsonrpc *rpc = NULL;
+    assert_ok(jsonrpc_init(&rpc, &cfg, &why));
+    assert_err(send_one(rpc), UNAVAILABLE);
+    assert_non_null(strstr(why.text, "cannot connect within 50 ms"));
+    jsonrpc_close(&rpc);
+    assert_int_equal(close(fd), 0);
 }
 
 static void test_cannot_connect(void **state) {
@@ -629,12 +653,13 @@ int main(void) {
         cmocka_unit_test(test_retries),
         cmocka_unit_test(test_total),
         cmocka_unit_test(test_stop),
+        cmocka_unit_test(test_connect_timeout),
         cmocka_unit_test(test_cannot_connect),
         cmocka_unit_test(test_cfg_ranges),
         cmocka_unit_test(test_loopback_needs_no_proxy),
         cmocka_unit_test(test_proxy_password_is_not_told),
     };
-    size_t count = 11;
+    size_t count = 12;
     TEST_ADD_ROWS(tests, count, test_answer, answer_rows);
     TEST_ADD_ROWS(tests, count, test_error, error_rows);
     TEST_ADD_ROWS(tests, count, test_quantity, quantity_rows);
