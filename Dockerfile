@@ -67,6 +67,9 @@ RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
     libsecp256k1-2 libllhttp9.2 libnghttp2-14 ca-certificates \
     && rm -rf /var/lib/apt/lists/* /var/cache/* /var/log/* /tmp/*
 COPY --from=build /image/bin/nova-kms /usr/local/bin/nova-kms
+# The platform's runtime relays every connection, and has descriptors for about 500 of them. This limit applies
+# twice: to HTTP connections and to TLS sessions. See docs/deployment.md, "Connections".
+ENV NODE_CONNECTIONS_MAX=192
 WORKDIR /
 USER 10001:10001
 EXPOSE 8000 8443

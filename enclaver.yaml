@@ -11,7 +11,7 @@ sources:
 
 defaults:
   cpu_count: 2
-  memory_mb: 4096 # Keep MAX_STORE_BYTES (1 GiB) well below: the node holds all data in memory.
+  memory_mb: 4096 # Enough for the default MAX_STORE_BYTES (1 GiB). With less, the node lowers that limit.
 
 # Odyn: wallet, randomness, encryption. The node is built for this port (NOVA_KMS_ODYN_URL).
 api:

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/process.h"
 #include "base/status.h"
 #include "http/backups.h"
 #include "http/custody.h"
-#include "http/process.h"
 #include "http/replication.h"
 #include "http/samples.h"
 #include "http/takeover.h"
@@ -45,8 +45,8 @@ static void write_node(const struct http_node *node, const struct service_snapsh
 
 /* What cannot be read is left out. */
 static void write_process(struct http_text *body) {
-    struct http_process process;
-    http_process_read(&process);
+    struct process_usage process;
+    process_read_usage(&process);
     http_metric_head(body, "cpu_seconds_total", "counter", "CPU time of all threads.");
     http_text_printf(body, "nova_kms_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n",
                      process.cpu_us / 1000000, process.cpu_us % 1000000);

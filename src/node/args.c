@@ -8,6 +8,7 @@
 
 #include "base/fds.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "base/text.h"
 #include "node/node.h"
 #include "node/start.h"
@@ -216,7 +217,12 @@ int node_main(int argc, char **argv, const char *version) {
     if (!load_config(&command, &config)) {
         return NODE_EXIT_USAGE;
     }
+    config_fit_memory(&config, process_memory_bytes_max(""));
+    const char *lowered = config.store_lowered.text;
     if (command.check_config) {
+        if (lowered[0] != '\0' && config.is_store_bytes_set) {
+            (void)fprintf(stderr, "nova-kms: %s\n", lowered);
+        }
         config_print(&config, stdout);
         return fflush(stdout) == 0 ? NODE_EXIT_OK : NODE_EXIT_FAILED;
     }
@@ -224,6 +230,10 @@ int node_main(int argc, char **argv, const char *version) {
     /* A reader of the log that goes away must not take the node with it. */
     if (signal(SIGPIPE, SIG_IGN) == SIG_ERR) {
         return NODE_EXIT_FAILED;
+    }
+    if (lowered[0] != '\0') {
+        log_line(config.is_store_bytes_set ? LOG_WARN : LOG_INFO, "node.store_limit",
+                 "reason=\"%s\"", lowered);
     }
     return node_start(&command.args, &config);
 }

@@ -23,6 +23,10 @@
 /* A value travels in one frame of 4 MiB with its key and field headers. */
 #define VALUE_BYTES_MAX (4 * MIB - 64 * KIB)
 
+/* Memory that is not for the store: buffers, proposals, and in an enclave the kernel, the file system and the
+ * platform's runtime. On a small machine it is half of the memory. */
+#define OTHER_MEMORY_BYTES (768 * MIB)
+
 #define FIELD(name) offsetof(struct node_config, name)
 #define NUMBER(name, field, text, min, max, help) \
     { name, CONFIG_NUMBER, FIELD(field), text, min, max, help }
@@ -61,7 +65,8 @@ static const struct config_row common_rows[] = {
     NUMBER("MAX_APP_STORAGE", app_bytes_max, "10485760", 64 * KIB, TIB,
            "Bytes one app may occupy: keys, values and bookkeeping."),
     NUMBER("MAX_STORE_BYTES", store_bytes_max, "1073741824", MIB, TIB,
-           "Bytes all apps together may occupy."),
+           "Bytes all apps together may occupy. Lowered to what fits into the memory of the "
+           "machine or the control group; the default needs 3328 MiB."),
     NUMBER("MAX_TOMBSTONES_PER_APP", tombstones_per_app_max, "200000", 1, 100000000,
            "Deletes of one app that are remembered at once; further ones are refused."),
     NUMBER("TOMBSTONE_RETENTION_MS", tombstone_retention_ms, "86400000", 1000, 3650 * DAY_MS,
@@ -453,9 +458,25 @@ RC config_load(struct node_config *out, config_get_fn get, void *ctx,
     load_rows(out, config_rows(), get, ctx, errors);
     load_rows(out, config_build_rows(), get, ctx, errors);
     refuse_rows(get, ctx, errors);
+    out->is_store_bytes_set = !is_blank(get(ctx, "MAX_STORE_BYTES"));
     check_chain(out, errors);
     check_together(out, errors);
     return errors[0] == '\0' ? OK : ERR(BAD_CONFIG);
+}
+
+void config_fit_memory(struct node_config *config, uint64_t memory_bytes) {
+    uint64_t other_bytes =
+        memory_bytes / 2 < OTHER_MEMORY_BYTES ? memory_bytes / 2 : OTHER_MEMORY_BYTES;
+    /* Replication may fill twice the limit, and the allocator needs up to a quarter more. */
+    uint64_t fit_bytes = (memory_bytes - other_bytes) / 5 * 2 / MIB * MIB;
+    fit_bytes = fit_bytes < MIB ? MIB : fit_bytes;
+    if (config->store_bytes_max > fit_bytes) {
+        status_set(&config->store_lowered, STATUS_RESOURCE_EXHAUSTED,
+                   "MAX_STORE_BYTES is lowered from %" PRIu64 " to %" PRIu64
+                   ", because the node has %" PRIu64 " MiB of memory",
+                   config->store_bytes_max, fit_bytes, memory_bytes / MIB);
+        config->store_bytes_max = fit_bytes;
+    }
 }
 
 /* Whether a character more, less or other makes one of the other. */

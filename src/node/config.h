@@ -44,6 +44,9 @@ struct node_config {
     uint64_t value_bytes_max;
     uint64_t app_bytes_max;
     uint64_t store_bytes_max;
+    bool is_store_bytes_set; /* In the environment. */
+    struct status
+        store_lowered; /* Why config_fit_memory lowered it; the text is empty if it did not. */
     uint64_t tombstones_per_app_max;
     uint64_t tombstone_retention_ms;
     uint64_t clock_skew_max_ms;
@@ -123,6 +126,8 @@ typedef const char *(*config_get_fn)(void *ctx, const char *name);
  * holds one line for each, "NAME=value: what is allowed". Secrets are not repeated. */
 RC config_load(struct node_config *out, config_get_fn get, void *ctx,
                char errors[static CONFIG_ERRORS_BYTES]);
+/* Lowers store_bytes_max, if need be, until a node with memory_bytes cannot be killed for its data. */
+void config_fit_memory(struct node_config *config, uint64_t memory_bytes);
 /* The variable that somebody meant who set one with this name: another, which differs in one character.
  * NULL: none. */
 const char *config_meant(struct span name);

@@ -161,7 +161,7 @@ static void watch_memory(struct node *node) {
         node->hard_refusal_at_ms = now_ms;
         node_set_gate(node, SERVICE_GATE_MEMORY,
                       "the node has no memory for what other members hold: raise MAX_STORE_BYTES "
-                      "on all of them, or delete data");
+                      "and the memory on all of them, or delete data");
     } else if (now_ms - node->hard_refusal_at_ms > HARD_REFUSAL_HOLD_MS) {
         node_set_gate(node, SERVICE_GATE_MEMORY, NULL);
     }

@@ -43,15 +43,19 @@ static uint32_t lower_of(uint32_t count, rlim_t other_count) {
     return lower == 0 ? 1 : lower;
 }
 
-/* Raises the limit to need, as far as it may. Gives what it is. */
+/* Raises the limit to need, as far as it may, and returns the limit. An enclave starts with a hard limit of
+ * 4096, which root may raise. */
 static rlim_t raise_fd_limit(rlim_t need) {
     struct rlimit limit = { 0 };
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return need;
     }
     if (limit.rlim_cur < need) {
-        limit.rlim_cur = limit.rlim_max < need ? limit.rlim_max : need;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
+        const struct rlimit wanted = { need, limit.rlim_max < need ? need : limit.rlim_max };
+        if (setrlimit(RLIMIT_NOFILE, &wanted) != 0) {
+            limit.rlim_cur = limit.rlim_max;
+            (void)setrlimit(RLIMIT_NOFILE, &limit);
+        }
         (void)getrlimit(RLIMIT_NOFILE, &limit);
     }
     return limit.rlim_cur;

@@ -496,6 +496,12 @@ def without_locking(limit_bytes):
     return prefix
 
 
+def with_descriptors(count):
+    """Starts a program that may open no more files: root without the capability that lifts the limit."""
+    prefix = ["prlimit", "--nofile=%d:%d" % (count, count)]
+    return ["setpriv", "--bounding-set", "-sys_resource", *prefix] if os.geteuid() == 0 else prefix
+
+
 def check_end(process, output):
     """Waits for a node that was asked to end, and checks that it did so well. output() is its log."""
     try:

@@ -303,6 +303,30 @@ def test_check_config(tmp_path):
     assert run(["--check-config"], NODE_WORKERS="x").returncode == 2
 
 
+def test_a_store_limit_that_cannot_fit_is_lowered(tmp_path):
+    asked = str(1 << 40)
+    done = run(["--check-config"], MAX_STORE_BYTES=asked)
+    limit = re.search(r"^MAX_STORE_BYTES=(\d+)$", done.stdout, re.M).group(1)
+    assert done.returncode == 0
+    assert 2 * int(limit) < os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    said = "MAX_STORE_BYTES is lowered from %s to %s" % (asked, limit)
+    assert said in done.stderr
+    node = Node(tmp_path, env={"MAX_STORE_BYTES": asked})
+    metrics = node.get("/metrics")[2].decode()
+    node.stop()
+    assert "\nnova_kms_store_limit_bytes %s\n" % limit in metrics
+    assert re.search(r"\[WARN\w*\] .* node.store_limit reason=." + said, node.output())
+
+
+def test_the_images_connections_fit_into_the_platforms_runtime():
+    """The runtime has 1024 descriptors, and uses two for each connection."""
+    image = (harness.ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
+    done = run(["--check-config"], **dict(re.findall(r"^ENV (\w+)=(\S+)$", image, re.M)))
+    count = int(re.search(r"^NODE_CONNECTIONS_MAX=(\d+)$", done.stdout, re.M).group(1))
+    http, sessions, handshakes = count, count, count // 4
+    assert 1024 - 2 * (http + sessions + handshakes) >= 160
+
+
 def test_a_flag_counts_before_the_environment():
     for value in ("127.0.0.1:9", "nowhere"):  # Also before a wrong one.
         done = run(["--check-config", "--rpc", "127.0.0.1:7"], NODE_RPC_LISTEN=value)

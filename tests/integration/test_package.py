@@ -73,6 +73,7 @@ def test_the_node_takes_what_unit_and_settings_say(root: pathlib.Path) -> None:
     assert str(root) in flags
     run(root / program[1:], "--check-config", *flags, **settings)
     defaults = run(root / program[1:], "--check-config")
+    assert settings.pop("MAX_STORE_BYTES") == str(1 << 30)  # Lowered on a machine with little memory.
     for name, value in settings.items():
         assert re.search(rf"{name}\W+{re.escape(value)}\b", defaults), defaults
 

@@ -517,14 +517,14 @@ def test_anonymous_connections_are_fewer(make_node):
 
 
 def test_descriptors_that_are_there_are_used(tmp_path):
-    node = harness.Node(tmp_path, prefix=["prlimit", "--nofile=4000:4000"])
+    node = harness.Node(tmp_path, prefix=harness.with_descriptors(4000))
     node.stop()
     assert "=1744 " in node.output()
 
 
 def test_strangers_do_not_take_the_last_descriptor(tmp_path):
     """128 of them, for a limit of 4,096 connections: there are fewer, and the log says so."""
-    node = harness.Node(tmp_path, prefix=["prlimit", "--nofile=128:128"])
+    node = harness.Node(tmp_path, prefix=harness.with_descriptors(128))
     conns, goaway = fill(node, [None] * 128)
     assert goaway is not None and goaway.status == RESOURCE_EXHAUSTED, len(conns)
     with node.connect(node.apps[0]) as conn:

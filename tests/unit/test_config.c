@@ -196,6 +196,38 @@ static void test_defaults(void **state) {
     assert_string_equal(config_address_text(&config.http_listen, text), "0.0.0.0:8000");
 }
 
+static void test_store_fits_memory(void **state) {
+    (void)state;
+    const uint64_t mib = 1 << 20;
+    static const struct {
+        const char *value;
+        uint64_t memory_mib;
+        uint64_t want_mib;
+        bool is_lowered;
+    } cases[] = {
+        { "", 0, 1, true },
+        { "", 512, 102, true },
+        { "", 2048, 512, true },
+        { "", 3327, 1023, true },
+        { "", 3328, 1024, false },
+        { "", UINT64_MAX >> 20, 1024, false },
+        { "104857600", 512, 100, false },
+        { "2147483648", 8192, 2048, false },
+        { "8589934592", 8192, 2969, true },
+    };
+    for (size_t i = 0; i < TEST_ROWS(cases); i++) {
+        struct node_config config = { 0 };
+        const char *pairs[] = { "MAX_STORE_BYTES", cases[i].value, NULL };
+        char errors[CONFIG_ERRORS_BYTES];
+        assert_ok(config_load(&config, get_pair, pairs, errors));
+        config_fit_memory(&config, cases[i].memory_mib * mib);
+        assert_int_equal(config.store_bytes_max, cases[i].want_mib * mib);
+        assert_int_equal(config.store_lowered.text[0] != '\0', cases[i].is_lowered);
+        assert_int_equal(config.is_store_bytes_set, cases[i].value[0] != '\0');
+        config_close(&config);
+    }
+}
+
 static void test_address_text(void **state) {
     (void)state;
     struct config_address address = { 0 };
@@ -425,11 +457,12 @@ static void test_secret_is_never_printed(void **state) {
 #endif
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(value_rows) + 12];
+    struct CMUnitTest tests[TEST_ROWS(value_rows) + 13];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_value, value_rows);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_all_wrong_at_once);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_defaults);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_store_fits_memory);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_address_text);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_proxy);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_keys_in_urls_are_not_printed);

@@ -427,12 +427,48 @@ static void test_bad_configs(void **state) {
     rpc_server_close(&server);
 }
 
-/* The last test: the limit cannot be raised again. */
+/* The descriptor limit as the server sees it. It is simulated, so that the tests need no privilege. */
+static struct rlimit files = { 1 << 20, 1 << 20 };
+static bool may_raise_hard_limit;
+
+int fake_getrlimit(int resource, struct rlimit *limit) __asm__("__wrap_getrlimit");
+int real_getrlimit(int resource, struct rlimit *limit) __asm__("__real_getrlimit");
+int fake_setrlimit(int resource, const struct rlimit *limit) __asm__("__wrap_setrlimit");
+
+int fake_getrlimit(int resource, struct rlimit *limit) {
+    if (resource != RLIMIT_NOFILE) {
+        return real_getrlimit(resource, limit);
+    }
+    *limit = files;
+    return 0;
+}
+
+int fake_setrlimit(int resource, const struct rlimit *limit) {
+    assert_int_equal(resource, RLIMIT_NOFILE);
+    if (limit->rlim_cur > limit->rlim_max ||
+        (limit->rlim_max > files.rlim_max && !may_raise_hard_limit)) {
+        return -1;
+    }
+    files = *limit;
+    return 0;
+}
+
+/* As root in an enclave. */
+static void test_hard_limit_is_raised(void **state) {
+    (void)state;
+    files = (struct rlimit){ 1024, 4096 };
+    may_raise_hard_limit = true;
+    fixture_start(&the_fixture, (struct rpc_server_cfg){ 0 });
+    assert_int_equal(rpc_server_conn_count_max(the_fixture.server), 4096);
+    assert_true(files.rlim_cur > 4096);
+}
+
 static void test_few_descriptors(void **state) {
     (void)state;
-    const struct rlimit limit = { 200, 200 };
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    files = (struct rlimit){ 100, 200 };
+    may_raise_hard_limit = false;
     fixture_start(&the_fixture, (struct rpc_server_cfg){ .handshake_count_max = 1000 });
+    assert_int_equal(files.rlim_cur, 200);
     assert_in_range(rpc_server_conn_count_max(the_fixture.server), 50, 100);
     assert_in_range(the_fixture.server->cfg.handshake_count_max, 1, 25);
     struct client c = client_as(&the_fixture, 1);
@@ -454,7 +490,8 @@ int main(void) {
         CASE(test_unfinished_frame),  CASE(test_buffer_budget),
         CASE(test_placement),         CASE(test_identity_end),
         CASE(test_tiny_frames),       CASE(test_drip),
-        CASE(test_bad_configs),       CASE(test_few_descriptors),
+        CASE(test_bad_configs),       CASE(test_hard_limit_is_raised),
+        CASE(test_few_descriptors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

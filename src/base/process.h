@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The CPU time and memory that the process uses and may use, as Linux reports them. Any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* 0: it cannot be read. */
+struct process_usage {
+    uint64_t cpu_us;          /* Of all threads since the start. */
+    uint64_t resident_bytes;  /* VmRSS of /proc/self/status. */
+    uint64_t total_bytes;     /* The machine's memory: an enclave's whole, and not a container's */
+    uint64_t available_bytes; /* share. MemTotal and MemAvailable of /proc/meminfo. */
+};
+/* Reads /proc anew. */
+void process_read_usage(struct process_usage *out);
+
+/* Returns the bytes of memory that the process can have: the least of the machine's memory and the limits of
+ * its control group and that group's ancestors (cgroup v1 or v2, under /sys/fs/cgroup). UINT64_MAX if none can
+ * be read. root is prepended to each path: "", except in tests. */
+uint64_t process_memory_bytes_max(const char *root);
+
+/* The value of the line "NAME:  123 kB" of such a file, in bytes; 0 when there is none. */
+uint64_t process_field(struct span text, struct span name);
