@@ -1345,4 +1345,4 @@ tests:
           - exp_labels: { severity: critical, job: nova-kms, instance: "kms-1:8000" }
             exp_annotations:
               summary: "kms-1:8000 has not served for 30 s"
-              description: "curl http://kms-1:8000/health says why."
+              description: "/health of kms-1:8000 says why."

@@ -22,7 +22,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has not served for 30 s"
-          description: "curl http://{{ $labels.instance }}/health says why."
+          description: "/health of {{ $labels.instance }} says why."
       - alert: NovaKmsDown
         expr: up{job=~"nova-kms.*"} == 0
         for: 30s
@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
-          description: "The node does not run, or its plain port cannot be reached."
+          description: "The node does not run, or cannot be reached."
       - alert: NovaKmsNoNodes
         expr: absent(nova_kms_serving)
         for: 1m

@@ -8,6 +8,7 @@
 #include "auth/rules.h"
 #include "base/hex.h"
 #include "http/custody.h"
+#include "http/discovery.h"
 #include "http/front.h"
 #include "http/metrics.h"
 #include "http/replication.h"
@@ -240,6 +241,21 @@ static void handle_metrics(void *ctx, struct http_exchange *x) {
     answer_page(x, 200, "text/plain; version=0.0.4; charset=utf-8", &body);
 }
 
+/* Without a current list the response is an error, so that Prometheus keeps the targets that it has. */
+static void handle_targets(void *ctx, struct http_exchange *x) {
+    const struct http_node *node = ctx;
+    struct http_text body = { .bytes_max = HTTP_PAGE_BYTES_MAX };
+    struct registry_members *members = arena_take(http_exchange_arena(x), sizeof(*members));
+    struct status why;
+    if (members != NULL && registry_service_members(node->registry, members, &why).err != E_OK) {
+        append_json(&body, json_pack("{s:s}", "error", why.text));
+        answer_page(x, 503, JSON_TYPE, &body);
+        return;
+    }
+    append_json(&body, members == NULL ? NULL : http_discovery_groups(members));
+    answer_page(x, 200, JSON_TYPE, &body);
+}
+
 void http_node_routes(struct http_node *node, struct http_site *site) {
     static const struct {
         const char *path;
@@ -251,6 +267,7 @@ void http_node_routes(struct http_node *node, struct http_site *site) {
         { "/health/live", handle_live, true },
         { "/status", handle_status, true }, /* Applications ask before they call. */
         { "/metrics", handle_metrics, false },
+        { "/metrics/targets", handle_targets, false },
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         http_site_add(site, &(struct http_route){ .path = rows[i].path,

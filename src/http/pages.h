@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pages of one node: /health, /health/live, /status, /metrics. Any thread. */
+/* The pages of one node: /health, /health/live, /status, /metrics, /metrics/targets. Any thread. */
 #pragma once
 
 #include <jansson.h>

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What alerts, dashboard and the operators' guide name exists in a node's metrics and sources."""
+import json
 import re
+import subprocess
 import sys
 
 import pytest
@@ -84,6 +86,29 @@ def test_alert(series, alert):
 def test_dashboard(series):
     for expr in monitoring.dashboard_exprs() + monitoring.dashboard_queries():
         check(expr, series)
+
+
+def test_the_shipped_job_discovers_the_members(make_node, tmp_path):
+    """With Prometheus's own discovery code, which asks the node for the list and scrapes nothing."""
+    node = make_node()
+    kms_app_id = json.loads(node.get("/status")[2])["node"]["kms_app_id"]
+    for url in ("https://385.kms.example/", "https://386.kms.example/x", "https://other.example"):
+        node.enrol(harness.Wallet(), kms_app_id, instanceUrl=url)
+    harness.eventually("the new members", lambda: b"other.example" in node.get("/metrics/targets")[2])
+    job = (monitoring.FOLDER / "prometheus.yml").read_text()
+    job, count = re.subn(r"url: https://[^/]+", "url: http://%s:%d" % node.http, job)
+    assert count == job.count("url:") > 0
+    (tmp_path / "prometheus.yml").write_text(job)
+
+    def scraped():
+        found = subprocess.check_output(
+            ["promtool", "check", "service-discovery", "--timeout=300ms", tmp_path / "prometheus.yml",
+             "nova-kms"], env=harness.plain_environment(), timeout=harness.DEADLINE_S)
+        return [target["labels"] for target in json.loads(found) if target["labels"]]
+    for labels in harness.eventually("a target", scraped):
+        assert labels["instance"] == labels["__address__"] == "385.kms.example:443"
+        assert (labels["job"], labels["__scheme__"], labels["__metrics_path__"]) == (
+            "nova-kms", "https", "/metrics")
 
 
 def test_guide(series):

@@ -46,6 +46,24 @@ void registry_service_silent(struct registry_service *service, struct registry_s
     *out = silent;
 }
 
+/* The members' URLs, up to a NULL. NULL: the list cannot be read. */
+static const char *const *member_urls;
+
+RC registry_service_members(struct registry_service *service, struct registry_members *out,
+                            struct status *why) {
+    (void)service;
+    if (member_urls == NULL) {
+        return FAIL(why, UNAVAILABLE, "too old");
+    }
+    for (out->count = 0; member_urls[out->count] != NULL; out->count++) {
+        struct auth_instance *member = &out->at[out->count];
+        *member =
+            (struct auth_instance){ .id = UINT64_MAX, .version_id = 2, .wallet = { { 0xab } } };
+        (void)snprintf(member->url, sizeof(member->url), "%s", member_urls[out->count]);
+    }
+    return OK;
+}
+
 RC registry_service_verify(struct registry_service *service, const struct registry_signer *signer,
                            struct span text, struct span signature, struct status *why) {
     (void)service;
@@ -435,6 +453,49 @@ static void test_metrics(void **state) {
     close_site(&site);
 }
 
+static void test_targets(void **state) {
+    (void)state;
+    static const char *const hostile[] = { "",
+                                           "a.example:443",
+                                           "http://a.example",
+                                           "file:///etc/passwd",
+                                           "https://",
+                                           "https://a.example/admin",
+                                           "https://a.example?x=1",
+                                           "https://a.example#x",
+                                           "https://a.example@b.example",
+                                           "https://a.example:65536",
+                                           "https://a.example\\b",
+                                           "https://a\"b.example",
+                                           "https://a.example\r\nX: y",
+                                           "https://a b.example",
+                                           "https://a%2fb.example",
+                                           "https://a,b.example",
+                                           "https://\xff\xfe.example",
+                                           "https://\xc3\xa4.example",
+                                           NULL };
+    static const char *const mixed[] = { "https://a.example/x", "HTTPS://384.KMS.example/",
+                                         "https://[::1]:8443", NULL };
+    struct site site;
+    open_site(&site);
+    member_urls = NULL;
+    assert_int_equal(fetch(&site, "/metrics/targets"), 503);
+    assert_string_equal(site.body, "{\"error\":\"too old\"}\n");
+    member_urls = hostile;
+    assert_int_equal(fetch(&site, "/metrics/targets"), 200);
+    assert_string_equal(site.body, "[]\n");
+    member_urls = mixed;
+    assert_int_equal(fetch(&site, "/metrics/targets"), 200);
+    assert_non_null(strstr((const char *)site.answer.ptr, "Content-Type: application/json\r\n"));
+#define LABELS                                                                               \
+    "\"labels\":{\"__meta_novakms_wallet\":\"0xab00000000000000000000000000000000000000\","  \
+    "\"__meta_novakms_instance_id\":\"18446744073709551615\",\"__meta_novakms_version_id\":" \
+    "\"2\"}"
+    assert_string_equal(site.body, "[{\"targets\":[\"384.kms.example:443\"]," LABELS "},"
+                                   "{\"targets\":[\"[::1]:8443\"]," LABELS "}]\n");
+    close_site(&site);
+}
+
 /* A page that does not fit into memory fails as a whole. */
 static void test_bounded(void **state) {
     (void)state;
@@ -457,6 +518,7 @@ int main(void) {
         cmocka_unit_test(test_status_has_the_guides_fields),
         cmocka_unit_test(test_status_is_made_so_often_only),
         cmocka_unit_test(test_metrics),
+        cmocka_unit_test(test_targets),
         cmocka_unit_test(test_bounded),
     };
     return cmocka_run_group_tests_name("pages", tests, NULL, NULL);
