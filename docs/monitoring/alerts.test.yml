@@ -676,6 +676,42 @@ tests:
         eval_time: 18m
         exp_samples: []
 
+  # a loses its majority, and the rounds of b time out. c has one failure and many refusals for a quota.
+  # d is in a cluster with an older release, where conditional writes are not enabled.
+  - name: NovaKmsConditionalWritesFailing
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_conditional_writes_enabled{job="nova-kms",instance="a"}'
+        values: "1x60"
+      - series: 'nova_kms_conditional_writes_available{job="nova-kms",instance="a"}'
+        values: "1x5 0x24 1x30"
+      - series: 'nova_kms_conditional_operations_total{job="nova-kms",instance="b",result="unknown"}'
+        values: "0x5 1+1x24 25x30"
+      - series: 'nova_kms_conditional_operations_total{job="nova-kms",instance="c",result="unavailable"}'
+        values: "0x5 1x55"
+      - series: 'nova_kms_conditional_operations_total{job="nova-kms",instance="c",result="refused"}'
+        values: "0+5x60"
+      - series: 'nova_kms_conditional_writes_enabled{job="nova-kms",instance="d"}'
+        values: "0x60"
+      - series: 'nova_kms_conditional_writes_available{job="nova-kms",instance="d"}'
+        values: "0x60"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsConditionalWritesFailing",instance="a"}', value: 1 }
+          - { labels: '{alertname="NovaKmsConditionalWritesFailing",instance="b"}', value: 1 }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: []
+
   # a restarts and counts from zero before it is scraped again; b has been up for long.
   - name: NovaKmsDurabilityReset
     interval: 1m

@@ -184,6 +184,18 @@ groups:
         annotations:
           summary: "Writes on {{ $labels.instance }} were not acknowledged in time"
           description: "They are stored there, and on fewer members than was asked for."
+      # A node that knows it has no majority refuses a call before counting it, hence the gauges.
+      - alert: NovaKmsConditionalWritesFailing
+        expr: >-
+          nova_kms_conditional_writes_available < nova_kms_conditional_writes_enabled
+          or sum without (result)
+          (increase(nova_kms_conditional_operations_total{result=~"unavailable|unknown"}[1m])) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Conditional writes on {{ $labels.instance }} reach no majority"
+          description: "Linearizable reads fail too. See cluster.conditional_writes in its /status."
       # A node counts from zero when it starts, which is when this happens.
       - alert: NovaKmsDurabilityReset
         expr: >-

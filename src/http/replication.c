@@ -225,6 +225,8 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
     struct agree_stats stats;
     struct store_stats store;
     bool is_on = read_agreement(node, &stats) == REPLICA_AGREEMENT_ON;
+    struct status no_quorum = { 0 };
+    read_quorum(node, &no_quorum);
     service_kv_stats(node->shared->kv, &store);
     const uint64_t *counts = stats.outcome_counts;
     WRITE_PAIRS(body, "conditional_operations_total",
@@ -235,6 +237,9 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
     const struct http_sample samples[] = {
         { "conditional_writes_enabled", "gauge",
           "Whether this node has data, a voter set, and no member of an older release.", is_on },
+        { "conditional_writes_available", "gauge",
+          "Whether they are enabled and this node reaches a majority of the voters.",
+          is_on && no_quorum.code == STATUS_OK },
         { "conditional_retries_total", "counter", "Voting rounds that ended without a result.",
           stats.retry_count },
         { "conditional_finished_total", "counter",

@@ -6,6 +6,7 @@ NOVA_RESTARTS (4) is how many: 60 with a node every minute take an hour."""
 import os
 import time
 
+import devnet_base
 import devnet_chain
 import devnet_lib
 from cluster import QUORUM, Cluster, Load, check
@@ -54,6 +55,9 @@ def test_two_of_three_end_and_are_stopped_on_chain() -> None:
         for number in others:
             cluster.kill(number)
         reason = eventually("it names them", lambda: cluster.page(first)["cluster"]["no_quorum"])
+        metrics = devnet_base.http("http://%s/metrics" % cluster.node(first)["http"])[1]
+        assert "\nnova_kms_conditional_writes_enabled 1\n" in metrics
+        assert "\nnova_kms_conditional_writes_available 0\n" in metrics
         registry = cluster.net.state["nova_app_registry"]
         assert {int(word) for word in reason.split("instances ")[1].split()} == {
             int(cluster.net.chain.call(registry, "getInstanceByWallet(address)",
