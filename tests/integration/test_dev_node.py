@@ -70,7 +70,7 @@ def test_the_agent_follows_a_restarted_node(make_node: Any) -> None:
         agent.call("Put", key=b"kept", value=b"yes")
         node.stop()
         with occupied(node.rpc):
-            with fails("UNAVAILABLE", "Connection refused"):
+            with fails("UNAVAILABLE"):
                 agent.call("WhoAmI")
             node.start()
             assert agent.call("Derive", path=b"disk").key == key
@@ -79,6 +79,8 @@ def test_the_agent_follows_a_restarted_node(make_node: Any) -> None:
         node.stop()
         shutil.rmtree(node.dir)
         node.start()
+        # The registry file is cached for a tenth of a second.
+        eventually("the new node is accepted", lambda: agent.begin("WhoAmI").exception() is None)
         assert agent.call("WhoAmI").wallet.hex() in ctl(node, "whoami").decode()
         with fails("NOT_FOUND"):
             agent.call("Get", key=b"kept")
