@@ -11,8 +11,6 @@
 /* Between those that fail; it doubles. */
 #define PAUSE_MS_MIN 100u
 #define PAUSE_MS_MAX 2000u
-/* Calls stand still while Odyn is asked, which is at the start and every nine hours. */
-#define ODYN_TIMEOUT_MS 2000u
 #define BUSY_RETRY_MS 100u
 
 struct agent_call {
@@ -23,37 +21,18 @@ struct agent_call {
 
 /* ---- The client ---- */
 
-static int sign_by_odyn(void *data, struct novakms_span text,
-                        uint8_t signature[NOVAKMS_SIGNATURE_BYTES]) {
-    struct eth_signature made;
-    struct status why = { 0 };
-    if (identity_odyn_sign(data, (struct span){ text.ptr, text.len }, &made, &why).err != E_OK) {
-        LOG_LIMITED(WARN, "agent.sign", "%s", why.text);
-        return 1;
-    }
-    memcpy(signature, made.bytes, NOVAKMS_SIGNATURE_BYTES);
-    return 0;
-}
-
-static RC ask_wallet(struct agent_upstream *u, struct wallet *out, struct status *why) {
-    const struct identity_odyn_cfg cfg = { .base_url = u->options->odyn_url,
-                                           .attempt_timeout_ms = ODYN_TIMEOUT_MS,
-                                           .attempt_count_max = 1 };
-    identity_odyn_close(&u->odyn);
-    TRY(identity_odyn_init(&u->odyn, &cfg, why));
-    return identity_odyn_address(u->odyn, out, why);
+static void on_odyn_failed(const char *why) {
+    LOG_LIMITED(WARN, "agent.sign", "%s", why);
 }
 
 static RC open_client(struct agent_upstream *u, struct status *why) {
-    struct novakms_cfg cfg = cli_where_cfg(&u->options->where);
-    struct wallet wallet;
-    if (u->options->odyn_url != NULL) {
-        TRY(ask_wallet(u, &wallet, why));
-        cfg.sign_wallet = wallet.bytes;
-        cfg.sign_data = u->odyn;
-        cfg.sign_cb = sign_by_odyn;
-    }
-    ENSURE(novakms_open_on(u->timer.loop, &cfg, &u->client, why->text) == NOVAKMS_OK, UNAVAILABLE);
+    const struct novakms_cfg cfg = cli_where_cfg(&u->options->where);
+    const char *odyn_url = u->options->odyn_url;
+    enum novakms_code code =
+        odyn_url != NULL ? novakms_open_odyn(u->timer.loop, &cfg, odyn_url, &u->client, why->text)
+                         : novakms_open_on(u->timer.loop, &cfg, &u->client, why->text);
+    ENSURE(code == NOVAKMS_OK, UNAVAILABLE);
+    client_watch_odyn(u->client, on_odyn_failed);
     if (why->text[0] != '\0') {
         LOG(WARN, "agent.identity", "%s", why->text);
     }
@@ -150,7 +129,6 @@ void agent_upstream_start(struct agent_upstream *u, uv_loop_t *loop) {
 void agent_upstream_close(struct agent_upstream *u, void *ctx, void (*closed_cb)(void *ctx)) {
     const bool is_open = u->client != NULL;
     novakms_close_notify(&u->client, ctx, closed_cb);
-    identity_odyn_close(&u->odyn);
     uv_close((uv_handle_t *)&u->timer, NULL);
     if (!is_open) {
         closed_cb(ctx);

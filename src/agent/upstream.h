@@ -7,7 +7,6 @@
 
 #include "agent/options.h"
 #include "client/raw.h"
-#include "identity/odyn.h"
 #include "rpc/server.h"
 
 /* Of all calls under way together. */
@@ -27,7 +26,6 @@ struct agent_upstream {
     struct agent_memory *memory;
     void (*serving_cb)(void); /* Keys can be had, for the first time or again. */
 
-    struct identity_odyn *odyn;
     struct novakms *client; /* NULL until it could be opened. */
     struct status state;    /* Why no keys can be had, or OK. */
     uv_timer_t timer;       /* Until the next probe; stopped during one. */

@@ -52,6 +52,7 @@ static RC make_tls(struct novakms *client, struct identity_credential **credenti
         .credential = *credential,
         .verify = { .chain_id = client->chain_id, .skew_s = CLIENT_SKEW_S },
         .alpn = TLS_ALPN_NOVAKMS,
+        .prover = client->identity.prover,
     };
     struct rc rc = tls_config_client(tls, &tls_cfg);
     if (rc.err != E_OK) {
@@ -170,7 +171,8 @@ static void on_members_read(void *ctx) {
 }
 
 /* Everything but the loop and its handles. */
-static RC fill(struct novakms *client, const struct novakms_cfg *cfg, struct status *why) {
+static RC fill(struct novakms *client, const struct novakms_cfg *cfg, const char *odyn_url,
+               struct status *why) {
     TRY(check_limits(cfg, why));
     client->chain_id = cfg->chain_id == 0 ? NOVAKMS_CHAIN_ID_DEFAULT : cfg->chain_id;
     client->timeout_ms = cfg->timeout_ms == 0 ? NOVAKMS_TIMEOUT_DEFAULT_MS : cfg->timeout_ms;
@@ -182,7 +184,7 @@ static RC fill(struct novakms *client, const struct novakms_cfg *cfg, struct sta
     client->members.ctx = client;
     TRY(client_members_init(&client->members, cfg, why));
     TRY(client_trust_init(&client->trust, cfg, &client->members, why));
-    TRY(client_identity_init(&client->identity, cfg, why));
+    TRY(client_identity_init(&client->identity, cfg, odyn_url, why));
     TRY(random_mbedtls_init());
     TRY(client_refresh(client, why));
     return set_servers(client, cfg, why);
@@ -233,16 +235,18 @@ static RC make(struct novakms **out, struct uv_loop_s *loop) {
     return OK;
 }
 
-enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
-                                  struct novakms **out, char error[NOVAKMS_TEXT_BYTES]) {
+/* odyn_url is NULL if cfg has the identity. */
+static enum novakms_code open_client(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
+                                     const char *odyn_url, struct novakms **out,
+                                     char error[NOVAKMS_TEXT_BYTES]) {
     struct status why = { 0 };
     struct novakms_cfg full = *cfg;
     struct rc rc = make(out, loop);
     if (rc.err == E_OK) {
-        rc = client_dev_apply(&(*out)->dev, &full, &why);
+        rc = client_dev_apply(&(*out)->dev, &full, odyn_url != NULL, &why);
     }
     if (rc.err == E_OK) {
-        rc = fill(*out, &full, &why);
+        rc = fill(*out, &full, odyn_url, &why);
     }
     if (rc.err == E_OK) {
         why = (*out)->identity.warning;
@@ -258,6 +262,17 @@ enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_c
         text_copy(why.text, error, NOVAKMS_TEXT_BYTES);
     }
     return (enum novakms_code)why.code;
+}
+
+enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
+                                  struct novakms **out, char error[NOVAKMS_TEXT_BYTES]) {
+    return open_client(loop, cfg, NULL, out, error);
+}
+
+enum novakms_code novakms_open_odyn(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
+                                    const char *odyn_url, struct novakms **out,
+                                    char error[NOVAKMS_TEXT_BYTES]) {
+    return open_client(loop, cfg, odyn_url != NULL ? odyn_url : IDENTITY_ODYN_URL, out, error);
 }
 
 enum novakms_code novakms_open(const struct novakms_cfg *cfg, struct novakms **out,

@@ -11,6 +11,7 @@
 #include "client/novakms.h"
 #include "identity/credential.h"
 #include "identity/keyfile.h"
+#include "identity/odyn.h"
 #include "net/proxy.h"
 #include "novakms/v1/frame.pb-c.h"
 #include "rpc/channel.h"
@@ -61,12 +62,15 @@ struct client_identity {
     struct identity_signer signer;   /* Lends from keyfile, or from this. */
     novakms_sign_cb sign_cb;
     void *sign_data;
-    struct status warning; /* Its code is OK; empty when there is none. */
+    struct identity_odyn *odyn;              /* NULL unless Odyn holds the keys. */
+    struct identity_tee_prover prover;       /* Zero without Odyn. */
+    void (*odyn_failed_cb)(const char *why); /* May be NULL. */
+    struct status warning;                   /* Its code is OK; empty when there is none. */
 };
 
-/* Loads cfg's identity, if it has one. Does not move afterwards. */
+/* Uses the Odyn at odyn_url, or with NULL loads cfg's identity, if it has one. Does not move afterwards. */
 RC client_identity_init(struct client_identity *identity, const struct novakms_cfg *cfg,
-                        struct status *why);
+                        const char *odyn_url, struct status *why);
 void client_identity_close(struct client_identity *identity);
 
 /* ---- How servers are reached (proxy.c) ---- */
@@ -106,9 +110,11 @@ struct client_dev {
     bool gives_identity;
 };
 
-/* Fills what *cfg does not give from cfg->dev_dir; cfg then borrows from dev. UNAVAILABLE with *why
- * when there is no node's directory, PERMISSION_DENIED when this user cannot read it. */
-RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, struct status *why);
+/* Fills what *cfg does not give from cfg->dev_dir, but no identity if has_odyn; cfg then borrows from dev.
+ * UNAVAILABLE with *why when there is no node's directory, PERMISSION_DENIED when this user cannot read
+ * it. */
+RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, bool has_odyn,
+                    struct status *why);
 /* Call before using a server. While the development node is not connected, reads its directory again:
  * the node may have restarted on another port, or with new keys. Keeps what it cannot read. */
 void client_dev_follow(struct novakms *client);

@@ -75,15 +75,16 @@ static RC set_paths(struct client_dev *dev, const char *dir, struct status *why)
     return join(dev->registry_path, dev->dir, "registry.json", why);
 }
 
-RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, struct status *why) {
+RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, bool has_odyn,
+                    struct status *why) {
     if (cfg->dev_dir == NULL) {
         return OK;
     }
     TRY(set_paths(dev, cfg->dev_dir, why));
     TRY(read_node(&dev->node, dev->node_path, why));
     dev->gives_server = cfg->servers == NULL;
-    dev->gives_identity =
-        cfg->identity_path == NULL && cfg->identity_key == NULL && cfg->sign_cb == NULL;
+    dev->gives_identity = !has_odyn && cfg->identity_path == NULL && cfg->identity_key == NULL &&
+                          cfg->sign_cb == NULL;
     if (dev->gives_server) {
         cfg->servers = dev->node.server;
     }

@@ -5,6 +5,9 @@
 #include "base/secret.h"
 #include "client/client.h"
 
+/* Calls stand still while Odyn is asked. */
+#define ODYN_TIMEOUT_MS 2000u
+
 /* An identity_signer's function over the program's callback. */
 static RC sign_by_program(void *ctx, struct span text, struct eth_signature *out) {
     struct client_identity *identity = ctx;
@@ -16,8 +19,45 @@ static RC sign_by_program(void *ctx, struct span text, struct eth_signature *out
     return OK;
 }
 
+/* The client can often go on without Odyn, so a failure may reach no caller. Returns rc. */
+static RC report(const struct client_identity *identity, struct rc rc, const struct status *why) {
+    if (rc.err != E_OK && identity->odyn_failed_cb != NULL) {
+        identity->odyn_failed_cb(why->text);
+    }
+    return rc;
+}
+
+static RC sign_by_odyn(void *ctx, struct span text, struct eth_signature *out) {
+    struct client_identity *identity = ctx;
+    struct status why = { 0 };
+    return report(identity, identity_odyn_sign(identity->odyn, text, out, &why), &why);
+}
+
+static RC encrypt_by_odyn(void *ctx, struct span text, const struct envelope_public *receiver,
+                          struct identity_tee_proof *out, struct status *why) {
+    struct client_identity *identity = ctx;
+    struct identity_odyn_sealed sealed;
+    TRY(report(identity, identity_odyn_encryption_key(identity->odyn, &out->key, why), why));
+    TRY(report(identity, identity_odyn_encrypt(identity->odyn, text, receiver, &sealed, why), why));
+    memcpy(out->nonce, sealed.nonce, sizeof(out->nonce));
+    return span_copy((struct span){ sealed.bytes, sealed.len }, out->sealed, sizeof(out->sealed));
+}
+
+static RC use_odyn(struct client_identity *identity, const char *url, struct status *why) {
+    const struct identity_odyn_cfg cfg = { .base_url = url,
+                                           .attempt_timeout_ms = ODYN_TIMEOUT_MS,
+                                           .attempt_count_max = 1 };
+    TRY(identity_odyn_init(&identity->odyn, &cfg, why));
+    TRY(identity_odyn_address(identity->odyn, &identity->signer.wallet, why));
+    identity->exists = true;
+    identity->signer.sign_text = sign_by_odyn;
+    identity->signer.ctx = identity;
+    identity->prover = (struct identity_tee_prover){ .encrypt = encrypt_by_odyn, .ctx = identity };
+    return OK;
+}
+
 RC client_identity_init(struct client_identity *identity, const struct novakms_cfg *cfg,
-                        struct status *why) {
+                        const char *odyn_url, struct status *why) {
     int given = (cfg->identity_path != NULL) + (cfg->identity_key != NULL) +
                 (cfg->sign_cb != NULL || cfg->sign_wallet != NULL);
     if (given > 1) {
@@ -25,8 +65,13 @@ RC client_identity_init(struct client_identity *identity, const struct novakms_c
                    "one identity may be given: identity_path, identity_key or sign_cb");
         return ERR(INVALID);
     }
+    if (given > 0 && odyn_url != NULL) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "Odyn has the identity: leave out identity_path, identity_key and sign_cb");
+        return ERR(INVALID);
+    }
     if (given == 0) {
-        return OK;
+        return odyn_url != NULL ? use_odyn(identity, odyn_url, why) : OK;
     }
     if (cfg->identity_path != NULL) {
         struct rc rc =
@@ -60,6 +105,7 @@ RC client_identity_init(struct client_identity *identity, const struct novakms_c
 
 void client_identity_close(struct client_identity *identity) {
     identity_keyfile_close(&identity->keyfile);
+    identity_odyn_close(&identity->odyn);
     *identity = (struct client_identity){ 0 };
 }
 
@@ -89,9 +135,14 @@ enum novakms_code novakms_sign(struct novakms *client, struct novakms_span text,
                          " is never signed: it would hand over the identity");
         return NOVAKMS_INVALID_ARGUMENT;
     }
+    if (rc.err == E_INVALID) {
+        set_error(error, "Odyn signs only 1 to 4096 bytes of UTF-8");
+        return NOVAKMS_INVALID_ARGUMENT;
+    }
     if (rc.err != E_OK) {
         set_error(error, err_text(rc.err));
-        return rc.err == E_UNAVAILABLE ? NOVAKMS_UNAVAILABLE : NOVAKMS_INTERNAL;
+        return rc.err == E_UNAVAILABLE || rc.err == E_TIMEOUT ? NOVAKMS_UNAVAILABLE
+                                                              : NOVAKMS_INTERNAL;
     }
     memcpy(signature, out.bytes, NOVAKMS_SIGNATURE_BYTES);
     return NOVAKMS_OK;

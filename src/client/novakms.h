@@ -223,6 +223,16 @@ NOVAKMS_API enum novakms_code novakms_open(const struct novakms_cfg *cfg, struct
 NOVAKMS_API enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
                                               struct novakms **out, char error[NOVAKMS_TEXT_BYTES]);
 
+/* For a program in an enclave: as novakms_open_on, or as novakms_open if loop is NULL, with the identity
+ * that Odyn holds. odyn_url is http on a loopback host; NULL means "http://127.0.0.1:18000". cfg must give no
+ * identity. The client proves the enclave's P-384 key as well as its wallet, which nodes with
+ * NODE_REQUIRE_TEE_KEY require. It calls Odyn while it opens, about twice a day, and for each new
+ * connection; each call blocks the thread, for 2 s at most. UNAVAILABLE when Odyn does not respond. */
+NOVAKMS_API enum novakms_code novakms_open_odyn(struct uv_loop_s *loop,
+                                                const struct novakms_cfg *cfg, const char *odyn_url,
+                                                struct novakms **out,
+                                                char error[NOVAKMS_TEXT_BYTES]);
+
 #ifdef NOVAKMS_USE_DEFAULTS
 /* Sets what a kdf or durability of zero means in this client's later calls, batches included. Until then,
  * and for an argument of zero, that is NOVAKMS_KDF_NOVA_V1 and NOVAKMS_DURABILITY_LOCAL. Another KDF gives

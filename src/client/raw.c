@@ -87,6 +87,10 @@ void client_skip_server(struct novakms *client) {
     client->preferred_idx = (client->preferred_idx + 1) % NOVAKMS_SERVER_COUNT_MAX;
 }
 
+void client_watch_odyn(struct novakms *client, void (*failed_cb)(const char *why)) {
+    client->identity.odyn_failed_cb = failed_cb;
+}
+
 uint64_t client_chain_id(const struct novakms *client) {
     return client->chain_id;
 }

@@ -47,6 +47,9 @@ uint32_t client_server_count(const struct novakms *client);
 /* Makes the next call begin with the server after the one that responded last. */
 void client_skip_server(struct novakms *client);
 
+/* For a client of novakms_open_odyn: failed_cb borrows the message of each later call to Odyn that fails. */
+void client_watch_odyn(struct novakms *client, void (*failed_cb)(const char *why));
+
 /* The chain whose wallets it means. */
 uint64_t client_chain_id(const struct novakms *client);
 

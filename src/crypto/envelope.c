@@ -5,20 +5,13 @@
 #include <mbedtls/ecp.h>
 
 #include "base/secret.h"
-#include "crypto/aes_gcm.h"
-#include "crypto/hkdf.h"
 #include "crypto/random.h"
-
-#define INFO "capsule-ecdh-aes256gcm-v1"
-#define SALT_BYTES (2 * ENVELOPE_POINT_BYTES + ENVELOPE_NONCE_BYTES)
 
 /* SEQUENCE { SEQUENCE { id-ecPublicKey, secp384r1 }, BIT STRING without unused bits { point } }. */
 static const uint8_t der_head[] = { 0x30, 0x76, 0x30, 0x10, 0x06, 0x07, 0x2a, 0x86,
                                     0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x05, 0x2b,
                                     0x81, 0x04, 0x00, 0x22, 0x03, 0x62, 0x00 };
 
-_Static_assert(ENVELOPE_NONCE_BYTES == AES_GCM_NONCE_BYTES, "GCM's own nonce");
-_Static_assert(ENVELOPE_TAG_BYTES == AES_GCM_TAG_BYTES, "one tag length");
 _Static_assert(sizeof(der_head) + ENVELOPE_POINT_BYTES == ENVELOPE_DER_BYTES, "one encoding");
 
 /* Scratch of one computation on the curve. */
@@ -156,58 +149,4 @@ RC envelope_agree(const struct envelope_key *own, const struct envelope_public *
            CRYPTO);
     ENSURE(mbedtls_mpi_write_binary(&c.shared_x, shared, ENVELOPE_SCALAR_BYTES) == 0, CRYPTO);
     return OK;
-}
-
-static RC make_salt(const struct envelope *e, uint8_t salt[static SALT_BYTES]) {
-    struct span low = envelope_public_span(&e->own->public_key);
-    struct span high = envelope_public_span(e->peer);
-    if (span_compare(low, high) > 0) {
-        struct span swap = low;
-        low = high;
-        high = swap;
-    }
-    struct writer w = { salt, 0, SALT_BYTES };
-    TRY(write_span(&w, low));
-    TRY(write_span(&w, high));
-    return write_span(&w, (struct span){ e->nonce, ENVELOPE_NONCE_BYTES });
-}
-
-static RC derive(const struct envelope *e, uint8_t key[static AES_GCM_KEY_BYTES]) {
-    uint8_t salt[SALT_BYTES];
-    TRY(make_salt(e, salt));
-    uint8_t shared[ENVELOPE_SCALAR_BYTES];
-    struct rc rc = envelope_agree(e->own, e->peer, shared);
-    if (rc.err == E_OK) {
-        const struct hkdf in = { { salt, sizeof(salt) },
-                                 { shared, sizeof(shared) },
-                                 SPAN_LIT(INFO) };
-        rc = hkdf(&in, key, AES_GCM_KEY_BYTES);
-    }
-    secret_wipe(shared, sizeof(shared));
-    return rc;
-}
-
-RC envelope_seal(const struct envelope *envelope, struct span plain, uint8_t *out) {
-    ENSURE(plain.len <= ENVELOPE_PLAIN_BYTES_MAX, TOO_BIG);
-    uint8_t key[AES_GCM_KEY_BYTES];
-    struct rc rc = derive(envelope, key);
-    if (rc.err == E_OK) {
-        const struct aes_gcm gcm = { key, envelope->nonce };
-        aes_gcm_seal(&gcm, SPAN_EMPTY, plain, out);
-    }
-    secret_wipe(key, sizeof(key));
-    return rc;
-}
-
-RC envelope_open(const struct envelope *envelope, struct span sealed, uint8_t *out) {
-    ENSURE(sealed.len >= ENVELOPE_TAG_BYTES, TRUNCATED);
-    ENSURE(sealed.len - ENVELOPE_TAG_BYTES <= ENVELOPE_PLAIN_BYTES_MAX, TOO_BIG);
-    uint8_t key[AES_GCM_KEY_BYTES];
-    struct rc rc = derive(envelope, key);
-    if (rc.err == E_OK) {
-        const struct aes_gcm gcm = { key, envelope->nonce };
-        rc = aes_gcm_open(&gcm, SPAN_EMPTY, sealed, out);
-    }
-    secret_wipe(key, sizeof(key));
-    return rc;
 }

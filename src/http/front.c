@@ -10,6 +10,7 @@
 #include "http/front_style.h"
 #include "http/head.h"
 #include "http/html.h"
+#include "http/tee_key.h"
 
 #define REFRESH_S 30
 /* What is fetched sooner than this is the ordinary course. */
@@ -397,6 +398,7 @@ void http_front_write(const struct http_front *front, struct arena *arena, struc
     write_facts(&page);
     write_members(&page);
     write_silent(&page);
+    http_write_tee_key_notice(&front->now->tee_key, out);
     write_node(&page);
     PRINT(&page,
           "<footer><span>As of %s</span><a href=\"/status\">Status</a><a "

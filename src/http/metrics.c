@@ -11,6 +11,7 @@
 #include "http/replication.h"
 #include "http/samples.h"
 #include "http/takeover.h"
+#include "http/tee_key.h"
 
 static void write_node(const struct http_node *node, const struct service_snapshot *now,
                        struct http_text *body) {
@@ -212,6 +213,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     write_store(node, now, body);
     write_net(&net, body);
     write_auth(node, body);
+    http_write_tee_key(&now->tee_key, body);
     http_write_takeover(node, body);
     http_write_replication(node, body);
     http_write_recovery(&recovery, body);

@@ -12,6 +12,7 @@
 #include "http/front.h"
 #include "http/metrics.h"
 #include "http/replication.h"
+#include "http/tee_key.h"
 #include "http/text.h"
 
 #define JSON_TYPE "application/json"
@@ -97,13 +98,14 @@ static void write_status(const struct http_node *node, const struct service_snap
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
-    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o}", "status",
+    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o}", "status",
                                 now->serving ? "healthy" : "unavailable", "reason", now->why.text,
                                 "version", cfg->version, "uptime_seconds",
                                 (json_int_t)(now->uptime_ms / 1000), "node", node_object(node, now),
                                 "cluster", http_cluster_object(node, now), "data_store",
                                 data_store_object(now), "recovery", http_recovery_object(&recovery),
-                                "takeover", node->takeover(node->ctx)));
+                                "takeover", node->takeover(node->ctx), "tee_key",
+                                http_tee_key_object(&now->tee_key)));
 }
 
 /* ---- Routes ---- */

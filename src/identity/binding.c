@@ -18,11 +18,7 @@
 
 _Static_assert(IDENTITY_BINDING_BYTES_MAX == novakms_v1_TlsBinding_size, "as nanopb counts");
 
-static const uint8_t oid_bytes[] = {
-    0x2a, 0x86, 0x48, 0x86, 0xf7, 0x14, 0x01, 0xbe, 0x40, 0x93, 0x7a, 0x83,
-    0xa9, 0x2a, 0x83, 0x9a, 0x4c, 0x83, 0xbf, 0x70, 0x81, 0x94, 0x75, 0x82,
-    0xbe, 0x4f, 0x85, 0xf1, 0xd0, 0x2f, 0x81, 0xc4, 0x9c, 0x37, 0x01,
-};
+static const uint8_t oid_bytes[] = { IDENTITY_OID_ARC_DER, 1 };
 const struct span identity_oid_der = { oid_bytes, sizeof(oid_bytes) };
 
 /* SubjectPublicKeyInfo of an uncompressed P-256 point (RFC 5480) up to the point's coordinates. */
@@ -109,14 +105,15 @@ static RC read_critical(struct reader *r, bool *critical) {
     return OK;
 }
 
-/* Reads one Extension. *value keeps what it is unless this is the binding's. */
-static RC read_extension(struct reader *extensions, struct span *value, struct status *why) {
+/* Reads one Extension. *value keeps what it is unless the OID is the wanted one. */
+static RC read_extension(struct reader *extensions, struct span wanted, struct span *value,
+                         struct status *why) {
     struct span content = SPAN_EMPTY;
     struct span oid = SPAN_EMPTY;
     TRY(der_read(extensions, DER_SEQUENCE, &content));
     struct reader r = { content.ptr, content.len };
     TRY(der_read(&r, DER_OID, &oid));
-    if (!span_equal(oid, identity_oid_der)) {
+    if (!span_equal(oid, wanted)) {
         return OK;
     }
     if (value->ptr != NULL) {
@@ -132,7 +129,9 @@ static RC read_extension(struct reader *extensions, struct span *value, struct s
     return OK;
 }
 
-static RC find_binding(const mbedtls_x509_crt *crt, struct span *value, struct status *why) {
+/* The messages in *why are worded for the binding. */
+static RC find_extension(const mbedtls_x509_crt *crt, struct span oid, struct span *value,
+                         struct status *why) {
     *value = SPAN_EMPTY;
     struct reader r = { crt->v3_ext.p, crt->v3_ext.len };
     struct span list = SPAN_EMPTY;
@@ -143,8 +142,20 @@ static RC find_binding(const mbedtls_x509_crt *crt, struct span *value, struct s
     }
     struct reader extensions = { list.ptr, list.len };
     while (extensions.len > 0) {
-        TRY(read_extension(&extensions, value, why));
+        TRY(read_extension(&extensions, oid, value, why));
     }
+    return OK;
+}
+
+RC identity_find_extension(const mbedtls_x509_crt *crt, struct span oid, struct span *value) {
+    struct status unused;
+    TRY(find_extension(crt, oid, value, &unused));
+    ENSURE(value->ptr != NULL, NOT_FOUND);
+    return OK;
+}
+
+static RC find_binding(const mbedtls_x509_crt *crt, struct span *value, struct status *why) {
+    TRY(find_extension(crt, identity_oid_der, value, why));
     if (value->ptr == NULL) {
         REFUSE(MALFORMED, "The certificate has no wallet binding (extension " IDENTITY_OID ").");
     }

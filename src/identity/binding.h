@@ -22,6 +22,11 @@
 #include "crypto/eth.h"
 
 #define IDENTITY_OID "1.2.840.113556.1.8000.2554.54442.52556.57328.19061.40783.12347439.3214903.1"
+/* Its DER content bytes, without the last component. */
+#define IDENTITY_OID_ARC_DER                                                                      \
+    0x2a, 0x86, 0x48, 0x86, 0xf7, 0x14, 0x01, 0xbe, 0x40, 0x93, 0x7a, 0x83, 0xa9, 0x2a, 0x83,     \
+        0x9a, 0x4c, 0x83, 0xbf, 0x70, 0x81, 0x94, 0x75, 0x82, 0xbe, 0x4f, 0x85, 0xf1, 0xd0, 0x2f, \
+        0x81, 0xc4, 0x9c, 0x37
 /* The DER content bytes of IDENTITY_OID. */
 extern const struct span identity_oid_der;
 
@@ -79,6 +84,10 @@ struct identity_peer {
  * thread. */
 RC identity_verify(const mbedtls_x509_crt *crt, const struct identity_verify_cfg *cfg,
                    struct identity_peer *out, struct status *why);
+/* Returns the value of crt's extension with that OID (DER content bytes); *value borrows from crt.
+ * NOT_FOUND; MALFORMED or TRUNCATED if the extension is repeated or critical, or the list does not
+ * parse. Any thread. */
+RC identity_find_extension(const mbedtls_x509_crt *crt, struct span oid, struct span *value);
 /* Whether crt claims to be bound to a wallet, rightly or not. */
 bool identity_has_binding(const mbedtls_x509_crt *crt);
 /* The same as identity_verify for a certificate in DER, with nothing after it. */

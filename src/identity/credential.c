@@ -41,8 +41,20 @@ struct identity_credential {
     atomic_uint ref_count;
     mbedtls_pk_context key;
     mbedtls_x509_crt crt;
+    struct envelope_key offered; /* Closed without an offer. */
     struct wallet wallet;
+    uint64_t not_before_unix_s;
     uint64_t not_after_unix_s;
+};
+
+/* What differs between certificates of one key. All of it is borrowed. */
+struct contents {
+    const char *host;
+    uint64_t not_before_unix_s;
+    uint64_t not_after_unix_s;
+    struct span binding;
+    struct span tee_oid; /* An offer's or a proof's. */
+    struct span tee;     /* Empty: neither. */
 };
 
 struct identity_credential *identity_credential_ref(struct identity_credential *credential) {
@@ -63,6 +75,7 @@ void identity_credential_close(struct identity_credential **credential) {
     }
     mbedtls_x509_crt_free(&c->crt);
     mbedtls_pk_free(&c->key); /* Wipes the private key. */
+    envelope_key_close(&c->offered);
     free(c);
 }
 
@@ -72,6 +85,11 @@ mbedtls_x509_crt *identity_credential_crt(struct identity_credential *credential
 
 mbedtls_pk_context *identity_credential_key(struct identity_credential *credential) {
     return &credential->key;
+}
+
+const struct envelope_key *
+identity_credential_offered(const struct identity_credential *credential) {
+    return credential->offered.scalar.ptr != NULL ? &credential->offered : NULL;
 }
 
 const struct wallet *identity_credential_wallet(const struct identity_credential *credential) {
@@ -163,11 +181,11 @@ static RC write_date(struct writer *w, uint64_t unix_s) {
     return der_write(w, DER_GENERALIZED_TIME, span_str(text));
 }
 
-static RC write_validity(struct writer *out, const struct identity_credential_cfg *cfg) {
+static RC write_validity(struct writer *out, const struct contents *contents) {
     uint8_t buf[2 * (DATE_BYTES + 2)];
     struct writer w = { buf, 0, sizeof(buf) };
-    TRY(write_date(&w, cfg->not_before_unix_s));
-    TRY(write_date(&w, cfg->not_before_unix_s + cfg->lifetime_s));
+    TRY(write_date(&w, contents->not_before_unix_s));
+    TRY(write_date(&w, contents->not_after_unix_s));
     return der_write(out, DER_SEQUENCE, writer_span(&w));
 }
 
@@ -186,7 +204,8 @@ static RC write_extension(struct writer *out, struct span oid, struct span value
     return der_write(out, DER_SEQUENCE, writer_span(&w));
 }
 
-static RC write_extensions(struct writer *out, const char *host, struct span binding) {
+static RC write_extensions(struct writer *out, const struct contents *contents) {
+    const char *host = contents->host;
     uint8_t buf[CRT_BYTES_MAX];
     struct writer list = { buf, 0, sizeof(buf) };
     TRY(write_span(&list, BASIC_CONSTRAINTS));
@@ -197,7 +216,10 @@ static RC write_extensions(struct writer *out, const char *host, struct span bin
         TRY(write_san(&w, host));
         TRY(write_extension(&list, SUBJECT_ALT_NAME_OID, writer_span(&w)));
     }
-    TRY(write_extension(&list, identity_oid_der, binding));
+    TRY(write_extension(&list, identity_oid_der, contents->binding));
+    if (contents->tee.len > 0) {
+        TRY(write_extension(&list, contents->tee_oid, contents->tee));
+    }
     uint8_t sequence_buf[CRT_BYTES_MAX];
     struct writer sequence = { sequence_buf, 0, sizeof(sequence_buf) };
     TRY(der_write(&sequence, DER_SEQUENCE, writer_span(&list)));
@@ -205,8 +227,7 @@ static RC write_extensions(struct writer *out, const char *host, struct span bin
 }
 
 /* Writes what is signed (TBSCertificate). */
-static RC write_body(struct writer *out, mbedtls_pk_context *key,
-                     const struct identity_credential_cfg *cfg, struct span binding) {
+static RC write_body(struct writer *out, mbedtls_pk_context *key, const struct contents *contents) {
     uint8_t spki_buf[SPKI_BYTES_MAX];
     struct span spki = SPAN_EMPTY;
     TRY(spki_of(key, spki_buf, &spki));
@@ -216,10 +237,10 @@ static RC write_body(struct writer *out, mbedtls_pk_context *key,
     TRY(write_serial(&w));
     TRY(write_span(&w, ECDSA_WITH_SHA256));
     TRY(write_span(&w, SUBJECT)); /* As issuer. */
-    TRY(write_validity(&w, cfg));
+    TRY(write_validity(&w, contents));
     TRY(write_span(&w, SUBJECT));
     TRY(write_span(&w, spki));
-    TRY(write_extensions(&w, cfg->host, binding));
+    TRY(write_extensions(&w, contents));
     return der_write(out, DER_SEQUENCE, writer_span(&w));
 }
 
@@ -241,18 +262,18 @@ static RC write_signature(struct writer *out, mbedtls_pk_context *key, struct sp
     return der_write(out, DER_BIT_STRING, (struct span){ bits, 1 + len });
 }
 
-static RC make_certificate(struct identity_credential *c, const struct identity_credential_cfg *cfg,
-                           struct span binding) {
+static RC make_certificate(mbedtls_pk_context *key, const struct contents *contents,
+                           mbedtls_x509_crt *out) {
     uint8_t buf[CRT_BYTES_MAX];
     struct writer w = { buf, 0, sizeof(buf) };
-    TRY(write_body(&w, &c->key, cfg, binding));
+    TRY(write_body(&w, key, contents));
     const struct span body = writer_span(&w);
     TRY(write_span(&w, ECDSA_WITH_SHA256));
-    TRY(write_signature(&w, &c->key, body));
+    TRY(write_signature(&w, key, body));
     uint8_t der_buf[CRT_BYTES_MAX];
     struct writer der = { der_buf, 0, sizeof(der_buf) };
     TRY(der_write(&der, DER_SEQUENCE, writer_span(&w)));
-    ENSURE(mbedtls_x509_crt_parse_der(&c->crt, der.ptr, der.len) == 0, CRYPTO);
+    ENSURE(mbedtls_x509_crt_parse_der(out, der.ptr, der.len) == 0, CRYPTO);
     return OK;
 }
 
@@ -285,21 +306,46 @@ static RC check_result(struct identity_credential *c, const struct identity_cred
     struct identity_peer peer;
     TRY(identity_verify(&c->crt, &verify, &peer, why));
     c->wallet = peer.wallet;
+    c->not_before_unix_s = peer.not_before_unix_s;
     c->not_after_unix_s = peer.not_after_unix_s;
     return OK;
+}
+
+/* Writes the extension's value, or nothing. */
+static RC make_offer(struct identity_credential *c, enum identity_offer kind, struct writer *out) {
+    if (kind == IDENTITY_OFFER_NONE) {
+        return OK;
+    }
+    TRY(envelope_key_init(&c->offered));
+    const struct identity_tee_offer offer = { .is_required = kind == IDENTITY_OFFER_REQUIRED,
+                                              .key = c->offered.public_key };
+    return identity_tee_offer_write(&offer, out);
 }
 
 static RC fill(struct identity_credential *c, const struct identity_credential_cfg *cfg,
                struct status *why) {
     uint8_t value[IDENTITY_BINDING_BYTES_MAX];
     struct writer binding = { value, 0, sizeof(value) };
+    uint8_t offer_value[IDENTITY_TEE_OFFER_BYTES];
+    struct writer offer = { offer_value, 0, sizeof(offer_value) };
     status_set(why, STATUS_INTERNAL, "The TLS key could not be made.");
     TRY(random_mbedtls_init());
     TRY(generate_key(&c->key));
+    TRY(make_offer(c, cfg->offer, &offer));
     status_set(why, STATUS_UNAVAILABLE, "The wallet's signer did not sign the TLS key.");
     TRY(bind_key(&c->key, cfg, &binding));
     status_set(why, STATUS_INTERNAL, "The TLS key's certificate could not be made.");
-    TRY(make_certificate(c, cfg, writer_span(&binding)));
+    bool is_host_too_long =
+        offer.len > 0 && cfg->host != NULL && strlen(cfg->host) > IDENTITY_OFFER_HOST_BYTES_MAX;
+    const struct contents contents = {
+        .host = is_host_too_long ? NULL : cfg->host,
+        .not_before_unix_s = cfg->not_before_unix_s,
+        .not_after_unix_s = cfg->not_before_unix_s + cfg->lifetime_s,
+        .binding = writer_span(&binding),
+        .tee_oid = identity_tee_offer_oid_der,
+        .tee = writer_span(&offer),
+    };
+    TRY(make_certificate(&c->key, &contents, &c->crt));
     return check_result(c, cfg, why);
 }
 
@@ -319,4 +365,21 @@ RC identity_credential_make(struct identity_credential **out,
     *out = c;
     c = NULL;
     return OK;
+}
+
+RC identity_credential_prove(struct identity_credential *credential,
+                             const struct identity_tee_offer *offer,
+                             const struct identity_tee_prover *prover, mbedtls_x509_crt *out,
+                             struct status *why) {
+    uint8_t value[IDENTITY_TEE_PROOF_BYTES];
+    struct writer proof = { value, 0, sizeof(value) };
+    TRY(identity_tee_prove(&credential->crt, offer, prover, &proof, why));
+    struct contents contents = {
+        .not_before_unix_s = credential->not_before_unix_s,
+        .not_after_unix_s = credential->not_after_unix_s,
+        .tee_oid = identity_tee_proof_oid_der,
+        .tee = writer_span(&proof),
+    };
+    TRY(identity_find_extension(&credential->crt, identity_oid_der, &contents.binding));
+    return make_certificate(&credential->key, &contents, out);
 }

@@ -25,6 +25,7 @@ struct tls {
         record_plain_max; /* What the peer accepts in one record; 0 before the handshake's end. */
     const char *why;
     struct identity_peer peer;
+    struct identity_tee_peer peer_tee;
     uint64_t other_unix_s; /* The date by which the peer's binding holds; 0: by now_unix_s. */
     bool has_certificate;
     bool is_peer_good;
@@ -85,6 +86,14 @@ static RC judge_binding(struct tls *tls, const mbedtls_x509_crt *crt) {
     return OK;
 }
 
+/* Chooses the certificate for an accepted server. A failure is this side's, so peer_why keeps only its
+ * text, for tls_why. */
+static int present(struct tls *tls, const mbedtls_x509_crt *server) {
+    struct rc rc = tls_config_present(tls->config, server, &tls->peer_why);
+    tls->peer_why.code = STATUS_OK;
+    return rc.err == E_OK ? 0 : MBEDTLS_ERR_X509_FATAL_ERROR;
+}
+
 /* Called once for each certificate the peer sent; only the leaf is looked at. A server lets all
  * pass, because under TLS 1.3 a refusal in here reaches the client as noise; it refuses afterwards,
  * with a reason. A client refuses here, before it proves anything. */
@@ -100,6 +109,9 @@ static int verify(void *ctx, mbedtls_x509_crt *crt, int depth, uint32_t *flags) 
         rc = tls->check(tls->check_ctx, &tls->peer, &tls->peer_why);
     }
     tls->is_peer_good = rc.err == E_OK;
+    if (tls->is_peer_good && tls->config->prover.encrypt != NULL) {
+        return present(tls, crt);
+    }
     return tls->is_peer_good || tls->config->is_server ? 0 : MBEDTLS_ERR_X509_FATAL_ERROR;
 }
 
@@ -133,7 +145,12 @@ RC tls_client_init(struct tls **out, struct tls_config *config, const char *host
                    tls_check_cb check, void *ctx) {
     ASSERT(!config->is_server);
     ASSERT((check == NULL) == config->is_carrier);
-    TRY(session_init(out, config));
+    *out = NULL;
+    AUTO(tls_config_close) struct tls_config *own = NULL;
+    if (config->prover.encrypt != NULL) {
+        TRY(tls_config_for_session(&own, config));
+    }
+    TRY(session_init(out, own != NULL ? own : config));
     (*out)->check = check;
     (*out)->check_ctx = ctx;
     const char *name = host != NULL && is_dns_name(host) ? host : NULL;
@@ -192,6 +209,21 @@ static struct rc explain(struct tls *tls, int ret) {
     }
 }
 
+/* Runs once, at the end of the handshake: a client gets this work done only with a valid binding, a
+ * proven TLS key and a place among the handshakes. */
+static RC check_tee_proof(struct tls *tls) {
+    if (!tls->config->is_server || !tls->is_peer_good || tls_is_up(tls)) {
+        return OK;
+    }
+    const struct envelope_key *offered = identity_credential_offered(tls->config->credential);
+    const mbedtls_x509_crt *crt = tls_peer_certificate(tls);
+    if (offered == NULL || crt == NULL) {
+        return OK;
+    }
+    struct rc rc = tls->config->tee_verify(crt, offered, &tls->peer_tee);
+    return rc.err == E_OK ? OK : fail(tls, rc, "the proof of the enclave key could not be checked");
+}
+
 RC tls_handshake(struct tls *tls, struct tls_io *io) {
     tls->io = io;
     int ret = mbedtls_ssl_handshake(&tls->ssl);
@@ -206,6 +238,7 @@ RC tls_handshake(struct tls *tls, struct tls_io *io) {
     if (is_client && mbedtls_ssl_get_alpn_protocol(&tls->ssl) == NULL) {
         return fail(tls, ERR(MALFORMED), "the server does not speak our protocol (ALPN)");
     }
+    TRY(check_tee_proof(tls));
     int max = mbedtls_ssl_get_max_out_record_payload(&tls->ssl);
     ENSURE(max > 0, CRYPTO);
     tls->record_plain_max = (size_t)max < TLS_PLAIN_BYTES_MAX ? (size_t)max : TLS_PLAIN_BYTES_MAX;
@@ -271,6 +304,10 @@ const char *tls_alpn(const struct tls *tls) {
 
 const struct identity_peer *tls_peer(const struct tls *tls) {
     return tls->is_peer_good && tls_is_up(tls) ? &tls->peer : NULL;
+}
+
+const struct identity_tee_peer *tls_peer_tee(const struct tls *tls) {
+    return &tls->peer_tee;
 }
 
 int64_t tls_peer_left_ms(const struct tls *tls) {

@@ -37,10 +37,16 @@ struct tls_verify_cfg {
     void *ctx;
 };
 
+typedef RC (*tls_tee_verify_fn)(const mbedtls_x509_crt *crt, const struct envelope_key *offered,
+                                struct identity_tee_peer *out);
+
 struct tls_server_cfg {
     struct identity_credential *credential; /* One reference is added. */
     struct tls_verify_cfg verify;
     const char *const *alpn; /* NULL-terminated, in order of preference; lent for good. */
+    /* identity_tee_verify, if the credential makes an offer; else NULL. It is passed in so that clients
+     * do not link it. */
+    tls_tee_verify_fn tee_verify;
 };
 
 /* Gives *out with one reference. A client's certificate is asked for with an empty CA list and is
@@ -53,6 +59,11 @@ struct tls_client_cfg {
     const char *alpn; /* The one protocol to speak; lent for good. */
     /* Nothing older, where the TLS library has it: 1.2 shows this side's wallet. */
     bool needs_tls13;
+    /* Proves the enclave key to each server that makes an offer, inside the handshake and after the
+     * server was accepted; the handshake blocks meanwhile. If that fails, the handshake fails only
+     * where the offer says that a proof is required. encrypt NULL: no proofs. ctx is borrowed while
+     * sessions shake hands. */
+    struct identity_tee_prover prover;
 };
 
 /* The same for clients. The server's binding is checked inside the handshake, before this side
@@ -112,6 +123,9 @@ const char *tls_alpn(const struct tls *tls);
 /* Whose wallet the peer's certificate proved; NULL when it showed none, or a bad one. Lent until
  * tls_close. */
 const struct identity_peer *tls_peer(const struct tls *tls);
+/* A server's, after the handshake: the enclave key that the client has proved, if any. Never NULL;
+ * borrowed until tls_close. */
+const struct identity_tee_peer *tls_peer_tee(const struct tls *tls);
 /* Milliseconds until its binding ends, by the clock that judged it; below 0 within the skew. */
 int64_t tls_peer_left_ms(const struct tls *tls);
 /* Whether the peer showed a certificate at all. */

@@ -174,6 +174,7 @@ static struct tls_config *new_config(bool is_server, const struct tls_verify_cfg
     if (config != NULL) {
         atomic_init(&config->ref_count, 1);
         mbedtls_ssl_config_init(&config->conf);
+        mbedtls_x509_crt_init(&config->proven_crt);
         config->is_server = is_server;
         config->verify = *verify;
     }
@@ -183,8 +184,11 @@ static struct tls_config *new_config(bool is_server, const struct tls_verify_cfg
 RC tls_config_server(struct tls_config **out, const struct tls_server_cfg *cfg) {
     *out = NULL;
     ENSURE(cfg->credential != NULL, BAD_CONFIG);
+    ENSURE(cfg->tee_verify != NULL || identity_credential_offered(cfg->credential) == NULL,
+           BAD_CONFIG);
     AUTO(tls_config_close) struct tls_config *config = new_config(true, &cfg->verify);
     ENSURE(config != NULL, NOMEM);
+    config->tee_verify = cfg->tee_verify;
     TRY(fill(config, cfg->credential, cfg->alpn));
     *out = config;
     config = NULL;
@@ -194,15 +198,53 @@ RC tls_config_server(struct tls_config **out, const struct tls_server_cfg *cfg) 
 RC tls_config_client(struct tls_config **out, const struct tls_client_cfg *cfg) {
     *out = NULL;
     ENSURE(cfg->alpn != NULL, BAD_CONFIG);
+    ENSURE(cfg->prover.encrypt == NULL || cfg->credential != NULL, BAD_CONFIG);
     AUTO(tls_config_close) struct tls_config *config = new_config(false, &cfg->verify);
     ENSURE(config != NULL, NOMEM);
     config->alpn[0] = cfg->alpn;
+    config->needs_tls13 = cfg->needs_tls13;
+    config->prover = cfg->prover;
     TRY(fill(config, cfg->credential, config->alpn));
     if (cfg->needs_tls13) {
         require_tls13(&config->conf);
     }
     *out = config;
     config = NULL;
+    return OK;
+}
+
+RC tls_config_for_session(struct tls_config **out, const struct tls_config *shared) {
+    const struct tls_client_cfg cfg = { .verify = shared->verify,
+                                        .alpn = shared->alpn[0],
+                                        .needs_tls13 = shared->needs_tls13 };
+    TRY(tls_config_client(out, &cfg));
+    (*out)->credential = identity_credential_ref(shared->credential);
+    (*out)->prover = shared->prover;
+    return OK;
+}
+
+RC tls_config_present(struct tls_config *config, const mbedtls_x509_crt *server,
+                      struct status *why) {
+    mbedtls_x509_crt *crt = identity_credential_crt(config->credential);
+    struct identity_tee_offer offer = { 0 };
+    struct status failure = { 0 };
+    struct rc rc = identity_tee_offer_read(server, &offer);
+    if (rc.err == E_OK) {
+        rc = identity_credential_prove(config->credential, &offer, &config->prover,
+                                       &config->proven_crt, &failure);
+    }
+    if (rc.err == E_OK) {
+        crt = &config->proven_crt;
+    } else if (offer.is_required) {
+        /* The node would refuse every call, for as long as the connection lasts. */
+        status_complete(&failure, rc);
+        status_set(why, STATUS_UNAVAILABLE, "cannot prove the enclave key: %s", failure.text);
+        return rc;
+    }
+    if (mbedtls_ssl_conf_own_cert(&config->conf, crt,
+                                  identity_credential_key(config->credential)) != 0) {
+        return FAIL(why, NOMEM, "out of memory in TLS");
+    }
     return OK;
 }
 
@@ -234,6 +276,7 @@ void tls_config_close(struct tls_config **config) {
         return;
     }
     mbedtls_ssl_config_free(&c->conf);
+    mbedtls_x509_crt_free(&c->proven_crt);
     identity_credential_close(&c->credential);
     free(c);
 }

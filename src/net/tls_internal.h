@@ -16,4 +16,17 @@ struct tls_config {
     bool is_server;
     bool is_carrier;     /* A client's that judges nobody. */
     const char *alpn[2]; /* A client's own list. */
+    bool needs_tls13;
+    tls_tee_verify_fn tee_verify;
+    struct identity_tee_prover prover;
+    mbedtls_x509_crt proven_crt; /* Only in a single session's configuration. */
 };
+
+/* A client with a prover has another certificate for each server, but mbedTLS takes a client's
+ * certificate from the configuration. Returns a copy of shared for a single session, with one reference
+ * and no certificate yet; NULL on error. CRYPTO, NOMEM. */
+RC tls_config_for_session(struct tls_config **out, const struct tls_config *shared);
+/* Sets the certificate of such a copy, once, when the server's is known. mbedTLS does not look at it
+ * earlier. On error *why has a message: the prover's errors, CRYPTO, NOMEM. */
+RC tls_config_present(struct tls_config *config, const mbedtls_x509_crt *server,
+                      struct status *why);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/authority.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include <utlist.h>
@@ -36,6 +37,7 @@ struct session {
     struct session *prev; /* While it waits for the registry. */
     struct session *next;
     uint64_t parked_at_ms;
+    uint64_t unproven_app_id; /* As which it is counted for lacking an enclave key; 0: it is not. */
     bool is_parked;
     bool is_pinned;
     bool is_fresh; /* A fresh answer was asked for; it need not be again. */
@@ -276,6 +278,9 @@ static void closed_cb(void *ctx, struct rpc_session *net) {
     if (session->is_pinned) {
         auth_view_unpin(authority->view, &session->caller.wallet, now_ms(authority));
     }
+    if (session->unproven_app_id != 0) {
+        service_status_close_unproven(authority->cfg.status, session->unproven_app_id);
+    }
     free(session);
 }
 
@@ -317,6 +322,53 @@ static bool check_same_app(struct session *session, const struct auth_decision *
     return true;
 }
 
+/* Returns NULL if the connection has proved the registered key, or else what is wrong. */
+static const char *tee_key_fault(const struct identity_tee_peer *peer, struct span registered) {
+    switch (peer->state) {
+    case IDENTITY_TEE_ABSENT:
+        return "the client sent none; use novakms-agent --odyn or novakms_open_odyn of a current "
+               "release";
+    case IDENTITY_TEE_INVALID:
+        return "the client's proof is not valid for its certificate and this node's";
+    case IDENTITY_TEE_PROVEN:
+        break;
+    }
+    return span_equal((struct span){ peer->key_der, sizeof(peer->key_der) }, registered)
+               ? NULL
+               : "the client's key is not the teePubkey that the registry has for its wallet";
+}
+
+/* The handshake has done the cryptography; the registry's key is compared at each call. Members are
+ * exempt: a node signs no text for others. So is the HTTP API, which has no TLS session and whose
+ * envelopes need the same key. */
+static bool check_tee_key(struct session *session, const struct rpc_call *call,
+                          struct status *why) {
+    const struct service_caller *caller = &session->caller;
+    struct service_status *status = session->authority->cfg.status;
+    const struct tls *tls = rpc_call_tls(call);
+    if (caller->is_kms_member || tls == NULL) {
+        return true;
+    }
+    const struct span registered = { caller->tee_pubkey, caller->tee_pubkey_len };
+    const char *fault = tee_key_fault(tls_peer_tee(tls), registered);
+    if (fault == NULL) {
+        return true;
+    }
+    if (session->unproven_app_id == 0) {
+        char wallet[WALLET_TEXT_BYTES];
+        session->unproven_app_id = caller->app_id;
+        service_status_open_unproven(status, caller->app_id);
+        LOG_LIMITED(DEBUG, "auth.tee_key", "wallet=%s app=%" PRIu64 " reason=\"%s\"",
+                    wallet_format(&caller->wallet, wallet), caller->app_id, fault);
+    }
+    if (!service_status_cfg(status)->requires_tee_key) {
+        return true;
+    }
+    status_set(why, STATUS_PERMISSION_DENIED,
+               "this node requires proof of the enclave key (NODE_REQUIRE_TEE_KEY): %s", fault);
+    return false;
+}
+
 static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct status *why,
                      uint32_t *retry_after_ms) {
     struct authority *authority = ctx;
@@ -339,6 +391,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
     switch (decision.outcome) {
     case AUTH_ALLOW:
         return check_same_app(session, &decision, is_recheck, why) &&
+               check_tee_key(session, call, why) &&
                (is_recheck ||
                 (is_peer_call ? check_peer_limit : check_limit)(session, why, retry_after_ms));
     case AUTH_DENY:

@@ -9,6 +9,7 @@
 #include "registry/service.h"
 #include "rpc/server.h"
 #include "service/readiness.h"
+#include "service/status.h"
 
 struct authority; /* Opaque. */
 
@@ -19,6 +20,8 @@ struct authority_cfg {
     struct registry_service *registry;
     enum registry_urgency unknown_urgency; /* Of questions about unknown wallets. */
     struct service_readiness *readiness;
+    struct service_status
+        *status; /* Says whether enclave keys are required; counts who has none. */
     uint64_t kms_app_id;
     uint32_t rate_limit_per_minute; /* 0: off. */
     uint32_t refresh_ms;

@@ -39,6 +39,9 @@ static const struct config_row common_rows[] = {
     { "NODE_HTTP_API", CONFIG_FLAG, FIELD(http_api), "true", 0, 0,
       "Whether the plain port serves the HTTP API of earlier nodes. Applications that use no other "
       "lose this node without it." },
+    { "NODE_REQUIRE_TEE_KEY", CONFIG_FLAG, FIELD(requires_tee_key), "false", 0, 0,
+      "Whether an application's TLS connection must prove its enclave key (the registry's "
+      "teePubkey) as well as its wallet. A takeover needs it." },
     { "NODE_URL", CONFIG_URL, FIELD(node_url), "", 0, 0,
       "The URL that the registry must have for this node, for who wants that checked. Not set: the "
       "registry's is taken. A development node's own URL." },

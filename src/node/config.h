@@ -31,6 +31,7 @@ struct node_config {
     struct config_address rpc_listen;
     struct config_address http_listen;
     bool http_api;
+    bool requires_tee_key;
     uint64_t workers;
     uint64_t connections_max;
     char node_url[CONFIG_URL_BYTES]; /* Empty when not set. */

@@ -150,6 +150,7 @@ static RC make_status(struct node *node) {
         .clock = &node->clock,
         .tls_lifetime_s = config->tls_lifetime_s,
         .development = node->cfg->development,
+        .requires_tee_key = config->requires_tee_key,
     };
     memcpy(cfg.master_hash, node->shared.secret_hash, sizeof(cfg.master_hash));
     TRY(service_status_init(&node->status, &cfg));
@@ -349,6 +350,7 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
         .worker_idx = worker_idx,
         .post = &node->post,
         .registry = node->registry,
+        .status = node->status,
         .unknown_urgency = is_plain ? REGISTRY_UNKNOWN_HTTP : REGISTRY_UNKNOWN,
         .readiness = &node->readiness,
         .kms_app_id = config->kms_app_id,

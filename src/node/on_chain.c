@@ -236,6 +236,7 @@ RC node_on_chain_prepare(struct node *node) {
         .odyn_url = config->odyn_url,
         .patience_ms = (uint32_t)config->start_wait_s * 1000,
         .settle_ms = (uint32_t)config->takeover_settle_s * 1000,
+        .requires_tee_key = config->requires_tee_key,
         .changed = takeover_changed_cb,
         .ctx = node,
     };

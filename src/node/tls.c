@@ -39,6 +39,7 @@ static RC make_with(struct node *node, const struct identity_signer *signer,
         .host = node->renewed_host,
         .not_before_unix_s = node_unix_ms(node) / 1000 - BACKDATE_S,
         .lifetime_s = (uint32_t)config->tls_lifetime_s,
+        .offer = config->requires_tee_key ? IDENTITY_OFFER_REQUIRED : IDENTITY_OFFER_OPTIONAL,
     };
     AUTO(identity_credential_close) struct identity_credential *credential = NULL;
     TRY(identity_credential_make(&credential, &cfg, why));
@@ -50,6 +51,7 @@ static RC make_with(struct node *node, const struct identity_signer *signer,
                     .other_unix_s = verify_other_unix_s,
                     .ctx = node },
         .alpn = rpc_server_alpn,
+        .tee_verify = identity_tee_verify,
     };
     struct rc rc = tls_config_server(out, &server);
     if (rc.err != E_OK) {

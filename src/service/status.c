@@ -18,6 +18,7 @@ struct service_status {
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
+    struct service_tee_key tee_key;
     struct registry_members members;
 };
 
@@ -27,6 +28,7 @@ RC service_status_init(struct service_status **out, const struct service_status_
     ENSURE(status != NULL, NOMEM);
     status->cfg = *cfg;
     status->wallet = cfg->wallet;
+    status->tee_key.is_required = cfg->requires_tee_key;
     (void)snprintf(status->url, sizeof(status->url), "%s", cfg->url);
     memcpy(status->master_hash, cfg->master_hash, sizeof(status->master_hash));
     ASSERT(pthread_mutex_init(&status->mutex, NULL) == 0);
@@ -106,6 +108,37 @@ void service_status_set_collecting(struct service_status *status, uint32_t colle
     atomic_store_explicit(&status->collecting, collecting, memory_order_relaxed);
 }
 
+/* Returns the application's row, which is added if need be. Rows are never removed, so the counters
+ * only grow. The caller holds the mutex. */
+static struct service_unproven *unproven_of(struct service_tee_key *tee_key, uint64_t app_id) {
+    size_t idx = 0;
+    while (idx < tee_key->app_count && idx < SERVICE_UNPROVEN_APP_COUNT_MAX &&
+           tee_key->apps[idx].app_id != app_id) {
+        idx++;
+    }
+    if (idx == tee_key->app_count) {
+        tee_key->apps[idx].app_id = idx < SERVICE_UNPROVEN_APP_COUNT_MAX ? app_id : 0;
+        tee_key->app_count++;
+    }
+    return &tee_key->apps[idx];
+}
+
+void service_status_open_unproven(struct service_status *status, uint64_t app_id) {
+    (void)pthread_mutex_lock(&status->mutex);
+    struct service_unproven *app = unproven_of(&status->tee_key, app_id);
+    app->open_count++;
+    app->total_count++;
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
+void service_status_close_unproven(struct service_status *status, uint64_t app_id) {
+    (void)pthread_mutex_lock(&status->mutex);
+    struct service_unproven *app = unproven_of(&status->tee_key, app_id);
+    ASSERT(app->open_count > 0);
+    app->open_count--;
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
 const struct service_status_cfg *service_status_cfg(const struct service_status *status) {
     return &status->cfg;
 }
@@ -116,6 +149,7 @@ static void read_guarded(struct service_status *status, struct service_snapshot 
     memcpy(out->url, status->url, sizeof(out->url));
     memcpy(out->master_hash, status->master_hash, sizeof(out->master_hash));
     out->kept = status->kept;
+    out->tee_key = status->tee_key;
     memcpy(out->tee_pubkey, status->tee_pubkey, sizeof(out->tee_pubkey));
     out->tee_pubkey_len = status->tee_pubkey_len;
     /* Who made the list himself has said nothing of others. */

@@ -19,13 +19,28 @@ struct service_kept {
     uint8_t next[SERVICE_HASH_BYTES]; /* Its hash is not on chain yet. All zero: none. */
 };
 
-/* What a node starts with. Everything is lent until service_status_close. */
+#define SERVICE_UNPROVEN_APP_COUNT_MAX 32
+
+/* An application's connections that called without proof of their enclave key. */
+struct service_unproven {
+    uint64_t app_id; /* 0: all applications after the first SERVICE_UNPROVEN_APP_COUNT_MAX. */
+    uint64_t open_count;
+    uint64_t total_count; /* Since the node started. */
+};
+
+struct service_tee_key {
+    bool is_required;
+    struct service_unproven apps[SERVICE_UNPROVEN_APP_COUNT_MAX + 1];
+    size_t app_count;
+};
+
 /* What outlives a node of nova-kms --dev, as constant HTML for its page. Both are NULL on chain. */
 struct service_development {
     const char *secret;
     const char *data;
 };
 
+/* What a node starts with. Everything is lent until service_status_close. */
 struct service_status_cfg {
     struct service_readiness *readiness;
     struct service_kv *kv;
@@ -42,6 +57,7 @@ struct service_status_cfg {
     const struct service_clock *clock;
     uint64_t tls_lifetime_s; /* Of the credential, when it is made. */
     struct service_development development;
+    bool requires_tee_key;
 };
 
 struct service_status; /* Opaque. */
@@ -78,6 +94,11 @@ void service_status_set_collecting(struct service_status *status, uint32_t colle
 /* Until when the TLS credential in use counts; 0: there is none. */
 void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s);
 
+/* Counts a connection of app_id (not 0) that calls without proof of its enclave key. Call
+ * service_status_close_unproven with the same app_id when that connection closes. */
+void service_status_open_unproven(struct service_status *status, uint64_t app_id);
+void service_status_close_unproven(struct service_status *status, uint64_t app_id);
+
 struct service_snapshot {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
@@ -85,6 +106,7 @@ struct service_snapshot {
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len; /* 0: not known yet. */
+    struct service_tee_key tee_key;
     bool serving;
     struct status why; /* Empty when serving. */
     uint64_t uptime_ms;

@@ -174,6 +174,11 @@ static RC fetch(void *ctx, const struct registry_members *members,
     if (rc.err == E_OK || rc.err == E_CLOSED || !probe(t, members)) {
         return rc;
     }
+    /* The applications of old nodes have never had to guard their wallet signatures. */
+    if (!t->cfg.requires_tee_key) {
+        return FAIL(why, UNAVAILABLE,
+                    "a takeover from Python or Rust nodes needs NODE_REQUIRE_TEE_KEY=true");
+    }
     return fetch_earlier(t, members, wanted, why);
 }
 

@@ -20,8 +20,9 @@ struct takeover_cfg {
     const struct cluster_questions *peers; /* Of the members that are like this node. */
     const struct net_proxy *proxy;
     const char *odyn_url;
-    uint32_t patience_ms; /* For a member that should come first. */
-    uint32_t settle_ms;   /* How far apart two equal answers of a stopped node must be. */
+    uint32_t patience_ms;  /* For a member that should come first. */
+    uint32_t settle_ms;    /* How far apart two equal answers of a stopped node must be. */
+    bool requires_tee_key; /* NODE_REQUIRE_TEE_KEY. No takeover begins without it. */
     /* What the replica says of held data has changed. On the takeover's thread. */
     void (*changed)(void *ctx);
     void *ctx;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A peer's certificate; a list of extensions in an otherwise good certificate, so that the fuzzer
- * need not find its way through mbedTLS first; and the binding's value by itself. */
+ * need not find its way through mbedTLS first; and the binding's value by itself. Each list of
+ * extensions is also searched for an offer and a proof of the enclave key. */
 #include "base/hex.h"
 #include "fuzz.h"
 #include "identity/binding.h"
+#include "identity/tee.h"
 
 /* The first certificate of tests/vectors/tls-binding.json: chain 84532, valid from 1700000000. */
 static const char good_hex[] =
@@ -36,6 +38,25 @@ static void try_certificate(struct span in) {
     check(rc, &peer, &why);
 }
 
+/* No input has a proof for this key, so none may pass. */
+static void try_tee(const mbedtls_x509_crt *crt) {
+    static struct envelope_key offered;
+    if (offered.scalar.ptr == NULL) {
+        ASSERT(envelope_key_init(&offered).err == E_OK);
+    }
+    struct identity_tee_peer peer;
+    ASSERT(identity_tee_verify(crt, &offered, &peer).err == E_OK);
+    ASSERT(peer.state != IDENTITY_TEE_PROVEN);
+    struct identity_tee_offer offer;
+    struct span value = SPAN_EMPTY;
+    if (identity_tee_offer_read(crt, &offer).err == E_OK) {
+        ASSERT(identity_find_extension(crt, identity_tee_offer_oid_der, &value).err == E_OK);
+        ASSERT(value.len == IDENTITY_TEE_OFFER_BYTES);
+        ASSERT(span_equal((struct span){ value.ptr + 1, value.len - 1 },
+                          envelope_public_span(&offer.key)));
+    }
+}
+
 static void try_extensions(const uint8_t *data, size_t size) {
     uint8_t der[GOOD_BYTES];
     ASSERT(hex_decode(span_str(good_hex), der, sizeof(der)).err == E_OK);
@@ -49,6 +70,7 @@ static void try_extensions(const uint8_t *data, size_t size) {
     struct status why = { 0 };
     struct rc rc = identity_verify(&crt, &cfg, &peer, &why);
     check(rc, &peer, &why);
+    try_tee(&crt);
     crt.v3_ext = own;
 }
 

@@ -270,6 +270,7 @@ WRONG = {
     "REGISTRY_CACHE_TTL_SECONDS": ["0", "1000000"],
     "LOG_LEVEL": ["LOUD"],
     "NODE_HTTP_API": ["maybe"],
+    "NODE_REQUIRE_TEE_KEY": ["maybe"],
     "MASTER_SECRET_HEX": ["42", "zz" * 32, "42" * 33],
     "CHAIN_ID": ["0", "x"],
     "NODE_URL": ["not a url"],

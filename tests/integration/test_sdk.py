@@ -57,7 +57,7 @@ def page():
 
 
 def examples():
-    """The program, and the callback of an application in an enclave."""
+    """The program, and how an application in an enclave opens its client."""
     found = re.findall(r"^```c\n(.*?)^```", page(), re.M | re.S)
     assert len(found) == 2 and found[0].count("\n") <= 40
     return found
@@ -114,33 +114,33 @@ def test_the_page_says_how_programs_find_the_library():
 
 
 def test_an_application_signs_through_odyn(node, sdk, pkg_config, tmp_path):
-    """With the page's callback and the lines below it, and no key in the program."""
+    """With the page's function, and no key in the program."""
     keys = tmp_path / "app.odyn"
     secret = (node.dir / "app.key").read_text().strip()
     keys.write_text(json.dumps({"wallet": "0x" + secret, "encryption": "0x" + 48 * "11"}))
     keys.chmod(0o600)
-    lines, = re.findall(r"^(    uint8_t wallet.*?)\n\n", page(), re.M | re.S)
     with subprocess.Popen([harness.program("odyn-sim"), "--port", "0", "--key-file", keys],
                           stdout=subprocess.PIPE, text=True) as sim:
         try:
             url = re.search(r" url=(\S+)", sim.stdout.readline()).group(1)
-            source = examples()[1].replace("http://127.0.0.1:18000", url) + """
+            source = "#include <novakms.h>\n#include <stdio.h>\n"
+            source += examples()[1].replace("http://127.0.0.1:18000", url) + """
                 int main(int argc, char **argv) {
                     struct novakms_cfg cfg = { .dev_dir = argv[argc - 1] };
-                    struct novakms *kms = NULL;
+                    struct novakms *kms = open_in_enclave(&cfg);
                     struct novakms_result *me = NULL;
-                    char error[NOVAKMS_TEXT_BYTES];
-                    %s
-                    if (novakms_open(&cfg, &kms, error) != NOVAKMS_OK) { puts(error); return 1; }
+                    cfg.identity_path = "app.key";
+                    if (kms == NULL || open_in_enclave(&cfg) != NULL) { return 1; }
                     novakms_whoami(kms, NULL, &me);
-                    printf("app %%d %%s\\n", (int)me->caller.app_id, me->text);
+                    printf("app %d %s\\n", (int)me->caller.app_id, me->text);
                     novakms_free(&me);
                     novakms_close(&kms);
                     return 0;
                 }
-                """ % lines
-            program = compile_with(tmp_path, source, static(pkg_config) + ["-lcurl"])
-            assert run(program, node.dir).stdout == "app 1001 \n"
+                """
+            program = compile_with(tmp_path, source, static(pkg_config))
+            done = run(program, node.dir)
+            assert done.stdout == "app 1001 \n" and "Odyn has the identity" in done.stderr
         finally:
             sim.terminate()
 

@@ -199,7 +199,7 @@ class World:
         self.nodes.append(chains.LiveNode(self.chain, odyn, {
             "NODE_URL": None, "NODE_HTTP_LISTEN": "127.0.0.1:%d" % port, **self.host.env,
             "DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "4",
-            "TAKEOVER_SETTLE_SECONDS": "1", **env}))
+            "TAKEOVER_SETTLE_SECONDS": "1", "NODE_REQUIRE_TEE_KEY": "true", **env}))
         return self.nodes[-1]
 
     def instance(self, node: Any) -> Instance:
@@ -443,9 +443,17 @@ def test_nothing_is_lost_unless_the_owner_accepts_it(world: World, tmp_path: pat
     (tmp_path / "custodians.txt").write_text(CUSTODIANS)
     chain.run(chain.apps, "enrollVersion(uint256,string,bytes32,string)", chains.KMS_APP, "v2",
               chains.B32(chains.MEASUREMENT), "image")
-    node = world.start_node(version=2, RECOVERY_CUSTODIANS=str(tmp_path / "custodians.txt"))
+    node = world.start_node(version=2, RECOVERY_CUSTODIANS=str(tmp_path / "custodians.txt"),
+                            NODE_REQUIRE_TEE_KEY="false")
     node.await_reason("waiting for the member that holds a master secret")
     world.set_hash(first)
+
+    # No takeover begins while a wallet signature alone is an identity.
+    node.await_reason("a takeover from Python or Rust nodes needs NODE_REQUIRE_TEE_KEY=true")
+    assert takeover_of(node) is None and not node.page("/status")[1]["node"]["master_secret_initialized"]
+    node.stop()
+    node.env["NODE_REQUIRE_TEE_KEY"] = "true"
+    node.start()
     node.await_ready()
 
     # Everything is reported while the old nodes still run.

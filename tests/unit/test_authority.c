@@ -71,6 +71,12 @@ const ProtobufCServiceDescriptor *rpc_call_service(const struct rpc_call *call) 
     return call->service;
 }
 
+/* As for the HTTP API. test_tee_key.py has connections with TLS. */
+const struct tls *rpc_call_tls(const struct rpc_call *call) {
+    (void)call;
+    return NULL;
+}
+
 struct bench {
     uv_loop_t loop;
     struct node_post post;

@@ -33,7 +33,8 @@ static int close_wallet(void **state) {
 }
 
 static struct identity_credential_cfg good_cfg(void) {
-    return (struct identity_credential_cfg){ &signer, CHAIN, "kms-1.example.com", NOW, 3600 };
+    return (struct identity_credential_cfg){ &signer, CHAIN, "kms-1.example.com",
+                                             NOW,     3600,  IDENTITY_OFFER_NONE };
 }
 
 struct host_row {

@@ -39,7 +39,8 @@ static inline struct identity_credential *test_credential(uint8_t seed, uint64_t
 static inline struct tls_config *test_server_config(struct identity_credential *credential) {
     struct tls_server_cfg cfg = { .credential = credential,
                                   .verify = { .chain_id = TEST_CHAIN_ID, .skew_s = 5 },
-                                  .alpn = test_alpn };
+                                  .alpn = test_alpn,
+                                  .tee_verify = identity_tee_verify };
     struct tls_config *config = NULL;
     assert_ok(tls_config_server(&config, &cfg));
     return config;

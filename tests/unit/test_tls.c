@@ -403,6 +403,147 @@ static void test_long_write(void **state) {
     close_pair(p);
 }
 
+/* ---- Proof of the enclave key ---- */
+
+struct enclave {
+    struct envelope_key key;
+    bool is_down;
+    unsigned call_count;
+};
+
+static RC enclave_encrypt(void *ctx, struct span text, const struct envelope_public *receiver,
+                          struct identity_tee_proof *out, struct status *why) {
+    struct enclave *enclave = ctx;
+    enclave->call_count++;
+    if (enclave->is_down) {
+        return FAIL(why, UNAVAILABLE, "Odyn is down");
+    }
+    *out = (struct identity_tee_proof){ .key = enclave->key.public_key, .nonce = { 7 } };
+    return envelope_seal(&(struct envelope){ &enclave->key, receiver, out->nonce }, text,
+                         out->sealed);
+}
+
+static struct identity_credential *offering(enum identity_offer offer, size_t host_len) {
+    const uint8_t key[ETH_KEY_BYTES] = { 2 };
+    char host[IDENTITY_HOST_BYTES_MAX + 1] = "";
+    memset(host, 'h', host_len);
+    AUTO(identity_keyfile_close) struct identity_keyfile keyfile = { 0 };
+    assert_ok(identity_keyfile_from_key(&keyfile, key));
+    const struct identity_signer signer = identity_keyfile_signer(&keyfile);
+    const struct identity_credential_cfg cfg = { .signer = &signer,
+                                                 .chain_id = TEST_CHAIN_ID,
+                                                 .host = host,
+                                                 .not_before_unix_s = clock_unix_ms() / 1000,
+                                                 .lifetime_s = TEST_LIFETIME_S,
+                                                 .offer = offer };
+    struct identity_credential *credential = NULL;
+    struct status why;
+    assert_ok(identity_credential_make(&credential, &cfg, &why));
+    return credential;
+}
+
+static struct tls_config *proving_config(struct enclave *enclave) {
+    AUTO(identity_credential_close) struct identity_credential *credential = good(1);
+    const struct tls_client_cfg cfg = { .credential = credential,
+                                        .verify = { .chain_id = TEST_CHAIN_ID, .skew_s = 5 },
+                                        .alpn = TLS_ALPN_NOVAKMS,
+                                        .prover = { enclave_encrypt, enclave } };
+    struct tls_config *config = NULL;
+    assert_ok(tls_config_client(&config, &cfg));
+    return config;
+}
+
+static void shake_with(struct pair *p, struct tls_config *client, enum identity_offer offer,
+                       tls_check_cb check) {
+    AUTO(identity_credential_close) struct identity_credential *credential = offering(offer, 9);
+    AUTO(tls_config_close) struct tls_config *server = test_server_config(credential);
+    memset(p, 0, sizeof(*p));
+    assert_ok(tls_server_init(&p->server.tls, server));
+    assert_ok(tls_client_init(&p->client.tls, client, "localhost", check, NULL));
+    shake(p, SIZE_MAX);
+}
+
+/* One configuration serves all servers; one without an offer, as released nodes are, gets no proof. */
+static void test_each_server_gets_its_own_proof(void **state) {
+    (void)state;
+    static const enum identity_offer offers[] = { IDENTITY_OFFER_OPTIONAL, IDENTITY_OFFER_NONE,
+                                                  IDENTITY_OFFER_REQUIRED };
+    struct pair *p = &the_pair;
+    struct enclave enclave = { 0 };
+    uint8_t der[ENVELOPE_DER_BYTES];
+    assert_ok(envelope_key_init(&enclave.key));
+    envelope_public_write(&enclave.key.public_key, der);
+    AUTO(tls_config_close) struct tls_config *client = proving_config(&enclave);
+    for (size_t i = 0; i < sizeof(offers) / sizeof(offers[0]); i++) {
+        shake_with(p, client, offers[i], test_accept_any);
+        assert_ok(p->client.rc);
+        assert_ok(p->server.rc);
+        assert_non_null(tls_peer(p->server.tls));
+        const struct identity_tee_peer *tee = tls_peer_tee(p->server.tls);
+        if (offers[i] == IDENTITY_OFFER_NONE) {
+            assert_int_equal(tee->state, IDENTITY_TEE_ABSENT);
+        } else {
+            assert_int_equal(tee->state, IDENTITY_TEE_PROVEN);
+            assert_memory_equal(tee->key_der, der, sizeof(der));
+        }
+        close_pair(p);
+    }
+    assert_int_equal(enclave.call_count, 2);
+    envelope_key_close(&enclave.key);
+}
+
+static RC refuse_any(void *ctx, const struct identity_peer *peer, struct status *why) {
+    (void)ctx;
+    (void)peer;
+    return FAIL(why, DENIED, "no member");
+}
+
+static void test_when_no_proof_is_made(void **state) {
+    (void)state;
+    struct pair *p = &the_pair;
+    struct enclave enclave = { .is_down = true };
+    AUTO(tls_config_close) struct tls_config *client = proving_config(&enclave);
+    shake_with(p, client, IDENTITY_OFFER_REQUIRED, refuse_any);
+    assert_err_equal(p->client.rc, E_BAD_AUTH);
+    assert_int_equal(enclave.call_count, 0);
+    close_pair(p);
+
+    shake_with(p, client, IDENTITY_OFFER_OPTIONAL, test_accept_any);
+    assert_ok(p->client.rc);
+    assert_non_null(tls_peer(p->server.tls));
+    assert_int_equal(tls_peer_tee(p->server.tls)->state, IDENTITY_TEE_ABSENT);
+    close_pair(p);
+
+    shake_with(p, client, IDENTITY_OFFER_REQUIRED, test_accept_any);
+    assert_false(tls_is_up(p->client.tls));
+    assert_string_equal(tls_why(p->client.tls), "cannot prove the enclave key: Odyn is down");
+    assert_int_equal(tls_peer_why(p->client.tls)->code, STATUS_OK); /* So the caller retries. */
+    close_pair(p);
+}
+
+/* Released clients enforce TLS_PROOF_BYTES_MAX too. Under TLS 1.3, with padding and the longest signature,
+ * it leaves this much for a certificate. */
+#define CERTIFICATE_BYTES_MAX 882
+
+/* In both directions, because a member shows its certificate as a client too. */
+static void test_a_certificate_with_an_offer_fits(void **state) {
+    (void)state;
+    static const size_t host_lens[] = { IDENTITY_OFFER_HOST_BYTES_MAX, IDENTITY_HOST_BYTES_MAX };
+    struct pair *p = &the_pair;
+    for (size_t i = 0; i < sizeof(host_lens) / sizeof(host_lens[0]); i++) {
+        struct identity_credential *server = offering(IDENTITY_OFFER_REQUIRED, host_lens[i]);
+        const mbedtls_x509_crt *crt = identity_credential_crt(server);
+        assert_in_range(crt->raw.len, 1, CERTIFICATE_BYTES_MAX);
+        assert_int_equal(crt->subject_alt_names.buf.len, i == 0 ? host_lens[0] : 0);
+        open_pair(p, (struct how){ identity_credential_ref(server), server, TLS_ALPN_NOVAKMS, NULL,
+                                   NULL });
+        shake(p, SIZE_MAX);
+        assert_ok(p->client.rc);
+        assert_non_null(tls_peer(p->server.tls));
+        close_pair(p);
+    }
+}
+
 static void test_config(void **state) {
     (void)state;
     struct tls_config *config = NULL;
@@ -491,6 +632,9 @@ int main(void) {
         cmocka_unit_test(test_tampering),
         cmocka_unit_test(test_close_notify),
         cmocka_unit_test(test_long_write),
+        cmocka_unit_test(test_each_server_gets_its_own_proof),
+        cmocka_unit_test(test_when_no_proof_is_made),
+        cmocka_unit_test(test_a_certificate_with_an_offer_fits),
         cmocka_unit_test(test_config),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

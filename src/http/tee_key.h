@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reports which applications call without proof of their enclave key (docs/operations.md): in /metrics,
+ * in /status and on the status page. Any thread. A body's `failed` says whether it had room. */
+#pragma once
+
+#include <jansson.h>
+
+#include "http/text.h"
+#include "service/status.h"
+
+/* Appends the metrics to body. */
+void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text *body);
+/* Returns "tee_key" of /status, which the caller owns; NULL when memory is out. */
+json_t *http_tee_key_object(const struct service_tee_key *tee_key);
+/* Appends a section of the status page to body, unless every application has proved its key. */
+void http_write_tee_key_notice(const struct service_tee_key *tee_key, struct http_text *body);
