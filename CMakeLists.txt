@@ -19,7 +19,7 @@ list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/tools/cmake)
 include(GNUInstallDirs)
 include(flags)
 include(libraries)
-include(room)
+include(module)
 
 link_libraries(nova_flags)
 if(NOVA_TESTS)
@@ -28,7 +28,6 @@ endif()
 
 add_subdirectory(gen)
 add_subdirectory(src)
-add_subdirectory(tools/novakmsctl)
 if(NOT NOVA_KMS_PRODUCTION)
   add_subdirectory(tools/odyn-sim) # Holds keys in the clear: development only.
 endif()

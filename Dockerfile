@@ -68,7 +68,7 @@ RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
     && rm -rf /var/lib/apt/lists/* /var/cache/* /var/log/* /tmp/*
 COPY --from=build /image/bin/nova-kms /usr/local/bin/nova-kms
 # The platform's runtime relays every connection, and has descriptors for about 500 of them. This limit applies
-# twice: to HTTP connections and to TLS sessions. See docs/deployment.md, "Connections".
+# twice: to HTTP connections and to TLS sessions. See docs/operators/deployment.md, "Connections".
 ENV NODE_CONNECTIONS_MAX=192
 WORKDIR /
 USER 10001:10001

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The enclave of a node, for who packs the image with Enclaver himself. The platform makes its own, and does
-# not read this one. It has not been run: no Nitro hardware was at hand. docs/deployment.md, "Running the
+# not read this one. It has not been run: no Nitro hardware was at hand. docs/operators/deployment.md, "Running the
 # image yourself".
 version: v1
 name: nova-kms

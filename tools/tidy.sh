@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bad=0
-pure=(src/wire src/store src/replica src/agree src/bootstrap src/auth)
+pure=(src/core src/lib/wire)
 
 # ban REGEX WHY PATH...: code lines only; comment lines may name what is banned.
 ban() {
@@ -28,23 +28,25 @@ ban "${word}(strncpy|strtod|strtof|scanf|sscanf|fscanf|system|popen|mktemp|tmpna
 ban "$word(localtime|gmtime|asctime|ctime|inet_ntoa|gethostbyname|getservbyname|getpw(nam|uid)|ttyname|setenv|putenv)\(" \
     'not safe with threads' src tools
 ban "$word(memcmp|bcmp)\(" 'secret_equal for secrets, span_equal for public bytes' \
-    src/{agent,agree,auth,bootstrap,cli,client,cluster,crypto,http,identity,keys,net,node,recovery,registry,replica,rpc,service,store,wire}
+    src/core src/node/{app,cluster,keys,pages,recovery,service} src/client/{agent,libnovakms,options} \
+    src/lib/{crypto,http,identity,net,odyn,registry,rpc,wire}
 ban '^ {16,}(if|for|while|switch|do) ' 'nesting: at most 3 levels in a function' src tools
 ban 'goto ' 'AUTO and early returns replace goto' src
 
 ban '#include [<"](uv\.h|curl/|mbedtls/(ssl|net_sockets)\.h|pthread\.h|threads\.h|sys/(socket|random|time)\.h|netinet/|poll\.h|unistd\.h|fcntl\.h)' \
-    'a pure room does no I/O and starts no thread' "${pure[@]}"
+    'a pure module does no I/O and starts no thread' "${pure[@]}"
 ban '#include "(base/(clock|log)|crypto/random)\.h"' \
-    'a pure room gets time and random bytes as arguments, and does not log' "${pure[@]}"
+    'a pure module gets time and random bytes as arguments, and does not log' "${pure[@]}"
 ban "$word(time|clock_gettime|gettimeofday|clock_mono_[mu]s|clock_unix_ms|getrandom|getentropy|random_bytes|uv_[a-z_]+|pthread_[a-z_]+)\(" \
-    'a pure room gets time and random bytes as arguments' "${pure[@]}"
-ban "$word(f?printf|puts|perror|LOG|LOG_LIMITED|log_line)\(" 'a pure room returns errors and does not log' "${pure[@]}"
-ban "$word(f?open|socket|send|recv|getenv|abort|exit)\(" 'a pure room does no I/O' "${pure[@]}"
+    'a pure module gets time and random bytes as arguments' "${pure[@]}"
+ban "$word(f?printf|puts|perror|LOG|LOG_LIMITED|log_line)\(" 'a pure module returns errors and does not log' "${pure[@]}"
+ban "$word(f?open|socket|send|recv|getenv|abort|exit)\(" 'a pure module does no I/O' "${pure[@]}"
 
-ban "$word(sleep|usleep|nanosleep)\(" 'wait for the event, not for time' src tests
+ban "$word(sleep|usleep|nanosleep)\(" 'wait for the event, not for time' \
+    src/{core,lib,node} src/client/{agent,libnovakms,options} tests
 ban "${word}(f?printf|puts|perror)\(" 'LOG in the node; only programs print' \
-    src/{crypto,identity,keys,registry,net,rpc,service,cluster,recovery,http}
-ban '#include "\.\./' 'includes name the room' src tests tools
+    src/lib/{crypto,http,identity,net,odyn,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
+ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.
 mapfile -t files < <(git ls-files -- ':!gen/novakms' ':!LICENSE' ':!tests/vectors' ':!tests/fuzz/corpus' \

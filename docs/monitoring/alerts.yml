@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts of a Nova KMS cluster. What each means and what to do is in docs/operations.md, "Alerts". The
+# Alerts of a Nova KMS cluster. What each means and what to do is in docs/operators/operations.md, "Alerts". The
 # rows of the deployment guide's table "Key Metrics to Watch" are marked "Guide:".
 #
 # severity: critical  wake somebody: keys are not served, or data, secret or trust is in danger
@@ -327,7 +327,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} waits for custodians: nobody else has the master secret"
-          description: "Call them. docs/recovery.md begins with what to do."
+          description: "Call them. docs/operators/recovery.md begins with what to do."
       - alert: NovaKmsDataHeld
         expr: nova_kms_recovery_data_held == 1
         for: 1m
@@ -335,7 +335,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} serves keys and no data"
-          description: "If another node serves data, fix the network between them. Otherwise restore a backup, or say that there is none: docs/recovery.md."
+          description: "If another node serves data, fix the network between them. Otherwise restore a backup, or say that there is none: docs/operators/recovery.md."
       - alert: NovaKmsNoCustodians
         expr: nova_kms_recovery_custodians == 0
         for: 5m
@@ -343,7 +343,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} runs a build without custodians"
-          description: "If all nodes stop, every key is lost and no backup can be restored. List custodians and upgrade: docs/deployment.md."
+          description: "If all nodes stop, every key is lost and no backup can be restored. List custodians and upgrade: docs/operators/deployment.md."
       - alert: NovaKmsShareNotFetched
         expr: max by (job, number, name) (nova_kms_recovery_share_fetched) == 0
         for: 1d
@@ -362,7 +362,7 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster has no backup"
-          description: "If all nodes stop, the data is lost. Schedule novakmsctl backup: docs/backup.md."
+          description: "If all nodes stop, the data is lost. Schedule novakmsctl backup: docs/operators/backup.md."
       - alert: NovaKmsBackupOld
         expr: min by (job) (nova_kms_backup_age_seconds and nova_kms_backup_timestamp_seconds > 0) > 3600
         for: 5m
@@ -389,7 +389,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} cannot finish the takeover"
-          description: "Do not stop or terminate an old node. takeover.note in /status has the reason: docs/takeover.md."
+          description: "Do not stop or terminate an old node. takeover.note in /status has the reason: docs/operators/takeover.md."
       - alert: NovaKmsTakeoverStalled
         expr: nova_kms_takeover_under_way == 1 and on (job, instance) nova_kms_takeover_nodes{state="active"} == 0
         for: 10m
@@ -397,14 +397,14 @@ groups:
           severity: critical
         annotations:
           summary: "The old nodes are stopped, and {{ $labels.instance }} still serves no data"
-          description: "Applications cannot read or write. See takeover in /status: docs/takeover.md."
+          description: "Applications cannot read or write. See takeover in /status: docs/operators/takeover.md."
       - alert: NovaKmsTakeoverWalletConflict
         expr: nova_kms_takeover_wallet_conflicts > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found two wallets under one name on the old nodes"
-          description: "Both are kept. Tell the owner of each app in takeover.wallet_conflicts in /status: docs/takeover.md."
+          description: "Both are kept. Tell the owner of each app in takeover.wallet_conflicts in /status: docs/operators/takeover.md."
 
   - name: nova-kms-calls
     rules:

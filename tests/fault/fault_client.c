@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A write that a server has made, and memory that is out for its answer: what later calls must show
  * is kept, or the caller is told that the write may have been made. */
-#include "client/client.h"
 #include "client_world.h"
 #include "fault.h"
+#include "libnovakms/client.h"
 
 #define ITEM_COUNT 2u
 

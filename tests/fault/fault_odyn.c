@@ -5,7 +5,7 @@
 
 #include "fault.h"
 #include "identity/keyfile.h"
-#include "identity/odyn_line.h"
+#include "odyn/odyn_line.h"
 #include "odyn_sim.h"
 
 static uv_loop_t loop;

@@ -4,10 +4,10 @@
 
 #include "base/err.h"
 #include "fuzz.h"
-#include "nova/envelope.h"
-#include "nova/fields.h"
-#include "nova/form.h"
-#include "nova/proof.h"
+#include "http_api/envelope.h"
+#include "http_api/fields.h"
+#include "http_api/form.h"
+#include "http_api/proof.h"
 
 /* What a string stands for is UTF-8, and read again, written as JSON, the same. */
 static void check_string(const struct nova_json_member *member) {

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "identity/odyn_answer.h"
-#include "identity/odyn_json.h"
+#include "odyn/odyn_answer.h"
+#include "odyn/odyn_json.h"
 
 /* A refusal has a sentence. */
 static void check(struct rc rc, const struct status *why) {

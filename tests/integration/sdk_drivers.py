@@ -42,7 +42,7 @@ BUILD_SECONDS_MAX = 900  # Go compiles gRPC when its cache is empty.
 
 def shell(script: str, cwd: Path, **env: Any) -> str:
     """Runs lines as a reader would, with the SDKs' tools and the built programs on the path."""
-    built = [str(harness.BUILD / folder) for folder in ("tools/novakmsctl", "src/agent")]
+    built = [str(harness.BUILD / "bin")]
     env = {**os.environ, "PATH": ":".join([*built, os.environ["PATH"]]), **env}
     done = subprocess.run(["bash", "-ec", '. "$0"\n' + script, SDK / "env.sh"], cwd=cwd, env=env,
                           capture_output=True, text=True, timeout=BUILD_SECONDS_MAX, check=False)

@@ -46,7 +46,7 @@ def test_usage(empty: pathlib.Path) -> None:
 
 
 def test_the_man_page_names_everything() -> None:
-    page = (harness.ROOT / "src/agent/novakms-agent.1").read_text().replace("\\-", "-")
+    page = (harness.ROOT / "src/client/agent/novakms-agent.1").read_text().replace("\\-", "-")
     words = re.findall(r"--[a-z][a-z-]+|NOVAKMS_\w+", run("--help").stdout)
     assert "--wait" in words and [word for word in words if word not in page] == []
 

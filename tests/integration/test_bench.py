@@ -21,7 +21,7 @@ BUILD = pathlib.Path(os.environ.get("NOVA_BUILD_DIR", ROOT / "build")).resolve()
 def bench(tmp_path, sections, *more):
     report = tmp_path / "report.json"
     done = subprocess.run(
-        [BUILD / "tools/bench/novakms-bench", "--node", BUILD / "src/nova-kms", "--window-ms", "50",
+        [BUILD / "bin/novakms-bench", "--node", BUILD / "bin/nova-kms", "--window-ms", "50",
          "--rounds", "1", "--json", report, *(f"--only={name}" for name in sections.split()), *more],
         capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stderr
@@ -45,7 +45,7 @@ def test_bench_reports_every_call(tmp_path):
 
 def test_bench_reports_newcomers_and_another_node(tmp_path):
     figures = bench(tmp_path, "calls handshakes storm comeback", "--clients", "40", "--loads", "Get_1x1",
-                    "--against", BUILD / "src/nova-kms")
+                    "--against", BUILD / "bin/nova-kms")
     assert {name: list(row) for name, row in figures["calls"].items()} == {"Get_1x1": ["node", "other"]}
     assert figures["handshakes"]["ratio"] > 0
     assert figures["storm"]["newcomers"] > 0
@@ -63,11 +63,11 @@ def test_bench_writes_each_key_once(node, tmp_path):
 
 
 def test_the_yardstick_has_the_distributions_mbedtls():
-    assert b"libmbedcrypto.so" in subprocess.check_output(["ldd", BUILD / "tools/bench/novakms-bare"])
+    assert b"libmbedcrypto.so" in subprocess.check_output(["ldd", BUILD / "bin/novakms-bare"])
 
 
 def test_bench_names_a_wrong_option():
-    done = subprocess.run([BUILD / "tools/bench/novakms-bench", "--rounds", "21"],
+    done = subprocess.run([BUILD / "bin/novakms-bench", "--rounds", "21"],
                           capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == 2
     assert "--rounds: 21 is not allowed" in done.stderr
@@ -176,7 +176,7 @@ class ResettingProxy:
 
 def remote(node, port, connections):
     return subprocess.run(
-        [BUILD / "tools/bench/novakms-bench", "--only", "remote", "--port", str(port),
+        [BUILD / "bin/novakms-bench", "--only", "remote", "--port", str(port),
          "--identity", node.dir / "app.key", "--connections", str(connections), "--rate", "200",
          "--window-ms", "100"], capture_output=True, text=True, timeout=300, check=False)
 

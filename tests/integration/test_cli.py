@@ -625,7 +625,7 @@ def options_of(command):
 
 
 def test_the_man_page_names_everything():
-    page = (ROOT / "tools/novakmsctl/novakmsctl.1").read_text().replace("\\-", "-")
+    page = (ROOT / "src/client/novakmsctl/novakmsctl.1").read_text().replace("\\-", "-")
     text = run("--help").stdout.decode()
     for word in COMMANDS + re.findall(r"NOVAKMS_[A-Z_]+", text):
         assert word in page, word
@@ -636,7 +636,7 @@ def test_the_man_page_names_everything():
 
 def test_the_examples_use_nova_v2_and_quorum():
     """Conditional writes have quorum durability by themselves."""
-    pages = [page for name in ("README.md", "docs/*.md", "src/*/*.1", "tools/*/*.1")
+    pages = [page for name in ("README.md", "docs/**/*.md", "src/*/*/*.1")
              for page in ROOT.glob(name)]
     text = "".join(page.read_text() for page in pages).replace("\\-", "-")
     lines = re.findall(r"^(?: {4}.*)?novakmsctl .*", re.sub(r"\\e?\n", "", text), re.M)
@@ -655,7 +655,7 @@ def complete(*words):
         printf '%s\\n' "${COMPREPLY[@]}"
         """
     done = subprocess.run(["bash", "-c", script, "bash",
-                           str(ROOT / "tools/novakmsctl/novakmsctl.bash"), program("novakmsctl"),
+                           str(ROOT / "src/client/novakmsctl/novakmsctl.bash"), program("novakmsctl"),
                            *words], capture_output=True, text=True, check=True,
                           timeout=harness.DEADLINE_S)
     return done.stdout.split()

@@ -87,8 +87,8 @@ def test_a_failed_condition_has_the_version(connect: Connect, app: Wallet, kms: 
 def test_the_manuals_conditional_writes(node: Node, tmp_path: pathlib.Path) -> None:
     """With grpcurl, which knows the messages only from reflection."""
     (tmp_path / "kms").symlink_to(node.dir)
-    certificates, grpcurl = blocks("docs/grpc.md", "sh")
-    example, = blocks("docs/grpc.md", "bash")
+    certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
+    example, = blocks("docs/developers/grpc.md", "bash")
     create = example.splitlines()[0]
     script = f"{certificates}{grpcurl.splitlines()[0]}\n{example}{create}\n! {create} 2>&1"
     printed, error = shell(script, tmp_path).split("AlreadyExists")

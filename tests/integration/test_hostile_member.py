@@ -144,7 +144,7 @@ class Hostile:
             record_count=len(records))
 
     def record(self, ahead_ms=0, sealed=b"", tombstone=False):
-        """docs/protocol.md, section 16."""
+        """docs/reference/protocol.md, section 16."""
         hlc = (int(time.time() * 1000) + ahead_ms) << 16
         return struct.pack(">BHIQQQ", tombstone, 1, len(sealed), SAMPLE_APP, 0, hlc) + \
             self.incarnation + b"k" + sealed

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every case of tests/vectors/kdf.json, derived by a node that holds the case's master secret; and
-the worked vectors of docs/protocol.md, which cover NOVA_V2."""
+the worked vectors of docs/reference/protocol.md, which cover NOVA_V2."""
 import collections
 import hashlib
 import hmac
@@ -86,9 +86,9 @@ def test_v2_against_its_formula(cluster):
 
 
 def test_the_documents_vectors(tmp_path_factory):
-    """Section 12 of docs/protocol.md."""
+    """Section 12 of docs/reference/protocol.md."""
     rows = re.findall(r"^\| V([12]) \| (\d+) \| `([^`]+)` \|([^|]*)\| (\d+) \| `([0-9a-f]+)` \|$",
-                      (harness.ROOT / "docs/protocol.md").read_text(), re.M)
+                      (harness.ROOT / "docs/reference/protocol.md").read_text(), re.M)
     assert len(rows) == 10
     node = harness.Node(tmp_path_factory.mktemp("node"), start=False)
     wallets = {row[1]: harness.Wallet() for row in rows if row[1] != "49"}

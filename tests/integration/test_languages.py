@@ -366,12 +366,12 @@ def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) ->
     setup = ("import novakms, unittest.mock\n"
              "kms, payouts, ledger = novakms.Client(timeout=120), [5], unittest.mock.Mock()\n")
     check = "print(counter.value.decode(), ledger.write.call_args.kwargs['fencing_token'] == lock.token)"
-    source = "".join([setup, *blocks("docs/sdk.md", "python"), check])
+    source = "".join([setup, *blocks("docs/developers/sdk.md", "python"), check])
     assert shop.run_example("python", source, NOVAKMS_SOCKET=agent_socket) == "1 True\n"
 
 
 def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
-    certificates, grpcurl = blocks("docs/grpc.md", "sh")
+    certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
     address = shell(certificates + 'echo "$NODE"', shop.dir).split()[-1]
     assert address == "%s:%d" % node.rpc
     printed = shell(grpcurl, shop.dir, NODE=address)
@@ -379,5 +379,5 @@ def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
     assert "rpc Derive ( .novakms.v1.DeriveRequest )" in printed and '"SERVING"' in printed
     assert base64.b64decode(json.loads(printed[printed.rindex("{"):])["key"]).hex() == first_key(node)
     for language in "python", "go":
-        source, = blocks("docs/grpc.md", language)
+        source, = blocks("docs/developers/grpc.md", language)
         assert shop.run_example(language, source, NODE=address).strip() == first_key(node)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The client that was written from docs/protocol.md alone derives the key of the vectors."""
+"""The client that was written from docs/reference/protocol.md alone derives the key of the vectors."""
 import contextlib
 import json
 import re
@@ -75,9 +75,9 @@ def test_it_shows_the_servers_sentence(vector_node, wallet):
 
 
 def test_the_worked_example_of_the_document():
-    """Section 3 of docs/protocol.md, with the private keys it names."""
+    """Section 3 of docs/reference/protocol.md, with the private keys it names."""
     wallet = ecdsa.SigningKey.from_string(b"\x11" * 32, ecdsa.SECP256k1)
-    text = (harness.ROOT / "docs/protocol.md").read_text()
+    text = (harness.ROOT / "docs/reference/protocol.md").read_text()
     assert "0x" + minimal_client.address(wallet.verifying_key).hex() in text
     key = minimal_client.ec.derive_private_key(int.from_bytes(b"\x22" * 32, "big"),
                                                minimal_client.ec.SECP256R1())
@@ -94,10 +94,10 @@ def test_the_worked_example_of_the_document():
 
 
 def test_the_documents_messages_are_those_of_proto():
-    """Section 15 of docs/protocol.md, whatever its white space."""
+    """Section 15 of docs/reference/protocol.md, whatever its white space."""
     def words(text):
         return re.findall(r"\w+|[{}=;]", text)
-    section = (harness.ROOT / "docs/protocol.md").read_text().split("\n## 15. ")[1].split("\n## ")[0]
+    section = (harness.ROOT / "docs/reference/protocol.md").read_text().split("\n## 15. ")[1].split("\n## ")[0]
     listed = words("".join(s for s in section.splitlines(True) if s.startswith("    ")))
     protos = []
     for name in ("frame", "kms", "node"):
@@ -115,7 +115,7 @@ def test_the_documents_frame():
         2, b"novakms.v1.KmsService/Derive") + minimal_client.field(3, 5000))
     frame = minimal_client.struct.pack(">IH", 2 + len(header) + len(derive), len(header)) + (
         header + derive)
-    text = (harness.ROOT / "docs/protocol.md").read_text()
+    text = (harness.ROOT / "docs/reference/protocol.md").read_text()
     example = text.split("62 bytes:\n")[1].split("The answer")[0]
     # The hex stands before the remarks, which begin after two spaces or more.
     octets = "".join(re.findall(r"(?m)^ +((?:[0-9a-f]{2,} ?)+)(?= |$)", example)).replace(" ", "")

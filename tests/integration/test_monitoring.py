@@ -122,11 +122,11 @@ def test_guide(series):
 def test_guide_has_the_reasons():
     """Of a node on chain that is becoming ready, and the gates."""
     text = monitoring.GUIDE.read_text()
-    source = (harness.ROOT / "src/bootstrap/goal.c").read_text()
+    source = (harness.ROOT / "src/core/bootstrap/goal.c").read_text()
     reasons = re.findall(r'\[BOOTSTRAP_\w+\] = "([^"]+)"', source)
     assert len(reasons) > 8
     gates = re.findall(r'^ +X\(\w+, "(\w+)"\)',
-                       (harness.ROOT / "src/service/readiness.h").read_text(), re.M)
+                       (harness.ROOT / "src/node/service/readiness.h").read_text(), re.M)
     assert len(gates) >= 8
     missing = [r for r in reasons if f"| {r} |" not in text]
     missing += [g for g in gates if f"| `{g}` |" not in text]
@@ -135,7 +135,7 @@ def test_guide_has_the_reasons():
 
 def test_codes_exist():
     """The label that a node shows only once it was counted."""
-    text = (harness.ROOT / "src/base/status.h").read_text()
+    text = (harness.ROOT / "src/lib/base/status.h").read_text()
     names = set(re.findall(r"\bX\(STATUS_(\w+),", text))
     assert "RESOURCE_EXHAUSTED" in names
     for expr in [*monitoring.alert_exprs().values(), *monitoring.dashboard_exprs()]:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """libnovakms as a program outside this tree sees it: installed, found through pkg-config, with the
-example of docs/libnovakms.md as the program."""
+example of docs/developers/libnovakms.md as the program."""
 import json
 import os
 import re
@@ -13,7 +13,7 @@ import harness
 from harness import BUILD, ROOT
 from sdk_drivers import blocks, first_key
 
-HEADER = ROOT / "src/client/novakms.h"
+HEADER = ROOT / "src/client/libnovakms/novakms.h"
 
 
 def run(*command, check=True, **env):
@@ -53,7 +53,7 @@ def pkg_config(sdk):
 
 
 def page():
-    return (ROOT / "docs/libnovakms.md").read_text()
+    return (ROOT / "docs/developers/libnovakms.md").read_text()
 
 
 def examples():
@@ -103,7 +103,7 @@ def test_the_example_runs(node, sdk, pkg_config, tmp_path, how):
 
 def test_the_pages_build_command_is_one(sdk):
     target, = re.findall(r"ninja -C build (\w+)$", page(), re.M)
-    built = run("ninja", "-C", BUILD, "-t", "query", "src/client/" + target).stdout
+    built = run("ninja", "-C", BUILD, "-t", "query", "src/client/libnovakms/" + target).stdout
     assert "libnovakms.so" in built and "novakms_static" in built
 
 

@@ -1,18 +1,18 @@
-# The simulator: the pure rooms of a whole cluster in one process.
+# The simulator: the pure modules of a whole cluster in one process.
 set(sources chain.c check.c client.c conditional.c disaster.c driver.c fault.c hostile.c linear.c net.c
   node.c peer.c queue.c reading.c restore.c survivor.c tally.c vote.c world.c)
 
-# Two pieces of later rooms that nodes' decisions need; they are as pure.
-add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/service/clock.c
-  ${CMAKE_SOURCE_DIR}/src/recovery/choose.c)
+# Two pieces of later modules that nodes' decisions need; they are as pure.
+add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/node/service/clock.c
+  ${CMAKE_SOURCE_DIR}/src/node/recovery/choose.c)
 target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
-  ${CMAKE_BINARY_DIR}/rooms/service ${CMAKE_BINARY_DIR}/rooms/recovery)
-target_link_libraries(sim_parts PUBLIC agree auth backup bootstrap replica store base PRIVATE nova_warnings)
+  ${CMAKE_BINARY_DIR}/modules/service ${CMAKE_BINARY_DIR}/modules/recovery)
+target_link_libraries(sim_parts PUBLIC consensus auth backup bootstrap replica store base PRIVATE nova_warnings)
 # vote.c observes every commit of a conditional write.
 target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
 if(NOVA_SIMULATE)
   # Link-time optimization could inline the function past its wrapper.
-  set_source_files_properties(${CMAKE_SOURCE_DIR}/src/store/merge.c TARGET_DIRECTORY store
+  set_source_files_properties(${CMAKE_SOURCE_DIR}/src/core/store/merge.c TARGET_DIRECTORY store
     PROPERTIES COMPILE_OPTIONS -fno-lto)
 endif()
 

@@ -3,7 +3,7 @@
  * linear.c checks that the history is linearizable. */
 #pragma once
 
-#include "agree/exchange.h"
+#include "consensus/exchange.h"
 
 struct machine;
 struct message;

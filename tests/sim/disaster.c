@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The day on which all nodes have stopped, and the people who mend it (docs/recovery.md): custodians give
+/* The day on which all nodes have stopped, and the people who mend it (docs/operators/recovery.md): custodians give
  * their shares to the collector, and the owner has a backup restored, or says that there is none. What
  * recovery/ does around its pure parts. */
 #include "recovery/choose.h"

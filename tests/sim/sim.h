@@ -557,7 +557,7 @@ void disaster_note_crash(struct world *w);
 bool disaster_is_living(const struct world *w, const struct machine *m);
 /* Whether custodians could bring back the secret with that hash. */
 bool disaster_has_custodians(const struct world *w, const struct bootstrap_hash *hash);
-/* Whether the hash on chain must stay, as docs/recovery.md says. */
+/* Whether the hash on chain must stay, as docs/operators/recovery.md says. */
 bool disaster_bars_reset(const struct world *w);
 /* m has got that secret from none of the machines, whose bits are set. True: nobody who answers has it, and it
  * waits for custodians. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* novakms-bare: TLS and nothing else, which is what the node is held against. A program of its own, with
- * the distribution's mbedTLS as it is: with src/accel the yardstick would shrink with the node. */
+ * the distribution's mbedTLS as it is: with src/lib/accel the yardstick would shrink with the node. */
 #pragma once
 
 #include "identity/signer.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* novakms-bench: what a call costs the server, beside what TLS alone costs on the same machine in
- * the same run. docs/performance.md says how to read it. */
+ * the same run. docs/reference/performance.md says how to read it. */
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 static const char usage[] =
     "usage: novakms-bench [options]\n"
     "\n"
-    "  --node PATH       the nova-kms binary (default: build/src/nova-kms)\n"
+    "  --node PATH       the nova-kms binary (default: build/bin/nova-kms)\n"
     "  --window-ms N     length of each measurement, 50 to 3600000 (default 3000)\n"
     "  --rounds N        turns that each side of a comparison has, 1 to 20 (default 3)\n"
     "  --workers N       worker threads of the node, and wallets that call it, 1 to 8\n"
@@ -206,7 +206,7 @@ static RC parse(int argc, char **argv, struct bench_cfg *cfg) {
 
 int main(int argc, char **argv) {
     struct bench_cfg cfg = {
-        .node_path = "build/src/nova-kms",
+        .node_path = "build/bin/nova-kms",
         .loads = "*",
         .clients = 10000,
         .window_ms = 3000,

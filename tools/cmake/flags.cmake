@@ -121,7 +121,7 @@ if(NOVA_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "NOVA_FUZZ needs clang: -DCMAKE_C_COMPILER=clang")
   endif()
-  # Coverage for libFuzzer in every room; only the fuzz targets link its driver.
+  # Coverage for libFuzzer in every module; only the fuzz targets link its driver.
   target_compile_options(nova_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 

@@ -21,7 +21,7 @@ nova_pkg(Secp256k1::Secp256k1 libsecp256k1)
 nova_pkg(Sodium::Sodium libsodium)
 
 # Debian 12's mbedTLS 2.28 has neither pkg-config nor CMake files. Whether it is the shared or the static
-# library is decided by the program that is linked (src/accel).
+# library is decided by the program that is linked (src/lib/accel).
 find_path(mbedtls_INCLUDE mbedtls/version.h REQUIRED)
 set(below "")
 foreach(name mbedcrypto mbedx509 mbedtls)

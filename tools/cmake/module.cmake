@@ -1,18 +1,34 @@
-# A room: one folder under src/, one static library, and an include path that shows it only the
-# rooms it names. An include of any other room does not compile.
+# A module is one folder under src/ and one static library. Its include path shows only the modules
+# that it depends on, so an include of any other module does not compile.
 #
-#   nova_room(<name> SOURCES <file>... [ROOMS <room>...] [LIBRARIES <target>...])
-function(nova_room name)
-  cmake_parse_arguments(ROOM "" "" "SOURCES;ROOMS;LIBRARIES" ${ARGN})
-  set(view ${CMAKE_BINARY_DIR}/rooms/${name})
+#   nova_module(<target> SOURCES <file>... [MODULES <target>...] [LIBRARIES <target>...])
+function(nova_module name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;MODULES;LIBRARIES" ${ARGN})
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
+  set(view ${CMAKE_BINARY_DIR}/modules/${folder})
   file(MAKE_DIRECTORY ${view})
-  file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${view}/${name} SYMBOLIC)
-  add_library(${name} STATIC ${ROOM_SOURCES})
+  file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${view}/${folder} SYMBOLIC)
+  add_library(${name} STATIC ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${view})
-  target_link_libraries(${name} PUBLIC ${ROOM_ROOMS} ${ROOM_LIBRARIES} PRIVATE nova_warnings)
+  target_link_libraries(${name} PUBLIC ${ARG_MODULES} ${ARG_LIBRARIES} PRIVATE nova_warnings)
 endfunction()
 
-# A file's bytes as a struct span that <header> declares; <name>.c is then among the room's SOURCES.
+# Builds a program into bin/. With OLD_FOLDER, a symbolic link keeps the path of release 0.1.0 working.
+#
+#   nova_program(<target> SOURCES <file>... [OLD_FOLDER <folder of the build tree>])
+function(nova_program name)
+  cmake_parse_arguments(ARG "" "OLD_FOLDER" "SOURCES" ${ARGN})
+  add_executable(${name} ${ARG_SOURCES})
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+  if(ARG_OLD_FOLDER)
+    set(old ${CMAKE_BINARY_DIR}/${ARG_OLD_FOLDER})
+    file(MAKE_DIRECTORY ${old})
+    file(RELATIVE_PATH target ${old} ${CMAKE_BINARY_DIR}/bin/${name})
+    file(CREATE_LINK ${target} ${old}/${name} SYMBOLIC)
+  endif()
+endfunction()
+
+# Embeds a file as a struct span that <header> declares. Add <name>.c to the module's SOURCES.
 #
 #   nova_embed(<name> <header> <file>)
 function(nova_embed name header file)

@@ -1,4 +1,4 @@
-add_executable(odyn-sim
-  api.c api_encryption.c api_eth.c api_sim.c attestation.c cbor.c main.c options.c server.c sim.c)
+nova_program(odyn-sim
+  SOURCES api.c api_encryption.c api_eth.c api_sim.c attestation.c cbor.c main.c options.c server.c sim.c)
 target_link_libraries(odyn-sim
   PRIVATE crypto base nova_warnings Jansson::Jansson Llhttp::Llhttp Uv::Uv)

@@ -1,10 +1,10 @@
-nova_room(agent
+nova_module(agent
   SOURCES app_wallet.c application.c doors.c options.c parent.c platform.c platform_http.c
     platform_port.c relay.c serve.c sign_request.c upstream.c
-  ROOMS cli client nova http service rpc net identity wire crypto base
+  MODULES options libnovakms http_api http service rpc net identity wire crypto base
   LIBRARIES gen_protobuf_c Uv::Uv)
 
-add_executable(novakms-agent main.c)
+nova_program(novakms-agent SOURCES main.c OLD_FOLDER src/agent)
 target_link_libraries(novakms-agent PRIVATE agent nova_warnings)
 target_link_options(novakms-agent PRIVATE -pie)
 install(TARGETS novakms-agent DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT agent)

@@ -16,7 +16,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "crypto/random.h"
-#include "nova/request.h"
+#include "http_api/request.h"
 #include "service/kms_methods.h"
 
 #define KEY_RECORD SERVICE_WALLET_PREFIX "main/private_key"

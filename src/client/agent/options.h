@@ -2,7 +2,7 @@
 /* novakms-agent's command line and environment. One thread. */
 #pragma once
 
-#include "cli/where.h"
+#include "options/where.h"
 
 #define AGENT_SOCKET_VARIABLE "NOVAKMS_SOCKET"
 

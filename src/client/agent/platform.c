@@ -4,7 +4,7 @@
 #include "agent/platform_http.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "nova/request.h"
+#include "http_api/request.h"
 #include "service/checks.h"
 
 /* The largest value that a node can be set to take, in base64. */

@@ -3,7 +3,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
-#include "nova/json.h"
+#include "http_api/json.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

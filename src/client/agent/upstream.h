@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 
 #include "agent/options.h"
-#include "client/raw.h"
+#include "libnovakms/raw.h"
 #include "rpc/server.h"
 
 /* Of all calls under way together. */

@@ -1,12 +1,12 @@
-nova_room(client
+nova_module(libnovakms
   SOURCES call.c client.c defaults.c dev.c identity.c members.c ops.c policy.c proxy.c raw.c result.c
           servers.c trust.c
-  ROOMS base identity net registry rpc wire
+  MODULES base odyn identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
-target_compile_definitions(client PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(libnovakms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
 
-# libnovakms: the room and what it needs of others, with only the symbols of novakms.symbols (and
-# the generated stubs) to be seen from outside. client.* is what this tree's own programs link.
+# libnovakms: the module and what it needs of others, with only the symbols of novakms.symbols (and
+# the generated stubs) to be seen from outside. The module is what this tree's own programs link.
 set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/novakms.symbols)
 set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
@@ -24,8 +24,8 @@ set_source_files_properties(${stubs} PROPERTIES COMPILE_OPTIONS "-w;-fvisibility
 target_include_directories(novakms_stubs PRIVATE ${CMAKE_SOURCE_DIR}/gen)
 target_link_libraries(novakms_stubs PRIVATE ProtobufC::ProtobufC)
 
-add_library(novakms SHARED $<TARGET_OBJECTS:client> $<TARGET_OBJECTS:novakms_stubs>)
-target_link_libraries(novakms PRIVATE client)
+add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>)
+target_link_libraries(novakms PRIVATE libnovakms)
 target_link_options(novakms PRIVATE -Wl,--version-script=${map})
 if(NOVA_SANITIZE STREQUAL "")
   target_link_options(novakms PRIVATE -Wl,-z,defs)
@@ -36,17 +36,17 @@ set_target_properties(novakms PROPERTIES
 
 # The static library is one object, so that its insides cannot meet the program's symbols.
 set(archive ${CMAKE_CURRENT_BINARY_DIR}/libnovakms.a)
-set(rooms rpc net registry auth identity wire crypto base gen_nanopb)
-set(room_files ${rooms})
-list(TRANSFORM room_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
+set(modules rpc net registry auth odyn identity wire crypto base gen_nanopb)
+set(module_files ${modules})
+list(TRANSFORM module_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
 add_custom_command(OUTPUT ${archive}
-  COMMAND ${CMAKE_LINKER} -r -o novakms.o $<TARGET_OBJECTS:client> $<TARGET_OBJECTS:novakms_stubs>
-    --start-group ${room_files} $<TARGET_FILE:nanopb::protobuf-nanopb-static> --end-group
+  COMMAND ${CMAKE_LINKER} -r -o novakms.o $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>
+    --start-group ${module_files} $<TARGET_FILE:nanopb::protobuf-nanopb-static> --end-group
   COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbols=${symbols}
     --remove-section=.gnu.lto_* --remove-section=.gnu.debuglto_* novakms.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${archive}
   COMMAND ${CMAKE_AR} rcs ${archive} novakms.o
-  DEPENDS client novakms_stubs ${rooms} ${symbols}
+  DEPENDS libnovakms novakms_stubs ${modules} ${symbols}
   COMMENT "Linking libnovakms.a"
   COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(novakms_static ALL DEPENDS ${archive})

@@ -6,8 +6,8 @@
 #include <utlist.h>
 
 #include "base/clock.h"
-#include "client/client.h"
-#include "client/raw.h"
+#include "libnovakms/client.h"
+#include "libnovakms/raw.h"
 
 /* ---- The end of a call ---- */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "base/lock_limit.h"
 #include "base/text.h"
-#include "client/raw.h"
 #include "crypto/random.h"
+#include "libnovakms/raw.h"
 
 #ifndef NOVA_KMS_VERSION
 #error "the build defines NOVA_KMS_VERSION"

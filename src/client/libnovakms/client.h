@@ -7,13 +7,13 @@
 
 #include "base/arena.h"
 #include "base/status.h"
-#include "client/members.h"
-#include "client/novakms.h"
 #include "identity/credential.h"
 #include "identity/keyfile.h"
-#include "identity/odyn.h"
+#include "libnovakms/members.h"
+#include "libnovakms/novakms.h"
 #include "net/proxy.h"
 #include "novakms/v1/frame.pb-c.h"
+#include "odyn/odyn.h"
 #include "rpc/channel.h"
 
 /* A credential is made for this long, and made anew when less than a quarter is left. Its start is

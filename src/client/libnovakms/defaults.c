@@ -2,7 +2,7 @@
 /* The calls of programs that define NOVAKMS_USE_DEFAULTS (novakms.h). Each copies its arguments, replaces kdf
  * and durability with the numbers of the wire, and goes on as the call of other programs does. */
 #define NOVAKMS_USE_DEFAULTS
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 /* An unknown number goes to the node, which refuses it. */
 static uint32_t resolve(uint32_t given, uint32_t fallback) {

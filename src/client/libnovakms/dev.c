@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "base/json.h"
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 #define NODE_JSON_BYTES_MAX 4096u
 

@@ -3,7 +3,7 @@
 
 #include "base/lock_limit.h"
 #include "base/secret.h"
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 /* Calls stand still while Odyn is asked. */
 #define ODYN_TIMEOUT_MS 2000u

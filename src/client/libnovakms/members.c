@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/members.h"
+#include "libnovakms/members.h"
 
 #include <stdlib.h>
 

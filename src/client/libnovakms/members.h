@@ -10,8 +10,8 @@
 #include <uv.h>
 
 #include "base/status.h"
-#include "client/novakms.h"
-#include "client/policy.h"
+#include "libnovakms/novakms.h"
+#include "libnovakms/policy.h"
 #include "registry/registry.h"
 
 #define CLIENT_LIST_TTL_DEFAULT_MS 180000u

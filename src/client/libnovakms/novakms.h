@@ -120,7 +120,7 @@ struct novakms_stamp {
 #define NOVAKMS_EXPLICIT_ZERO 0
 #endif
 
-/* How a key is made from the cluster's secret (docs/protocol.md). */
+/* How a key is made from the cluster's secret (docs/reference/protocol.md). */
 enum novakms_kdf {
     /* As every earlier node: ("a:b", "") and ("a", "b") give one key. */
     NOVAKMS_KDF_NOVA_V1 = NOVAKMS_EXPLICIT_ZERO,
@@ -417,7 +417,7 @@ struct novakms_plain_args {
  *
  * A call is repeated, on the next server where there are several, only when it was certainly not
  * executed, or only reads; a write that may have been executed is reported (maybe_executed).
- * docs/libnovakms.md has the table. */
+ * docs/developers/libnovakms.md has the table. */
 NOVAKMS_API enum novakms_code novakms_derive(struct novakms *client,
                                              const struct novakms_derive_args *args,
                                              struct novakms_result **out);
@@ -425,7 +425,7 @@ NOVAKMS_API enum novakms_code novakms_put(struct novakms *client,
                                           const struct novakms_put_args *args,
                                           struct novakms_result **out);
 /* Only creates: ALREADY_EXISTS when the key holds a value. Of concurrent calls exactly one succeeds,
- * unless the cluster has a node of an older release (docs/protocol.md, only_new). novakms_put_if with
+ * unless the cluster has a node of an older release (docs/reference/protocol.md, only_new). novakms_put_if with
  * NOVAKMS_CONDITION_ABSENT fails in such a cluster instead, and returns the new version. */
 NOVAKMS_API enum novakms_code novakms_put_new(struct novakms *client,
                                               const struct novakms_put_args *args,

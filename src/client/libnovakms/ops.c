@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "client/client.h"
+#include "libnovakms/client.h"
 #include "novakms/v1/kms.pb-c.h"
 #include "novakms/v1/node.pb-c.h"
 

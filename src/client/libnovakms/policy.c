@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/policy.h"
+#include "libnovakms/policy.h"
 
 /* Doubles, so that a slow network does not make a client connect to everybody. */
 #define HEAD_START_MS 250u

@@ -28,7 +28,7 @@ enum client_next {
 };
 
 /* A call is tried again when it only reads, or was certainly not executed: it was not sent, or the
- * node answered UNAVAILABLE or UNIMPLEMENTED, which say that nothing was done (docs/protocol.md).
+ * node answered UNAVAILABLE or UNIMPLEMENTED, which say that nothing was done (docs/reference/protocol.md).
  * Even then only for what another node, or the same a moment later, may do better: connections that
  * cannot be made or are lost, nodes that do not serve or lack the method, servers whose identity is
  * refused. What a node decided about the call or its caller stands. */

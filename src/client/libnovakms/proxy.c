@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 /* The variable in lower case, or else in capitals, as curl reads them; NULL for neither. */
 static const char *get_either(const char *name, const char *other_name) {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/raw.h"
+#include "libnovakms/raw.h"
 
 #include <stdlib.h>
 
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 /* It is only read. */
 static ProtobufCMessage *build(struct arena *arena, const void *args, const char **why) {

@@ -5,7 +5,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "client/novakms.h"
+#include "libnovakms/novakms.h"
 #include "net/tls.h"
 
 struct client_raw {

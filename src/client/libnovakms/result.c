@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/secret.h"
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 /* An unpacked answer is bounded by the channel; its copy is not larger. */
 #define RESULT_BYTES_MAX ((size_t)32 * 1024 * 1024)

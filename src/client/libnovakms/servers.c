@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/client.h"
 #include "crypto/random.h"
+#include "libnovakms/client.h"
 #include "registry/url.h"
 
 _Static_assert(NOVAKMS_SERVER_COUNT_MAX <= 32, "a mask of servers has 32 bits");

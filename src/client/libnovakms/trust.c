@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client/client.h"
+#include "libnovakms/client.h"
 
 static RC refuse(struct status *why) {
     status_set(why, STATUS_INVALID_ARGUMENT,

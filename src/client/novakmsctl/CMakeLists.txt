@@ -1,13 +1,11 @@
-# The tests of its parts link what they need of it.
-add_library(ctl STATIC
-  backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c
-  batch.c certificate.c commands.c condition.c fetch.c give.c input.c key.c nodes.c
-  options.c output.c permit.c recovery.c restore.c salvage.c share_file.c witness.c)
-target_include_directories(ctl PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(ctl
-  PUBLIC cli client backup recovery registry auth crypto base gen_protobuf_c Jansson::Jansson Uv::Uv
-  PRIVATE nova_warnings)
-add_executable(novakmsctl main.c)
+nova_module(ctl
+  SOURCES backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c batch.c
+    certificate.c commands.c condition.c fetch.c give.c input.c key.c nodes.c options.c output.c
+    permit.c recovery.c restore.c salvage.c share_file.c witness.c
+  MODULES options libnovakms backup recovery registry auth crypto base
+  LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
+
+nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)
 target_link_libraries(novakmsctl PRIVATE ctl nova_warnings)
 
 install(TARGETS novakmsctl DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ctl)

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* backup. */
-#include "backup.h"
+#include "novakmsctl/backup.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "backup_check.h"
-#include "backup_path.h"
-#include "backup_pipeline.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "output.h"
+#include "novakmsctl/backup_check.h"
+#include "novakmsctl/backup_path.h"
+#include "novakmsctl/backup_pipeline.h"
+#include "novakmsctl/output.h"
 
 #define PASS_S 86400u
 

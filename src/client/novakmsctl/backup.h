@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* novakmsctl's commands about backups (docs/backup.md). One thread. */
+/* novakmsctl's commands about backups (docs/operators/backup.md). One thread. */
 #pragma once
 
-#include "options.h"
+#include "novakmsctl/options.h"
 
 /* Each calls a node without a certificate of its own, and prints what came of it. */
 enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "backup_call.h"
+#include "novakmsctl/backup_call.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "client/raw.h"
 #include "identity/keyfile.h"
+#include "libnovakms/raw.h"
 #include "novakms/v1/recovery.pb-c.h"
-#include "output.h"
+#include "novakmsctl/output.h"
 
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u

@@ -2,9 +2,9 @@
 /* What the commands about backups share: who signs, calls of BackupService, and what people see. */
 #pragma once
 
-#include "backup.h"
 #include "backup/pass.h"
 #include "novakms/v1/backup.pb-c.h"
+#include "novakmsctl/backup.h"
 #include "registry/registry.h"
 
 /* A signature, as requests have it. Does not move. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "backup_check.h"
+#include "novakmsctl/backup_check.h"
 
-#include "backup_pipeline.h"
+#include "novakmsctl/backup_pipeline.h"
 
 struct checking {
     struct ctl_taker *taker;

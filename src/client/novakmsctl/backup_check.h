@@ -3,7 +3,7 @@
 #pragma once
 
 #include "backup/file.h"
-#include "backup_call.h"
+#include "novakmsctl/backup_call.h"
 
 /* The caller of backup, and its signatures. Must not move. */
 struct ctl_taker {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE /* mkostemp, secure_getenv */
-#include "backup_path.h"
+#include "novakmsctl/backup_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "output.h"
+#include "novakmsctl/output.h"
 
 #define LINK_COUNT_MAX 40u
 #define COPY_BYTES 8192

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "backup_pipeline.h"
+#include "novakmsctl/backup_pipeline.h"
 
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/clock.h"
-#include "client/raw.h"
+#include "libnovakms/raw.h"
 
 #define BYTES_PER_US_MAX 16u
 #define WORK_FACTOR 3u

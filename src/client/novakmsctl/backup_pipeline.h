@@ -4,8 +4,8 @@
  * most 16 MB/s, and at least three times the node's time for a call apart. One thread. */
 #pragma once
 
-#include "backup_call.h"
 #include "base/arena.h"
+#include "novakmsctl/backup_call.h"
 
 /* What a response says about the next calls. */
 struct ctl_pace {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "batch.h"
+#include "novakmsctl/batch.h"
 
 #include <stdlib.h>
 
 #include "base/json.h"
 #include "base/text.h"
-#include "input.h"
-#include "output.h"
+#include "novakmsctl/input.h"
+#include "novakmsctl/output.h"
 
 /* More than the largest frame has as hex, so that the node's limit is the one that is met. */
 #define TEXT_BYTES_MAX ((size_t)12 * 1024 * 1024)

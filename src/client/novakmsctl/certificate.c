@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "certificate.h"
+#include "novakmsctl/certificate.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -11,10 +11,10 @@
 
 #include "base/file.h"
 #include "base/secret.h"
-#include "client/raw.h"
 #include "identity/der.h"
+#include "libnovakms/raw.h"
 #include "net/dial.h"
-#include "output.h"
+#include "novakmsctl/output.h"
 
 #define LIFETIME_DEFAULT_S 3600u
 #define PEM_BYTES 8192

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "commands.h"
+#include "novakmsctl/commands.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,14 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "batch.h"
-#include "certificate.h"
-#include "input.h"
-#include "output.h"
-#include "recovery.h"
+#include "novakmsctl/backup.h"
+#include "novakmsctl/batch.h"
+#include "novakmsctl/certificate.h"
+#include "novakmsctl/input.h"
+#include "novakmsctl/output.h"
+#include "novakmsctl/recovery.h"
 
 /* More than any node takes in one frame, so that the node's own sentence names its limit. */
 #define VALUE_BYTES_MAX ((size_t)5 * 1024 * 1024)

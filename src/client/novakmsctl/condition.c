@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "condition.h"
+#include "novakmsctl/condition.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * decimal, a hyphen, and its writer in hex. Any thread. */
 #pragma once
 
-#include "client/novakms.h"
+#include "libnovakms/novakms.h"
 
 /* 20 digits, a hyphen, the writer and NUL. */
 #define CTL_VERSION_TEXT_BYTES (20 + 1 + 2 * NOVAKMS_WRITER_BYTES + 1)

@@ -8,10 +8,10 @@
 
 #include "base/file.h"
 #include "crypto/sha256.h"
-#include "key.h"
-#include "output.h"
-#include "recovery.h"
-#include "share_file.h"
+#include "novakmsctl/key.h"
+#include "novakmsctl/output.h"
+#include "novakmsctl/recovery.h"
+#include "novakmsctl/share_file.h"
 
 typedef Novakms__V1__FetchShareResponse share_answer;
 

@@ -7,11 +7,11 @@
 
 #include "base/hex.h"
 #include "base/text.h"
-#include "key.h"
-#include "output.h"
-#include "recovery.h"
-#include "share_file.h"
-#include "witness.h"
+#include "novakmsctl/key.h"
+#include "novakmsctl/output.h"
+#include "novakmsctl/recovery.h"
+#include "novakmsctl/share_file.h"
+#include "novakmsctl/witness.h"
 
 typedef Novakms__V1__GetRecoveryResponse recovery_state;
 

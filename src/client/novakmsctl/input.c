@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "input.h"
+#include "novakmsctl/input.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "output.h"
+#include "novakmsctl/output.h"
 
 static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t bytes_max) {
     in->bytes = malloc(bytes_max + 1);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE /* pipe2, environ */
-#include "key.h"
+#include "novakmsctl/key.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 
 #include "base/lock_limit.h"
 #include "base/text.h"
-#include "output.h"
+#include "novakmsctl/output.h"
 
 #define FILE_BYTES_MAX 16384u
 #define IDENTITY_START "AGE-SECRET-KEY-"

@@ -5,7 +5,7 @@
 
 #include "base/secret.h"
 #include "crypto/age.h"
-#include "options.h"
+#include "novakmsctl/options.h"
 
 #define CTL_KEY_COUNT_MAX 8
 

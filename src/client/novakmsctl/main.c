@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/fds.h"
-#include "commands.h"
-#include "output.h"
+#include "novakmsctl/commands.h"
+#include "novakmsctl/output.h"
 
 /* Keys pass through this process: no core dump may keep them. Best effort, because it may not be
  * ours to forbid. */

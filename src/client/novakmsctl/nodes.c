@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nodes.h"
+#include "novakmsctl/nodes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "output.h"
+#include "novakmsctl/output.h"
 #include "registry/url.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor

@@ -6,10 +6,10 @@
 
 #include <uv.h>
 
-#include "client/members.h"
+#include "libnovakms/members.h"
 #include "novakms/v1/node.pb-c.h"
 #include "novakms/v1/recovery.pb-c.h"
-#include "options.h"
+#include "novakmsctl/options.h"
 
 /* How a call went. Zero: it was not made. Does not move while it is made. */
 struct ctl_answer {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "options.h"
+#include "novakmsctl/options.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "output.h"
+#include "novakmsctl/output.h"
 
 #define BIT_OF(command) (1u << (command))
 #define BIT(command) BIT_OF(CTL_##command)

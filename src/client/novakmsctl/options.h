@@ -6,9 +6,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cli/where.h"
-#include "client/novakms.h"
-#include "condition.h"
+#include "libnovakms/novakms.h"
+#include "novakmsctl/condition.h"
+#include "options/where.h"
 
 /* Exit codes; part of the interface (novakmsctl.1). */
 enum ctl_exit {

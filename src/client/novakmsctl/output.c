@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "output.h"
+#include "novakmsctl/output.h"
 
 #include <ctype.h>
 #include <errno.h>

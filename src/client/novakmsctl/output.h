@@ -9,7 +9,7 @@
 #include <jansson.h>
 
 #include "base/bytes.h"
-#include "options.h"
+#include "novakmsctl/options.h"
 
 /* Writes text with control characters escaped, because a server chose it. */
 void ctl_print_text(FILE *file, const char *text);

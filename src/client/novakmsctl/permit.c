@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "backup_call.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "output.h"
+#include "novakmsctl/backup_call.h"
+#include "novakmsctl/output.h"
 
 #define LINE_BYTES (20 + 3 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
 /* Leaves room for wrapped lines. */

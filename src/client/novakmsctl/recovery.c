@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "recovery.h"
+#include "novakmsctl/recovery.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -7,8 +7,8 @@
 
 #include "base/hex.h"
 #include "base/text.h"
-#include "key.h"
-#include "output.h"
+#include "novakmsctl/key.h"
+#include "novakmsctl/output.h"
 
 #define HOLD_BYTES 16
 #define TEXT_BYTES 128
@@ -241,7 +241,7 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
         printf("\n");
         print_summary(nodes);
     } else if (nodes->count > 0) {
-        printf("\nno node responds; if all have stopped, follow docs/recovery.md\n");
+        printf("\nno node responds; if all have stopped, follow docs/operators/recovery.md\n");
     }
     return code;
 }

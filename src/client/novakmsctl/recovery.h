@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands by which custodians keep shares of the master secret, and bring it back (docs/recovery.md).
+/* The commands by which custodians keep shares of the master secret, and bring it back (docs/operators/recovery.md).
  * Each gives its exit code after saying what went wrong. One thread. */
 #pragma once
 
-#include "nodes.h"
+#include "novakmsctl/nodes.h"
 
 enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *nodes);

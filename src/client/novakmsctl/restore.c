@@ -8,13 +8,13 @@
 #include <unistd.h>
 
 #include "backup/file.h"
-#include "backup_call.h"
-#include "backup_path.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "crypto/random.h"
-#include "output.h"
-#include "salvage.h"
+#include "novakmsctl/backup_call.h"
+#include "novakmsctl/backup_path.h"
+#include "novakmsctl/output.h"
+#include "novakmsctl/salvage.h"
 
 #define DAY_S 86400u
 #define RESTORE_ID_BYTES 16

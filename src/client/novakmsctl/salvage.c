@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Only the length before each chunk links it to the next, and the rest looks random. Where a length leads
  * nowhere, the scan looks byte by byte for a place from which several lengths in a row are plausible. */
-#include "salvage.h"
+#include "novakmsctl/salvage.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "share_file.h"
+#include "novakmsctl/share_file.h"
 
 #include <string.h>
 

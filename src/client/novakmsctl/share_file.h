@@ -2,7 +2,7 @@
 /* Reads the text file that belongs to a custodian's share, share-N.txt. One thread. */
 #pragma once
 
-#include "options.h"
+#include "novakmsctl/options.h"
 #include "recovery/share_text.h"
 
 /* Embedded. Zero: there is no text. */

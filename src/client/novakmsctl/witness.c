@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "witness.h"
+#include "novakmsctl/witness.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,8 +9,8 @@
 #include "auth/rules.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "nodes.h"
-#include "output.h"
+#include "novakmsctl/nodes.h"
+#include "novakmsctl/output.h"
 #include "registry/url.h"
 
 /* The chain has a block each two seconds, which one server may have before the other. */

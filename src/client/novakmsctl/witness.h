@@ -3,8 +3,8 @@
  * the node that gets it: so only what both say counts. One thread. */
 #pragma once
 
-#include "client/members.h"
-#include "options.h"
+#include "libnovakms/members.h"
+#include "novakmsctl/options.h"
 #include "recovery/share_text.h"
 #include "registry/chain.h"
 

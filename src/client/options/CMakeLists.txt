@@ -1,3 +1,3 @@
-nova_room(cli
+nova_module(options
   SOURCES option.c where.c
-  ROOMS client base)
+  MODULES libnovakms base)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/option.h"
+#include "options/option.h"
 
 #include <stdio.h>
 
 #include "base/text.h"
-#include "client/novakms.h"
+#include "libnovakms/novakms.h"
 
 bool cli_parse_text(const char *text, void *field) {
     size_t len = text_path(text).len;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/where.h"
+#include "options/where.h"
 
 #include "base/text.h"
 

@@ -3,8 +3,8 @@
  * thread. */
 #pragma once
 
-#include "cli/option.h"
-#include "client/novakms.h"
+#include "libnovakms/novakms.h"
+#include "options/option.h"
 
 /* The first member of a program's options (cli_line.out). */
 struct cli_where {

@@ -1,3 +1,3 @@
-nova_room(auth
+nova_module(auth
   SOURCES bucket.c limiter.c rules.c table.c view.c
-  ROOMS base)
+  MODULES base)

@@ -3,7 +3,7 @@
  * judged without waiting for the registry. Pure; one owner thread, no lock. Memory is taken in
  * _init. Time is monotonic milliseconds, given by the caller, and never goes back.
  *
- * How a worker uses it (docs/architecture.md, "Who may call"):
+ * How a worker uses it (docs/reference/architecture.md, "Who may call"):
  *  - For each call: auth_view_decide. AUTH_UNKNOWN: park the call, auth_view_begin_lookup, and on
  *    AUTH_LOOKUP_START ask the registry service. Its answer, back on the worker, goes into
  *    auth_view_apply or auth_view_unreadable; then decide the parked calls again.

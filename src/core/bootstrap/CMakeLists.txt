@@ -1,3 +1,3 @@
-nova_room(bootstrap
+nova_module(bootstrap
   SOURCES bootstrap.c facts.c goal.c kept.c
-  ROOMS base)
+  MODULES base)

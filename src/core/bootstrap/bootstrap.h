@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether this node may serve, and what to do until it may: membership checks and the convergence
- * on one master secret (docs/architecture.md, "Becoming ready"). Pure: time, random numbers and
+ * on one master secret (docs/reference/architecture.md, "Becoming ready"). Pure: time, random numbers and
  * answers come in as events; what to ask for comes out as actions.
  *
  * It keeps no sequence of steps. It keeps what is known and how old that is, and after each event

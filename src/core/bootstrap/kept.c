@@ -79,7 +79,7 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
 }
 
 /* The next one is for when no member gives the secret any more. Asked for it again, the node that
- * made it knows who can have come into service (docs/replication-proof.md, section 11). */
+ * made it knows who can have come into service (docs/reference/replication-proof.md, section 11). */
 static bool is_next_due(const struct bootstrap *b) {
     return bootstrap_hash_equal(&b->next, &b->hashes.confirmed) &&
            b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES && kept_has_room(b);

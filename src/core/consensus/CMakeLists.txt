@@ -1,3 +1,3 @@
-nova_room(agree
+nova_module(consensus
   SOURCES agree.c evaluate.c exchange.c handover.c pending.c round.c voter.c
-  ROOMS replica store base)
+  MODULES replica store base)

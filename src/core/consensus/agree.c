@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The module's lifetime, the operations' lifetimes, and the step that drives them. */
-#include "agree/agree.h"
+#include "consensus/agree.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include <utlist.h>
 
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 /* Pending proposals are checked so many times per cleanup_ms. */
 #define SWEEPS_PER_CLEANUP 4u

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Conditional writes and linearizable reads. Each key is a register, and a majority of the voters decides
  * its next value by Paxos, as in CASPaxos. Undecided proposals stay in this module. A decided value
- * becomes an ordinary record in the store and spreads by pulls. docs/conditional-writes.md has the
+ * becomes an ordinary record in the store and spreads by pulls. docs/developers/conditional-writes.md has the
  * protocol and the argument for its safety.
  *
  * This header is for callers; agree/exchange.h is for the code that carries messages between nodes.

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 static bool is_same(const struct store_stamp *x, const struct store_stamp *y) {
     return store_stamp_compare(x, y) == 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agree/exchange.h"
+#include "consensus/exchange.h"
 
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 /* After a failed request a voter is asked again with exponential backoff, up to 320 ms. */
 #define RETRY_MIN_MS 5u

@@ -7,8 +7,8 @@
  * decrypt. Outgoing messages live in the arena that the carrier passes. */
 #pragma once
 
-#include "agree/agree.h"
 #include "base/arena.h"
+#include "consensus/agree.h"
 
 /* Keys and values in one message. The first item may be larger. */
 #define AGREE_BATCH_BYTES_MAX ((size_t)256 * 1024)

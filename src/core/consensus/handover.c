@@ -2,7 +2,7 @@
 /* Moves the voters' state to the next voter set. Before a node votes in a new set, it imports the promises
  * and pending proposals of a read quorum of the previous set. Each of those nodes has already stopped
  * voting in the previous set, so that set can decide nothing that the new one does not know. */
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 /* A promise is at most twice the skew ahead of its voter's clock, which may be ahead of this one. */
 #define PROMISE_SKEWS_MAX 3u

@@ -5,7 +5,7 @@
  * messages. */
 #pragma once
 
-#include "agree/exchange.h"
+#include "consensus/exchange.h"
 
 /* A proposal that owns its key and value. */
 struct pending {

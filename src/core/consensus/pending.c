@@ -6,7 +6,7 @@
 
 #include <utlist.h>
 
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 /* One application may use this fraction of each limit. */
 #define APP_SHARE 4u

@@ -5,7 +5,7 @@
 
 #include <utlist.h>
 
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 #define BACKOFF_DOUBLINGS_MAX 6u
 

@@ -2,7 +2,7 @@
 /* The acceptor of Paxos. Its state for a key is a promised ballot, at most one pending proposal, and the
  * key's record in the store. Keys share promises by hash, so promises need no garbage collection: a
  * promise that is too high only causes a retry. */
-#include "agree/internal.h"
+#include "consensus/internal.h"
 
 uint64_t voter_promised(const struct agree *a, uint64_t hash) {
     return max_u64(slot_of(a, hash)->promised, a->promised_floor);

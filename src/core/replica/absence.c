@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* That nothing is missing here (docs/replication-proof.md, section 9). */
+/* That nothing is missing here (docs/reference/replication-proof.md, section 9). */
 #include "replica/council.h"
 #include "replica/internal.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What may be forgotten: rules R3 and R5 of docs/replication.md. */
+/* What may be forgotten: rules R3 and R5 of docs/reference/replication.md. */
 #include <string.h>
 
 #include "replica/internal.h"

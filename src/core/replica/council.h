@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who counts (docs/replication-proof.md, section 10): a set of boots, the council, that its own majority
+/* Who counts (docs/reference/replication-proof.md, section 10): a set of boots, the council, that its own majority
  * changes by one at a time. council.c says what the present one has, vote.c changes it. Internal to the
  * room. */
 #pragma once

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Digests check the protocol itself: who knows the same must hold the same. A member's digests are of
  * one moment, and nobody stands still for them: they are compared with what this node would hold if
- * it knew just what the member knew then (docs/replication-proof.md, section 12). */
+ * it knew just what the member knew then (docs/reference/replication-proof.md, section 12). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node that has the master secret but not the cluster's data awaits a restore: it serves keys and refuses
- * data calls (docs/recovery.md). This state is the hold. It starts when custodians recover the secret, in a
+ * data calls (docs/operators/recovery.md). This state is the hold. It starts when custodians recover the secret, in a
  * takeover, or when a node enters service without a complete copy from any member. The hold travels with the
  * secret, so a node that had the secret before never hears of it and keeps serving its data. */
 #include "replica/internal.h"

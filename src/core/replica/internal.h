@@ -46,7 +46,7 @@ struct heard {
     uint64_t turn; /* When it was first heard of, by replica.turn. */
 };
 
-/* Where a member's boot stands (docs/replication-proof.md, section 6). `present` answered a request of
+/* Where a member's boot stands (docs/reference/replication-proof.md, section 6). `present` answered a request of
  * ours: it was alive then, so every other one heard of before that request was sent is dead. What
  * merely called may be a late message of a dead one. */
 struct boots {

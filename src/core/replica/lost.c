@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Records that were lost here: the vector covers them, and nothing of their key is here. So it is with
- * what was deleted and collected, too, which must not come back (docs/replication-proof.md, section
+ * what was deleted and collected, too, which must not come back (docs/reference/replication-proof.md, section
  * 12). */
 #include <stdlib.h>
 #include <string.h>

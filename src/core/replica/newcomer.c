@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The nodes that are born with their cluster (docs/replication-proof.md, section 11). The node that made
+/* The nodes that are born with their cluster (docs/reference/replication-proof.md, section 11). The node that made
  * the secret knows of everyone who has it, and so, for a while, of everyone who can have come into
  * service. A member that never was has acknowledged nothing, and so has nothing to lose. */
 #include <string.h>

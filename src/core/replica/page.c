@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What to do with a page that came (docs/replication-proof.md, section 5). */
+/* What to do with a page that came (docs/reference/replication-proof.md, section 5). */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading a page in sections (docs/replication-proof.md, section 5). */
+/* Reading a page in sections (docs/reference/replication-proof.md, section 5). */
 #include "replica/internal.h"
 
 static size_t cost_of(const struct store_record *record) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How one node's replica follows those of the other members: whom to pull from and from where, which
  * pages may be merged, what each member has acknowledged, what may be collected, and when a starting
- * node has enough to serve. docs/replication.md has the rules, docs/replication-proof.md the proof.
+ * node has enough to serve. docs/reference/replication.md has the rules, docs/reference/replication-proof.md the proof.
  * Pure: no I/O, no clock, no randomness; the node and the simulator carry the messages.
  *
  * It works on a store that the caller lends to each call. Whoever has several threads guards the
@@ -133,7 +133,7 @@ struct replica_seat {
     uint8_t boot[STORE_WRITER_BYTES]; /* Its incarnation. */
 };
 
-/* The boots that count (docs/replication-proof.md, section 10), and how their owner votes on the next
+/* The boots that count (docs/reference/replication-proof.md, section 10), and how their owner votes on the next
  * change. */
 struct replica_council {
     bool is_told;    /* Of a message: its sender knows of councils. */
@@ -153,7 +153,7 @@ struct replica_council {
 /* Whether it can be true: seats in their order, and room for its next change. */
 bool replica_council_is_sane(const struct replica_council *council);
 
-/* ---- After a recovery (docs/recovery.md) ---- */
+/* ---- After a recovery (docs/operators/recovery.md) ---- */
 
 #define REPLICA_HOLD_BYTES 16
 /* The secret with that hash came back, and the data of before did not: nobody who gets it from this node
@@ -161,7 +161,7 @@ bool replica_council_is_sane(const struct replica_council *council);
  * or be used here; and for who gets it from a member that holds data back, with that one's id. */
 void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                       const uint8_t id[static REPLICA_HOLD_BYTES]);
-/* So begin the ids of a takeover (docs/takeover.md): the data is with earlier nodes yet, not lost. */
+/* So begin the ids of a takeover (docs/operators/takeover.md): the data is with earlier nodes yet, not lost. */
 #define REPLICA_HOLD_TAKEOVER "takeover"
 static inline bool replica_hold_is_takeover(const uint8_t id[static REPLICA_HOLD_BYTES]) {
     return span_has_prefix((struct span){ id, REPLICA_HOLD_BYTES },
@@ -435,7 +435,7 @@ uint32_t replica_other_count(const struct replica *r);
  * next time. Gives the moment, never 0. */
 uint64_t replica_ask_absence(struct replica *r);
 /* Of a moment: whether no write that was acknowledged with QUORUM before it can be missing here
- * (docs/replication-proof.md, section 9). For a read that is made after this says so. */
+ * (docs/reference/replication-proof.md, section 9). For a read that is made after this says so. */
 struct replica_absence {
     bool is_proven;
     uint32_t asked_count;  /* Members that have told all they have since, */

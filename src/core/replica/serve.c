@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What to answer a member that pulls (docs/replication-proof.md, section 5). */
+/* What to answer a member that pulls (docs/reference/replication-proof.md, section 5). */
 #include <string.h>
 
 #include "replica/council.h"

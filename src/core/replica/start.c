@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When a starting node has enough to serve (docs/replication-proof.md, section 11). */
+/* When a starting node has enough to serve (docs/reference/replication-proof.md, section 11). */
 #include <stdio.h>
 
 #include "replica/council.h"

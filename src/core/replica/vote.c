@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How the next council is decided (docs/replication-proof.md, section 10): as Paxos does, one instance for
+/* How the next council is decided (docs/reference/replication-proof.md, section 10): as Paxos does, one instance for
  * each number, by what each seat says of itself in every message. */
 #include <string.h>
 

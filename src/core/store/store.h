@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sealed records in memory, by application: a replica of a lattice whose join is store_merge (the
- * proof is in docs/replication-proof.md). Pure: time and random bytes are arguments, and
+ * proof is in docs/reference/replication-proof.md). Pure: time and random bytes are arguments, and
  * values are opaque ciphertext.
  *
  * Threads: there is no lock inside. One owner at a time calls any of these functions; a caller with
@@ -306,7 +306,7 @@ uint64_t store_log_last(const struct store *s);
 /* Whether a replica that knows `peer` could bring back what was collected here: its vector is not
  * empty and does not cover the floor, the join of all collected stamps. Asked in both directions: a
  * puller for which it is true must drop its state, and a page that its responder read while it was
- * true of it must not be merged (docs/replication.md, R1). */
+ * true of it must not be merged (docs/reference/replication.md, R1). */
 bool store_needs_reset(const struct store *s, const struct store_known *peer);
 /* The floor, in the form of a vector; a pull's last page carries it beside the responder's
  * vector. */

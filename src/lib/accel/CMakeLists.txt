@@ -1,4 +1,4 @@
-# nova_accelerate(<program>...): their mbedTLS computes with this room (accel.h). All else, libnovakms
+# nova_accelerate(<program>...): their mbedTLS computes with this module (accel.h). All else, libnovakms
 # too, has the distribution's shared libraries.
 function(nova_accelerate)
   if(NOT NOVA_ACCELERATE)
@@ -6,7 +6,7 @@ function(nova_accelerate)
   endif()
   foreach(program ${ARGN})
     set_target_properties(${program} PROPERTIES NOVA_STATIC_MBEDTLS ON)
-    # As objects: mbedTLS, which asks for them, is linked after every room.
+    # As objects: mbedTLS, which asks for them, is linked after every module.
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:accel>)
     target_link_libraries(${program} PRIVATE accel)
   endforeach()
@@ -14,9 +14,9 @@ endfunction()
 
 if(NOVA_ACCELERATE)
   nova_pkg(OpenSSL::Crypto libcrypto)
-  nova_room(accel
+  nova_module(accel
     SOURCES curves.c ecp.c gcm.c
-    ROOMS base crypto
+    MODULES base crypto
     LIBRARIES MbedTLS::mbedcrypto OpenSSL::Crypto Sodium::Sodium)
   file(STRINGS accel.h lines REGEX "^ACCEL_WRAP")
   string(REGEX MATCHALL "[a-z][a-z0-9_]+" names "${lines}")

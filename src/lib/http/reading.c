@@ -84,7 +84,7 @@ static bool parse_head(struct http_reading *r, struct span text) {
     return parse(r, text);
 }
 
-/* Today's applications take this for a fault that passes (docs/http-api.md). */
+/* Today's applications take this for a fault that passes (docs/developers/http-api.md). */
 #define NO_MEMORY \
     "this node is out of sync with its callers: it has no memory for more requests; try again"
 

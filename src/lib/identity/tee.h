@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Proof that a TLS client holds its enclave's P-384 key, the registry's teePubkey (docs/protocol.md,
+/* Proof that a TLS client holds its enclave's P-384 key, the registry's teePubkey (docs/reference/protocol.md,
  * "Proof of the enclave key"). A wallet signature alone is weak evidence, because an application may
  * sign any text for anybody.
  *

@@ -13,7 +13,7 @@
 #include "net/conn_internal.h"
 
 /* A background thread gets a sixth of a busy CPU. With more, workers that wake wait behind it; with less,
- * newcomers time out on a machine that has other work (docs/performance.md). */
+ * newcomers time out on a machine that has other work (docs/reference/performance.md). */
 #define BACKGROUND_NICE 7
 #define PROMPT_SLICE_NS 100000u
 #define BACKGROUND_SLICE_NS 200000u /* About a step of a handshake. */

@@ -12,7 +12,7 @@
 #include "identity/binding.h"
 #include "identity/credential.h"
 
-/* What ALPN offers (docs/protocol.md, section 2). */
+/* What ALPN offers (docs/reference/protocol.md, section 2). */
 #define TLS_ALPN_NOVAKMS "novakms/1"
 #define TLS_ALPN_HTTP "http/1.1"
 #define TLS_ALPN_GRPC "h2"

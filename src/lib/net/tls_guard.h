@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 
-/* Of all records but whole hellos, their headers not counted (docs/protocol.md, section 2). */
+/* Of all records but whole hellos, their headers not counted (docs/reference/protocol.md, section 2). */
 #define TLS_PROOF_BYTES_MAX 1200u
 
 /* Embedded; zero at first. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out who ends TLS where a URL leads, over a connected non-blocking socket: a node itself, or a
- * web server in front of one, which is then asked to carry our bytes (docs/protocol.md, section 2).
+ * web server in front of one, which is then asked to carry our bytes (docs/reference/protocol.md, section 2).
  * The caller polls the socket and owns it. One thread at a time. */
 #pragma once
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn.h"
+#include "odyn/odyn.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/hex.h"
-#include "identity/odyn_answer.h"
-#include "identity/odyn_http.h"
-#include "identity/odyn_known.h"
-#include "identity/odyn_request.h"
+#include "odyn/odyn_answer.h"
+#include "odyn/odyn_http.h"
+#include "odyn/odyn_known.h"
+#include "odyn/odyn_request.h"
 
 #define PATH_ADDRESS "/v1/eth/address"
 #define PATH_SIGN "/v1/eth/sign"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_answer.h"
+#include "odyn/odyn_answer.h"
 
 #include "base/hex.h"
-#include "identity/odyn_json.h"
+#include "odyn/odyn_json.h"
 
 #define V_BASE 27
 #define SNIPPET_BYTES_MAX 80

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/status.h"
-#include "identity/odyn.h"
+#include "odyn/odyn.h"
 
 struct odyn_signature {
     struct eth_signature signature; /* v 27 or 28. */

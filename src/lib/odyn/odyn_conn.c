@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_conn.h"
+#include "odyn/odyn_conn.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,10 +3,10 @@
  * key on libuv's pool. On one loop. */
 #pragma once
 
-#include "identity/odyn_known.h"
-#include "identity/odyn_line.h"
-#include "identity/odyn_nonces.h"
-#include "identity/odyn_url.h"
+#include "odyn/odyn_known.h"
+#include "odyn/odyn_line.h"
+#include "odyn/odyn_nonces.h"
+#include "odyn/odyn_url.h"
 
 enum odyn_ask_kind {
     ODYN_ASK_ADDRESS,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_http.h"
+#include "odyn/odyn_http.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -9,8 +9,8 @@
 #include <curl/curl.h>
 
 #include "crypto/random.h"
-#include "identity/odyn_answer.h"
-#include "identity/odyn_url.h"
+#include "odyn/odyn_answer.h"
+#include "odyn/odyn_url.h"
 
 #define URL_BYTES 256
 #define BACKOFF_MS_MAX 2000

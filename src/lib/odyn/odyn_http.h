@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
-#include "identity/odyn.h"
+#include "odyn/odyn.h"
 
 /* The longest answer: a plaintext of which every byte is escaped as \u00xx. */
 #define ODYN_ANSWER_BYTES_MAX 32768

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_json.h"
+#include "odyn/odyn_json.h"
 
 #include "base/hex.h"
 #include "base/json.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_known.h"
+#include "odyn/odyn_known.h"
 
 RC odyn_known_wallet(struct odyn_known *known, const struct wallet *wallet, struct status *why) {
     if (known->has_wallet && !wallet_equal(&known->wallet, wallet)) {

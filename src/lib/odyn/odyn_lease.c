@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_lease.h"
+#include "odyn/odyn_lease.h"
 
 void identity_odyn_lease_init(struct identity_odyn_lease *lease,
                               const struct identity_odyn_cfg *cfg) {

@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "identity/odyn.h"
+#include "odyn/odyn.h"
 
 /* Embedded. */
 struct identity_odyn_lease {

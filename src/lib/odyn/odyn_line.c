@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_line.h"
+#include "odyn/odyn_line.h"
 
 #include <stdlib.h>
 
 #include <utlist.h>
 
-#include "identity/odyn_conn.h"
-#include "identity/odyn_desk.h"
-#include "identity/odyn_json.h"
-#include "identity/odyn_queue.h"
+#include "odyn/odyn_conn.h"
+#include "odyn/odyn_desk.h"
+#include "odyn/odyn_json.h"
+#include "odyn/odyn_queue.h"
 
 #define CONNECTION_COUNT 4
 #define JOB_COUNT_MAX 1024

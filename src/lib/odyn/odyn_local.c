@@ -3,8 +3,8 @@
 
 #include "base/hex.h"
 #include "crypto/random.h"
-#include "identity/odyn_desk.h"
-#include "identity/odyn_json.h"
+#include "odyn/odyn_desk.h"
+#include "odyn/odyn_json.h"
 
 /* One job on libuv's pool, with copies of all it needs: whoever asked may be gone before it ends. */
 struct work {

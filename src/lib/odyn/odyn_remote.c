@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "identity/odyn_conn.h"
-#include "identity/odyn_desk.h"
-#include "identity/odyn_json.h"
-#include "identity/odyn_request.h"
+#include "odyn/odyn_conn.h"
+#include "odyn/odyn_desk.h"
+#include "odyn/odyn_json.h"
+#include "odyn/odyn_request.h"
 
 /* More than everything in a request or an answer but its longest text. */
 #define REST_BYTES 4096

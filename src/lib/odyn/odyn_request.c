@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_request.h"
+#include "odyn/odyn_request.h"
 
 #include <stdio.h>
 
 #include "base/hex.h"
 #include "crypto/envelope.h"
-#include "identity/odyn_json.h"
+#include "odyn/odyn_json.h"
 
 static RC add(struct writer *w, const char *text) {
     return write_span(w, span_str(text));

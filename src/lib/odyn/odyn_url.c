@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_url.h"
+#include "odyn/odyn_url.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The registry in a JSON file, with the contract's field and enum names (docs/protocol.md, 13):
+/* The registry in a JSON file, with the contract's field and enum names (docs/reference/protocol.md, 13):
  *
  *   { "kms_app_id": 49,
  *     "apps":      [ { "id": 49, "status": "ACTIVE" } ],

@@ -1,7 +1,7 @@
-nova_room(rpc
+nova_module(rpc
   SOURCES call.c caller.c channel.c channel_calls.c channel_link.c deadline.c frames.c grpc.c h2.c
     link.c placement.c plain.c pool.c server.c session.c shared.c stats.c stream.c visitors.c worker.c
-  ROOMS base crypto wire net
+  MODULES base crypto wire net
   LIBRARIES Nghttp2::Nghttp2 ProtobufC::ProtobufC Threads::Threads Uv::Uv)
 if(NOVA_ANALYZE)
   # gcc 12 loses sight of what is stored in a stream of a list; LeakSanitizer does not.

@@ -28,15 +28,26 @@ if(NOVA_KMS_PRODUCTION)
 else()
   set(build_sources config_development.c dev.c dev_data.c start_development.c)
 endif()
-nova_room(node
+nova_module(app
   SOURCES args.c authority.c config.c driver.c hash_tx.c node.c on_chain.c post.c signals.c tasks.c tls.c
     watch.c web.c ${build_sources}
-  ROOMS takeover nova http recovery cluster service rpc net registry identity backup keys auth bootstrap agree replica store
+  MODULES takeover http_api pages http recovery cluster service rpc net registry odyn identity backup keys auth bootstrap consensus replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 if(NOVA_KMS_PRODUCTION)
-  target_compile_definitions(node PUBLIC
+  target_compile_definitions(app PUBLIC
     NOVA_KMS_CHAIN_ID=${NOVA_KMS_CHAIN_ID} NOVA_KMS_APP_ID=${NOVA_KMS_APP_ID}
     NOVA_KMS_APP_REGISTRY="${NOVA_KMS_APP_REGISTRY}" NOVA_KMS_REGISTRY="${NOVA_KMS_REGISTRY}"
     NOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}")
 endif()
+
+nova_program(nova-kms SOURCES main.c OLD_FOLDER src)
+target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
+target_link_libraries(nova-kms PRIVATE app nova_warnings)
+nova_accelerate(nova-kms)
+# The modules that every call goes through. None with development code: tools/production looks for that by
+# its functions' names, which inlining would hide.
+nova_optimize_together(nova-kms base crypto wire store auth keys net rpc service)
+target_link_options(nova-kms PRIVATE -pie)
+install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
+install(FILES nova-kms.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT node)

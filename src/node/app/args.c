@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "app/node.h"
+#include "app/start.h"
 #include "base/fds.h"
 #include "base/log.h"
 #include "base/process.h"
 #include "base/text.h"
-#include "node/node.h"
-#include "node/start.h"
 
 extern char **environ; /* POSIX leaves the declaration to its users. */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/authority.h"
+#include "app/authority.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
  * never do. Everything runs on the worker's loop, but for authority_stats. */
 #pragma once
 
+#include "app/post.h"
 #include "auth/view.h"
-#include "node/post.h"
 #include "registry/service.h"
 #include "rpc/server.h"
 #include "service/readiness.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/config.h"
+#include "app/config.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>

@@ -4,8 +4,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "app/config.h"
 #include "base/file.h"
-#include "node/config.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
 
@@ -29,7 +29,7 @@ static const struct config_row rows[] = {
       "end." },
     { "RECOVERY_CUSTODIANS", CONFIG_PATH, FIELD(custodians_path), "", 0, 0,
       "A file that names the custodians of recovery shares, in the form of "
-      "src/keys/custodians.txt. Not "
+      "src/node/keys/custodians.txt. Not "
       "set: those of the build." },
 };
 

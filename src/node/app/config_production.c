@@ -6,8 +6,8 @@
 
 #include <mbedtls/version.h>
 
+#include "app/config.h"
 #include "base/text.h"
-#include "node/config.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
 #define TEXT_OF(value) #value
@@ -26,8 +26,8 @@ static const struct config_row fixed[] = {
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,
       "How far apart two equal answers of a stopped earlier node must be before its enclave may "
       "end." },
-    { "RECOVERY_CUSTODIANS", CONFIG_PATH, FIELD(custodians_path), "src/keys/custodians.txt", 0, 0,
-      "Who holds the recovery shares." },
+    { "RECOVERY_CUSTODIANS", CONFIG_PATH, FIELD(custodians_path), "src/node/keys/custodians.txt", 0,
+      0, "Who holds the recovery shares." },
 };
 
 struct config_rows config_build_rows(void) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE /* F_OFD_SETLK */
-#include "node/dev.h"
+#include "app/dev.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/dev_data.h"
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/lock_limit.h"
@@ -20,7 +21,6 @@
 #include "crypto/kdf.h"
 #include "crypto/random.h"
 #include "identity/keyfile.h"
-#include "node/dev_data.h"
 #include "registry/file.h"
 
 #define DEFAULT_NAME "nova-kms-dev"

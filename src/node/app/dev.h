@@ -10,8 +10,8 @@
  * What is there already is used as it is. */
 #pragma once
 
-#include "node/config.h"
-#include "node/node.h"
+#include "app/config.h"
+#include "app/node.h"
 
 #define DEV_SAMPLE_APP_ID 1001
 

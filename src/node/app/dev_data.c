@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/dev_data.h"
+#include "app/dev_data.h"
 
 #include <inttypes.h>
 #include <limits.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/driver.h"
+#include "app/driver.h"
 
 #include <pthread.h>
 #include <stdio.h>

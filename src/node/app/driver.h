@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Becoming ready: drives bootstrap's decisions (docs/architecture.md, "Becoming ready"). Two
+/* Becoming ready: drives bootstrap's decisions (docs/reference/architecture.md, "Becoming ready"). Two
  * threads of its own: one steps bootstrap and performs what it decides, so that time always passes
  * there; the other does the tasks, which wait for Odyn, the chain and other members. Nothing here
  * runs on a request loop. */
 #pragma once
 
-#include "node/tasks.h"
+#include "app/tasks.h"
 
 struct cluster_secret;
 struct driver; /* Opaque. */

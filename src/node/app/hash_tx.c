@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/hash_tx.h"
+#include "app/hash_tx.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "bootstrap/bootstrap.h"
-#include "identity/odyn.h"
+#include "odyn/odyn.h"
 #include "registry/chain_tx.h"
 
 /* Versions of one nonce that are remembered: any of them may be the one that is mined. */

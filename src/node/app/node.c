@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/node.h"
+#include "app/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "app/internal.h"
 #include "base/clock.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
 #include "crypto/random.h"
-#include "node/internal.h"
 #include "service/moment.h"
 
 #define WRITER_COUNT_MAX REPLICA_KNOWN_COUNT_MAX

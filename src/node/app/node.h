@@ -8,9 +8,9 @@
 
 #include <uv.h>
 
+#include "app/config.h"
 #include "base/status.h"
 #include "identity/signer.h"
-#include "node/config.h"
 #include "registry/registry.h"
 #include "service/status.h"
 

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "app/internal.h"
+#include "app/start.h"
 #include "base/log.h"
 #include "crypto/random.h"
-#include "node/internal.h"
-#include "node/start.h"
 #include "registry/chain.h"
 #include "registry/url.h"
 
@@ -268,7 +268,7 @@ RC node_on_chain_start(struct node *node) {
     if (!recovery_has_custodians(node->recovery)) {
         LOG(WARN, "recovery.no_custodians",
             "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
-            "backup can be restored; see docs/deployment.md\"");
+            "backup can be restored; see docs/operators/deployment.md\"");
     }
     TRY(takeover_start(node->takeover, node->registry));
     return driver_init(&node->driver, &cfg, node->why);

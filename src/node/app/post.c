@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/post.h"
+#include "app/post.h"
 
 void node_post_init(struct node_post *post) {
     post->server = NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE /* sigabbrev_np */
-#include "node/signals.h"
+#include "app/signals.h"
 
 #include <signal.h>
 #include <string.h>

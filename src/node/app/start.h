@@ -3,8 +3,8 @@
  * node_start; a build has one of them. */
 #pragma once
 
+#include "app/config.h"
 #include "base/status.h"
-#include "node/config.h"
 
 struct node_args {
     bool is_dev;

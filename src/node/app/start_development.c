@@ -3,12 +3,12 @@
  * file, no chain and no Odyn. */
 #include <stdio.h>
 
+#include "app/dev.h"
+#include "app/node.h"
+#include "app/start.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
 #include "base/secret.h"
-#include "node/dev.h"
-#include "node/node.h"
-#include "node/start.h"
 
 const char *node_start_help(void) {
     return "  --dev             a node for development: a local wallet, a registry file, on "

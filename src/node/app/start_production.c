@@ -3,9 +3,9 @@
  * environment. */
 #include <stdio.h>
 
+#include "app/node.h"
+#include "app/start.h"
 #include "base/secret.h"
-#include "node/node.h"
-#include "node/start.h"
 
 const char *node_start_help(void) {
     return "  (--dev and --dir are refused: this build has no development node)\n";

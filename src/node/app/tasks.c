@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/tasks.h"
+#include "app/tasks.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "app/hash_tx.h"
 #include "auth/rules.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "identity/odyn_lease.h"
-#include "node/hash_tx.h"
+#include "odyn/odyn_lease.h"
 #include "registry/chain.h"
 #include "registry/url.h"
 

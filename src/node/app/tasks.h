@@ -3,11 +3,11 @@
  * within the bounds of those. One owner thread. */
 #pragma once
 
+#include "app/config.h"
 #include "base/status.h"
 #include "bootstrap/bootstrap.h"
 #include "cluster/questions.h"
 #include "keys/ring.h"
-#include "node/config.h"
 #include "recovery/recovery.h"
 #include "registry/service.h"
 

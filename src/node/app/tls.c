@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The node's TLS credential and its renewal. */
 
+#include "app/internal.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "identity/credential.h"
-#include "node/internal.h"
 
 /* A client that pins the certificate, with a TLS stack that allows no skew and a clock that is a
  * little behind, would find it not yet valid. */

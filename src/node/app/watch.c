@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "app/internal.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/internal.h"
 #include "service/moment.h"
 
 /* Until the node serves it looks often, so that it starts quickly. */

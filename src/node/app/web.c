@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The HTTP API of today's applications, on the plain port's worker. */
+#include "app/internal.h"
 #include "base/log.h"
-#include "node/internal.h"
 
 /* A development node has no enclave: its keys are here. */
 static RC make_line(struct node *node, struct odyn_line **out, struct status *why) {

@@ -1,3 +1,3 @@
-nova_room(backup
+nova_module(backup
   SOURCES bring.c check.c file.c format.c horizon.c pass.c take.c
-  ROOMS keys auth store crypto base)
+  MODULES keys auth store crypto base)

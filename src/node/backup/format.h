@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Backups of the data. This is the design; docs/backup.md has the format, byte by byte.
+/* Backups of the data. This is the design; docs/operators/backup.md has the format, byte by byte.
  *
  * A backup is a file of chunks, each sealed inside a node, so that the file may lie anywhere. Each file
  * has a key of its own, from the master secret and a random id (keys/backup.h). A chunk is a sealed

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who may take and restore backups: KMSRegistry's owner, and for taking them the wallets that the owner
- * permits. Each signs a one-line personal message (EIP-191); docs/backup.md lists the texts. No program
+ * permits. Each signs a one-line personal message (EIP-191); docs/operators/backup.md lists the texts. No program
  * signs such a text for an unauthenticated client (identity/signer.h). Any thread. */
 #pragma once
 

@@ -9,8 +9,8 @@
 #include "cluster/cluster.h"
 #include "cluster/message.h"
 #include "cluster/shelf.h"
-#include "identity/odyn_lease.h"
 #include "keys/apps.h"
+#include "odyn/odyn_lease.h"
 #include "registry/url.h"
 #include "rpc/channel.h"
 

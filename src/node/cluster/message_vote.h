@@ -2,8 +2,8 @@
 /* Converts between the messages of PeerService.Vote and the structs of agree/exchange.h. Any thread. */
 #pragma once
 
-#include "agree/exchange.h"
 #include "cluster/message.h"
+#include "consensus/exchange.h"
 
 /* How to check the values in an incoming message. */
 struct peer_vote_check {

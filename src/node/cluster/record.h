@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A record as members send it, in PullResponse.records (docs/protocol.md, section 16). Not a message
+/* A record as members send it, in PullResponse.records (docs/reference/protocol.md, section 16). Not a message
  * of protobuf's: a snapshot has hundreds of thousands, and each would take seven pieces of memory.
  * Any thread. */
 #pragma once

@@ -7,7 +7,7 @@
 #include "auth/rules.h"
 #include "base/log.h"
 #include "cluster/secret_text.h"
-#include "identity/odyn_lease.h"
+#include "odyn/odyn_lease.h"
 #include "registry/chain.h"
 
 struct share {

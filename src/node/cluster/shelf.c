@@ -80,7 +80,7 @@ static RC merge_page(struct store *from, struct store *to, struct store_log_quer
     return page.more ? ERR(AGAIN) : OK;
 }
 
-/* The floor first, as after a pull (docs/replication.md, R2). */
+/* The floor first, as after a pull (docs/reference/replication.md, R2). */
 static RC join(struct store *from, struct store *to, struct store_known_entry *entries,
                size_t count, uint64_t now_unix_ms) {
     struct store_known known;

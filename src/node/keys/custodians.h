@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who holds a share of the master secret, and how many of them can bring it back (docs/recovery.md).
+/* Who holds a share of the master secret, and how many of them can bring it back (docs/operators/recovery.md).
  * Pure. */
 #pragma once
 
@@ -21,10 +21,10 @@ struct custodians {
     struct custodian at[CUSTODIAN_COUNT_MAX];
 };
 
-/* src/keys/custodians.txt, as it was built in. */
+/* src/node/keys/custodians.txt, as it was built in. */
 extern const struct span custodians_build_text;
 
-/* Parses the format of src/keys/custodians.txt: "needed N", and a line "age1... NAME" for each custodian.
+/* Parses the format of src/node/keys/custodians.txt: "needed N", and a line "age1... NAME" for each custodian.
  * A text with neither is an empty list. A comment may repeat a listed recipient, but must not contain
  * another. MALFORMED, with an empty list and a message that names the line. */
 RC custodians_read(struct span text, struct custodians *out, struct status *why);

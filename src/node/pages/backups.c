@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/backups.h"
+#include "pages/backups.h"
 
 #include <stdio.h>
 
-#include "http/html.h"
-#include "http/samples.h"
+#include "pages/html.h"
+#include "pages/samples.h"
 
 #define LINE_BYTES 160
 

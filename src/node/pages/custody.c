@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/custody.h"
+#include "pages/custody.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "http/html.h"
-#include "http/samples.h"
+#include "pages/html.h"
+#include "pages/samples.h"
 
 /* "16 ", and a name with each character escaped. */
 #define NAME_BYTES (2 * CUSTODIAN_NAME_BYTES)
@@ -197,8 +197,8 @@ void http_write_recovery_notice(const struct http_front *front, const char *coll
               "Its build "
               "names no custodians. If all nodes stop, every key is lost, and no backup can be "
               "restored. "
-              "List custodians in <code>src/keys/custodians.txt</code> and upgrade the nodes "
-              "(docs/deployment.md).</p></div>\n");
+              "List custodians in <code>src/node/keys/custodians.txt</code> and upgrade the nodes "
+              "(docs/operators/deployment.md).</p></div>\n");
     }
     if (view->is_waiting) {
         write_waiting(front, collector_url, arena, out);

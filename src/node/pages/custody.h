@@ -5,8 +5,8 @@
 #include <jansson.h>
 
 #include "base/arena.h"
-#include "http/front.h"
 #include "http/text.h"
+#include "pages/front.h"
 #include "recovery/recovery.h"
 
 /* "recovery" in /status. Gives a new object; NULL when memory is out. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/discovery.h"
+#include "pages/discovery.h"
 
 #include <inttypes.h>
 #include <stdio.h>

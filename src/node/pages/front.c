@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/front.h"
+#include "pages/front.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/hex.h"
 #include "crypto/sha256.h"
-#include "http/custody.h"
-#include "http/front_style.h"
 #include "http/head.h"
-#include "http/html.h"
-#include "http/tee_key.h"
+#include "pages/custody.h"
+#include "pages/front_style.h"
+#include "pages/html.h"
+#include "pages/tee_key.h"
 
 #define REFRESH_S 30
 /* What is fetched sooner than this is the ordinary course. */

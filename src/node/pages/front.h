@@ -4,9 +4,9 @@
 #pragma once
 
 #include "base/arena.h"
-#include "http/backups.h"
-#include "http/replication.h"
 #include "http/text.h"
+#include "pages/backups.h"
+#include "pages/replication.h"
 #include "recovery/recovery.h"
 #include "registry/registry.h"
 #include "service/status.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/front_style.h"
+#include "pages/front_style.h"
 
 /* clang-format off */
 const char http_front_style[] =

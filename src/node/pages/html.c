@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/html.h"
+#include "pages/html.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/metrics.h"
+#include "pages/metrics.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/process.h"
 #include "base/status.h"
-#include "http/backups.h"
-#include "http/custody.h"
-#include "http/replication.h"
-#include "http/samples.h"
-#include "http/takeover.h"
-#include "http/tee_key.h"
+#include "pages/backups.h"
+#include "pages/custody.h"
+#include "pages/replication.h"
+#include "pages/samples.h"
+#include "pages/takeover.h"
+#include "pages/tee_key.h"
 
 static void write_node(const struct http_node *node, const struct service_snapshot *now,
                        struct http_text *body) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/pages.h"
+#include "pages/pages.h"
 
 #include <stdlib.h>
 
@@ -7,13 +7,13 @@
 
 #include "auth/rules.h"
 #include "base/hex.h"
-#include "http/custody.h"
-#include "http/discovery.h"
-#include "http/front.h"
-#include "http/metrics.h"
-#include "http/replication.h"
-#include "http/tee_key.h"
 #include "http/text.h"
+#include "pages/custody.h"
+#include "pages/discovery.h"
+#include "pages/front.h"
+#include "pages/metrics.h"
+#include "pages/replication.h"
+#include "pages/tee_key.h"
 
 #define JSON_TYPE "application/json"
 

@@ -6,7 +6,7 @@
 
 #include "auth/view.h"
 #include "http/exchange.h"
-#include "http/recent.h"
+#include "pages/recent.h"
 #include "recovery/recovery.h"
 #include "registry/service.h"
 #include "rpc/server.h"

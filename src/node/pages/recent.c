@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/recent.h"
+#include "pages/recent.h"
 
-#include "http/pages.h"
+#include "pages/pages.h"
 
 #define SECOND_MS 1000U
 

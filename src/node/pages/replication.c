@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/replication.h"
+#include "pages/replication.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "http/samples.h"
+#include "pages/samples.h"
 #include "service/moment.h"
 
 bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out) {

@@ -5,8 +5,8 @@
 
 #include <jansson.h>
 
-#include "http/pages.h"
 #include "http/text.h"
+#include "pages/pages.h"
 
 /* A member beside this node, as it was at one moment. The view's own url and error are not to be used:
  * they were lent. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/samples.h"
+#include "pages/samples.h"
 
 #include <inttypes.h>
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/takeover.h"
+#include "pages/takeover.h"
 
 #include <inttypes.h>
 
-#include "http/samples.h"
+#include "pages/samples.h"
 
 /* Jansson returns 0 or NULL for anything that is missing. */
 static uint64_t number_of(const json_t *object, const char *name) {

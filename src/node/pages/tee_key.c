@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http/tee_key.h"
+#include "pages/tee_key.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "http/samples.h"
+#include "pages/samples.h"
 
 /* 20 digits and a NUL. */
 #define NAME_BYTES 21

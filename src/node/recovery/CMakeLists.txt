@@ -1,5 +1,5 @@
-nova_room(recovery
+nova_module(recovery
   SOURCES challenge.c choose.c collect.c hand_out.c marks.c recovery.c resume.c service.c sets.c
     share_text.c
-  ROOMS cluster service rpc registry keys auth agree replica store crypto base
+  MODULES cluster service rpc registry keys auth consensus replica store crypto base
   LIBRARIES gen_protobuf_c)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Custodians at one node (docs/recovery.md). While it serves, it gives each his share of the master secret.
+/* Custodians at one node (docs/operators/recovery.md). While it serves, it gives each his share of the master secret.
  * When nobody has the secret any more, one node, the collector, joins what they give back. Any thread. */
 #pragma once
 

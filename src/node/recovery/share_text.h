@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The text that belongs to a custodian's share (docs/recovery.md, "Formats"): for a person in twenty years,
+/* The text that belongs to a custodian's share (docs/operators/recovery.md, "Formats"): for a person in twenty years,
  * who has nothing but Debian, and for the node that the share is given to. No secret is in it. Any thread. */
 #pragma once
 

@@ -1,8 +1,8 @@
-nova_room(service
+nova_module(service
   SOURCES absence.c agreement.c backup.c backup_check.c backup_read.c backup_records.c own_records.c
     backup_restore.c backup_service.c
     batch.c checks.c clock.c conditional.c
     create.c data.c durability.c kms.c kms_methods.c kv.c moment.c node_service.c readiness.c restore.c restore_wallet.c seal.c
     status.c token.c waits.c wallet.c
-  ROOMS rpc net registry backup keys auth agree replica store crypto base
+  MODULES rpc net registry backup keys auth consensus replica store crypto base
   LIBRARIES gen_protobuf_c Uv::Uv Threads::Threads)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls that must be sure that a key holds nothing (docs/replication-proof.md, section 9). */
+/* Calls that must be sure that a key holds nothing (docs/reference/replication-proof.md, section 9). */
 #include <inttypes.h>
 
 #include "service/internal.h"

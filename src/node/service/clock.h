@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The date that requests use: the wall clock, as far as it can be believed. It follows the
  * monotonic clock at an accepted distance, so a step of the wall clock never reaches a stamp
- * (docs/architecture.md, "In service or not"); service_clock_check moves the distance along with
+ * (docs/reference/architecture.md, "In service or not"); service_clock_check moves the distance along with
  * small corrections and reports a step. A step that was right, as after a sleep of the machine, is
  * taken over when others confirm it. */
 #pragma once

@@ -6,11 +6,11 @@
 
 #include <novakms/v1/kms.pb-c.h>
 
-#include "agree/agree.h"
 #include "auth/facts.h"
 #include "base/arena.h"
 #include "base/status.h"
 #include "base/wallet.h"
+#include "consensus/agree.h"
 #include "crypto/random.h"
 #include "keys/apps.h"
 #include "replica/replica.h"

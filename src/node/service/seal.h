@@ -10,7 +10,7 @@
 #define SERVICE_SEAL_BYTES (XAES_NONCE_BYTES + XAES_TAG_BYTES)
 #define SERVICE_AAD_BYTES_MAX (8 + STORE_KEY_BYTES_MAX)
 
-/* Writes the associated data: app id, key (docs/security.md, "Stored values"). TOO_BIG for a longer
+/* Writes the associated data: app id, key (docs/reference/security.md, "Stored values"). TOO_BIG for a longer
  * key. */
 RC service_seal_aad(uint64_t app_id, struct span key, struct writer *aad);
 /* Whether a sealed value opens under its app's key and name. Opens it into scratch, which has room

@@ -2,7 +2,7 @@
 
 package novakms
 
-// The lock protocol (docs/sdk.md, Locks).
+// The lock protocol (docs/developers/sdk.md, Locks).
 //
 // A lock is a key with a TTL. Its value is "HOLDER:N": a random holder id and a sequence number. Each
 // acquisition or renewal has its own N, so OrSame recognizes exactly that write, and a write with an

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/secret.h"
-#include "nova/internal.h"
+#include "http_api/internal.h"
 
 #define JSON_TYPE "application/json"
 #define PROOF_FIELD "x-kms-response-signature: "

@@ -3,7 +3,7 @@
 #include <utlist.h>
 
 #include "crypto/random.h"
-#include "nova/internal.h"
+#include "http_api/internal.h"
 
 /* Wallets, and apps that write, that are known at once. */
 #define CALLER_COUNT_MAX 8192u

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/doubts.h"
+#include "http_api/doubts.h"
 
 /* What an address may cost at once, and for how long in each second; and all of them. */
 #define ADDRESS_US_MAX 50000u

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/envelope.h"
+#include "http_api/envelope.h"
 
 #include "auth/facts.h"
 #include "base/hex.h"

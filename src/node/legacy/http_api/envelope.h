@@ -5,9 +5,9 @@
 
 #include "base/arena.h"
 #include "crypto/envelope.h"
-#include "identity/odyn_line.h"
-#include "nova/fault.h"
-#include "nova/json.h"
+#include "http_api/fault.h"
+#include "http_api/json.h"
+#include "odyn/odyn_line.h"
 
 /* What the body's JSON has in it. */
 struct nova_body {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/fault.h"
+#include "http_api/fault.h"
 
 #include <stdio.h>
 #include <strings.h>
 
 #include "auth/rules.h"
-#include "identity/odyn_json.h"
+#include "odyn/odyn_json.h"
 
 const struct nova_fault_text *nova_fault_text(enum nova_fault fault) {
 #define FAULT_TEXT(name, status, code, text) { status, code, text },

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What applications are told when a call fails. Their runtime searches the answer for words
- * (docs/http-api.md, "How errors are read"): one that says "not found" makes it forget a wallet, and
+ * (docs/developers/http-api.md, "How errors are read"): one that says "not found" makes it forget a wallet, and
  * some make it avoid the node. So no text has a key or an inner error in it. Any thread. */
 #pragma once
 

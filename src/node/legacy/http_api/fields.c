@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/fields.h"
+#include "http_api/fields.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "identity/odyn_json.h"
-#include "nova/json.h"
+#include "http_api/json.h"
+#include "odyn/odyn_json.h"
 #include "service/checks.h"
 #include "store/store.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "nova/fault.h"
+#include "http_api/fault.h"
 
 #define NOVA_KEY_LENGTH_DEFAULT 32u
 #define NOVA_KEY_LENGTH_MAX 1024u

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/form.h"
+#include "http_api/form.h"
 
 #include "base/hex.h"
 

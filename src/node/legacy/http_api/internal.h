@@ -5,13 +5,13 @@
 #include <novakms/v1/kms.pb-c.h>
 
 #include "auth/table.h"
-#include "nova/doubts.h"
-#include "nova/envelope.h"
-#include "nova/fields.h"
-#include "nova/nova.h"
-#include "nova/proof.h"
-#include "nova/request.h"
-#include "nova/seen.h"
+#include "http_api/doubts.h"
+#include "http_api/envelope.h"
+#include "http_api/fields.h"
+#include "http_api/nova.h"
+#include "http_api/proof.h"
+#include "http_api/request.h"
+#include "http_api/seen.h"
 #include "service/kms_methods.h"
 
 /* ---- Who calls, and what must not come twice (callers.c) ---- */

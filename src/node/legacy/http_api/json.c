@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/json.h"
+#include "http_api/json.h"
 
 #include "base/hex.h"
 

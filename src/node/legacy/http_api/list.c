@@ -3,7 +3,7 @@
  * loop, so that nobody waits for a long list. */
 #include <stdlib.h>
 
-#include "nova/internal.h"
+#include "http_api/internal.h"
 
 #define PAGE_COUNT 1000u
 #define KEY_COUNT_MAX 100000u

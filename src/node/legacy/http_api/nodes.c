@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "base/clock.h"
-#include "nova/internal.h"
+#include "http_api/internal.h"
 #include "service/moment.h"
 
 #define MEMBER_COUNT_MAX REPLICA_MEMBER_COUNT_MAX

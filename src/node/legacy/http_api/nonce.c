@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/nonce.h"
+#include "http_api/nonce.h"
 
 #include <mbedtls/md.h>
 

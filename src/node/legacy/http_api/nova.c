@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The paths, and what is checked before it is known who calls. */
-#include "nova/nova.h"
+#include "http_api/nova.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,8 +10,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
-#include "nova/form.h"
-#include "nova/internal.h"
+#include "http_api/form.h"
+#include "http_api/internal.h"
 
 #define JSON_TYPE "application/json"
 #define TEXT_TYPE "text/plain; charset=utf-8"

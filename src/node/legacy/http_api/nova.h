@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP/JSON API of today's applications (docs/http-api.md), on the plain port: /nonce,
+/* The HTTP/JSON API of today's applications (docs/developers/http-api.md), on the plain port: /nonce,
  * /kms/derive, /kms/data and /nodes. A request's proof and envelope are checked here; what it asks
  * for is a call of KmsService, made for its wallet (rpc_caller_open), with the rules and limits of all
  * calls. Everything is on the plain worker's loop, and nothing blocks. */
 #pragma once
 
 #include "http/exchange.h"
-#include "identity/odyn_line.h"
+#include "odyn/odyn_line.h"
 #include "rpc/server.h"
 #include "service/kms_methods.h"
 #include "service/status.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/proof.h"
+#include "http_api/proof.h"
 
 #include "base/hex.h"
 

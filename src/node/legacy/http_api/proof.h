@@ -5,8 +5,8 @@
 
 #include "base/wallet.h"
 #include "crypto/eth.h"
-#include "nova/fault.h"
-#include "nova/nonce.h"
+#include "http_api/fault.h"
+#include "http_api/nonce.h"
 
 /* Off the node's clock, either way. */
 #define NOVA_PROOF_SKEW_S 120u

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/request.h"
+#include "http_api/request.h"
 
 #include "service/kms_methods.h"
 

@@ -2,7 +2,7 @@
 /* What a call of the HTTP API asks of KmsService. Any thread. */
 #pragma once
 
-#include "nova/fields.h"
+#include "http_api/fields.h"
 #include "novakms/v1/kms.pb-c.h"
 
 union nova_request {

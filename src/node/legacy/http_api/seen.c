@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nova/seen.h"
+#include "http_api/seen.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  * served between two of them, however many large calls there are. */
 #include <utlist.h>
 
-#include "nova/internal.h"
+#include "http_api/internal.h"
 
 #define STEP_BYTES_MIN ((size_t)64 * 1024)
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "nova/internal.h"
+#include "http_api/internal.h"
 
 /* Answers of KmsService: a value, or a page of keys. */
 #define ANSWER_BYTES_MAX ((size_t)8 * 1024 * 1024)

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"
-#include "nova/envelope.h"
+#include "http_api/envelope.h"
 #include "registry/url.h"
 #include "takeover/enclave.h"
 #include "takeover/message.h"

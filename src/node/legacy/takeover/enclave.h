@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 
 #include "base/arena.h"
-#include "identity/odyn_line.h"
+#include "odyn/odyn_line.h"
 
 struct takeover_enclave; /* Opaque. */
 

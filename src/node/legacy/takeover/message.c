@@ -10,7 +10,7 @@
 #include "base/hex.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/sha256.h"
-#include "nova/json.h"
+#include "http_api/json.h"
 
 #define SYNC_PATH "sync_hmac_key"
 #define SECRET_SALT "nova-kms:sealed-master-secret"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
-#include "nova/json.h"
+#include "http_api/json.h"
 
 #define COUNT_BYTES (WALLET_BYTES + 8)
 /* Flags, times, and two lengths. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Taking over a running cluster of earlier nodes (docs/takeover.md). Their KMS is the same app with the same
+/* Taking over a running cluster of earlier nodes (docs/operators/takeover.md). Their KMS is the same app with the same
  * master secret, so they are members, but speak another protocol and know nothing of ours. This node gets the
  * secret from one of them, serves keys at once, and data when no earlier node is left and all that they had
  * is here. No data is written back to them. Any thread, _init and _close on one. */

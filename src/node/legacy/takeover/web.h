@@ -7,8 +7,8 @@
 #include <stdatomic.h>
 
 #include "base/status.h"
+#include "http_api/proof.h"
 #include "net/proxy.h"
-#include "nova/proof.h"
 
 #define TAKEOVER_WEB_COUNT_MAX 32 /* Requests at once. */
 

@@ -606,7 +606,7 @@ func (x *Goaway) GetReason() string {
 	return ""
 }
 
-// The value of the certificate extension that binds a TLS key to a wallet (docs/protocol.md).
+// The value of the certificate extension that binds a TLS key to a wallet (docs/reference/protocol.md).
 type TlsBinding struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

@@ -35,7 +35,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How a key is made from the master secret. See docs/protocol.md for the formulas.
+// How a key is made from the master secret. See docs/reference/protocol.md for the formulas.
 type Kdf int32
 
 const (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a call fails, and what the caller may do then (docs/sdk.md, Errors)."""
+"""How a call fails, and what the caller may do then (docs/developers/sdk.md, Errors)."""
 import enum
 
 from ._conditions import Version

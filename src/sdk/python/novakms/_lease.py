@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lock protocol (docs/sdk.md, Locks).
+"""The lock protocol (docs/developers/sdk.md, Locks).
 
 A lock is a key with a TTL. Its value is "HOLDER:N": a random holder id and a sequence number. Each
 acquisition or renewal has its own N, so or_same recognizes exactly that write, and a write with an

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libnovakms on a program's loop, against two scripted servers on the same loop. */
-#include "client/client.h"
 #include "client_world.h"
+#include "libnovakms/client.h"
 
 /* ---- The calls ---- */
 

@@ -2,10 +2,10 @@
 /* libnovakms with the registry on chain: which servers it finds, which it refuses, and what it does
  * when the chain cannot be read. */
 #define _GNU_SOURCE
-#include "client/client.h"
 #include "client_world.h"
 #include "fake_chain.h"
 #include "held_port.h"
+#include "libnovakms/client.h"
 
 #define REGISTRY "0x0101010101010101010101010101010101010101"
 

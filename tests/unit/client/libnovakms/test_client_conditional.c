@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Conditional writes in libnovakms: requests, results, and which failures are retried. */
-#include "client/client.h"
 #include "client_world.h"
+#include "libnovakms/client.h"
 
 /* The version is the greater one, so that a client that confused the two would keep it. */
 #define STAMP_HLC 7u

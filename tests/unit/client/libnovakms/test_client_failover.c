@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What libnovakms does with several servers: when it goes on to the next, and when not. */
-#include "client/client.h"
 #include "client_world.h"
+#include "libnovakms/client.h"
 
 static void test_next_server_when_refused(void **state) {
     (void)state;

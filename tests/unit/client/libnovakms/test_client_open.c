@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/novakms.h"
+#include "libnovakms/novakms.h"
 #include "test.h"
 
 static int sign_nothing(void *data, struct novakms_span text,

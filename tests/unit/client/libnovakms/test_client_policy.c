@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/policy.h"
+#include "libnovakms/policy.h"
 #include "test.h"
 
 /* ---- Which failures are tried again ---- */

@@ -3,8 +3,8 @@
 #include <pthread.h>
 #include <signal.h>
 
-#include "client/client.h"
 #include "client_world.h"
+#include "libnovakms/client.h"
 
 /* ---- What is repeated ---- */
 

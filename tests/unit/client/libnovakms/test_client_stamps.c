@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stamps that libnovakms shows: the greatest it has seen, and that of its own latest write. */
-#include "client/client.h"
 #include "client_world.h"
+#include "libnovakms/client.h"
 
 struct shown {
     uint64_t seen;

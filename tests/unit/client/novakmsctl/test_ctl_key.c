@@ -3,8 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "key.h"
-#include "output.h"
+#include "novakmsctl/key.h"
+#include "novakmsctl/output.h"
 #include "recovery/challenge.h"
 #include "test.h"
 

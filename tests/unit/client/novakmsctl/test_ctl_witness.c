@@ -4,8 +4,8 @@
 #define _GNU_SOURCE
 #include "base/clock.h"
 #include "fake_chain.h"
+#include "novakmsctl/witness.h"
 #include "test.h"
-#include "witness.h"
 
 #define REGISTRY "0x0101010101010101010101010101010101010101"
 #define NODE 7

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Conditional writes in schedules that the simulator rarely finds. Each test delivers votes and pulls by
  * hand. Nodes are named by index, and sets of nodes by bit masks. */
-#include "agree/internal.h"
 #include "agree_fixture.h"
+#include "consensus/internal.h"
 #include "council_fixture.h"
 
 #define ALL (~0U)

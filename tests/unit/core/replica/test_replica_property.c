@@ -361,7 +361,8 @@ static void change_members(size_t idx) {
     peers[idx].is_listed = !peers[idx].is_listed;
     bool was_long = world.mono_ms - peers[idx].left_ms > RETENTION / 2;
     if (peers[idx].is_listed && was_long && peers[idx].boot != 0) {
-        crash(idx); /* Who was away for so long has to start again (docs/replication.md, R5). */
+        crash(
+            idx); /* Who was away for so long has to start again (docs/reference/replication.md, R5). */
     }
     peers[idx].left_ms = world.mono_ms;
 }

@@ -3,7 +3,7 @@
 #define _GNU_SOURCE /* strcasestr */
 #include "base/hex.h"
 #include "held_port.h"
-#include "identity/odyn_lease.h"
+#include "odyn/odyn_lease.h"
 #include "odyn_server.h"
 
 /* ---- One row for each failure ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "identity/odyn_json.h"
+#include "odyn/odyn_json.h"
 #include "test.h"
 
 static struct rc take(uint8_t *in, size_t len, struct span *out) {

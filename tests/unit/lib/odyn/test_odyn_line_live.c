@@ -6,7 +6,7 @@
 #include "base/hex.h"
 #include "crypto/random.h"
 #include "identity/keyfile.h"
-#include "identity/odyn_line.h"
+#include "odyn/odyn_line.h"
 #include "odyn_sim.h"
 
 #define TIMEOUT_MS 60000

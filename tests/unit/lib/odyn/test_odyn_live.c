@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client and odyn-sim, which were written from the same description but share no code for it:
  * every call of one is served by the other. */
-#include "identity/odyn.h"
 #include "identity/signer.h"
+#include "odyn/odyn.h"
 #include "odyn_sim.h"
 #include "test.h"
 

@@ -2,7 +2,7 @@
 /* What the client believes of the signatures and transactions that an Odyn returns. */
 #define _GNU_SOURCE /* strcasestr */
 #include "base/hex.h"
-#include "identity/odyn.h"
+#include "odyn/odyn.h"
 #include "odyn_server.h"
 
 /* ---- What Odyn signs ---- */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who is admitted, and which calls pass, on one worker. net's sessions and the registry's thread
  * are played by this file. */
+#include "app/authority.h"
 #include "cluster/answer.h"
-#include "node/authority.h"
 #include "test.h"
 #include "wire/frame.h"
 

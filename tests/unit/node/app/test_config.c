@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "node/config.h"
+#include "app/config.h"
 #include "test.h"
 
 #define MAN_PAGE_BYTES 65536
@@ -345,7 +345,7 @@ static void test_help_names_every_variable(void **state) {
 
 /* Gives the man page without its backslashes, to free. */
 static char *read_man_page(void) {
-    FILE *file = fopen(TEST_VECTORS "/../../src/node/nova-kms.1", "r");
+    FILE *file = fopen(TEST_VECTORS "/../../src/node/app/nova-kms.1", "r");
     assert_non_null(file);
     char *text = calloc(1, MAN_PAGE_BYTES);
     assert_non_null(text);

@@ -3,10 +3,10 @@
  * the right order, and a task that hangs does not stop time. */
 #include <pthread.h>
 
+#include "app/driver.h"
 #include "base/clock.h"
 #include "cluster/cluster.h"
 #include "crypto/keccak.h"
-#include "node/driver.h"
 #include "test.h"
 
 static struct {

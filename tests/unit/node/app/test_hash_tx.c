@@ -3,7 +3,7 @@
  * The chain and Odyn are played by this file. */
 #include <stdio.h>
 
-#include "node/hash_tx.h"
+#include "app/hash_tx.h"
 #include "test.h"
 
 #define STUCK_MS 60000

@@ -161,7 +161,7 @@ static void test_restoring(void **state) {
                DENIED);
 }
 
-/* docs/backup.md has them, for other programs. */
+/* docs/operators/backup.md has them, for other programs. */
 static void test_texts(void **state) {
     (void)state;
     char text[BACKUP_CLAIM_BYTES];

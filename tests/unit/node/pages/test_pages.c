@@ -6,8 +6,8 @@
 
 #include "agree_fixture.h"
 #include "http/http.h"
-#include "http/metrics.h"
-#include "http/pages.h"
+#include "pages/metrics.h"
+#include "pages/pages.h"
 #include "service/readiness.h"
 #include "test.h"
 

@@ -299,7 +299,7 @@ export const GoawaySchema: GenMessage<Goaway> = /*@__PURE__*/
   messageDesc(file_novakms_v1_frame, 7);
 
 /**
- * The value of the certificate extension that binds a TLS key to a wallet (docs/protocol.md).
+ * The value of the certificate extension that binds a TLS key to a wallet (docs/reference/protocol.md).
  *
  * @generated from message novakms.v1.TlsBinding
  */

@@ -1007,7 +1007,7 @@ export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_kms, 29);
 
 /**
- * How a key is made from the master secret. See docs/protocol.md for the formulas.
+ * How a key is made from the master secret. See docs/reference/protocol.md for the formulas.
  *
  * @generated from enum novakms.v1.Kdf
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who has to wait for sending requests that prove nothing. */
-#include "nova/doubts.h"
+#include "http_api/doubts.h"
 #include "test.h"
 
 #define NOW_MS 1000000u

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proofs, envelopes, fields and errors of the HTTP API, against vectors made with other libraries. */
-#include "nova/envelope.h"
-#include "nova/fields.h"
-#include "nova/proof.h"
+#include "http_api/envelope.h"
+#include "http_api/fields.h"
+#include "http_api/proof.h"
 #include "vectors.h"
 
 #define FILE_NAME "nova-http-api.json"

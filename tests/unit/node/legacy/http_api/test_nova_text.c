@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What strangers send, piece by piece: JSON, URLs, nonces. */
-#include "nova/form.h"
-#include "nova/json.h"
-#include "nova/nonce.h"
-#include "nova/seen.h"
+#include "http_api/form.h"
+#include "http_api/json.h"
+#include "http_api/nonce.h"
+#include "http_api/seen.h"
 #include "vectors.h"
 
 /* ---- JSON: the member "a" of each text, and what is left behind it ---- */
