@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts of a Nova KMS cluster. What each means and what to do is in docs/operators/operations.md, "Alerts". The
+# Alerts of a Nova KMS cluster. What each means and what to do is in docs/operators/monitoring.md, "Alerts". The
 # rows of the deployment guide's table "Key Metrics to Watch" are marked "Guide:".
 #
 # severity: critical  wake somebody: keys are not served, or data, secret or trust is in danger

@@ -121,7 +121,7 @@ def test_guide(series):
 
 def test_guide_has_the_reasons():
     """Of a node on chain that is becoming ready, and the gates."""
-    text = monitoring.GUIDE.read_text()
+    text = monitoring.TROUBLESHOOTING.read_text()
     source = (harness.ROOT / "src/core/bootstrap/goal.c").read_text()
     reasons = re.findall(r'\[BOOTSTRAP_\w+\] = "([^"]+)"', source)
     assert len(reasons) > 8

@@ -9,7 +9,8 @@ FOLDER = ROOT / "docs/monitoring"
 RULES = FOLDER / "alerts.yml"
 TESTS = FOLDER / "alerts.test.yml"
 DASHBOARD = FOLDER / "dashboard.json"
-GUIDE = ROOT / "docs/operators/operations.md"
+GUIDE = ROOT / "docs/operators/monitoring.md"
+TROUBLESHOOTING = ROOT / "docs/operators/troubleshooting.md"
 
 SELECTOR = re.compile(r"\b(nova_kms_\w+)(?:\{([^}]*)\})?")
 MATCHER = re.compile(r'(\w+)\s*(=~|!~|!=|=)\s*"([^"]*)"')

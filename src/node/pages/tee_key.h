@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reports which applications call without proof of their enclave key (docs/operators/operations.md): in /metrics,
+/* Reports which applications call without proof of their enclave key (docs/operators/upgrade.md): in /metrics,
  * in /status and on the status page. Any thread. A body's `failed` says whether it had room. */
 #pragma once
 
