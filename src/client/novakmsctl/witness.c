@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "novakmsctl/nodes.h"

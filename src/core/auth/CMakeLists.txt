@@ -1,3 +1,3 @@
 nova_module(auth
-  SOURCES bucket.c limiter.c rules.c table.c view.c
+  SOURCES limiter.c view.c
   MODULES base)

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "auth/bucket.h"
-#include "auth/table.h"
+#include "base/auth_bucket.h"
+#include "base/auth_table.h"
 
 /* How many of the wallets idle for longest a newcomer may look at for a full bucket. */
 #define VICTIM_COUNT_MAX 8

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "auth/bucket.h"
-#include "auth/table.h"
+#include "base/auth_bucket.h"
+#include "base/auth_table.h"
 
 #define CFG_MS_MAX 86400000u
 

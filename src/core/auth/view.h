@@ -11,8 +11,8 @@
  *  - On a timer (each 100 to 250 ms): auth_view_due, and ask the service for what it names. */
 #pragma once
 
-#include "auth/facts.h"
-#include "auth/rules.h"
+#include "base/auth_facts.h"
+#include "base/auth_rules.h"
 #include "base/histogram.h"
 #include "base/siphash.h"
 #include "base/status.h"

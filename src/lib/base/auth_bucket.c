@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "auth/bucket.h"
+#include "base/auth_bucket.h"
 
 /* 115 days: keeps elapsed times the highest rate within 64 bits. */
 #define ELAPSED_MS_MAX 10000000000u

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 
 const char *auth_verdict_text(enum auth_verdict verdict) {
 #define VERDICT_TEXT(name, text) text,

@@ -2,7 +2,7 @@
 /* Who may call and who is a peer (docs/reference/protocol.md, sections 4 and 8). Pure; any thread. */
 #pragma once
 
-#include "auth/facts.h"
+#include "base/auth_facts.h"
 
 /* What the cluster keeps of itself is replicated like the records of an app with this id, which no caller
  * can have. (It is not 0, as members of the first release refuse such records.) */

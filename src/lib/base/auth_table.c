@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "auth/table.h"
+#include "base/auth_table.h"
 
 #include <stdlib.h>
 

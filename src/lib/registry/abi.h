@@ -5,7 +5,7 @@
  * the last, all padding zero. So no offset can wrap, overlap or point outside. Any thread. */
 #pragma once
 
-#include "auth/facts.h"
+#include "base/auth_facts.h"
 #include "base/bytes.h"
 #include "base/status.h"
 

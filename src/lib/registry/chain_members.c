@@ -3,7 +3,7 @@
  * on chain, so there may be thousands; each one's entry is read once. */
 #include <stdlib.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "crypto/keccak.h"
 #include "registry/chain_internal.h"
 #include "registry/url.h"

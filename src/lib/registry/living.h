@@ -4,7 +4,7 @@
  * One owner, or its lock. */
 #pragma once
 
-#include "auth/table.h"
+#include "base/auth_table.h"
 #include "registry/registry.h"
 
 /* Whoever has not been heard for so long is silent. */

@@ -3,7 +3,7 @@
  * thread. */
 #pragma once
 
-#include "auth/facts.h"
+#include "base/auth_facts.h"
 
 struct registry_mark {
     uint64_t id;

@@ -4,8 +4,8 @@
  * registry_service before it; a client program calls it directly. */
 #pragma once
 
-#include "auth/facts.h"
-#include "auth/rules.h"
+#include "base/auth_facts.h"
+#include "base/auth_rules.h"
 #include "base/status.h"
 
 /* Members that a node follows. The registry may list more: each start of a node is an instance, and

@@ -4,7 +4,7 @@
  * guards it. */
 #pragma once
 
-#include "auth/bucket.h"
+#include "base/auth_bucket.h"
 #include "registry/registry.h"
 
 #define REGISTRY_CHECK_COUNT 32

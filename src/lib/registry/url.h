@@ -2,7 +2,7 @@
 /* Instance URLs, compared. Any thread. */
 #pragma once
 
-#include "auth/facts.h"
+#include "base/auth_facts.h"
 #include "base/err.h"
 
 /* Room for a normalized URL: a default port, ":65535", may come in addition. */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "app/hash_tx.h"
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "odyn/odyn_lease.h"

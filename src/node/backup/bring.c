@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "auth/rules.h"
 #include "backup/horizon.h"
 #include "backup/take.h"
+#include "base/auth_rules.h"
 #include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "keys/wallets.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "backup/horizon.h"
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 
 #define HORIZON_KEY "restore/horizon"
 

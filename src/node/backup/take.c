@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "backup/take.h"
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 
 _Static_assert(BACKUP_WRITER_BYTES == STORE_WRITER_BYTES, "a head names a store's writer");
 _Static_assert(BACKUP_RECORD_BYTES_MAX <= STORE_RECORD_BYTES,

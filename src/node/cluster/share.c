@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/log.h"
 #include "cluster/secret_text.h"
 #include "odyn/odyn_lease.h"

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/hex.h"
 #include "http/text.h"
 #include "pages/custody.h"

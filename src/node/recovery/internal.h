@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "auth/bucket.h"
+#include "base/auth_bucket.h"
 #include "recovery/challenge.h"
 #include "recovery/recovery.h"
 #include "recovery/sets.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/hex.h"
 #include "crypto/sha256.h"
 #include "service/own_records.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "service/backup_records.h"
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 
 /* Each history has a key of its own, which ends with its id, and the first key in order is the current
  * one. So an older record that a restore or a returning node brings back changes nothing, whatever its

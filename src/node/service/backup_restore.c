@@ -3,7 +3,7 @@
  * calls, so an interrupted client continues where it was. */
 #include <inttypes.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "service/backup_internal.h"

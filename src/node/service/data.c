@@ -2,7 +2,7 @@
 /* Put, Get, Delete and List. */
 #include <inttypes.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "crypto/random.h"
 #include "service/checks.h"
 #include "service/internal.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "service/kms_methods.h"
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "service/checks.h"
 #include "service/internal.h"
 

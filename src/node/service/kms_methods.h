@@ -6,8 +6,8 @@
 
 #include <novakms/v1/kms.pb-c.h>
 
-#include "auth/facts.h"
 #include "base/arena.h"
+#include "base/auth_facts.h"
 #include "base/status.h"
 #include "base/wallet.h"
 #include "consensus/agree.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "service/own_records.h"
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 
 /* The caller closes *out after a success. */
 static RC derive_key(const struct service_own *own, struct xaes_key *out) {

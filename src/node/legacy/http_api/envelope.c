@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "http_api/envelope.h"
 
-#include "auth/facts.h"
+#include "base/auth_facts.h"
 #include "base/hex.h"
 
 #define FRAME_BYTES 128 /* Names, quotes and braces. */

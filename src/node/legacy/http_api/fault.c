@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "odyn/odyn_json.h"
 
 const struct nova_fault_text *nova_fault_text(enum nova_fault fault) {

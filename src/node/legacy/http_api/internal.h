@@ -4,7 +4,7 @@
 
 #include <novakms/v1/kms.pb-c.h>
 
-#include "auth/table.h"
+#include "base/auth_table.h"
 #include "http_api/doubts.h"
 #include "http_api/envelope.h"
 #include "http_api/fields.h"

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "crypto/random.h"
 
 /* ---- Sealing ---- */

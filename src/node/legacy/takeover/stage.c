@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/sha256.h"
 #include "keys/wallets.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "chain_fixture.h"
 #include "registry/url.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The records that the cluster keeps about backups: when the history changes, and the last backup. */
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "service/backup_records.h"
 #include "service_fixture.h"
 

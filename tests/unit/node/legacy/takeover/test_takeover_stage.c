@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "auth/rules.h"
+#include "base/auth_rules.h"
 #include "base/hex.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/eth.h"
