@@ -71,11 +71,11 @@ static struct call_row {
 };
 
 static struct rc call(struct store *s, const struct call_row *c) {
-    struct span sealed = c->value == NULL ? SPAN_EMPTY : span_str(c->value);
+    struct span ciphertext = c->value == NULL ? SPAN_EMPTY : span_str(c->value);
     if (c->merges) {
         struct store_remote r = { .app_id = c->app_id,
                                   .key = span_str(c->key),
-                                  .sealed = sealed,
+                                  .ciphertext = ciphertext,
                                   .stamp = fixture_stamp(NOW + 1, 5, 9),
                                   .replaced = fixture_stamp(NOW, 5, 8),
                                   .ttl_ms = c->ttl_ms,
@@ -86,7 +86,7 @@ static struct rc call(struct store *s, const struct call_row *c) {
                          rc.err == E_OK ? STORE_REFUSED_NONE : STORE_REFUSED_MEMORY);
         return rc;
     }
-    struct store_write w = { c->app_id, span_str(c->key), sealed, c->ttl_ms, NOW, { 0 }, false,
+    struct store_write w = { c->app_id, span_str(c->key), ciphertext, c->ttl_ms, NOW, { 0 }, false,
                              false };
     struct store_written out;
     struct rc rc = c->value == NULL ? store_delete(s, &w, &out) : store_put(s, &w, &out);

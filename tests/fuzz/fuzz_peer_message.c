@@ -63,7 +63,8 @@ static void check_page(const Novakms__V1__PullResponse *in, struct arena *arena)
         const struct store_remote *record = &page.records[i].remote;
         volatile uint8_t last = 0; /* What it lends can be read. */
         last = record->key.len > 0 ? record->key.ptr[record->key.len - 1] : last;
-        last = record->sealed.len > 0 ? record->sealed.ptr[record->sealed.len - 1] : last;
+        last =
+            record->ciphertext.len > 0 ? record->ciphertext.ptr[record->ciphertext.len - 1] : last;
     }
 }
 
@@ -83,7 +84,7 @@ static void check_digests(const Novakms__V1__GetDigestResponse *in, struct arena
 
 static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct arena *arena) {
     (void)ctx, (void)arena;
-    return record->sealed.ptr[record->sealed.len - 1] != 0;
+    return record->ciphertext.ptr[record->ciphertext.len - 1] != 0;
 }
 
 static void check_proposal(const struct agree_proposal *p) {

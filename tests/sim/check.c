@@ -531,7 +531,7 @@ void check_read(struct world *w, struct machine *m, struct client *c, unsigned c
             world_fail(w, "n%u gives write %d of cell %u, which is dead", m->idx,
                        (int)(write - w->writes), cell);
         }
-        if (!span_equal(r.sealed, (struct span){ bytes, write->sealed_len })) {
+        if (!span_equal(r.ciphertext, (struct span){ bytes, write->ciphertext_len })) {
             world_fail(w, "n%u gives other bytes for write %d", m->idx, (int)(write - w->writes));
         }
     }

@@ -24,7 +24,7 @@ void write_bytes(const struct world *w, const struct write *write, uint8_t *out)
         linear_value(write->cell, (size_t)write->operation, out);
         return;
     }
-    memset(out, 0, write->sealed_len);
+    memset(out, 0, write->ciphertext_len);
     out[0] = write->cell;
     out[1] = (uint8_t)idx;
     out[2] = (uint8_t)(idx >> 8);
@@ -217,7 +217,7 @@ static void change(struct world *w, struct machine *m, struct client *c) {
     write->durability = dice < 2   ? DURABILITY_QUORUM
                         : dice < 3 ? DURABILITY_ONE_PEER
                                    : DURABILITY_LOCAL;
-    write->sealed_len = (uint8_t)(8 + rng_below(&w->rng, 32));
+    write->ciphertext_len = (uint8_t)(8 + rng_below(&w->rng, 32));
     bool is_mortal = !write->tombstone && rng_once_in(&w->rng, 3);
     write->ttl_ms = is_mortal ? 500 + rng_below(&w->rng, 15000) : 0;
     uint8_t bytes[RECORD_BYTES_MAX];
@@ -226,7 +226,7 @@ static void change(struct world *w, struct machine *m, struct client *c) {
     cell_key(write->cell, key);
     const struct store_write put = { .app_id = c->app_id,
                                      .key = span_str(key),
-                                     .sealed = { bytes, write->sealed_len },
+                                     .ciphertext = { bytes, write->ciphertext_len },
                                      .ttl_ms = write->ttl_ms,
                                      .now_unix_ms = node_unix_ms(w, m),
                                      .seen = c->seen };

@@ -66,7 +66,7 @@ static void request(struct world *w, struct machine *m, struct contender *c) {
         .condition = operation->condition,
         .app_id = APP_COUNT,
         .key = span_str(key),
-        .sealed = { value, is_put ? sizeof(value) : 0 },
+        .ciphertext = { value, is_put ? sizeof(value) : 0 },
         .ttl_ms = is_put && rng_once_in(&w->rng, 3) ? 100 + rng_below(&w->rng, 2000) : 0,
         .version = operation->expected,
         .give_up_at_ms = env.now.mono_ms + CALL_TIMEOUT_MS / 2,

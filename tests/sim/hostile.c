@@ -37,7 +37,7 @@ static void malform(struct world *w, struct store_remote *r) {
         break;
     case 4:
         r->tombstone = !r->tombstone;
-        r->sealed.len = r->tombstone ? 1 : 0;
+        r->ciphertext.len = r->tombstone ? 1 : 0;
         r->ttl_ms = 0;
         break;
     default:
@@ -52,7 +52,7 @@ static void oversize(struct world *w, struct store_remote *r) {
     if (rng_once_in(&w->rng, 2)) {
         r->key = (struct span){ much, sizeof(much) };
     } else {
-        r->sealed = (struct span){ much, RECORD_BYTES_MAX + 1 };
+        r->ciphertext = (struct span){ much, RECORD_BYTES_MAX + 1 };
         r->tombstone = false;
     }
     world_count(w, TALLY_LIE_OVERSIZED);
@@ -60,7 +60,7 @@ static void oversize(struct world *w, struct store_remote *r) {
 
 /* Under the name of another cell: what is sealed in it says so. */
 static void move(struct world *w, struct message *page, struct store_remote *r) {
-    if (r->sealed.len == 0) {
+    if (r->ciphertext.len == 0) {
         return;
     }
     uint64_t other = 1 + r->app_id % (uint64_t)APP_COUNT;
@@ -94,7 +94,7 @@ static void replay(struct world *w, const struct machine *m, struct message *pag
     page->records[i] = (struct replica_record){
         .remote = { .app_id = app_id,
                     .key = { bytes, strlen(key) },
-                    .sealed = { bytes + strlen(key), write->sealed_len },
+                    .ciphertext = { bytes + strlen(key), write->ciphertext_len },
                     .stamp = write->stamp,
                     .ttl_ms = write->ttl_ms },
     };

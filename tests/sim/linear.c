@@ -193,12 +193,12 @@ void linear_commit(struct world *w, struct machine *m, const struct store_remote
                              .boot = m->boot,
                              .secret = m->secret,
                              .tombstone = record->tombstone,
-                             .sealed_len = (uint8_t)record->sealed.len,
+                             .ciphertext_len = (uint8_t)record->ciphertext.len,
                              .stamp = record->stamp,
                              .ttl_ms = record->ttl_ms,
                              .at_ms = w->now_ms,
                              .version = is_restamped ? record->replaced : record->stamp,
-                             .operation = record->tombstone ? -1 : record->sealed.ptr[1] };
+                             .operation = record->tombstone ? -1 : record->ciphertext.ptr[1] };
     TRACE(w, "n%u commits write %zu: cell %u, operation %d, version %llx, stamp %llx, ttl %llu",
           m->idx, w->write_count - 1, write->cell, write->operation, hex(write->version.hlc),
           hex(write->stamp.hlc), (unsigned long long)write->ttl_ms);
@@ -241,7 +241,7 @@ static uint64_t rank_of_found(struct world *w, const struct operation *operation
         return UINT64_MAX;
     }
     bool is_right = result->has_value ? is_same(&result->version, &version->id) &&
-                                            result->sealed.ptr[1] == version->operation
+                                            result->ciphertext.ptr[1] == version->operation
                                       : may_be_absent(w, version);
     return is_right ? rank_of(version, result->has_value) : UINT64_MAX;
 }

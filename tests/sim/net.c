@@ -61,7 +61,7 @@ struct message *message_copy(struct world *w, const struct message *from) {
     to->page.heard = to->page.heard == NULL ? NULL : to->heard;
     for (size_t i = 0; i < to->record_count; i++) {
         move_span(&to->records[i].remote.key, i, from, to);
-        move_span(&to->records[i].remote.sealed, i, from, to);
+        move_span(&to->records[i].remote.ciphertext, i, from, to);
     }
     return to;
 }

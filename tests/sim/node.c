@@ -39,7 +39,7 @@ void node_store_cfg(struct store_cfg *out) {
     *out = (struct store_cfg){ .app_bytes_max = 1100,
                                .total_bytes_max = 20000,
                                .hard_bytes_max = 60000,
-                               .sealed_bytes_max = 48,
+                               .ciphertext_bytes_max = 48,
                                .tombstone_count_max = 4,
                                .tombstone_retention_ms = RETENTION_MS,
                                .clock_skew_ms = SKEW_MS,

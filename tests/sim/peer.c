@@ -294,10 +294,10 @@ static void mark_forged(struct message *page) {
     for (size_t i = 0; i < page->record_count; i++) {
         const struct store_remote *r = &page->records[i].remote;
         char key[8];
-        if (r->sealed.len == 0 || r->sealed.len > RECORD_BYTES_MAX || r->key.len == 0) {
+        if (r->ciphertext.len == 0 || r->ciphertext.len > RECORD_BYTES_MAX || r->key.len == 0) {
             continue;
         }
-        unsigned cell = r->sealed.ptr[0];
+        unsigned cell = r->ciphertext.ptr[0];
         cell_key(cell, key);
         page->records[i].is_forged =
             r->app_id != 1 + cell / KEY_COUNT || !span_equal(r->key, span_str(key));

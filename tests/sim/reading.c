@@ -11,16 +11,16 @@
 static void copy_record(struct message *page, const struct store_record *from) {
     size_t i = page->record_count++;
     uint8_t *bytes = page->bytes[i];
-    ASSERT(from->key.len + from->sealed.len <= RECORD_BYTES_MAX);
+    ASSERT(from->key.len + from->ciphertext.len <= RECORD_BYTES_MAX);
     memcpy(bytes, from->key.ptr, from->key.len);
-    if (from->sealed.len > 0) {
-        memcpy(bytes + from->key.len, from->sealed.ptr, from->sealed.len);
+    if (from->ciphertext.len > 0) {
+        memcpy(bytes + from->key.len, from->ciphertext.ptr, from->ciphertext.len);
     }
     page->records[i].is_forged = false;
     page->records[i].remote =
         (struct store_remote){ .app_id = from->app_id,
                                .key = { bytes, from->key.len },
-                               .sealed = { bytes + from->key.len, from->sealed.len },
+                               .ciphertext = { bytes + from->key.len, from->ciphertext.len },
                                .stamp = from->stamp,
                                .replaced = from->replaced,
                                .ttl_ms = from->ttl_ms,

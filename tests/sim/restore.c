@@ -66,7 +66,7 @@ static size_t fill_records(struct world *w, uint64_t app, struct backup_record *
         records[count++] = (struct backup_record){
             .app_id = 1 + app,
             .key = span_str(keys[i]),
-            .sealed = { bytes[i], write->tombstone ? 0 : write->sealed_len },
+            .ciphertext = { bytes[i], write->tombstone ? 0 : write->ciphertext_len },
             .stamp = write->stamp,
             .replaced = copy->replaced[cell],
             .ttl_ms = write->tombstone ? 0 : write->ttl_ms,

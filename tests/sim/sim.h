@@ -70,7 +70,7 @@ struct write {
     bool was_split;      /* Then a node served without it that counted other members. */
     bool is_on_survivor; /* The node that returns after a restore has it. */
     bool is_everywhere;  /* At some time every node with its master secret had it. */
-    uint8_t sealed_len;
+    uint8_t ciphertext_len;
     enum durability durability;
     uint32_t boot;
     uint32_t secret; /* Which master secret it was made under. */

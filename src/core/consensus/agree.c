@@ -118,15 +118,15 @@ void agree_refresh(struct agree *a, const struct agree_env *env) {
 
 static RC op_add(struct agree *a, const struct agree_call *call, struct agree_op **out) {
     ENSURE(a->stats.op_count < a->cfg.op_count_max, QUOTA);
-    struct agree_op *op = malloc(sizeof(*op) + call->key.len + call->sealed.len);
+    struct agree_op *op = malloc(sizeof(*op) + call->key.len + call->ciphertext.len);
     ENSURE(op != NULL, NOMEM);
     *op = (struct agree_op){ .call = *call, .hash = key_hash(a, call->app_id, call->key) };
     memcpy(op->bytes, call->key.ptr, call->key.len);
-    if (call->sealed.len > 0) {
-        memcpy(op->bytes + call->key.len, call->sealed.ptr, call->sealed.len);
+    if (call->ciphertext.len > 0) {
+        memcpy(op->bytes + call->key.len, call->ciphertext.ptr, call->ciphertext.len);
     }
     op->call.key.ptr = op->bytes;
-    op->call.sealed.ptr = op->bytes + call->key.len;
+    op->call.ciphertext.ptr = op->bytes + call->key.len;
     DL_APPEND(a->ops, op);
     a->stats.op_count++;
     *out = op;

@@ -51,7 +51,7 @@ struct agree_call {
     enum agree_condition condition;
     uint64_t app_id;
     struct span key;
-    struct span sealed;         /* The encrypted value of a put; empty otherwise. */
+    struct span ciphertext;     /* The encrypted value of a put; empty otherwise. */
     uint64_t ttl_ms;            /* Of a put; 0 means never. */
     struct store_stamp version; /* For AGREE_IF_VERSION. */
     uint64_t after_hlc;         /* The write's stamp is greater. */
@@ -73,7 +73,7 @@ struct agree_result {
     /* WRITTEN: a majority has the record. If false, the caller must wait until replica_has_quorum holds
      * for `stamp` before it reports success: linearizable reads may miss the write until then. */
     bool is_durable;
-    struct span sealed;         /* FOUND with a value. */
+    struct span ciphertext;     /* FOUND with a value. */
     struct store_stamp version; /* Of the value that was found or written. */
     struct store_stamp stamp;   /* Of the record, which may be a tombstone; or none. */
     uint64_t expires_unix_ms;   /* 0 means never. */

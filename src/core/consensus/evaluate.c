@@ -51,14 +51,14 @@ static bool begin(struct agree *a, const struct agree_env *env, struct agree_op 
 static void report_found(struct agree *a, struct agree_op *op, const struct store_record *record) {
     op->result = (struct agree_result){ .stamp = record->stamp };
     if (record->state == STORE_LIVE) {
-        op->value = malloc(record->sealed.len);
+        op->value = malloc(record->ciphertext.len);
         if (op->value == NULL) {
             op_fail(a, op, "the node is out of memory");
             return;
         }
-        memcpy(op->value, record->sealed.ptr, record->sealed.len);
+        memcpy(op->value, record->ciphertext.ptr, record->ciphertext.len);
         op->result.has_value = true;
-        op->result.sealed = (struct span){ op->value, record->sealed.len };
+        op->result.ciphertext = (struct span){ op->value, record->ciphertext.len };
         op->result.version = store_record_version(record);
         op->result.expires_unix_ms = record->expires_unix_ms;
     }
@@ -89,12 +89,12 @@ static void propose_own(struct agree *a, const struct agree_env *env, struct agr
                         const struct store_record *record) {
     const struct agree_call *call = &op->call;
     struct agree_proposal p = successor_of(env, op, record);
-    p.sealed = call->sealed;
+    p.ciphertext = call->ciphertext;
     p.expires_unix_ms = call->ttl_ms == 0 ? 0 : env->now.unix_ms + call->ttl_ms;
     bool had_value = record->state == STORE_LIVE;
     const struct store_write write = { .app_id = call->app_id,
                                        .key = call->key,
-                                       .sealed = call->sealed,
+                                       .ciphertext = call->ciphertext,
                                        .ttl_ms = call->ttl_ms,
                                        .now_unix_ms = env->now.unix_ms };
     struct store_written admitted;
@@ -229,9 +229,9 @@ bool op_advance(struct agree *a, const struct agree_env *env, struct agree_op *o
 static struct store_remote record_for(const struct agree_env *env, const struct agree_proposal *p) {
     struct store_remote r = { .app_id = p->app_id,
                               .key = p->key,
-                              .sealed = p->sealed,
+                              .ciphertext = p->ciphertext,
                               .stamp = store_ballot_stamp(store_writer(env->store), p->ballot),
-                              .tombstone = p->sealed.len == 0 };
+                              .tombstone = p->ciphertext.len == 0 };
     if (!is_same(&p->version, &r.stamp)) {
         r.replaced = p->version;
     }

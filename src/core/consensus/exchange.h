@@ -18,7 +18,7 @@ struct agree_proposal {
     uint64_t app_id;
     struct span key;
     uint64_t ballot;
-    struct span sealed; /* Empty for a delete. */
+    struct span ciphertext; /* Empty for a delete. */
     struct store_stamp version;
     uint64_t parent_hlc; /* Of the version that it replaces; 0 if there is none. */
     uint64_t expires_unix_ms;

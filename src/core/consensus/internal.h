@@ -127,7 +127,7 @@ static inline uint64_t min_u64(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 static inline size_t proposal_bytes(const struct agree_proposal *p) {
-    return p->key.len + p->sealed.len;
+    return p->key.len + p->ciphertext.len;
 }
 static inline struct slot *slot_of(const struct agree *a, uint64_t hash) {
     return &a->slots[hash % a->cfg.slot_count];

@@ -27,11 +27,11 @@ struct store_record key_record(const struct agree_env *env, uint64_t app_id, str
 
 static void copy_bytes(struct agree_proposal *p, uint8_t *to) {
     memcpy(to, p->key.ptr, p->key.len);
-    if (p->sealed.len > 0) {
-        memcpy(to + p->key.len, p->sealed.ptr, p->sealed.len);
+    if (p->ciphertext.len > 0) {
+        memcpy(to + p->key.len, p->ciphertext.ptr, p->ciphertext.len);
     }
     p->key.ptr = to;
-    p->sealed.ptr = to + p->key.len;
+    p->ciphertext.ptr = to + p->key.len;
 }
 
 struct pending *pending_copy(const struct agree_proposal *p) {

@@ -70,7 +70,7 @@ static bool is_shown_by_two(struct replica *r, const struct member *m, uint64_t 
 
 bool was_lost(struct replica *r, const struct store *s, const struct member *m,
               const struct store_remote *record, const struct replica_now *now) {
-    bool is_dead = record->sealed.len == 0 ||
+    bool is_dead = record->ciphertext.len == 0 ||
                    (record->ttl_ms != 0 &&
                     store_stamp_unix_ms(&record->stamp) + record->ttl_ms <= now->unix_ms);
     return !is_dead && (store_is_after_collected(s, &record->stamp) ||

@@ -318,7 +318,7 @@ static void merge_one(struct replica *r, struct store *s, struct member *m,
                       const struct replica_record *record, const struct replica_now *now) {
     struct task *t = &m->task;
     r->stats.record_count++;
-    r->stats.byte_count += record->remote.key.len + record->remote.sealed.len;
+    r->stats.byte_count += record->remote.key.len + record->remote.ciphertext.len;
     t->record_count++;
     if (record->is_forged) {
         r->stats.forged_count++;
@@ -364,7 +364,7 @@ static size_t step_of(const struct replica_merging *merging) {
     size_t count = 0;
     for (size_t bytes = 0; count < left && count < step_max && bytes < REPLICA_MERGE_BYTES;
          count++) {
-        bytes += merging->records[merging->merged_count + count].remote.sealed.len;
+        bytes += merging->records[merging->merged_count + count].remote.ciphertext.len;
     }
     return count;
 }

@@ -3,7 +3,7 @@
 #include "replica/internal.h"
 
 static size_t cost_of(const struct store_record *record) {
-    return record->key.len + record->sealed.len + STORE_RECORD_BYTES;
+    return record->key.len + record->ciphertext.len + STORE_RECORD_BYTES;
 }
 
 static size_t least(size_t a, size_t b) {

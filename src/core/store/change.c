@@ -25,15 +25,15 @@ static bool in_digest(const struct record *r) {
 }
 
 static void add(struct sums *sums, const struct record *r, struct store_digest d) {
-    sums->bytes += record_bytes(r->key_len, r->sealed_len);
-    sums->dead_bytes += r->sealed_len == 0 ? record_bytes(r->key_len, 0) : 0;
+    sums->bytes += record_bytes(r->key_len, r->ciphertext_len);
+    sums->dead_bytes += r->ciphertext_len == 0 ? record_bytes(r->key_len, 0) : 0;
     ++*count_of(sums, r);
     store_digest_add(&sums->digest, d);
 }
 
 static void take(struct sums *sums, const struct record *r, struct store_digest d) {
-    sums->bytes -= record_bytes(r->key_len, r->sealed_len);
-    sums->dead_bytes -= r->sealed_len == 0 ? record_bytes(r->key_len, 0) : 0;
+    sums->bytes -= record_bytes(r->key_len, r->ciphertext_len);
+    sums->dead_bytes -= r->ciphertext_len == 0 ? record_bytes(r->key_len, 0) : 0;
     --*count_of(sums, r);
     store_digest_subtract(&sums->digest, d);
 }
@@ -58,11 +58,11 @@ static void unaccount(struct store *s, const struct record *r) {
 
 /* Which tree a timed record waits in, and until when. */
 static struct tree_node **waits_in(struct store *s, const struct record *r) {
-    return r->sealed_len > 0 ? &s->expiring : &s->dying;
+    return r->ciphertext_len > 0 ? &s->expiring : &s->dying;
 }
 
 static uint64_t due_unix_ms(const struct store *s, const struct record *r) {
-    if (r->sealed_len > 0) {
+    if (r->ciphertext_len > 0) {
         return record_expires_unix_ms(r) + s->cfg.clock_skew_ms;
     }
     return record_unix_ms(r) + s->cfg.tombstone_retention_ms;
@@ -112,9 +112,9 @@ static RC take_parts(struct store *s, const struct change *c, struct parts *p) {
         prefetch_neighbours(p->record);
     }
     bool in_place = !p->added && !is_timed(c) && (p->record->flags & RECORD_TIMED) == 0 &&
-                    p->record->sealed_len == c->sealed.len;
+                    p->record->ciphertext_len == c->ciphertext.len;
     if (!in_place) {
-        p->body = malloc((is_timed(c) ? sizeof(struct timed) : 0) + c->sealed.len);
+        p->body = malloc((is_timed(c) ? sizeof(struct timed) : 0) + c->ciphertext.len);
         ENSURE(p->body != NULL, NOMEM);
     }
     p->writer = writers_take(&s->writers, c->stamp.writer);
@@ -123,8 +123,8 @@ static RC take_parts(struct store *s, const struct change *c, struct parts *p) {
         p->replaced_writer = writers_take(&s->writers, c->replaced.writer);
         ENSURE(p->replaced_writer != 0, QUOTA);
     }
-    bool had_value = !p->added && p->record->sealed_len > 0;
-    if (c->sealed.len > 0 && !had_value) {
+    bool had_value = !p->added && p->record->ciphertext_len > 0;
+    if (c->ciphertext.len > 0 && !had_value) {
         TRY(index_reserve(&s->index_pool, &p->app->index));
     }
     return OK;
@@ -155,7 +155,7 @@ static uint8_t flags_of(const struct change *c) {
     if (c->tombstone) {
         return RECORD_TIMED | RECORD_TOMBSTONE;
     }
-    if (c->sealed.len == 0) {
+    if (c->ciphertext.len == 0) {
         return RECORD_TIMED | RECORD_EMPTIED;
     }
     return c->ttl_ms != 0 ? RECORD_TIMED : 0;
@@ -167,14 +167,14 @@ static void fill(struct record *r, const struct change *c, const struct parts *p
         r->body = p->body;
     }
     r->flags = flags_of(c);
-    r->sealed_len = (uint32_t)c->sealed.len;
+    r->ciphertext_len = (uint32_t)c->ciphertext.len;
     size_t skip = 0;
     if (is_timed(c)) {
         *record_timed(r) = (struct timed){ .ttl_ms = c->ttl_ms, .record = r };
         skip = sizeof(struct timed);
     }
-    if (c->sealed.len > 0) {
-        memcpy(r->body + skip, c->sealed.ptr, c->sealed.len);
+    if (c->ciphertext.len > 0) {
+        memcpy(r->body + skip, c->ciphertext.ptr, c->ciphertext.len);
     }
     r->hlc = c->stamp.hlc;
     r->writer = p->writer;
@@ -193,7 +193,7 @@ static void settle_index(struct store *s, struct record *r, bool had, bool has) 
 
 bool change_fits(const struct store *s, const struct app *app, const struct record *here,
                  uint64_t new_bytes) {
-    uint64_t old_bytes = here == NULL ? 0 : record_bytes(here->key_len, here->sealed_len);
+    uint64_t old_bytes = here == NULL ? 0 : record_bytes(here->key_len, here->ciphertext_len);
     uint64_t opened_bytes = app == NULL ? STORE_NAMESPACE_BYTES : 0;
     return new_bytes <= old_bytes ||
            store_bytes(s) - old_bytes + new_bytes + opened_bytes <= s->cfg.hard_bytes_max;
@@ -209,7 +209,7 @@ RC change_apply(struct store *s, const struct change *c) {
     s->recent_app = p.app;
     const struct sums former = p.app->sums;
     struct record *r = p.record;
-    bool had_value = !p.added && r->sealed_len > 0;
+    bool had_value = !p.added && r->ciphertext_len > 0;
     if (!p.added) {
         detach(s, r);
     }
@@ -217,7 +217,7 @@ RC change_apply(struct store *s, const struct change *c) {
     if (p.added) {
         table_insert(&p.app->table, r);
     }
-    settle_index(s, r, had_value, r->sealed_len > 0);
+    settle_index(s, r, had_value, r->ciphertext_len > 0);
     if ((r->flags & RECORD_TIMED) != 0) {
         due_insert(waits_in(s, r), record_timed(r), due_unix_ms(s, r));
     }
@@ -235,7 +235,7 @@ RC change_apply(struct store *s, const struct change *c) {
 /* ---- What time does ---- */
 
 void change_empty(struct store *s, struct record *r, uint64_t now_unix_ms) {
-    ASSERT(r->sealed_len > 0);
+    ASSERT(r->ciphertext_len > 0);
     due_remove(&s->expiring, record_timed(r));
     void *body = realloc(r->body, sizeof(struct timed));
     if (body == NULL) {
@@ -247,7 +247,7 @@ void change_empty(struct store *s, struct record *r, uint64_t now_unix_ms) {
     unaccount(s, r);
     index_remove(&r->app->index, &s->index_pool, r);
     r->flags |= RECORD_EMPTIED;
-    r->sealed_len = 0;
+    r->ciphertext_len = 0;
     account(s, r);
     heap_settle(s, r->app, former_charge);
     s->emptied_count++;
@@ -263,7 +263,7 @@ void change_remove(struct store *s, struct record *r) {
     struct app *app = r->app;
     uint64_t former_charge = app_charge(s, app);
     detach(s, r);
-    settle_index(s, r, r->sealed_len > 0, false);
+    settle_index(s, r, r->ciphertext_len > 0, false);
     heap_settle(s, app, former_charge);
     table_remove(&app->table, r);
     free(r->body);

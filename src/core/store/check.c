@@ -16,7 +16,7 @@ static void check_flags(const struct record *r) {
     bool emptied = (r->flags & RECORD_EMPTIED) != 0;
     bool timed = (r->flags & RECORD_TIMED) != 0;
     ASSERT(r->body != NULL);
-    ASSERT((r->sealed_len == 0) == (tombstone || emptied));
+    ASSERT((r->ciphertext_len == 0) == (tombstone || emptied));
     ASSERT(!(tombstone && emptied));
     ASSERT(timed == (tombstone || record_ttl_ms(r) != 0));
     ASSERT(!tombstone || record_ttl_ms(r) == 0);
@@ -33,16 +33,16 @@ static void check_record(const struct store *s, const struct record *r, struct w
     ASSERT((r->replaced_hlc == 0) == (r->replaced_writer == 0));
     ASSERT(r->writer != w->own_idx || r->hlc <= s->last_hlc);
     walk->record_count++;
-    walk->sums.bytes += record_bytes(r->key_len, r->sealed_len);
-    walk->sums.dead_bytes += r->sealed_len == 0 ? record_bytes(r->key_len, 0) : 0;
-    walk->sums.key_count += r->sealed_len > 0 ? 1 : 0;
+    walk->sums.bytes += record_bytes(r->key_len, r->ciphertext_len);
+    walk->sums.dead_bytes += r->ciphertext_len == 0 ? record_bytes(r->key_len, 0) : 0;
+    walk->sums.key_count += r->ciphertext_len > 0 ? 1 : 0;
     walk->sums.tombstone_count += (r->flags & RECORD_TOMBSTONE) != 0 ? 1 : 0;
     walk->sums.expired_count += (r->flags & RECORD_EMPTIED) != 0 ? 1 : 0;
     walk->use_count += r->replaced_writer != 0 ? 2 : 1;
     if ((r->flags & RECORD_TIMED) != 0) {
-        ASSERT(due_contains(r->sealed_len > 0 ? s->expiring : s->dying, record_timed(r)));
-        walk->expiring_count += r->sealed_len > 0 ? 1 : 0;
-        walk->dying_count += r->sealed_len == 0 ? 1 : 0;
+        ASSERT(due_contains(r->ciphertext_len > 0 ? s->expiring : s->dying, record_timed(r)));
+        walk->expiring_count += r->ciphertext_len > 0 ? 1 : 0;
+        walk->dying_count += r->ciphertext_len == 0 ? 1 : 0;
     }
 }
 
@@ -71,7 +71,7 @@ static void check_index(const struct store *s, const struct app *app) {
     struct index_place place = index_seek(&app->index, SPAN_EMPTY, true);
     for (const struct record *r = index_next(&place); r != NULL; r = index_next(&place)) {
         ASSERT(r->app == app);
-        ASSERT(r->sealed_len > 0);
+        ASSERT(r->ciphertext_len > 0);
         if ((r->flags & RECORD_TIMED) == 0) {
             store_digest_add(&sum, digest_of(r, s->writers.at[r->writer].id));
         }

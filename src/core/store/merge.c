@@ -21,13 +21,13 @@ static RC check_stamps(const struct store_remote *r) {
 static RC check_shape(const struct store *s, const struct store_remote *r) {
     ENSURE(r->key.len > 0, MALFORMED);
     ENSURE(r->key.len <= STORE_KEY_BYTES_MAX, TOO_BIG);
-    ENSURE(r->sealed.len <= s->cfg.sealed_bytes_max, TOO_BIG);
+    ENSURE(r->ciphertext.len <= s->cfg.ciphertext_bytes_max, TOO_BIG);
     ENSURE(r->ttl_ms <= STORE_TTL_MS_MAX, MALFORMED);
     if (r->tombstone) {
-        ENSURE(r->sealed.len == 0, MALFORMED);
+        ENSURE(r->ciphertext.len == 0, MALFORMED);
         ENSURE(r->ttl_ms == 0, MALFORMED);
     }
-    ENSURE(r->tombstone || r->sealed.len > 0 || r->ttl_ms != 0, MALFORMED);
+    ENSURE(r->tombstone || r->ciphertext.len > 0 || r->ttl_ms != 0, MALFORMED);
     return OK;
 }
 
@@ -35,7 +35,7 @@ static RC check_shape(const struct store *s, const struct store_remote *r) {
  * would deny what others still serve. */
 static RC check_time(const struct store *s, const struct store_remote *r, uint64_t now_unix_ms) {
     ENSURE(!store_hlc_is_future(r->stamp.hlc, now_unix_ms, s->cfg.clock_skew_ms), FUTURE);
-    bool emptied = !r->tombstone && r->sealed.len == 0;
+    bool emptied = !r->tombstone && r->ciphertext.len == 0;
     ENSURE(!emptied || store_stamp_unix_ms(&r->stamp) + r->ttl_ms <= now_unix_ms, FUTURE);
     return OK;
 }
@@ -130,7 +130,7 @@ static RC join_record(struct store *s, const struct store_remote *r, uint64_t no
     struct record *here = app == NULL ? NULL : table_find(&app->table, hash, r->key);
     struct store_merged merged = { 0 };
     if (wins(s, r, here, &merged)) {
-        if (!change_fits(s, app, here, record_bytes(r->key.len, r->sealed.len))) {
+        if (!change_fits(s, app, here, record_bytes(r->key.len, r->ciphertext.len))) {
             return refuse(s, out, STORE_REFUSED_HARD_BYTES, ERR(QUOTA));
         }
         struct change c = { .app_id = r->app_id,
@@ -138,7 +138,7 @@ static RC join_record(struct store *s, const struct store_remote *r, uint64_t no
                             .record = here,
                             .key = r->key,
                             .hash = hash,
-                            .sealed = r->sealed,
+                            .ciphertext = r->ciphertext,
                             .stamp = r->stamp,
                             .replaced = r->replaced,
                             .ttl_ms = r->ttl_ms,

@@ -13,7 +13,7 @@ void record_show(const struct store *s, const struct record *r, uint64_t now_uni
     *out = (struct store_record){
         .app_id = r->app->app_id,
         .key = record_key(r),
-        .sealed = record_sealed(r),
+        .ciphertext = record_ciphertext(r),
         .stamp = stamp_at(s, r->hlc, r->writer),
         .replaced = stamp_at(s, r->replaced_hlc, r->replaced_writer),
         .ttl_ms = record_ttl_ms(r),
@@ -32,7 +32,7 @@ RC store_get(const struct store *s, uint64_t app_id, struct span key, uint64_t n
     ENSURE(r != NULL, NOT_FOUND);
     record_show(s, r, now_unix_ms, out);
     if (out->state != STORE_LIVE) {
-        out->sealed = SPAN_EMPTY;
+        out->ciphertext = SPAN_EMPTY;
         return ERR(NOT_FOUND);
     }
     return OK;
@@ -49,7 +49,7 @@ RC store_log_read(struct store *s, const struct store_log_query *query, struct s
     const struct record *r = log_seek(&s->log, query->since);
     for (; r != NULL && scanned_count < STORE_LOG_SCAN_MAX; r = r->newer, scanned_count++) {
         if (known == NULL || known[r->writer] < r->hlc) {
-            bytes += record_bytes(r->key_len, r->sealed_len);
+            bytes += record_bytes(r->key_len, r->ciphertext_len);
             if (page->count == query->record_count_max ||
                 (page->count > 0 && bytes > query->bytes_max)) {
                 break;

@@ -31,7 +31,7 @@ struct record {
     uint32_t writer; /* An index into the writers. */
     uint64_t hlc;
     uint8_t *body;
-    uint32_t sealed_len;
+    uint32_t ciphertext_len;
     uint16_t key_len;
     uint8_t flags;
     struct record *chain; /* In an overfull bucket of the table. */
@@ -65,15 +65,15 @@ static inline struct span record_key(const struct record *r) {
 static inline struct timed *record_timed(const struct record *r) {
     return (void *)r->body;
 }
-static inline struct span record_sealed(const struct record *r) {
+static inline struct span record_ciphertext(const struct record *r) {
     size_t skip = (r->flags & RECORD_TIMED) != 0 ? sizeof(struct timed) : 0;
-    return (struct span){ r->body + skip, r->sealed_len };
+    return (struct span){ r->body + skip, r->ciphertext_len };
 }
 static inline struct timed *timed_of_due(const struct tree_node *node) {
     return (void *)((uintptr_t)node - offsetof(struct timed, due));
 }
-static inline uint64_t record_bytes(size_t key_len, size_t sealed_len) {
-    return STORE_RECORD_BYTES + key_len + sealed_len;
+static inline uint64_t record_bytes(size_t key_len, size_t ciphertext_len) {
+    return STORE_RECORD_BYTES + key_len + ciphertext_len;
 }
 static inline uint64_t record_unix_ms(const struct record *r) {
     return r->hlc >> STORE_HLC_LOGICAL_BITS;

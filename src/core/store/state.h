@@ -123,7 +123,7 @@ struct change {
     struct record *record; /* or NULL. */
     struct span key;
     uint64_t hash; /* Of the key, when there is an app. */
-    struct span sealed;
+    struct span ciphertext;
     struct store_stamp stamp;
     struct store_stamp replaced;
     uint64_t ttl_ms;

@@ -27,8 +27,8 @@ static RC check_cfg(const struct store_cfg *cfg) {
     ENSURE(cfg->hard_bytes_max <= BYTES_MAX, BAD_CONFIG);
     ENSURE(cfg->reserve_bytes <= BYTES_MAX, BAD_CONFIG);
     ENSURE(cfg->total_bytes_max + cfg->reserve_bytes <= cfg->hard_bytes_max, BAD_CONFIG);
-    ENSURE(cfg->sealed_bytes_max >= 1, BAD_CONFIG);
-    ENSURE(cfg->sealed_bytes_max <= UINT32_MAX, BAD_CONFIG);
+    ENSURE(cfg->ciphertext_bytes_max >= 1, BAD_CONFIG);
+    ENSURE(cfg->ciphertext_bytes_max <= UINT32_MAX, BAD_CONFIG);
     ENSURE(cfg->tombstone_count_max >= 1, BAD_CONFIG);
     ENSURE(cfg->tombstone_retention_ms <= STORE_UNIX_MS_MAX, BAD_CONFIG);
     ENSURE(cfg->clock_skew_ms <= STORE_UNIX_MS_MAX, BAD_CONFIG);

@@ -51,7 +51,7 @@ struct store_cfg {
     uint64_t share_bytes;                /* An app that comes to no more, with its namespace, */
     uint64_t reserve_bytes;              /* may take from this, beyond total_bytes_max. */
     uint64_t hard_bytes_max;             /* The same for merges; at least total_bytes_max. */
-    uint64_t sealed_bytes_max;           /* Of one value as it is stored: nonce and tag included. */
+    uint64_t ciphertext_bytes_max;       /* Of one value as it is stored: nonce and tag included. */
     uint64_t tombstone_count_max;        /* Per app: a delete that leaves more is refused. */
     uint64_t tombstone_retention_ms;     /* Least age of a collected record. */
     uint64_t clock_skew_ms;              /* How far ahead of now a stamp may be. */
@@ -94,9 +94,9 @@ const char *store_refusal_name(enum store_refusal refusal);
 
 struct store_write {
     uint64_t app_id;
-    struct span key;    /* 1 to STORE_KEY_BYTES_MAX bytes. */
-    struct span sealed; /* 1 to sealed_bytes_max bytes; not read by store_delete. */
-    uint64_t ttl_ms;    /* 0 means never; at most STORE_TTL_MS_MAX; not read by store_delete. */
+    struct span key;        /* 1 to STORE_KEY_BYTES_MAX bytes. */
+    struct span ciphertext; /* 1 to ciphertext_bytes_max bytes; not read by store_delete. */
+    uint64_t ttl_ms;        /* 0 means never; at most STORE_TTL_MS_MAX; not read by store_delete. */
     uint64_t now_unix_ms;
     struct store_stamp seen; /* The highest stamp the caller has shown, or none. */
     bool only_new;           /* Not over a live value; not read by store_delete. */
@@ -123,7 +123,7 @@ RC store_put(struct store *s, const struct store_write *w, struct store_written 
 /* The same, leaving a tombstone; also for a key this replica has never seen, because another may
  * hold it. */
 RC store_delete(struct store *s, const struct store_write *w, struct store_written *out);
-/* Checks a write as store_put does, or as store_delete does if w->sealed is empty, without making it.
+/* Checks a write as store_put does, or as store_delete does if w->ciphertext is empty, without making it.
  * May free expired values. Fills out->refusal and out->existed. Returns the errors of store_put. */
 RC store_admit(struct store *s, const struct store_write *w, struct store_written *out);
 
@@ -132,7 +132,8 @@ enum store_state { STORE_LIVE, STORE_EXPIRED, STORE_TOMBSTONE };
 struct store_record {
     uint64_t app_id;
     struct span key;
-    struct span sealed; /* Empty for a tombstone, and for an expired value whose bytes are freed. */
+    struct span
+        ciphertext; /* Empty for a tombstone, and for an expired value whose bytes are freed. */
     struct store_stamp stamp;
     struct store_stamp replaced; /* What its writer had under this key, or none. Under the stamp of
                                   * a ballot writer: the version, if that is not the stamp. */
@@ -224,7 +225,7 @@ const uint8_t *store_writer(const struct store *s);
 struct store_remote {
     uint64_t app_id;
     struct span key;
-    struct span sealed; /* Empty for a tombstone, or a value that expired at the sender. */
+    struct span ciphertext; /* Empty for a tombstone, or a value that expired at the sender. */
     struct store_stamp stamp;
     struct store_stamp replaced;
     uint64_t ttl_ms;

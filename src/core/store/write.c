@@ -18,8 +18,8 @@ static struct rc refuse(struct store_written *out, enum store_refusal refusal, s
     } while (0)
 
 static RC check_put(const struct store *s, const struct store_write *w, struct store_written *out) {
-    REFUSE_UNLESS(w->sealed.len > 0, SEALED, INVALID);
-    REFUSE_UNLESS(w->sealed.len <= s->cfg.sealed_bytes_max, SEALED, TOO_BIG);
+    REFUSE_UNLESS(w->ciphertext.len > 0, SEALED, INVALID);
+    REFUSE_UNLESS(w->ciphertext.len <= s->cfg.ciphertext_bytes_max, SEALED, TOO_BIG);
     REFUSE_UNLESS(w->ttl_ms <= STORE_TTL_MS_MAX, TTL, INVALID);
     return OK;
 }
@@ -59,7 +59,7 @@ static RC next_stamp(const struct store *s, const struct store_write *w, const s
 static enum store_refusal over_bytes(const struct store *s, const struct app *app,
                                      const struct record *r, uint64_t new_bytes,
                                      bool is_tombstone) {
-    uint64_t old_bytes = r == NULL ? 0 : record_bytes(r->key_len, r->sealed_len);
+    uint64_t old_bytes = r == NULL ? 0 : record_bytes(r->key_len, r->ciphertext_len);
     if (new_bytes <= old_bytes) {
         return STORE_REFUSED_NONE;
     }
@@ -68,7 +68,7 @@ static enum store_refusal over_bytes(const struct store *s, const struct app *ap
         sums = app->sums;
     }
     uint64_t app_bytes = sums.bytes - old_bytes + new_bytes;
-    uint64_t was_dead = r != NULL && r->sealed_len == 0 ? old_bytes : 0;
+    uint64_t was_dead = r != NULL && r->ciphertext_len == 0 ? old_bytes : 0;
     uint64_t is_dead = is_tombstone ? new_bytes : 0;
     if (store_charge(s, app_bytes, sums.dead_bytes - was_dead + is_dead) > s->cfg.app_bytes_max) {
         return STORE_REFUSED_APP_BYTES;
@@ -84,7 +84,7 @@ static enum store_refusal over_bytes(const struct store *s, const struct app *ap
 
 static RC check_bytes(struct store *s, const struct store_write *w, const struct change *c,
                       struct store_written *out) {
-    uint64_t new_bytes = record_bytes(c->key.len, c->sealed.len);
+    uint64_t new_bytes = record_bytes(c->key.len, c->ciphertext.len);
     if (w->was_here) {
         REFUSE_UNLESS(change_fits(s, c->app, c->record, new_bytes), HARD_BYTES, QUOTA);
         return OK;
@@ -149,7 +149,7 @@ RC store_put(struct store *s, const struct store_write *w, struct store_written 
     TRY(check_both(s, w, out));
     TRY(check_put(s, w, out));
     struct change c = {
-        .app_id = w->app_id, .key = w->key, .sealed = w->sealed, .ttl_ms = w->ttl_ms
+        .app_id = w->app_id, .key = w->key, .ciphertext = w->ciphertext, .ttl_ms = w->ttl_ms
     };
     return write_change(s, w, &c, out);
 }
@@ -163,9 +163,10 @@ RC store_delete(struct store *s, const struct store_write *w, struct store_writt
 
 RC store_admit(struct store *s, const struct store_write *w, struct store_written *out) {
     *out = (struct store_written){ 0 };
-    struct change c = {
-        .app_id = w->app_id, .key = w->key, .sealed = w->sealed, .tombstone = w->sealed.len == 0
-    };
+    struct change c = { .app_id = w->app_id,
+                        .key = w->key,
+                        .ciphertext = w->ciphertext,
+                        .tombstone = w->ciphertext.len == 0 };
     TRY(check_both(s, w, out));
     if (!c.tombstone) {
         TRY(check_put(s, w, out));

@@ -126,7 +126,7 @@ static struct store_record find(const struct store *s, uint64_t app_id, struct s
 }
 
 static bool is_live(const struct store_record *record, uint64_t now_unix_ms) {
-    return record->sealed.len > 0 &&
+    return record->ciphertext.len > 0 &&
            (record->expires_unix_ms == 0 || record->expires_unix_ms > now_unix_ms);
 }
 
@@ -224,7 +224,7 @@ static RC date_version_1(const struct backup_bring *bring, const struct backup_o
     uint64_t unix_ms = bring->end.begun_unix_ms - back_ms;
     out->stamp.hlc = unix_ms << STORE_HLC_LOGICAL_BITS | idx;
     memcpy(out->stamp.writer, bring->writer, sizeof(out->stamp.writer));
-    out->tombstone = out->sealed.len == 0;
+    out->tombstone = out->ciphertext.len == 0;
     if (!out->tombstone && expires_unix_ms != 0) {
         uint64_t ttl_ms = expires_unix_ms > unix_ms ? expires_unix_ms - unix_ms : 1;
         out->ttl_ms = ttl_ms < STORE_TTL_MS_MAX ? ttl_ms : STORE_TTL_MS_MAX;
@@ -242,7 +242,7 @@ static RC stage_record(struct backup_bring *bring, const struct backup_opened *c
     }
     struct store_remote remote = { .app_id = record->app_id,
                                    .key = record->key,
-                                   .sealed = record->sealed,
+                                   .ciphertext = record->ciphertext,
                                    .stamp = record->stamp,
                                    .replaced = record->replaced,
                                    .ttl_ms = record->ttl_ms,
@@ -323,7 +323,7 @@ static RC check_selection(const struct backup_bring *bring, const struct backup_
     struct store_record record;
     struct store_page page;
     for (size_t i = 0; i < wanted->key_count; i++) {
-        if (find(bring->staged, wanted->app_id, wanted->keys[i]).sealed.len == 0) {
+        if (find(bring->staged, wanted->app_id, wanted->keys[i]).ciphertext.len == 0) {
             return fail_unmatched(wanted, "under the key", wanted->keys[i], why);
         }
     }
@@ -354,7 +354,7 @@ static RC check_not_shortened(const struct store *s, const struct store_record *
 static uint64_t bytes_of(const struct store_record *record) {
     return store_stamp_is_none(&record->stamp)
                ? 0
-               : STORE_RECORD_BYTES + record->key.len + record->sealed.len;
+               : STORE_RECORD_BYTES + record->key.len + record->ciphertext.len;
 }
 
 static RC check_record(struct backup_bring *bring, const struct store *s,
@@ -426,7 +426,7 @@ void backup_bring_commit(struct backup_bring *bring, struct store_stamp begun) {
 /* ---- Applying ---- */
 
 static void count(const struct store_record *record, uint64_t *counter) {
-    *counter += record->app_id != AUTH_APP_ID_CLUSTER && record->sealed.len > 0 ? 1 : 0;
+    *counter += record->app_id != AUTH_APP_ID_CLUSTER && record->ciphertext.len > 0 ? 1 : 0;
 }
 
 static RC merge(struct backup_bring *bring, struct store *s, const struct store_record *record,
@@ -434,7 +434,7 @@ static RC merge(struct backup_bring *bring, struct store *s, const struct store_
     struct backup_tally *tally = &bring->tally;
     const struct store_remote remote = { .app_id = record->app_id,
                                          .key = record->key,
-                                         .sealed = record->sealed,
+                                         .ciphertext = record->ciphertext,
                                          .stamp = record->stamp,
                                          .replaced = record->replaced,
                                          .ttl_ms = record->ttl_ms,
@@ -459,7 +459,7 @@ static RC put(struct backup_bring *bring, struct store *s, const struct store_re
     const struct store_write write = {
         .app_id = record->app_id,
         .key = record->key,
-        .sealed = record->sealed,
+        .ciphertext = record->ciphertext,
         .ttl_ms = ttl_ms < STORE_TTL_MS_MAX ? ttl_ms : STORE_TTL_MS_MAX,
         .now_unix_ms = step->now_unix_ms,
         .seen = bring->begun,
@@ -493,7 +493,7 @@ static struct store_record private_key_of(const struct backup_bring *bring,
 static bool differs(const struct store *s, const struct store_record *record,
                     uint64_t now_unix_ms) {
     const struct store_record here = find(s, record->app_id, record->key);
-    return is_live(&here, now_unix_ms) && !span_equal(here.sealed, record->sealed);
+    return is_live(&here, now_unix_ms) && !span_equal(here.ciphertext, record->ciphertext);
 }
 
 /* Returns true if the caller must resolve this live half of a wallet. In a serving cluster only a majority
@@ -531,7 +531,7 @@ static RC apply_record(struct backup_bring *bring, struct store *s,
     const struct store_stamp version = store_record_version(&here);
     if (!is_live_wallet && !store_stamp_is_none(&bring->begun) &&
         store_stamp_compare(&version, &bring->begun) > 0) {
-        bool is_same = span_equal(here.sealed, record->sealed);
+        bool is_same = span_equal(here.ciphertext, record->ciphertext);
         count(record, is_same ? &bring->tally.restored_count : &bring->tally.newer_count);
         return OK;
     }
@@ -620,8 +620,8 @@ static RC apply_section(struct backup_bring *bring, struct store *s, const struc
             return OK;
         }
         bring->position = record.position;
-        bytes += record.sealed.len;
-        if (record.sealed.len > STORE_RECORD_BYTES && !is_wallet(record.key)) {
+        bytes += record.ciphertext.len;
+        if (record.ciphertext.len > STORE_RECORD_BYTES && !is_wallet(record.key)) {
             release(bring, &record);
         }
     }

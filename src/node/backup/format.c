@@ -109,10 +109,12 @@ static RC seal(const struct xaes_key *key, struct span aad, struct span plain, u
     return OK;
 }
 
-static RC unseal(const struct xaes_key *key, struct span aad, struct span sealed, uint8_t *out) {
-    ENSURE(sealed.len >= BACKUP_SEAL_BYTES, TRUNCATED);
-    const struct span body = { sealed.ptr + XAES_NONCE_BYTES, sealed.len - XAES_NONCE_BYTES };
-    return xaes_open(key, sealed.ptr, aad, body, out);
+static RC unseal(const struct xaes_key *key, struct span aad, struct span ciphertext,
+                 uint8_t *out) {
+    ENSURE(ciphertext.len >= BACKUP_SEAL_BYTES, TRUNCATED);
+    const struct span body = { ciphertext.ptr + XAES_NONCE_BYTES,
+                               ciphertext.len - XAES_NONCE_BYTES };
+    return xaes_open(key, ciphertext.ptr, aad, body, out);
 }
 
 static void write_head(const struct backup_head *head, struct writer *w) {
@@ -154,12 +156,12 @@ RC backup_head_seal(const struct xaes_key *key, const struct backup_header *head
 }
 
 RC backup_head_open(const struct xaes_key *key, const struct backup_header *header,
-                    struct span sealed, struct backup_head *out) {
+                    struct span ciphertext, struct backup_head *out) {
     uint8_t aad[BACKUP_HEADER_BYTES_MAX];
     uint8_t plain[BACKUP_HEAD_PLAIN_BYTES];
     *out = (struct backup_head){ 0 };
-    ENSURE(sealed.len == BACKUP_HEAD_BYTES, TRUNCATED);
-    TRY(unseal(key, backup_header_write(header, aad), sealed, plain));
+    ENSURE(ciphertext.len == BACKUP_HEAD_BYTES, TRUNCATED);
+    TRY(unseal(key, backup_header_write(header, aad), ciphertext, plain));
     return read_head((struct reader){ plain, sizeof(plain) }, out);
 }
 
@@ -177,7 +179,7 @@ RC backup_body_open(const struct xaes_key *key, const struct backup_chunk *chunk
 /* ---- Records ---- */
 
 size_t backup_record_len(uint16_t version, const struct backup_record *record) {
-    size_t len = RECORD_1_BYTES + record->key.len + record->sealed.len;
+    size_t len = RECORD_1_BYTES + record->key.len + record->ciphertext.len;
     if (version == BACKUP_VERSION_1) {
         return len;
     }
@@ -219,29 +221,29 @@ static RC read_replicated(struct reader *r, struct backup_record *out) {
 }
 
 RC backup_record_write(struct writer *w, uint16_t version, const struct backup_record *record) {
-    ENSURE(record->key.len <= UINT16_MAX && record->sealed.len <= UINT32_MAX, TOO_BIG);
+    ENSURE(record->key.len <= UINT16_MAX && record->ciphertext.len <= UINT32_MAX, TOO_BIG);
     ENSURE(w->bytes - w->len >= backup_record_len(version, record), TOO_BIG);
     TRY(write_u16(w, (uint16_t)record->key.len));
-    TRY(write_u32(w, (uint32_t)record->sealed.len));
+    TRY(write_u32(w, (uint32_t)record->ciphertext.len));
     TRY(write_u64(w, record->app_id));
     TRY(version == BACKUP_VERSION_1 ? write_u64(w, record->expires_unix_ms)
                                     : write_replicated(w, record));
     TRY(write_span(w, record->key));
-    return write_span(w, record->sealed);
+    return write_span(w, record->ciphertext);
 }
 
 RC backup_record_read(struct reader *r, uint16_t version, struct backup_record *out) {
     struct reader at = *r;
     uint16_t key_len = 0;
-    uint32_t sealed_len = 0;
+    uint32_t ciphertext_len = 0;
     *out = (struct backup_record){ 0 };
     TRY(read_u16(&at, &key_len));
-    TRY(read_u32(&at, &sealed_len));
+    TRY(read_u32(&at, &ciphertext_len));
     TRY(read_u64(&at, &out->app_id));
     TRY(version == BACKUP_VERSION_1 ? read_u64(&at, &out->expires_unix_ms)
                                     : read_replicated(&at, out));
     TRY(read_span(&at, key_len, &out->key));
-    TRY(read_span(&at, sealed_len, &out->sealed));
+    TRY(read_span(&at, ciphertext_len, &out->ciphertext));
     *r = at;
     return OK;
 }

@@ -107,10 +107,10 @@ struct backup_position {
     uint8_t tag[XAES_TAG_BYTES]; /* and the tag of that head. */
 };
 static inline void backup_position_set(struct backup_position *position,
-                                       const struct backup_head *head, struct span sealed_head) {
+                                       const struct backup_head *head, struct span encrypted_head) {
     position->has_head = true;
     position->head = *head;
-    memcpy(position->tag, backup_head_tag(sealed_head), sizeof(position->tag));
+    memcpy(position->tag, backup_head_tag(encrypted_head), sizeof(position->tag));
 }
 /* Returns the number of chunks before the position. */
 static inline uint64_t backup_position_count(const struct backup_position *position) {
@@ -122,7 +122,7 @@ RC backup_head_seal(const struct xaes_key *key, const struct backup_header *head
                     const struct backup_head *head, uint8_t out[static BACKUP_HEAD_BYTES]);
 /* BAD_AUTH: it is not of this file, or was changed. MALFORMED. */
 RC backup_head_open(const struct xaes_key *key, const struct backup_header *header,
-                    struct span sealed, struct backup_head *out);
+                    struct span ciphertext, struct backup_head *out);
 /* Seals a body, which is bound to its sealed head. out has room for BACKUP_SEAL_BYTES more than plain.
  * IO. */
 RC backup_body_seal(const struct xaes_key *key, struct span head, struct span plain, uint8_t *out);
@@ -138,7 +138,8 @@ RC backup_body_open(const struct xaes_key *key, const struct backup_chunk *chunk
 struct backup_record {
     uint64_t app_id;
     struct span key;
-    struct span sealed; /* Encrypted, as in the store. Empty: the key was deleted or has expired. */
+    struct span
+        ciphertext; /* Encrypted, as in the store. Empty: the key was deleted or has expired. */
     uint64_t expires_unix_ms; /* 0: never. In version 2 it follows from stamp and ttl_ms. */
     /* Version 2 only, as in struct store_remote; zero in version 1. */
     struct store_stamp stamp;

@@ -63,7 +63,7 @@ static RC add(struct backup_take *take, const struct store_record *record, bool 
     const struct backup_record out = {
         .app_id = record->app_id,
         .key = record->key,
-        .sealed = is_gone ? SPAN_EMPTY : record->sealed,
+        .ciphertext = is_gone ? SPAN_EMPTY : record->ciphertext,
         .expires_unix_ms = is_gone ? 0 : record->expires_unix_ms,
         .stamp = record->stamp,
         .replaced = record->replaced,
@@ -114,25 +114,25 @@ RC backup_take_read(struct backup_take *take, struct store *s, uint64_t now_unix
 
 static RC write_end(const struct backup_take *take, const struct xaes_key *key,
                     const struct backup_header *header, const uint8_t *tag, struct writer *out) {
-    uint8_t sealed[BACKUP_HEAD_BYTES];
+    uint8_t ciphertext[BACKUP_HEAD_BYTES];
     uint8_t frame[BACKUP_FRAME_BYTES];
     struct backup_head head = take->head;
     head.number++;
     head.is_late = false;
     head.is_end = true;
     memcpy(head.previous, tag, sizeof(head.previous));
-    TRY(backup_head_seal(key, header, &head, sealed));
-    backup_frame_write((struct span){ sealed, sizeof(sealed) }, 0, frame);
+    TRY(backup_head_seal(key, header, &head, ciphertext));
+    backup_frame_write((struct span){ ciphertext, sizeof(ciphertext) }, 0, frame);
     return write_span(out, (struct span){ frame, sizeof(frame) });
 }
 
 RC backup_take_seal(const struct backup_take *take, const struct xaes_key *key,
                     const struct backup_header *header, struct writer *out) {
-    uint8_t sealed[BACKUP_HEAD_BYTES];
-    const struct span head = { sealed, sizeof(sealed) };
+    uint8_t ciphertext[BACKUP_HEAD_BYTES];
+    const struct span head = { ciphertext, sizeof(ciphertext) };
     size_t body_len = take->body.len + BACKUP_SEAL_BYTES;
     ENSURE(out->bytes - out->len >= take->body.len + BACKUP_TAKE_EXTRA_BYTES, TOO_BIG);
-    TRY(backup_head_seal(key, header, &take->head, sealed));
+    TRY(backup_head_seal(key, header, &take->head, ciphertext));
     backup_frame_write(head, body_len, out->ptr + out->len);
     out->len += BACKUP_FRAME_BYTES;
     TRY(backup_body_seal(key, head, writer_span(&take->body), out->ptr + out->len));

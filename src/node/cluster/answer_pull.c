@@ -55,7 +55,7 @@ static RC add_part(struct arena *arena, const struct replica_section *section,
     const struct store_record *records = section->records;
     size_t bytes = 0;
     for (size_t i = 0; i < section->count; i++) {
-        bytes += PEER_RECORD_BYTES_MAX + records[i].key.len + records[i].sealed.len;
+        bytes += PEER_RECORD_BYTES_MAX + records[i].key.len + records[i].ciphertext.len;
     }
     struct writer part = { arena_take(arena, bytes), 0, bytes };
     ENSURE(part.ptr != NULL, NOMEM);

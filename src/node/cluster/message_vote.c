@@ -49,7 +49,7 @@ static bool stamp_in(const struct reading *r, const char *field, const Novakms__
 
 static bool value_in(const struct reading *r, const Novakms__V1__Proposal *in,
                      struct agree_proposal *out) {
-    out->sealed = service_span(in->sealed);
+    out->ciphertext = service_span(in->sealed);
     out->parent_hlc = in->parent_hlc;
     out->expires_unix_ms = in->expires_unix_ms;
     if (!stamp_in(r, "proposal.version", in->version, &out->version)) {
@@ -60,13 +60,13 @@ static bool value_in(const struct reading *r, const Novakms__V1__Proposal *in,
         return refuse(
             r, "proposal.version: must be of a ballot above parent_hlc and not above this ballot");
     }
-    if (out->sealed.len > r->check->sealed_bytes_max) {
+    if (out->ciphertext.len > r->check->ciphertext_bytes_max) {
         return refuse(r, "proposal.sealed: is larger than this node's MAX_VALUE_SIZE allows");
     }
     const struct store_remote record = { .app_id = out->app_id,
                                          .key = out->key,
-                                         .sealed = out->sealed };
-    return out->sealed.len == 0 || r->check->is_genuine(r->check->ctx, &record, r->arena) ||
+                                         .ciphertext = out->ciphertext };
+    return out->ciphertext.len == 0 || r->check->is_genuine(r->check->ctx, &record, r->arena) ||
            refuse(r, "proposal.sealed: does not decrypt under its app's key and name");
 }
 
@@ -166,7 +166,7 @@ static Novakms__V1__Proposal *proposal_out(const struct agree_proposal *p, struc
     out->app_id = p->app_id;
     out->key = service_bytes(p->key);
     out->ballot = p->ballot;
-    out->sealed = service_bytes(p->sealed);
+    out->sealed = service_bytes(p->ciphertext);
     out->version = stamp_out(&p->version, &item->version);
     out->parent_hlc = p->parent_hlc;
     out->expires_unix_ms = p->expires_unix_ms;

@@ -47,10 +47,10 @@ static void page_free(struct cluster_page *p) {
  * is. */
 static bool is_forged(struct cluster *c, const struct store_remote *record) {
     const struct keys_app *keys = NULL;
-    if (record->sealed.len == 0) {
+    if (record->ciphertext.len == 0) {
         return false;
     }
-    return record->app_id == 0 || record->sealed.len > c->scratch_bytes ||
+    return record->app_id == 0 || record->ciphertext.len > c->scratch_bytes ||
            keys_apps_get(c->keys, record->app_id, &keys).err != E_OK ||
            !service_seal_is_good(&keys->seal, record, c->scratch);
 }
@@ -61,7 +61,7 @@ static void check_records(struct cluster *c, struct peer_page *page) {
     for (size_t i = 0; i < page->count; i++) {
         const struct store_remote *record = &page->records[i].remote;
         page->records[i].is_forged = is_forged(c, record);
-        used = record->sealed.len > used ? record->sealed.len : used;
+        used = record->ciphertext.len > used ? record->ciphertext.len : used;
     }
     secret_wipe(c->scratch, used < c->scratch_bytes ? used : c->scratch_bytes);
     (void)pthread_mutex_unlock(&c->keys_mutex);

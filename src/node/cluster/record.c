@@ -20,12 +20,12 @@ RC peer_record_write(struct writer *w, const struct store_record *record) {
     bool has_replaced = !store_stamp_is_none(&record->replaced);
     bool is_tombstone = record->state == STORE_TOMBSTONE;
     size_t bytes = has_replaced ? PEER_RECORD_BYTES_MAX : FIXED_BYTES;
-    ENSURE(record->key.len <= UINT16_MAX && record->sealed.len <= UINT32_MAX, TOO_BIG);
-    ENSURE(w->bytes - w->len >= bytes + record->key.len + record->sealed.len, TOO_BIG);
+    ENSURE(record->key.len <= UINT16_MAX && record->ciphertext.len <= UINT32_MAX, TOO_BIG);
+    ENSURE(w->bytes - w->len >= bytes + record->key.len + record->ciphertext.len, TOO_BIG);
     TRY(write_u8(
         w, (uint8_t)((is_tombstone ? FLAG_TOMBSTONE : 0) | (has_replaced ? FLAG_REPLACED : 0))));
     TRY(write_u16(w, (uint16_t)record->key.len));
-    TRY(write_u32(w, (uint32_t)record->sealed.len));
+    TRY(write_u32(w, (uint32_t)record->ciphertext.len));
     TRY(write_u64(w, record->app_id));
     TRY(write_u64(w, record->ttl_ms));
     TRY(write_stamp(w, &record->stamp));
@@ -33,7 +33,7 @@ RC peer_record_write(struct writer *w, const struct store_record *record) {
         TRY(write_stamp(w, &record->replaced));
     }
     TRY(write_span(w, record->key));
-    return write_span(w, record->sealed);
+    return write_span(w, record->ciphertext);
 }
 
 static RC read_stamp(struct reader *r, struct store_stamp *out) {
@@ -46,13 +46,13 @@ static RC read_stamp(struct reader *r, struct store_stamp *out) {
 RC peer_record_read(struct reader *r, struct store_remote *out) {
     uint8_t flags = 0;
     uint16_t key_len = 0;
-    uint32_t sealed_len = 0;
+    uint32_t ciphertext_len = 0;
     *out = (struct store_remote){ 0 };
     TRY(read_u8(r, &flags));
     ENSURE((flags & ~(FLAG_TOMBSTONE | FLAG_REPLACED)) == 0, MALFORMED);
     out->tombstone = (flags & FLAG_TOMBSTONE) != 0;
     TRY(read_u16(r, &key_len));
-    TRY(read_u32(r, &sealed_len));
+    TRY(read_u32(r, &ciphertext_len));
     TRY(read_u64(r, &out->app_id));
     TRY(read_u64(r, &out->ttl_ms));
     TRY(read_stamp(r, &out->stamp));
@@ -60,5 +60,5 @@ RC peer_record_read(struct reader *r, struct store_remote *out) {
         TRY(read_stamp(r, &out->replaced));
     }
     TRY(read_span(r, key_len, &out->key));
-    return read_span(r, sealed_len, &out->sealed);
+    return read_span(r, ciphertext_len, &out->ciphertext);
 }

@@ -68,7 +68,7 @@ static RC merge_page(struct store *from, struct store *to, struct store_log_quer
         const struct store_record *r = &records[i];
         const struct store_remote remote = { .app_id = r->app_id,
                                              .key = r->key,
-                                             .sealed = r->sealed,
+                                             .ciphertext = r->ciphertext,
                                              .stamp = r->stamp,
                                              .replaced = r->replaced,
                                              .ttl_ms = r->ttl_ms,

@@ -23,19 +23,19 @@ void service_agreement_collect(const struct service_shared *shared, struct arena
     service_kv_unlock(shared->kv, false);
     /* A complete operation belongs to its caller alone, so the value is copied outside the lock. */
     open->result = *agree_result(open->op);
-    const struct span sealed = open->result.sealed;
-    if (sealed.len > 0) {
-        open->value.sealed = arena_take(arena, sealed.len);
-        open->value.sealed_len = sealed.len;
-        if (open->value.sealed != NULL) {
-            memcpy(open->value.sealed, sealed.ptr, sealed.len);
+    const struct span ciphertext = open->result.ciphertext;
+    if (ciphertext.len > 0) {
+        open->value.ciphertext = arena_take(arena, ciphertext.len);
+        open->value.ciphertext_len = ciphertext.len;
+        if (open->value.ciphertext != NULL) {
+            memcpy(open->value.ciphertext, ciphertext.ptr, ciphertext.len);
         } else {
             open->result =
                 (struct agree_result){ .outcome = AGREE_UNAVAILABLE,
                                        .reason = "the node is out of memory for this call" };
         }
     }
-    open->result.sealed = SPAN_EMPTY;
+    open->result.ciphertext = SPAN_EMPTY;
     agree_end(shared->agree, &open->op);
     enum agree_outcome outcome = open->result.outcome;
     written->may_be_written =
@@ -85,7 +85,7 @@ static bool begin(struct service_worker *worker, struct service_call *call,
     struct service_agreement *made = arena_take(call->arena, sizeof(*made) + what.key.len);
     struct rc rc = made == NULL ? ERR(NOMEM) : OK;
     if (made != NULL && what.kind == AGREE_PUT) {
-        rc = service_seal_value(worker, call, what.key, plain->sealed, &what.sealed);
+        rc = service_seal_value(worker, call, what.key, plain->ciphertext, &what.ciphertext);
     }
     if (made == NULL || rc.err != E_OK) {
         (void)service_fail_internal(call, rc);

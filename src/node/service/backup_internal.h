@@ -27,7 +27,7 @@ RC backup_call_new_file(struct backup_call *c);
 /* Sets the header and the key of an existing file. DENIED if the file is of another master secret. */
 RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in);
 /* Decrypts a head of that file. MALFORMED. */
-RC backup_call_open_head(struct backup_call *c, struct span sealed, struct backup_head *out);
+RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct backup_head *out);
 void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out);
 
 /* Checks the owner's signature of a restore, as backup_pass_restore. */

@@ -54,9 +54,9 @@ static RC check_not_held(struct backup_call *c) {
 
 /* ---- Positions ---- */
 
-RC backup_call_position(struct backup_call *c, ProtobufCBinaryData sealed,
+RC backup_call_position(struct backup_call *c, ProtobufCBinaryData ciphertext,
                         struct backup_position *out) {
-    const struct span bytes = { sealed.data, sealed.len };
+    const struct span bytes = { ciphertext.data, ciphertext.len };
     struct backup_head head;
     *out = (struct backup_position){ 0 };
     if (bytes.len > 0) {

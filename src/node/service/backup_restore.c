@@ -35,9 +35,9 @@ static bool read_hold(const struct backup_call *c, uint8_t hold[static REPLICA_H
     return is_held;
 }
 
-static RC open_end(struct backup_call *c, ProtobufCBinaryData sealed, bool is_salvage,
+static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool is_salvage,
                    struct backup_head *end) {
-    TRY(backup_call_open_head(c, service_span(sealed), end));
+    TRY(backup_call_open_head(c, service_span(ciphertext), end));
     return end->is_end || is_salvage ? OK : FAIL(&c->why, INVALID, "the backup is not whole");
 }
 

@@ -100,8 +100,8 @@ RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in) {
     return derive_key(c);
 }
 
-RC backup_call_open_head(struct backup_call *c, struct span sealed, struct backup_head *out) {
-    return backup_head_open(&c->key, &c->header, sealed, out).err == E_OK
+RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct backup_head *out) {
+    return backup_head_open(&c->key, &c->header, ciphertext, out).err == E_OK
                ? OK
                : FAIL(&c->why, MALFORMED, "the backup is damaged");
 }

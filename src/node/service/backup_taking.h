@@ -7,7 +7,7 @@
 
 /* Reads the head that a request names as the last one so far; an empty one means the start of the file.
  * MALFORMED. */
-RC backup_call_position(struct backup_call *c, ProtobufCBinaryData sealed,
+RC backup_call_position(struct backup_call *c, ProtobufCBinaryData ciphertext,
                         struct backup_position *out);
 /* Returns access to the cluster's own records, under the file's master secret. Borrows from c. */
 static inline struct service_own backup_call_own(const struct backup_call *c) {

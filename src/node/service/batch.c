@@ -79,7 +79,7 @@ static RC read_item(struct batch_get *batch, struct span key, Novakms__V1__Batch
         .app_id = call->caller->app_id,
         .key = key,
         .now_unix_ms = call->now_unix_ms,
-        .sealed_bytes_max = batch->progress->bytes_left + SERVICE_SEAL_BYTES,
+        .ciphertext_bytes_max = batch->progress->bytes_left + SERVICE_SEAL_BYTES,
     };
     if (!call->may_miss) { /* For each key anew: the node may be told to drop its data meanwhile. */
         query.shown = call->shown;
@@ -89,7 +89,7 @@ static RC read_item(struct batch_get *batch, struct span key, Novakms__V1__Batch
     ENSURE(rc.err != E_AGAIN, AGAIN);
     TRY(service_stamp_out(call->arena, &value.stamp, &item->stamp));
     if (rc.err == E_QUOTA) {
-        refuse_size(value.sealed_len - SERVICE_SEAL_BYTES, status);
+        refuse_size(value.ciphertext_len - SERVICE_SEAL_BYTES, status);
     }
     if (rc.err != E_OK) {
         return OK; /* The item failed, not the call. */

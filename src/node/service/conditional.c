@@ -37,7 +37,7 @@ enum service_outcome service_put_agreed(struct service_worker *worker, struct se
                                         struct service_value *out) {
     struct agree_call what = call_of(AGREE_PUT, put->key, version);
     what.condition = put->only_new ? AGREE_IF_ABSENT : what.condition;
-    what.sealed = put->value;
+    what.ciphertext = put->value;
     what.ttl_ms = put->ttl_ms;
     bool is_written = false;
     enum service_outcome outcome = service_agree(worker, call, &what, out, &is_written);

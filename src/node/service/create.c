@@ -22,7 +22,7 @@ static bool holds_same(struct service_worker *worker, struct service_call *call,
         .app_id = call->caller->app_id,
         .key = put->key,
         .now_unix_ms = call->now_unix_ms,
-        .sealed_bytes_max = put->value.len + SERVICE_SEAL_BYTES,
+        .ciphertext_bytes_max = put->value.len + SERVICE_SEAL_BYTES,
     };
     struct service_kv_value value = { 0 };
     struct status why;

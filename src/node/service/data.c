@@ -96,11 +96,11 @@ RC service_seal_value(struct service_worker *worker, struct service_call *call, 
     const struct keys_app *keys = NULL;
     TRY(service_app_keys_of(worker, call, &keys));
     TRY(service_seal_aad(call->caller->app_id, key, &aad));
-    uint8_t *sealed = arena_take(call->arena, SERVICE_SEAL_BYTES + value.len);
-    ENSURE(sealed != NULL, NOMEM);
-    TRY(random_nonce(&worker->nonces, sealed, XAES_NONCE_BYTES));
-    xaes_seal(&keys->seal, sealed, writer_span(&aad), value, sealed + XAES_NONCE_BYTES);
-    *out = (struct span){ sealed, SERVICE_SEAL_BYTES + value.len };
+    uint8_t *ciphertext = arena_take(call->arena, SERVICE_SEAL_BYTES + value.len);
+    ENSURE(ciphertext != NULL, NOMEM);
+    TRY(random_nonce(&worker->nonces, ciphertext, XAES_NONCE_BYTES));
+    xaes_seal(&keys->seal, ciphertext, writer_span(&aad), value, ciphertext + XAES_NONCE_BYTES);
+    *out = (struct span){ ciphertext, SERVICE_SEAL_BYTES + value.len };
     return OK;
 }
 
@@ -136,7 +136,7 @@ bool service_put_one(struct service_worker *worker, struct service_call *call,
         .only_new = put->only_new,
         .was_here = call->caller->app_id == AUTH_APP_ID_CLUSTER,
     };
-    struct rc rc = service_seal_value(worker, call, put->key, put->value, &write.sealed);
+    struct rc rc = service_seal_value(worker, call, put->key, put->value, &write.ciphertext);
     if (rc.err != E_OK) {
         (void)service_fail_internal(call, rc);
         *why = call->why;
@@ -359,10 +359,10 @@ static RC open_value(struct service_worker *worker, struct service_call *call, s
     const struct keys_app *keys = NULL;
     TRY(service_app_keys_of(worker, call, &keys));
     TRY(service_seal_aad(call->caller->app_id, key, &aad));
-    ENSURE(value->sealed_len >= SERVICE_SEAL_BYTES, TRUNCATED);
-    uint8_t *body = value->sealed + XAES_NONCE_BYTES;
-    struct span sealed = { body, value->sealed_len - XAES_NONCE_BYTES };
-    return xaes_open(&keys->seal, value->sealed, writer_span(&aad), sealed, body);
+    ENSURE(value->ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
+    uint8_t *body = value->ciphertext + XAES_NONCE_BYTES;
+    struct span ciphertext = { body, value->ciphertext_len - XAES_NONCE_BYTES };
+    return xaes_open(&keys->seal, value->ciphertext, writer_span(&aad), ciphertext, body);
 }
 
 bool service_open_value(struct service_worker *worker, struct service_call *call, struct span key,
@@ -416,7 +416,7 @@ enum service_outcome service_get(struct service_worker *worker, struct service_c
         .app_id = call->caller->app_id,
         .key = service_span(in->key),
         .now_unix_ms = call->now_unix_ms,
-        .sealed_bytes_max = SIZE_MAX,
+        .ciphertext_bytes_max = SIZE_MAX,
     };
     if (!service_check_key(query.key, &call->why) ||
         !service_check_call(worker, call, in->seen, in->wrote)) {
@@ -463,7 +463,7 @@ static RC list_out(struct service_worker *worker, struct service_call *call,
         const struct service_kv_entry *from = &page->entries[i];
         novakms__v1__list_entry__init(&entries[i]);
         entries[i].key = (ProtobufCBinaryData){ from->key_len, from->key };
-        entries[i].value_bytes = from->sealed_len - SERVICE_SEAL_BYTES;
+        entries[i].value_bytes = from->ciphertext_len - SERVICE_SEAL_BYTES;
         entries[i].expires_unix_ms = from->expires_unix_ms;
         TRY(service_stamp_out(call->arena, &from->stamp, &entries[i].stamp));
         out->entries[i] = &entries[i];

@@ -75,8 +75,8 @@ RC service_get_one(struct service_worker *worker, struct service_call *call,
                    struct status *why);
 /* The plaintext of a value that service_get_one has opened. */
 static inline ProtobufCBinaryData service_plain(const struct service_kv_value *value) {
-    return (ProtobufCBinaryData){ value->sealed_len - SERVICE_SEAL_BYTES,
-                                  value->sealed + XAES_NONCE_BYTES };
+    return (ProtobufCBinaryData){ value->ciphertext_len - SERVICE_SEAL_BYTES,
+                                  value->ciphertext + XAES_NONCE_BYTES };
 }
 
 /* What every data call begins with: the caller's app id is none of the reserved, and its stamps are
@@ -106,7 +106,7 @@ struct service_value {
 /* Returns true if the cluster has a node of a release without conditional writes, and the call has not
  * started one. The caller then behaves as that release does. */
 bool service_is_mixed_release(const struct service_worker *worker, const struct service_call *call);
-/* Runs a linearizable operation. `what->sealed` is the plaintext; after_hlc and give_up_at_ms are set
+/* Runs a linearizable operation. `what->ciphertext` is the plaintext; after_hlc and give_up_at_ms are set
  * here. *is_written tells a write from a failed condition. After a write the caller must still call
  * service_settle. */
 enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,

@@ -374,7 +374,7 @@ void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static K
 bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
                             struct arena *arena) {
     const struct keys_app *keys = NULL;
-    uint8_t *scratch = arena_take(arena, record->sealed.len);
+    uint8_t *scratch = arena_take(arena, record->ciphertext.len);
     return scratch != NULL && record->app_id != 0 &&
            keys_apps_get(kms->worker.keys, record->app_id, &keys).err == E_OK &&
            service_seal_is_good(&keys->seal, record, scratch);

@@ -146,16 +146,16 @@ static RC copy_value(struct service_kv *kv, const struct service_kv_query *query
     struct rc rc = store_get(kv->store, query->app_id, query->key, query->now_unix_ms, &record);
     out->stamp = record.stamp;
     TRY(rc);
-    size_t len = record.sealed.len;
-    out->sealed_len = len;
-    ENSURE(len <= query->sealed_bytes_max, QUOTA);
+    size_t len = record.ciphertext.len;
+    out->ciphertext_len = len;
+    ENSURE(len <= query->ciphertext_bytes_max, QUOTA);
     if (len > *room) {
         *room = len;
         ENSURE(len <= COPY_UNDER_LOCK_MAX, TOO_BIG);
-        out->sealed = arena_take(arena, len);
-        ENSURE(out->sealed != NULL, NOMEM);
+        out->ciphertext = arena_take(arena, len);
+        ENSURE(out->ciphertext != NULL, NOMEM);
     }
-    memcpy(out->sealed, record.sealed.ptr, len);
+    memcpy(out->ciphertext, record.ciphertext.ptr, len);
     out->expires_unix_ms = record.expires_unix_ms;
     return OK;
 }
@@ -171,8 +171,8 @@ RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, s
         if (rc.err != E_TOO_BIG) {
             return rc;
         }
-        out->sealed = arena_take(arena, room);
-        ENSURE(out->sealed != NULL, NOMEM);
+        out->ciphertext = arena_take(arena, room);
+        ENSURE(out->ciphertext != NULL, NOMEM);
     }
     return ERR(NOMEM); /* It grew between any two looks: the arena has no room for such a race. */
 }
@@ -211,7 +211,7 @@ static RC list_step(struct service_kv *kv, const struct service_kv_range *range,
         struct service_kv_entry *entry = &page->entries[page->count];
         TRY(copy_bytes(arena, records[i].key, &entry->key));
         entry->key_len = records[i].key.len;
-        entry->sealed_len = records[i].sealed.len;
+        entry->ciphertext_len = records[i].ciphertext.len;
         entry->stamp = records[i].stamp;
         entry->expires_unix_ms = records[i].expires_unix_ms;
         page->count++;

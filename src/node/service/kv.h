@@ -59,19 +59,19 @@ struct service_kv_query {
     uint64_t app_id;
     struct span key;
     uint64_t now_unix_ms;
-    struct service_shown shown; /* The read must know of it. */
-    size_t sealed_bytes_max;    /* A longer value is not copied. */
+    struct service_shown shown;  /* The read must know of it. */
+    size_t ciphertext_bytes_max; /* A longer value is not copied. */
 };
 
 struct service_kv_value {
-    uint8_t *sealed; /* In the arena; the caller may open it in place. */
-    size_t sealed_len;
+    uint8_t *ciphertext; /* In the arena; the caller may open it in place. */
+    size_t ciphertext_len;
     struct store_stamp stamp; /* Of the value, or of what NOT_FOUND met; or none. */
     uint64_t expires_unix_ms;
 };
 
 /* Copies a live value into the arena. AGAIN when `shown` is not covered yet, NOT_FOUND,
- * QUOTA over sealed_bytes_max (sealed_len and stamp are set), NOMEM. */
+ * QUOTA over ciphertext_bytes_max (sealed_len and stamp are set), NOMEM. */
 RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, struct arena *arena,
                   struct service_kv_value *out);
 
@@ -91,7 +91,7 @@ struct service_kv_range {
 struct service_kv_entry {
     uint8_t *key; /* In the arena. */
     size_t key_len;
-    size_t sealed_len;
+    size_t ciphertext_len;
     struct store_stamp stamp;
     uint64_t expires_unix_ms;
 };

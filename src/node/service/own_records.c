@@ -18,20 +18,20 @@ static RC derive_key(const struct service_own *own, struct xaes_key *out) {
 }
 
 RC service_own_put(const struct service_own *own, struct span key, struct span value) {
-    uint8_t sealed[SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX];
+    uint8_t ciphertext[SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX];
     uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     struct xaes_key data_key;
     struct store_written written;
     ASSERT(value.len <= SERVICE_OWN_VALUE_BYTES_MAX);
     TRY(service_seal_aad(AUTH_APP_ID_CLUSTER, key, &aad));
-    TRY(random_bytes(sealed, XAES_NONCE_BYTES));
+    TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     TRY(derive_key(own, &data_key));
-    xaes_seal(&data_key, sealed, writer_span(&aad), value, sealed + XAES_NONCE_BYTES);
+    xaes_seal(&data_key, ciphertext, writer_span(&aad), value, ciphertext + XAES_NONCE_BYTES);
     xaes_key_close(&data_key);
     const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                        .key = key,
-                                       .sealed = { sealed, SERVICE_SEAL_BYTES + value.len },
+                                       .ciphertext = { ciphertext, SERVICE_SEAL_BYTES + value.len },
                                        .now_unix_ms = own->now_unix_ms,
                                        .was_here = true };
     return service_kv_put(own->shared->kv, &write, &written);
@@ -42,20 +42,20 @@ RC service_own_get(const struct service_own *own, struct span key, struct arena 
     const struct service_kv_query query = { .app_id = AUTH_APP_ID_CLUSTER,
                                             .key = key,
                                             .now_unix_ms = own->now_unix_ms,
-                                            .sealed_bytes_max = SIZE_MAX };
+                                            .ciphertext_bytes_max = SIZE_MAX };
     struct service_kv_value found;
     struct xaes_key data_key;
     TRY(service_kv_get(own->shared->kv, &query, arena, &found));
-    ENSURE(found.sealed_len >= SERVICE_SEAL_BYTES, TRUNCATED);
+    ENSURE(found.ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
     const struct store_remote record = { .app_id = AUTH_APP_ID_CLUSTER,
                                          .key = key,
-                                         .sealed = { found.sealed, found.sealed_len } };
-    uint8_t *plain = arena_take(arena, found.sealed_len);
+                                         .ciphertext = { found.ciphertext, found.ciphertext_len } };
+    uint8_t *plain = arena_take(arena, found.ciphertext_len);
     ENSURE(plain != NULL, NOMEM);
     TRY(derive_key(own, &data_key));
     bool is_good = service_seal_is_good(&data_key, &record, plain);
     xaes_key_close(&data_key);
     ENSURE(is_good, BAD_AUTH);
-    *value = (struct span){ plain, found.sealed_len - SERVICE_SEAL_BYTES };
+    *value = (struct span){ plain, found.ciphertext_len - SERVICE_SEAL_BYTES };
     return OK;
 }

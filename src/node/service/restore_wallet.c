@@ -18,12 +18,13 @@ open_record(struct restore_task *task, const struct store_record *record, struct
     uint64_t expires_unix_ms = record->expires_unix_ms;
     uint64_t left_ms =
         expires_unix_ms > call->now_unix_ms ? expires_unix_ms - call->now_unix_ms : 1;
-    const struct service_kv_value value = { .sealed = arena_take(call->arena, record->sealed.len),
-                                            .sealed_len = record->sealed.len };
-    if (value.sealed == NULL) {
+    const struct service_kv_value value = { .ciphertext =
+                                                arena_take(call->arena, record->ciphertext.len),
+                                            .ciphertext_len = record->ciphertext.len };
+    if (value.ciphertext == NULL) {
         return service_fail_internal(call, ERR(NOMEM));
     }
-    memcpy(value.sealed, record->sealed.ptr, record->sealed.len);
+    memcpy(value.ciphertext, record->ciphertext.ptr, record->ciphertext.len);
     if (!service_open_value(&task->worker, call, record->key, &value, &call->why)) {
         return SERVICE_FAILED;
     }
@@ -42,7 +43,7 @@ static enum service_outcome compare(struct restore_task *task, const struct serv
     const struct service_kv_query query = { .app_id = task->caller.app_id,
                                             .key = put->key,
                                             .now_unix_ms = call->now_unix_ms,
-                                            .sealed_bytes_max = SIZE_MAX };
+                                            .ciphertext_bytes_max = SIZE_MAX };
     struct service_kv_value value = { 0 };
     struct store_stamp stamp;
     struct rc rc = service_get_one(&task->worker, call, &query, &value, &call->why);

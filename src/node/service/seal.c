@@ -10,11 +10,12 @@ bool service_seal_is_good(const struct xaes_key *key, const struct store_remote 
                           uint8_t *scratch) {
     UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
     struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
-    struct span sealed = record->sealed;
-    if (sealed.len < SERVICE_SEAL_BYTES ||
+    struct span ciphertext = record->ciphertext;
+    if (ciphertext.len < SERVICE_SEAL_BYTES ||
         service_seal_aad(record->app_id, record->key, &aad).err != E_OK) {
         return false;
     }
-    const struct span body = { sealed.ptr + XAES_NONCE_BYTES, sealed.len - XAES_NONCE_BYTES };
-    return xaes_open(key, sealed.ptr, writer_span(&aad), body, scratch).err == E_OK;
+    const struct span body = { ciphertext.ptr + XAES_NONCE_BYTES,
+                               ciphertext.len - XAES_NONCE_BYTES };
+    return xaes_open(key, ciphertext.ptr, writer_span(&aad), body, scratch).err == E_OK;
 }

@@ -39,10 +39,10 @@ RC service_token_open(const struct xaes_key *key, struct span prefix, struct spa
     ENSURE(token.len <= SERVICE_TOKEN_BYTES_MAX, MALFORMED);
     ENSURE(token.ptr[0] == TOKEN_VERSION, MALFORMED);
     TRY(make_aad(prefix, &aad));
-    struct span sealed = { token.ptr + TOKEN_HEAD_BYTES, token.len - TOKEN_HEAD_BYTES };
-    uint8_t *plain = arena_take(arena, sealed.len);
+    struct span ciphertext = { token.ptr + TOKEN_HEAD_BYTES, token.len - TOKEN_HEAD_BYTES };
+    uint8_t *plain = arena_take(arena, ciphertext.len);
     ENSURE(plain != NULL, NOMEM);
-    TRY(xaes_open(key, token.ptr + 1, writer_span(&aad), sealed, plain));
-    *after = (struct span){ plain, sealed.len - XAES_TAG_BYTES };
+    TRY(xaes_open(key, token.ptr + 1, writer_span(&aad), ciphertext, plain));
+    *after = (struct span){ plain, ciphertext.len - XAES_TAG_BYTES };
     return OK;
 }

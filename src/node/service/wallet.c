@@ -19,7 +19,7 @@ static enum service_outcome read_local(struct service_worker *worker, struct ser
         .app_id = call->caller->app_id,
         .key = key,
         .now_unix_ms = call->now_unix_ms,
-        .sealed_bytes_max = SIZE_MAX,
+        .ciphertext_bytes_max = SIZE_MAX,
     };
     if (!call->may_miss) {
         query.shown = call->shown;

@@ -26,12 +26,12 @@ static RC seal(struct takeover_kept *kept, const struct takeover_write *write, s
     struct place place;
     size_t len = SERVICE_SEAL_BYTES + write->value.len;
     TRY(find_place(kept, write->app_id, write->key, &place));
-    uint8_t *sealed = arena_take(&kept->arena, len);
-    ENSURE(sealed != NULL, NOMEM);
-    TRY(random_bytes(sealed, XAES_NONCE_BYTES));
-    xaes_seal(&place.keys->seal, sealed, writer_span(&place.aad), write->value,
-              sealed + XAES_NONCE_BYTES);
-    *out = (struct span){ sealed, len };
+    uint8_t *ciphertext = arena_take(&kept->arena, len);
+    ENSURE(ciphertext != NULL, NOMEM);
+    TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
+    xaes_seal(&place.keys->seal, ciphertext, writer_span(&place.aad), write->value,
+              ciphertext + XAES_NONCE_BYTES);
+    *out = (struct span){ ciphertext, len };
     return OK;
 }
 
@@ -55,7 +55,7 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
                               .now_unix_ms = kept->now_unix_ms,
                               .was_here = true };
     struct store_written written;
-    TRY(seal(kept, write, &to.sealed));
+    TRY(seal(kept, write, &to.ciphertext));
     struct store *store = service_kv_lock(kv);
     struct rc rc = put(store, &to, write->is_first, &written);
     service_kv_unlock(kv, rc.err == E_OK);
@@ -87,15 +87,16 @@ RC takeover_kept_get(struct takeover_kept *kept, uint64_t app_id, struct span ke
                      struct span *value) {
     struct place place;
     struct service_kv_value found;
-    const struct service_kv_query query = {
-        .app_id = app_id, .key = key, .now_unix_ms = kept->now_unix_ms, .sealed_bytes_max = SIZE_MAX
-    };
+    const struct service_kv_query query = { .app_id = app_id,
+                                            .key = key,
+                                            .now_unix_ms = kept->now_unix_ms,
+                                            .ciphertext_bytes_max = SIZE_MAX };
     TRY(service_kv_get(kept->shared->kv, &query, &kept->arena, &found));
-    ENSURE(found.sealed_len >= SERVICE_SEAL_BYTES, TRUNCATED);
+    ENSURE(found.ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
     TRY(find_place(kept, app_id, key, &place));
-    uint8_t *body = found.sealed + XAES_NONCE_BYTES;
-    const struct span sealed = { body, found.sealed_len - XAES_NONCE_BYTES };
-    TRY(xaes_open(&place.keys->seal, found.sealed, writer_span(&place.aad), sealed, body));
-    *value = (struct span){ body, found.sealed_len - SERVICE_SEAL_BYTES };
+    uint8_t *body = found.ciphertext + XAES_NONCE_BYTES;
+    const struct span ciphertext = { body, found.ciphertext_len - XAES_NONCE_BYTES };
+    TRY(xaes_open(&place.keys->seal, found.ciphertext, writer_span(&place.aad), ciphertext, body));
+    *value = (struct span){ body, found.ciphertext_len - SERVICE_SEAL_BYTES };
     return OK;
 }

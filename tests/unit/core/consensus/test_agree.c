@@ -76,7 +76,7 @@ static struct agree_call create_call(const char *key, const char *value) {
                                 .condition = AGREE_IF_ABSENT,
                                 .app_id = APP,
                                 .key = span_str(key),
-                                .sealed = value == NULL ? SPAN_EMPTY : span_str(value),
+                                .ciphertext = value == NULL ? SPAN_EMPTY : span_str(value),
                                 .give_up_at_ms = world.mono_ms + GIVE_UP_MS };
 }
 
@@ -94,7 +94,7 @@ static void expect(size_t idx, struct agree_op *op, enum agree_outcome outcome, 
     const struct agree_result *result = agree_result(op);
     assert_non_null(result);
     assert_int_equal(result->outcome, outcome);
-    assert_true(span_equal(result->sealed, value == NULL ? SPAN_EMPTY : span_str(value)));
+    assert_true(span_equal(result->ciphertext, value == NULL ? SPAN_EMPTY : span_str(value)));
     agree_end(agrees[idx], &op);
 }
 
@@ -149,7 +149,7 @@ static void test_a_collected_version_is_not_completed_again(void **state) {
     const struct store_known floor = { .rest_hlc = HLC(env.now.unix_ms - 2000, 0) };
     struct agree_proposal p = { .app_id = APP,
                                 .key = SPAN_LIT("k"),
-                                .sealed = SPAN_LIT("v"),
+                                .ciphertext = SPAN_LIT("v"),
                                 .version.hlc = floor.rest_hlc,
                                 .ballot = floor.rest_hlc + 1,
                                 .expires_unix_ms = env.now.unix_ms };

@@ -34,7 +34,7 @@ static unsigned down;                     /* Those that do not answer. */
 static void put_in(struct node *n, uint64_t app_id, const char *key) {
     struct store_write w = { .app_id = app_id,
                              .key = span_str(key),
-                             .sealed = SPAN_LIT("v"),
+                             .ciphertext = SPAN_LIT("v"),
                              .now_unix_ms = world.unix_ms };
     struct store_written out;
     assert_ok(store_put(n->store, &w, &out));
@@ -246,7 +246,7 @@ static void test_many_namespaces(void **state) {
         for (uint64_t app_id = 1; app_id <= APP_COUNT; app_id++) {
             struct store_write w = { .app_id = app_id,
                                      .key = SPAN_LIT("k"),
-                                     .sealed = SPAN_LIT("v"),
+                                     .ciphertext = SPAN_LIT("v"),
                                      .now_unix_ms = world.unix_ms };
             struct store_written out;
             assert_ok(store_put(c.nodes[1].store, &w, &out));

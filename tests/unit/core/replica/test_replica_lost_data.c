@@ -178,7 +178,7 @@ static void test_an_unlisted_node_takes_nobody_for_away(void **state) {
 
 static void restore(struct node *n, const char *key, const struct store_stamp *stamp) {
     const struct store_remote record = {
-        .app_id = 1, .key = span_str(key), .sealed = SPAN_LIT("backup"), .stamp = *stamp
+        .app_id = 1, .key = span_str(key), .ciphertext = SPAN_LIT("backup"), .stamp = *stamp
     };
     struct store_merged merged;
     assert_ok(store_merge(n->store, &record, world.unix_ms, &merged));

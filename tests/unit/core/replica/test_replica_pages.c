@@ -377,7 +377,7 @@ static void test_what_no_vector_covers(void **state) {
     struct node *a = &nodes.nodes[2];
     const struct store_remote old = { .app_id = 1,
                                       .key = span_str("k"),
-                                      .sealed = span_str("old"),
+                                      .ciphertext = span_str("old"),
                                       .stamp = fixture_stamp(NOW - 2000, 0, 66) };
     struct store_merged merged;
     assert_ok(store_merge(b->store, &old, world.unix_ms, &merged));

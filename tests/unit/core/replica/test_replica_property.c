@@ -131,7 +131,7 @@ static void write_some(size_t idx) {
     (void)snprintf(value, sizeof(value), "v%u", (unsigned)write_count);
     struct store_write sw = { .app_id = 1,
                               .key = span_str(key),
-                              .sealed = span_str(value),
+                              .ciphertext = span_str(value),
                               .ttl_ms = below(4) == 0 ? 1 + below(20000) : 0,
                               .now_unix_ms = now_of(&peers[idx].n).unix_ms };
     struct store_written out;

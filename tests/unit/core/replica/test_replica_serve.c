@@ -189,7 +189,7 @@ static void test_relayed_writes_wait(void **state) {
     struct store_known known = { &e, 1, 0 };
     struct store_remote remote = { .app_id = 1,
                                    .key = SPAN_LIT("third"),
-                                   .sealed = SPAN_LIT("x"),
+                                   .ciphertext = SPAN_LIT("x"),
                                    .stamp = { HLC(NOW - 1, 0), { 50 } } };
     struct store_merged merged;
     assert_ok(store_merge(p.a.store, &remote, world.unix_ms, &merged));

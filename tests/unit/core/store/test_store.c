@@ -17,7 +17,7 @@ static void test_put_get(void **state) {
     fixture_put(s, "k", "2222", 0, NOW);
     struct store_record r;
     assert_ok(store_get(s, 1, SPAN_LIT("k"), NOW, &r));
-    assert_span(r.sealed, "2222");
+    assert_span(r.ciphertext, "2222");
     assert_span(r.key, "k");
     assert_int_equal(r.app_id, 1);
     assert_int_equal(r.state, STORE_LIVE);
@@ -44,7 +44,7 @@ static void test_delete(void **state) {
     assert_err(store_get(s, 1, SPAN_LIT("k"), NOW, &r), NOT_FOUND);
     assert_int_equal(r.state, STORE_TOMBSTONE);
     assert_int_equal(store_stamp_compare(&r.stamp, &gone.stamp), 0);
-    assert_int_equal(r.sealed.len, 0);
+    assert_int_equal(r.ciphertext.len, 0);
     assert_false(fixture_delete(s, "k", NOW).existed);
     assert_false(fixture_delete(s, "never seen", NOW).existed);
     struct store_stats stats;
@@ -69,7 +69,7 @@ static void test_ttl(void **state) {
     assert_err(store_get(s, 1, SPAN_LIT("k"), NOW + 1000, &r), NOT_FOUND);
     assert_int_equal(r.state, STORE_EXPIRED);
     assert_int_equal(r.stamp.hlc, HLC(NOW, 0));
-    assert_int_equal(r.sealed.len, 0);
+    assert_int_equal(r.ciphertext.len, 0);
     assert_false(fixture_delete(s, "k", NOW + 1000).existed);
     fixture_put(s, "long", "v", STORE_TTL_MS_MAX, NOW + 2000);
     assert_value(s, "long", NOW + 2000 + STORE_TTL_MS_MAX - 1, "v");
@@ -84,13 +84,13 @@ static void test_only_new(void **state) {
     struct store *s = fixture_open(7);
     struct store_write w = { .app_id = 1,
                              .key = SPAN_LIT("k"),
-                             .sealed = SPAN_LIT("first"),
+                             .ciphertext = SPAN_LIT("first"),
                              .ttl_ms = 1000,
                              .now_unix_ms = NOW,
                              .only_new = true };
     struct store_written out;
     assert_ok(store_put(s, &w, &out));
-    w.sealed = SPAN_LIT("second");
+    w.ciphertext = SPAN_LIT("second");
     assert_err(store_put(s, &w, &out), EXISTS);
     assert_int_equal(out.refusal, STORE_REFUSED_EXISTS);
     assert_true(store_stamp_is_none(&out.stamp));
@@ -107,7 +107,7 @@ static void test_only_new(void **state) {
 static struct refuse_row {
     const char *name;
     size_t key_len;
-    size_t sealed_len;
+    size_t ciphertext_len;
     uint64_t ttl_ms;
     uint64_t now_unix_ms;
     uint64_t seen_hlc;
@@ -141,14 +141,14 @@ static struct refuse_row {
 static void test_refuse(void **state) {
     const struct refuse_row *c = *state;
     struct store_cfg cfg = fixture_cfg(7);
-    cfg.sealed_bytes_max = 100;
+    cfg.ciphertext_bytes_max = 100;
     struct store *s = NULL;
     assert_ok(store_init(&s, &cfg));
     uint8_t *key = test_dup(filler, c->key_len);
-    uint8_t *sealed = test_dup(filler, c->sealed_len);
+    uint8_t *ciphertext = test_dup(filler, c->ciphertext_len);
     struct store_write w = { .app_id = 1,
                              .key = { key, c->key_len },
-                             .sealed = { sealed, c->sealed_len },
+                             .ciphertext = { ciphertext, c->ciphertext_len },
                              .ttl_ms = c->ttl_ms,
                              .now_unix_ms = c->now_unix_ms,
                              .seen = { c->seen_hlc, { 9 } } };
@@ -166,7 +166,7 @@ static void test_refuse(void **state) {
     }
     store_check(s);
     free(key);
-    free(sealed);
+    free(ciphertext);
     store_close(&s);
 }
 
@@ -175,9 +175,10 @@ static void test_clock_set_back(void **state) {
     struct store *s = fixture_open(7);
     uint64_t hlc = fixture_put(s, "k", "v", 0, NOW).stamp.hlc;
     assert_true(fixture_put(s, "other", "v", 0, NOW - SKEW_MS).stamp.hlc > hlc);
-    struct store_write w = {
-        .app_id = 1, .key = SPAN_LIT("k"), .sealed = SPAN_LIT("v"), .now_unix_ms = NOW - SKEW_MS - 1
-    };
+    struct store_write w = { .app_id = 1,
+                             .key = SPAN_LIT("k"),
+                             .ciphertext = SPAN_LIT("v"),
+                             .now_unix_ms = NOW - SKEW_MS - 1 };
     struct store_written out;
     assert_err(store_put(s, &w, &out), FUTURE);
     assert_int_equal(out.refusal, STORE_REFUSED_CLOCK);
@@ -189,7 +190,7 @@ static void test_stamp_follows_replaced(void **state) {
     struct store *s = fixture_open(7);
     struct store_remote r = { .app_id = 1,
                               .key = SPAN_LIT("k"),
-                              .sealed = SPAN_LIT("theirs"),
+                              .ciphertext = SPAN_LIT("theirs"),
                               .stamp = fixture_stamp(NOW + 3000, 5, 9) };
     struct store_merged merged;
     assert_ok(store_merge(s, &r, NOW, &merged));
@@ -213,13 +214,13 @@ static struct store *open_with(uint64_t app_bytes_max, uint64_t total_bytes_max,
 }
 
 static enum store_refusal try_write(struct store *s, struct store_write w, size_t len) {
-    uint8_t *sealed = calloc(1, len);
-    assert_non_null(sealed);
-    w.sealed = (struct span){ sealed, len };
+    uint8_t *ciphertext = calloc(1, len);
+    assert_non_null(ciphertext);
+    w.ciphertext = (struct span){ ciphertext, len };
     struct store_written out;
     struct rc rc = store_put(s, &w, &out);
     assert_int_equal(rc.err, out.refusal == STORE_REFUSED_NONE ? E_OK : E_QUOTA);
-    free(sealed);
+    free(ciphertext);
     store_check(s);
     return out.refusal;
 }
@@ -388,9 +389,9 @@ static struct cfg_row {
     { label, offsetof(struct store_cfg, field), sizeof(((struct store_cfg *)0)->field), value, \
       want },
     CFG_ROW("cfg_writer_zero", writer[0], 0,
-            E_BAD_CONFIG) CFG_ROW("cfg_sealed_zero", sealed_bytes_max, 0, E_BAD_CONFIG)
-        CFG_ROW("cfg_sealed_most", sealed_bytes_max, UINT32_MAX, E_OK) CFG_ROW(
-            "cfg_sealed_over", sealed_bytes_max, (uint64_t)UINT32_MAX + 1, E_BAD_CONFIG)
+            E_BAD_CONFIG) CFG_ROW("cfg_sealed_zero", ciphertext_bytes_max, 0, E_BAD_CONFIG)
+        CFG_ROW("cfg_sealed_most", ciphertext_bytes_max, UINT32_MAX, E_OK) CFG_ROW(
+            "cfg_sealed_over", ciphertext_bytes_max, (uint64_t)UINT32_MAX + 1, E_BAD_CONFIG)
             CFG_ROW("cfg_app_over", app_bytes_max, (UINT64_C(1) << 48) + 1, E_BAD_CONFIG) CFG_ROW(
                 "cfg_total_over_hard", total_bytes_max, (200 << 20) + 1,
                 E_BAD_CONFIG) CFG_ROW("cfg_total_at_hard", total_bytes_max, 200 << 20, E_OK)

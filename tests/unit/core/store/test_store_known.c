@@ -299,7 +299,7 @@ static void test_stale(void **state) {
     fixture_delete(s, "k", NOW);
     collect(s, NOW + RETENTION_MS, NULL, 0);
     struct store_remote r = {
-        .app_id = 1, .key = SPAN_LIT("k"), .sealed = SPAN_LIT("old"), .stamp = old
+        .app_id = 1, .key = SPAN_LIT("k"), .ciphertext = SPAN_LIT("old"), .stamp = old
     };
     struct store_merged merged;
     assert_ok(store_merge(s, &r, NOW, &merged));
@@ -315,7 +315,7 @@ static void test_late_page(void **state) {
     struct store *s = fixture_open(7);
     struct store_remote page = { .app_id = 1,
                                  .key = SPAN_LIT("k"),
-                                 .sealed = SPAN_LIT("old"),
+                                 .ciphertext = SPAN_LIT("old"),
                                  .stamp = fixture_stamp(NOW - 1, 0, 8) };
     struct store_known_entry then[] = { entry(8, page.stamp.hlc) };
     struct store_known with_page = { then, 1, 0 };

@@ -12,7 +12,7 @@ static struct store *open_with_record(void) {
     struct store *s = fixture_open(7);
     struct store_remote r = { .app_id = 1,
                               .key = SPAN_LIT("k"),
-                              .sealed = SPAN_LIT("here"),
+                              .ciphertext = SPAN_LIT("here"),
                               .stamp = HERE,
                               .replaced = HERE_REPLACED };
     struct store_merged merged;
@@ -74,7 +74,7 @@ static void test_win(void **state) {
     struct store *s = open_with_record();
     struct store_remote r = { .app_id = 1,
                               .key = SPAN_LIT("k"),
-                              .sealed = SPAN_LIT("there"),
+                              .ciphertext = SPAN_LIT("there"),
                               .stamp = c->stamp,
                               .replaced = c->replaced };
     struct store_merged merged;
@@ -194,14 +194,14 @@ static struct refuse_row {
 static void test_refuse(void **state) {
     const struct refuse_row *c = *state;
     struct store_cfg cfg = fixture_cfg(7);
-    cfg.sealed_bytes_max = 100;
+    cfg.ciphertext_bytes_max = 100;
     struct store *s = NULL;
     assert_ok(store_init(&s, &cfg));
     uint8_t *key = test_dup(c->r.key.ptr, c->r.key.len);
-    uint8_t *sealed = test_dup(c->r.sealed.ptr, c->r.sealed.len);
+    uint8_t *ciphertext = test_dup(c->r.ciphertext.ptr, c->r.ciphertext.len);
     struct store_remote r = c->r;
     r.key.ptr = key;
-    r.sealed.ptr = sealed;
+    r.ciphertext.ptr = ciphertext;
     struct store_merged merged;
     assert_err_equal(store_merge(s, &r, NOW, &merged), c->want);
     assert_int_equal(merged.refusal, c->refusal);
@@ -214,7 +214,7 @@ static void test_refuse(void **state) {
     assert_int_equal(stats.writer_count, applied ? 2 : 1);
     store_check(s);
     free(key);
-    free(sealed);
+    free(ciphertext);
     store_close(&s);
 }
 
@@ -248,20 +248,20 @@ static void test_hard_bytes(void **state) {
     static const uint8_t value[101] = { 1 };
     struct store_remote r = { .app_id = 1,
                               .key = SPAN_LIT("k"),
-                              .sealed = { value, 100 },
+                              .ciphertext = { value, 100 },
                               .stamp = fixture_stamp(NOW, 0, 1) };
     struct store_merged merged;
     assert_ok(store_merge(s, &r, NOW, &merged)); /* Clients' bounds do not count. */
     r.app_id = 2;
-    r.sealed.len = 101;
+    r.ciphertext.len = 101;
     assert_err(store_merge(s, &r, NOW, &merged), QUOTA);
     assert_int_equal(merged.refusal, STORE_REFUSED_HARD_BYTES);
-    r.sealed.len = 100;
+    r.ciphertext.len = 100;
     assert_ok(store_merge(s, &r, NOW, &merged));
     r.stamp.hlc++;
-    r.sealed.len = 101;
+    r.ciphertext.len = 101;
     assert_err(store_merge(s, &r, NOW, &merged), QUOTA);
-    r.sealed = SPAN_EMPTY;
+    r.ciphertext = SPAN_EMPTY;
     r.tombstone = true;
     assert_ok(store_merge(s, &r, NOW, &merged)); /* What shrinks always fits. */
     store_check(s);
@@ -279,7 +279,7 @@ static void test_writers_that_only_records_name(void **state) {
         const uint8_t key[] = { 'k', i };
         struct store_remote r = { .app_id = 1,
                                   .key = { key, sizeof(key) },
-                                  .sealed = SPAN_LIT("v"),
+                                  .ciphertext = SPAN_LIT("v"),
                                   .stamp =
                                       fixture_stamp(NOW - RETENTION_MS, i, (uint8_t)(i + 10)) };
         struct store_merged merged;
@@ -311,7 +311,7 @@ static void test_old_dead_loser(void **state) {
     struct store_merged merged;
     assert_ok(store_merge(s, &r, NOW, &merged));
     r.tombstone = false;
-    r.sealed = SPAN_LIT("v");
+    r.ciphertext = SPAN_LIT("v");
     /* The writer may have collected the tombstone, so nothing says that it had not seen it. */
     r.stamp = fixture_stamp(NOW + RETENTION_MS, 0, 2);
     assert_ok(store_merge(s, &r, NOW + RETENTION_MS, &merged));
@@ -327,7 +327,7 @@ static struct store_remote ahead_remote(size_t i, char key[static 8]) {
     (void)snprintf(key, 8, "k%zu", i % (AHEAD_COUNT / 2));
     return (struct store_remote){ .app_id = 1 + i % 3,
                                   .key = span_str(key),
-                                  .sealed = SPAN_LIT("value"),
+                                  .ciphertext = SPAN_LIT("value"),
                                   .stamp = fixture_stamp(NOW, i, (uint8_t)(1 + i % 5)) };
 }
 

@@ -32,7 +32,7 @@ static void test_list_order(void **state) {
     assert_false(page.more);
     for (size_t i = 0; i < 8; i++) {
         assert_span(records[i].key, want[i]);
-        assert_span(records[i].sealed, want[i]);
+        assert_span(records[i].ciphertext, want[i]);
     }
     assert_int_equal(list(s, "ab", SPAN_EMPTY, ROOM, NOW).count, 2);
     assert_int_equal(list(s, "a", SPAN_EMPTY, ROOM, NOW).count, 5);
@@ -152,7 +152,7 @@ static void test_log_order(void **state) {
     assert_span(records[0].key, "b");
     assert_int_equal(records[0].ttl_ms, 9);
     assert_span(records[1].key, "a");
-    assert_span(records[1].sealed, "2");
+    assert_span(records[1].ciphertext, "2");
     assert_span(records[2].key, "c");
     assert_int_equal(records[2].state, STORE_TOMBSTONE);
     assert_int_equal(log_read(s, 4, NULL, 100000, ROOM).count, 1);
@@ -263,7 +263,7 @@ static void test_log_positions(void **state) {
 
 static void put_in(struct store *s, uint64_t app_id, const char *key, const char *value) {
     struct store_write w = {
-        .app_id = app_id, .key = span_str(key), .sealed = span_str(value), .now_unix_ms = NOW
+        .app_id = app_id, .key = span_str(key), .ciphertext = span_str(value), .now_unix_ms = NOW
     };
     struct store_written out;
     assert_ok(store_put(s, &w, &out));

@@ -65,7 +65,7 @@ static void write_some(struct store *s, struct model *m, uint64_t now_unix_ms) {
     w->ttl_ms = kind == 1 ? 1 + below(20000) : 0;
     struct store_write sw = { .app_id = app_of(w->cell),
                               .key = span_str(w->key),
-                              .sealed = span_str(w->value),
+                              .ciphertext = span_str(w->value),
                               .ttl_ms = w->ttl_ms,
                               .now_unix_ms = now_unix_ms };
     if (write_count > 0 && below(3) == 0) {
@@ -95,7 +95,7 @@ static void check_cell(const struct store *s, const struct model *m, size_t cell
                 (w->ttl_ms != 0 && store_stamp_unix_ms(&w->stamp) + w->ttl_ms <= now_unix_ms);
     CHECK(rc.err == (dead ? E_NOT_FOUND : E_OK));
     if (!dead) {
-        CHECK(span_equal(r.sealed, span_str(w->value)));
+        CHECK(span_equal(r.ciphertext, span_str(w->value)));
         CHECK(store_stamp_compare(&r.stamp, &w->stamp) == 0);
         CHECK(store_stamp_compare(&r.replaced, &w->replaced) == 0);
     } else if (!store_stamp_is_none(&r.stamp)) {
@@ -132,7 +132,7 @@ static void merge_write(struct store *s, size_t i, uint64_t now_unix_ms) {
     const struct write *w = &writes[i];
     struct store_remote r = { .app_id = app_of(w->cell),
                               .key = span_str(w->key),
-                              .sealed = w->tombstone ? SPAN_EMPTY : span_str(w->value),
+                              .ciphertext = w->tombstone ? SPAN_EMPTY : span_str(w->value),
                               .stamp = w->stamp,
                               .replaced = w->replaced,
                               .ttl_ms = w->ttl_ms,
@@ -287,11 +287,11 @@ static void send_page(size_t to_idx, size_t from_idx) {
     CHECK(store_log_read(from->store, &query, records, &f->page).err == E_OK);
     for (size_t i = 0; i < f->page.count; i++) {
         struct store_remote r = fixture_remote(&records[i]);
-        CHECK(r.key.len + r.sealed.len <= sizeof(f->bytes[i]));
+        CHECK(r.key.len + r.ciphertext.len <= sizeof(f->bytes[i]));
         memcpy(f->bytes[i], r.key.ptr, r.key.len);
-        memcpy(f->bytes[i] + r.key.len, r.sealed.ptr, r.sealed.len);
+        memcpy(f->bytes[i] + r.key.len, r.ciphertext.ptr, r.ciphertext.len);
         r.key.ptr = f->bytes[i];
-        r.sealed.ptr = f->bytes[i] + r.key.len;
+        r.ciphertext.ptr = f->bytes[i] + r.key.len;
         f->records[i] = r;
     }
     f->used = true;

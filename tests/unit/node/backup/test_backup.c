@@ -15,7 +15,7 @@ static void test_there_and_back(void **state) {
     (void)fixture_delete(s, "gone", NOW);
     const struct store_write own = { .app_id = AUTH_APP_ID_CLUSTER,
                                      .key = SPAN_LIT("k"),
-                                     .sealed = SPAN_LIT("v"),
+                                     .ciphertext = SPAN_LIT("v"),
                                      .now_unix_ms = NOW };
     struct store_written written;
     assert_ok(store_put(s, &own, &written));
@@ -291,8 +291,8 @@ static void test_a_live_wallet_is_not_replaced(void **state) {
     for (int half = 0; half < 2; half++) {
         assert_int_equal(run_until(&b, BACKUP_WALLET), E_OK);
         const struct backup_wallet *wallet = backup_bring_wallet(b.bring);
-        assert_span(wallet->record.sealed, half == 0 ? "its address" : "backed up");
-        assert_span(wallet->private_key.sealed, "backed up");
+        assert_span(wallet->record.ciphertext, half == 0 ? "its address" : "backed up");
+        assert_span(wallet->private_key.ciphertext, "backed up");
         backup_bring_resolve(b.bring, half == 0 ? BACKUP_WALLET_MERGE : BACKUP_WALLET_RENAMED);
     }
     const struct backup_tally tally = complete(&b);

@@ -44,13 +44,13 @@ static void test_heads_authenticate_the_header(void **state) {
     struct backup_header changed[] = { header, header, header };
     struct backup_head head = { 0 };
     struct xaes_key key;
-    uint8_t sealed[BACKUP_HEAD_BYTES];
-    const struct span span = { sealed, sizeof(sealed) };
+    uint8_t ciphertext[BACKUP_HEAD_BYTES];
+    const struct span span = { ciphertext, sizeof(ciphertext) };
     changed[0].version = BACKUP_VERSION_1;
     changed[1].history[15] = 1;
     changed[2].is_unproven = false;
     xaes_key_init(&key, (const uint8_t[XAES_KEY_BYTES]){ 7 });
-    assert_ok(backup_head_seal(&key, &header, &head, sealed));
+    assert_ok(backup_head_seal(&key, &header, &head, ciphertext));
     assert_ok(backup_head_open(&key, &header, span, &head));
     for (size_t i = 0; i < TEST_ROWS(changed); i++) {
         assert_err(backup_head_open(&key, &changed[i], span, &head), BAD_AUTH);
@@ -72,7 +72,7 @@ static void test_records(void **state) {
                                           "kvv");
     const struct backup_record record = { .app_id = 7,
                                           .key = SPAN_LIT("k"),
-                                          .sealed = SPAN_LIT("vv"),
+                                          .ciphertext = SPAN_LIT("vv"),
                                           .stamp = { 0x30001, "WWWWWWWWWWWWWWW" },
                                           .replaced = { 0x20000, "RRRRRRRRRRRRRRR" },
                                           .ttl_ms = 5 };

@@ -167,7 +167,7 @@ static void test_data_is_back_with_its_secret(void **state) {
     uint8_t other[KEYS_HASH_BYTES];
     const struct store_write write = { .app_id = 7,
                                        .key = SPAN_LIT("k"),
-                                       .sealed = SPAN_LIT("sealed"),
+                                       .ciphertext = SPAN_LIT("sealed"),
                                        .now_unix_ms = world_now_ms(w) };
     struct store_written written;
     keys_ring_add(w->f.shared.keys, (const uint8_t[KDF_MASTER_BYTES]){ 9 }, other);

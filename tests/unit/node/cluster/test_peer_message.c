@@ -51,7 +51,7 @@ static void fill_lists(void) {
         struct writer w = { p.packed[i], 0, RECORD_BYTES };
         const struct store_record record = { .app_id = i,
                                              .key = { ids[i], 3 },
-                                             .sealed = { ids[i], 4 },
+                                             .ciphertext = { ids[i], 4 },
                                              .stamp = { .hlc = 55, .writer = { 2 } } };
         assert_ok(peer_record_write(&w, &record));
         p.records[i] = bytes(w.ptr, w.len);

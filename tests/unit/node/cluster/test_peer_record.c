@@ -7,7 +7,7 @@
 static const struct store_record put = {
     .app_id = UINT64_C(0x0102030405060708),
     .key = { (const uint8_t *)"key", 3 },
-    .sealed = { (const uint8_t *)"sealed", 6 },
+    .ciphertext = { (const uint8_t *)"sealed", 6 },
     .stamp = { .hlc = 9, .writer = { 1 } },
     .replaced = { .hlc = 8, .writer = { 2 } },
     .ttl_ms = 1000,
@@ -66,7 +66,7 @@ static void test_travels(void **state) {
     assert_int_equal(r.len, 0);
     assert_true(got.app_id == sent->app_id && got.ttl_ms == sent->ttl_ms);
     assert_int_equal(got.tombstone, sent->state == STORE_TOMBSTONE);
-    assert_true(span_equal(got.key, sent->key) && span_equal(got.sealed, sent->sealed));
+    assert_true(span_equal(got.key, sent->key) && span_equal(got.ciphertext, sent->ciphertext));
     assert_int_equal(store_stamp_compare(&got.stamp, &sent->stamp), 0);
     assert_int_equal(store_stamp_compare(&got.replaced, &sent->replaced), 0);
 }

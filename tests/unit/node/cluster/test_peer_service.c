@@ -155,7 +155,7 @@ static void write_some(struct worker *w, uint64_t app_id, unsigned count) {
         uint8_t key[4] = { (uint8_t)(i >> 8), (uint8_t)i };
         const struct store_write write = { .app_id = app_id,
                                            .key = { key, sizeof(key) },
-                                           .sealed = { value, sizeof(value) },
+                                           .ciphertext = { value, sizeof(value) },
                                            .now_unix_ms = FIXTURE_NOW_MS };
         struct store_written written;
         assert_ok(service_kv_put(w->f.shared.kv, &write, &written));
@@ -169,7 +169,7 @@ static void merge_apps(struct worker *w, uint64_t first_app_id, uint64_t count) 
         const struct store_remote r = {
             .app_id = app_id,
             .key = SPAN_LIT("k"),
-            .sealed = SPAN_LIT("v"),
+            .ciphertext = SPAN_LIT("v"),
             .stamp = { FIXTURE_NOW_MS << STORE_HLC_LOGICAL_BITS | app_id, { 99 } },
         };
         struct store_merged merged;

@@ -9,7 +9,7 @@ static struct agree_response response;
 
 static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct arena *scratch) {
     (void)ctx, (void)scratch;
-    return !span_equal(record->sealed, SPAN_LIT("forged"));
+    return !span_equal(record->ciphertext, SPAN_LIT("forged"));
 }
 
 static const struct peer_vote_check check = { 8, is_genuine_cb, NULL };
@@ -19,7 +19,7 @@ static struct agree_proposal good_proposal(void) {
     return (struct agree_proposal){ .app_id = 7,
                                     .key = SPAN_LIT("k"),
                                     .ballot = 30,
-                                    .sealed = SPAN_LIT("12345678"),
+                                    .ciphertext = SPAN_LIT("12345678"),
                                     .version = store_ballot_stamp(incarnation, 20),
                                     .parent_hlc = 19,
                                     .expires_unix_ms = 99 };
@@ -29,7 +29,7 @@ static void assert_good_proposal(const struct agree_proposal *p) {
     const struct agree_proposal want = good_proposal();
     assert_true(p->app_id == 7 && p->ballot == 30 && p->parent_hlc == 19 &&
                 p->expires_unix_ms == 99);
-    assert_true(span_equal(p->key, want.key) && span_equal(p->sealed, want.sealed));
+    assert_true(span_equal(p->key, want.key) && span_equal(p->ciphertext, want.ciphertext));
     assert_int_equal(store_stamp_compare(&p->version, &want.version), 0);
 }
 
@@ -61,8 +61,8 @@ static void test_a_malformed_proposal_is_refused(void **state) {
     (void)state;
     ASSERT_REFUSED(p.app_id = 0, "app_id");
     ASSERT_REFUSED(p.key.len = 0, "key");
-    ASSERT_REFUSED(p.sealed = SPAN_LIT("123456789"), "MAX_VALUE_SIZE");
-    ASSERT_REFUSED(p.sealed = SPAN_LIT("forged"), "decrypt");
+    ASSERT_REFUSED(p.ciphertext = SPAN_LIT("123456789"), "MAX_VALUE_SIZE");
+    ASSERT_REFUSED(p.ciphertext = SPAN_LIT("forged"), "decrypt");
     ASSERT_REFUSED(p.version.writer[15] = 0, "version");
     ASSERT_REFUSED(p.ballot = 19, "version");
     ASSERT_REFUSED(p.parent_hlc = 20, "version");

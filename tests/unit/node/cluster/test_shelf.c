@@ -21,7 +21,7 @@ static void assert_holds(const struct store *s, const char *key, const char *wan
         return;
     }
     assert_ok(rc);
-    assert_span(record.sealed, want);
+    assert_span(record.ciphertext, want);
 }
 
 /* Values, deletes and what is known: nothing of other members comes back over it. */
@@ -65,7 +65,7 @@ static void test_half_a_pass_does_not_come_back(void **state) {
     struct store *former = fixture_open(1);
     const struct store_remote record = { .app_id = 1,
                                          .key = SPAN_LIT("a"),
-                                         .sealed = SPAN_LIT("deleted since"),
+                                         .ciphertext = SPAN_LIT("deleted since"),
                                          .stamp = fixture_stamp(NOW, 0, 9) };
     struct store_merged merged;
     assert_ok(store_merge(former, &record, NOW, &merged));

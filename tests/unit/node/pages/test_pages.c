@@ -146,7 +146,7 @@ static void open_site(struct site *site) {
                                      .app_bytes_max = 1 << 20,
                                      .total_bytes_max = 1 << 21,
                                      .hard_bytes_max = 1 << 22,
-                                     .sealed_bytes_max = 1000,
+                                     .ciphertext_bytes_max = 1000,
                                      .tombstone_count_max = 10,
                                      .tombstone_retention_ms = 1000,
                                      .clock_skew_ms = 5000,
@@ -175,7 +175,7 @@ static void open_site(struct site *site) {
     service_status_set_members(site->status, members);
     free(members);
     const struct store_write write = {
-        .app_id = 7, .key = SPAN_LIT("k"), .sealed = SPAN_LIT("x"), .now_unix_ms = 1000000
+        .app_id = 7, .key = SPAN_LIT("k"), .ciphertext = SPAN_LIT("x"), .now_unix_ms = 1000000
     };
     struct store_written written;
     assert_ok(service_kv_put(site->kv, &write, &written));

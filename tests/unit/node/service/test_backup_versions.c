@@ -55,11 +55,11 @@ static void assert_plain(const struct store *s, const char *name, uint64_t now, 
     keys_apps_use(apps, hash);
     assert_ok(keys_apps_get(apps, APP_ID, &keys));
     assert_ok(store_get(s, APP_ID, span_str(name), now, &record));
-    const struct store_remote sealed = { .app_id = APP_ID,
-                                         .key = record.key,
-                                         .sealed = record.sealed };
-    assert_true(service_seal_is_good(&keys->seal, &sealed, plain));
-    assert_int_equal(record.sealed.len, strlen(want) + SERVICE_SEAL_BYTES);
+    const struct store_remote ciphertext = { .app_id = APP_ID,
+                                             .key = record.key,
+                                             .ciphertext = record.ciphertext };
+    assert_true(service_seal_is_good(&keys->seal, &ciphertext, plain));
+    assert_int_equal(record.ciphertext.len, strlen(want) + SERVICE_SEAL_BYTES);
     assert_memory_equal(plain, want, strlen(want));
     keys_apps_close(&apps);
 }

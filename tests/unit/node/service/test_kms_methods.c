@@ -483,15 +483,15 @@ static void test_ciphertexts_cannot_be_moved(void **state) {
     struct service_kv_query query = { .app_id = 7,
                                       .key = SPAN_LIT("k"),
                                       .now_unix_ms = FIXTURE_NOW_MS,
-                                      .sealed_bytes_max = SIZE_MAX };
+                                      .ciphertext_bytes_max = SIZE_MAX };
     struct service_kv_value value;
     struct arena arena;
     arena_init(&arena, 1 << 20);
     assert_ok(service_kv_get(f.shared.kv, &query, &arena, &value));
-    assert_int_equal(value.sealed_len, 6 + SERVICE_SEAL_BYTES);
+    assert_int_equal(value.ciphertext_len, 6 + SERVICE_SEAL_BYTES);
     struct store_write write = { .app_id = 7,
                                  .key = SPAN_LIT("other"),
-                                 .sealed = { value.sealed, value.sealed_len },
+                                 .ciphertext = { value.ciphertext, value.ciphertext_len },
                                  .now_unix_ms = FIXTURE_NOW_MS };
     struct store_written written;
     assert_ok(service_kv_put(f.shared.kv, &write, &written));
@@ -502,7 +502,7 @@ static void test_ciphertexts_cannot_be_moved(void **state) {
     assert_ok(service_kv_put(f.shared.kv, &write, &written));
     f.caller.app_id = 8;
     assert_failed(&f, fixture_get(&f, "k", &got), DATA_LOSS);
-    write.sealed = SPAN_LIT("short");
+    write.ciphertext = SPAN_LIT("short");
     assert_ok(service_kv_put(f.shared.kv, &write, &written));
     assert_failed(&f, fixture_get(&f, "k", &got), DATA_LOSS);
     arena_close(&arena);
@@ -524,14 +524,14 @@ static void test_values_are_sealed(void **state) {
         const struct service_kv_query query = { .app_id = 7,
                                                 .key = span_str(keys[i]),
                                                 .now_unix_ms = FIXTURE_NOW_MS,
-                                                .sealed_bytes_max = SIZE_MAX };
+                                                .ciphertext_bytes_max = SIZE_MAX };
         assert_ok(service_kv_get(f.shared.kv, &query, &arena, &values[i]));
-        for (size_t at = 0; at + 4 <= values[i].sealed_len; at++) {
-            struct span window = { values[i].sealed + at, 4 };
+        for (size_t at = 0; at + 4 <= values[i].ciphertext_len; at++) {
+            struct span window = { values[i].ciphertext + at, 4 };
             assert_false(span_equal(window, SPAN_LIT("same")));
         }
     }
-    assert_memory_not_equal(values[0].sealed, values[1].sealed, XAES_NONCE_BYTES);
+    assert_memory_not_equal(values[0].ciphertext, values[1].ciphertext, XAES_NONCE_BYTES);
     arena_close(&arena);
     fixture_close(&f);
 }

@@ -25,7 +25,8 @@ static struct backup_record backed_up(const char *key, const char *value) {
     struct backup_record record = { .app_id = APP_ID,
                                     .key = span_str(key),
                                     .stamp = { (FIXTURE_NOW_MS - 10) << 16, { 9 } } };
-    assert_ok(service_seal_value(&f.worker, &f.call, record.key, span_str(value), &record.sealed));
+    assert_ok(
+        service_seal_value(&f.worker, &f.call, record.key, span_str(value), &record.ciphertext));
     return record;
 }
 
@@ -59,7 +60,7 @@ static void put(const char *key, const char *value, uint64_t unix_ms) {
 static void assert_holds(const char *key, const char *want) {
     const struct service_kv_query query = { .app_id = APP_ID,
                                             .key = span_str(key),
-                                            .sealed_bytes_max = SIZE_MAX };
+                                            .ciphertext_bytes_max = SIZE_MAX };
     struct service_kv_value value = { 0 };
     struct rc rc = service_get_one(&f.worker, &f.call, &query, &value, &why);
     assert_int_equal(rc.err, want == NULL ? E_NOT_FOUND : E_OK);

@@ -143,9 +143,10 @@ static void test_kv_section(void **state) {
     fixture_open(&f);
     unsigned count = 0;
     assert_ok(service_kv_listen(f.shared.kv, count_cb, &count));
-    const struct store_write write = {
-        .app_id = 7, .key = SPAN_LIT("k"), .sealed = SPAN_LIT("x"), .now_unix_ms = FIXTURE_NOW_MS
-    };
+    const struct store_write write = { .app_id = 7,
+                                       .key = SPAN_LIT("k"),
+                                       .ciphertext = SPAN_LIT("x"),
+                                       .now_unix_ms = FIXTURE_NOW_MS };
     struct store_written written;
     assert_ok(service_kv_put(f.shared.kv, &write, &written));
     assert_int_equal(count, 1);
