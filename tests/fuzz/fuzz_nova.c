@@ -10,10 +10,10 @@
 #include "http_api/proof.h"
 
 /* What a string stands for is UTF-8, and read again, written as JSON, the same. */
-static void check_string(const struct nova_json_member *member) {
+static void check_string(const struct secret_json_member *member) {
     uint8_t *text = malloc(member->text.len + 1);
     ASSERT(text != NULL);
-    size_t len = nova_json_text(member, text);
+    size_t len = secret_json_text(member, text);
     ASSERT(len <= member->text.len);
     ASSERT(span_is_utf8((struct span){ text, len }));
     free(text);
@@ -29,7 +29,7 @@ static void fuzz_body(struct span in) {
     if (rc.err != E_OK) {
         return;
     }
-    if (body.nonce.kind == NOVA_JSON_STRING) {
+    if (body.nonce.kind == SECRET_JSON_STRING) {
         check_string(&body.nonce);
     }
     (void)nova_envelope_open(&body, (struct span){ der, sizeof(der) }, &sealed);
@@ -47,9 +47,9 @@ static void fuzz_fields(enum nova_call_kind kind, struct span in) {
                                             .bytes = fields.value };
         struct rc rc = nova_result_write(kind, &result, &arena, &text);
         ASSERT(rc.err == E_OK);
-        struct nova_json_object object = { 0 };
+        struct secret_json_object object = { 0 };
         struct reader r = { text.ptr, text.len };
-        rc = nova_json_read(&r, &object);
+        rc = secret_json_read(&r, &object);
         ASSERT(rc.err == E_OK && r.len == 0 && object.is_object);
     }
     arena_close(&arena);

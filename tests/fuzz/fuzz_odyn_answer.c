@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secret_json.h"
 #include "fuzz.h"
 #include "odyn/odyn_answer.h"
-#include "odyn/odyn_json.h"
 
 /* A refusal has a sentence. */
 static void check(struct rc rc, const struct status *why) {
@@ -56,11 +56,12 @@ static void try_secret(const struct odyn_answer *answer) {
     ASSERT(again != NULL);
     struct writer w = { again, 0, room };
     ASSERT(write_span(&w, SPAN_LIT("{\"plaintext\":")).err == E_OK);
-    ASSERT(odyn_json_write_string(&w, text).err == E_OK);
+    ASSERT(secret_json_write_string(&w, text).err == E_OK);
     ASSERT(write_span(&w, SPAN_LIT("}")).err == E_OK);
-    struct odyn_json_field back = { .name = "plaintext" };
-    ASSERT(odyn_json_take(again, w.len, &back, 1).err == E_OK);
-    ASSERT(span_equal(text, back.value));
+    struct secret_json_member back = { .name = "plaintext" };
+    ASSERT(secret_json_read_object(writer_span(&w), &back, 1).err == E_OK);
+    const size_t back_len = secret_json_text(&back, again);
+    ASSERT(span_equal(text, (struct span){ again, back_len }));
     free(again);
 }
 

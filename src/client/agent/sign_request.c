@@ -2,8 +2,8 @@
 #include "agent/sign_request.h"
 
 #include "base/hex.h"
+#include "base/secret_json.h"
 #include "base/text.h"
-#include "http_api/json.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -16,10 +16,10 @@ struct parser {
 
 /* Fills the members, which have their names. what names the object in the error message. */
 static RC read_object(const struct parser *p, struct span text, const char *what,
-                      struct nova_json_member *members, size_t count) {
-    struct nova_json_object object = { .members = members, .member_count = count };
+                      struct secret_json_member *members, size_t count) {
+    struct secret_json_object object = { .members = members, .member_count = count };
     struct reader r = { text.ptr, text.len };
-    if (!span_is_utf8(text) || nova_json_read(&r, &object).err != E_OK || r.len > 0 ||
+    if (!span_is_utf8(text) || secret_json_read(&r, &object).err != E_OK || r.len > 0 ||
         !object.is_object) {
         return FAIL(p->why, MALFORMED, "%s must be a JSON object without duplicate fields", what);
     }
@@ -27,14 +27,14 @@ static RC read_object(const struct parser *p, struct span text, const char *what
 }
 
 /* The JSON of a member that is neither a string nor a number; otherwise empty. */
-static struct span json_of(const struct nova_json_member *member) {
-    return member->kind == NOVA_JSON_OTHER ? member->text : SPAN_EMPTY;
+static struct span json_of(const struct secret_json_member *member) {
+    return member->kind == SECRET_JSON_OTHER ? member->text : SPAN_EMPTY;
 }
 
-/* Sets *items for nova_json_next. An absent array is empty. */
-static RC read_array(const struct parser *p, const struct nova_json_member *member,
+/* Sets *items for secret_json_next. An absent array is empty. */
+static RC read_array(const struct parser *p, const struct secret_json_member *member,
                      struct reader *items) {
-    const struct span text = member->kind == NOVA_JSON_ABSENT ? SPAN_LIT("[]") : json_of(member);
+    const struct span text = member->kind == SECRET_JSON_ABSENT ? SPAN_LIT("[]") : json_of(member);
     if (!span_has_prefix(text, SPAN_LIT("["))) {
         return FAIL(p->why, MALFORMED, "%s must be an array", member->name);
     }
@@ -42,19 +42,19 @@ static RC read_array(const struct parser *p, const struct nova_json_member *memb
     return OK;
 }
 
-static RC read_text(const struct parser *p, const struct nova_json_member *member,
+static RC read_text(const struct parser *p, const struct secret_json_member *member,
                     struct span *out) {
-    if (member->kind != NOVA_JSON_STRING) {
+    if (member->kind != SECRET_JSON_STRING) {
         return FAIL(p->why, MALFORMED, "%s must be a string", member->name);
     }
     uint8_t *text = arena_take(p->arena, member->text.len);
     ENSURE(text != NULL, NOMEM);
-    *out = (struct span){ text, nova_json_text(member, text) };
+    *out = (struct span){ text, secret_json_text(member, text) };
     return OK;
 }
 
 /* As in the runtime, 0x is optional, and an odd number of digits gets a leading zero. */
-static RC read_hex(const struct parser *p, const struct nova_json_member *member,
+static RC read_hex(const struct parser *p, const struct secret_json_member *member,
                    struct span *out) {
     struct span text = SPAN_EMPTY;
     TRY(read_text(p, member, &text));
@@ -74,7 +74,7 @@ static RC read_hex(const struct parser *p, const struct nova_json_member *member
     return OK;
 }
 
-static RC read_exact(const struct parser *p, const struct nova_json_member *member, size_t len,
+static RC read_exact(const struct parser *p, const struct secret_json_member *member, size_t len,
                      struct span *out) {
     TRY(read_hex(p, member, out));
     if (out->len != len) {
@@ -84,7 +84,7 @@ static RC read_exact(const struct parser *p, const struct nova_json_member *memb
 }
 
 /* Writes a big-endian number of out_len bytes. out is zero before. */
-static RC read_number(const struct parser *p, const struct nova_json_member *member, uint8_t *out,
+static RC read_number(const struct parser *p, const struct secret_json_member *member, uint8_t *out,
                       size_t out_len) {
     struct span bytes = SPAN_EMPTY;
     TRY(read_hex(p, member, &bytes));
@@ -97,7 +97,7 @@ static RC read_number(const struct parser *p, const struct nova_json_member *mem
     return span_copy(bytes, out + out_len - bytes.len, bytes.len);
 }
 
-static RC read_number_u64(const struct parser *p, const struct nova_json_member *member,
+static RC read_number_u64(const struct parser *p, const struct secret_json_member *member,
                           uint64_t *out) {
     uint8_t bytes[sizeof(*out)] = { 0 };
     TRY(read_number(p, member, bytes, sizeof(bytes)));
@@ -120,7 +120,7 @@ static RC wrap_list(struct writer *w, size_t from) {
 }
 
 static RC write_entry(const struct parser *p, struct span json, struct writer *w) {
-    struct nova_json_member members[] = { { .name = "address" }, { .name = "storage_keys" } };
+    struct secret_json_member members[] = { { .name = "address" }, { .name = "storage_keys" } };
     struct span bytes = SPAN_EMPTY;
     struct reader keys = { NULL, 0 };
     TRY(read_object(p, json, "an entry of access_list", members, COUNT(members)));
@@ -129,8 +129,8 @@ static RC write_entry(const struct parser *p, struct span json, struct writer *w
     const size_t entry_from = w->len;
     TRY(rlp_write_string(w, bytes));
     const size_t keys_from = w->len;
-    struct nova_json_member key = { 0 };
-    while (nova_json_next(&keys, NULL, &key)) {
+    struct secret_json_member key = { 0 };
+    while (secret_json_next(&keys, NULL, &key)) {
         key.name = "a storage key";
         TRY(read_exact(p, &key, EIP1559_STORAGE_KEY_BYTES, &bytes));
         TRY(rlp_write_string(w, bytes));
@@ -139,15 +139,15 @@ static RC write_entry(const struct parser *p, struct span json, struct writer *w
     return wrap_list(w, entry_from);
 }
 
-static RC read_access_list(const struct parser *p, const struct nova_json_member *member,
+static RC read_access_list(const struct parser *p, const struct secret_json_member *member,
                            struct span *out) {
     struct reader entries = { NULL, 0 };
     TRY(read_array(p, member, &entries));
     /* The RLP of an entry is shorter than its JSON. */
     struct writer w = { arena_take(p->arena, entries.len), 0, entries.len };
     ENSURE(w.ptr != NULL, NOMEM);
-    struct nova_json_member entry = { 0 };
-    while (nova_json_next(&entries, NULL, &entry)) {
+    struct secret_json_member entry = { 0 };
+    while (secret_json_next(&entries, NULL, &entry)) {
         TRY(write_entry(p, json_of(&entry), &w));
     }
     *out = writer_span(&w);
@@ -156,10 +156,10 @@ static RC read_access_list(const struct parser *p, const struct nova_json_member
 
 /* ---- Payloads ---- */
 
-static RC read_recipient(const struct parser *p, const struct nova_json_member *member,
+static RC read_recipient(const struct parser *p, const struct secret_json_member *member,
                          struct eip1559_tx *tx) {
     tx->is_creation =
-        member->kind == NOVA_JSON_ABSENT || span_equal(json_of(member), SPAN_LIT("null"));
+        member->kind == SECRET_JSON_ABSENT || span_equal(json_of(member), SPAN_LIT("null"));
     if (tx->is_creation) {
         return OK;
     }
@@ -169,7 +169,7 @@ static RC read_recipient(const struct parser *p, const struct nova_json_member *
 }
 
 static RC read_structured(const struct parser *p, struct span payload, struct eip1559_tx *tx) {
-    struct nova_json_member fields[EIP1559_FIELD_NONE] = { 0 };
+    struct secret_json_member fields[EIP1559_FIELD_NONE] = { 0 };
     for (unsigned i = 0; i < EIP1559_FIELD_NONE; i++) {
         fields[i].name = eip1559_field_name((enum eip1559_field)i);
     }
@@ -188,16 +188,16 @@ static RC read_structured(const struct parser *p, struct span payload, struct ei
         return FAIL(p->why, MALFORMED, "chain_id must not be zero");
     }
     TRY(read_recipient(p, &fields[EIP1559_TO], tx));
-    if (fields[EIP1559_VALUE].kind != NOVA_JSON_ABSENT) {
+    if (fields[EIP1559_VALUE].kind != SECRET_JSON_ABSENT) {
         TRY(read_number(p, &fields[EIP1559_VALUE], tx->value_wei, sizeof(tx->value_wei)));
     }
-    if (fields[EIP1559_DATA].kind != NOVA_JSON_ABSENT) {
+    if (fields[EIP1559_DATA].kind != SECRET_JSON_ABSENT) {
         TRY(read_hex(p, &fields[EIP1559_DATA], &tx->data));
     }
     return read_access_list(p, &fields[EIP1559_ACCESS_LIST], &tx->access_list);
 }
 
-static RC read_raw(const struct parser *p, const struct nova_json_member *member,
+static RC read_raw(const struct parser *p, const struct secret_json_member *member,
                    struct eip1559_tx *tx) {
     struct span raw = SPAN_EMPTY;
     TRY(read_hex(p, member, &raw));
@@ -212,11 +212,11 @@ static RC read_raw(const struct parser *p, const struct nova_json_member *member
 /* ---- Requests ---- */
 
 /* Fills *member, which has its name. include_attestation has no effect, as in the runtime. */
-static RC read_body(const struct parser *p, struct span body, struct nova_json_member *member) {
-    struct nova_json_member members[] = { *member, { .name = "include_attestation" } };
+static RC read_body(const struct parser *p, struct span body, struct secret_json_member *member) {
+    struct secret_json_member members[] = { *member, { .name = "include_attestation" } };
     TRY(read_object(p, body, "the body", members, COUNT(members)));
     const struct span flag = json_of(&members[1]);
-    if (members[1].kind != NOVA_JSON_ABSENT && !span_equal(flag, SPAN_LIT("true")) &&
+    if (members[1].kind != SECRET_JSON_ABSENT && !span_equal(flag, SPAN_LIT("true")) &&
         !span_equal(flag, SPAN_LIT("false"))) {
         return FAIL(p->why, MALFORMED, "include_attestation must be true or false");
     }
@@ -227,7 +227,7 @@ static RC read_body(const struct parser *p, struct span body, struct nova_json_m
 RC agent_sign_request_message(struct span body, struct arena *arena, struct span *out,
                               struct status *why) {
     const struct parser p = { arena, why };
-    struct nova_json_member message = { .name = "message" };
+    struct secret_json_member message = { .name = "message" };
     TRY(read_body(&p, body, &message));
     TRY(read_text(&p, &message, out));
     return out->len > 0 ? OK : FAIL(why, MALFORMED, "message must not be empty");
@@ -236,8 +236,8 @@ RC agent_sign_request_message(struct span body, struct arena *arena, struct span
 RC agent_sign_request_tx(struct span body, struct arena *arena, struct eip1559_tx *out,
                          struct status *why) {
     const struct parser p = { arena, why };
-    struct nova_json_member payload = { .name = "payload" };
-    struct nova_json_member members[] = { { .name = "kind" }, { .name = "raw_payload" } };
+    struct secret_json_member payload = { .name = "payload" };
+    struct secret_json_member members[] = { { .name = "kind" }, { .name = "raw_payload" } };
     struct span kind = SPAN_EMPTY;
     *out = (struct eip1559_tx){ 0 };
     TRY(read_body(&p, body, &payload));

@@ -111,6 +111,13 @@ RC hex_decode(struct span text, uint8_t *out, size_t out_len) {
     return OK;
 }
 
+bool hex_check_prefixed(struct span *text) {
+    if (span_has_prefix(*text, SPAN_LIT("0x"))) {
+        *text = (struct span){ text->ptr + 2, text->len - 2 };
+    }
+    return hex_check(*text);
+}
+
 bool hex_check(struct span text) {
     uint64_t faults = text.len % 2 | hex_faults(load_rest(text));
     for (size_t at = 0; text.len - at >= GROUP_CHARS; at += GROUP_CHARS) {

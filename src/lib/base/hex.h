@@ -16,6 +16,8 @@ void hex_encode(struct span in, char *text);
 RC hex_decode(struct span text, uint8_t *out, size_t out_len);
 /* Whether text is bytes in hex of either case, without 0x. */
 bool hex_check(struct span text);
+/* Like hex_check, but first removes an optional 0x from *text. */
+bool hex_check_prefixed(struct span *text);
 /* Writes padded base64 and a NUL. text has BASE64_TEXT_BYTES(in.len). */
 void base64_encode(struct span in, char *text);
 /* Room for what padded base64 of text_len characters holds. */

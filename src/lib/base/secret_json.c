@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http_api/json.h"
+/* The reader and the string writer for JSON that holds secrets. See secret_json.h. */
+#include "base/secret_json.h"
 
 #include "base/hex.h"
 
@@ -38,7 +39,7 @@ static RC read_unit(struct reader *r, uint32_t *unit) {
     return OK;
 }
 
-/* After \u: one unit, or the two of a surrogate pair. */
+/* Reads what follows \u: one UTF-16 code unit, or a surrogate pair. */
 static RC read_code(struct reader *r, uint32_t *code) {
     uint32_t low = 0;
     TRY(read_unit(r, code));
@@ -68,7 +69,7 @@ static size_t put_utf8(uint32_t code, uint8_t out[static UTF8_BYTES_MAX]) {
     return len;
 }
 
-/* After the backslash. */
+/* Decodes the escape sequence that follows a backslash. */
 static RC read_escape(struct reader *r, uint8_t out[static UTF8_BYTES_MAX], size_t *len) {
     static const char names[] = "\"\\/bfnrt";
     static const char values[] = "\"\\/\b\f\n\r\t";
@@ -92,10 +93,11 @@ static bool is_plain(uint8_t c) {
 }
 
 #define EACH(byte) (UINT64_C(0x0101010101010101) * (byte))
-/* Not 0 when a byte of word is below limit, which is at most 0x80. */
+/* Nonzero if any byte of word is below limit. limit is at most 0x80. */
 #define HAS_BELOW(word, limit) (((word)-EACH(limit)) & ~(word)&EACH(0x80))
 
-/* How many plain characters come next, at most len: most strings are long and nothing else. */
+/* Returns the length of the prefix that needs no escape. Checks eight bytes at a time, because most
+ * strings are long and have no escapes. */
 static size_t plain_len(const uint8_t *text, size_t len) {
     size_t at = 0;
     uint64_t word = 0;
@@ -113,7 +115,7 @@ static size_t plain_len(const uint8_t *text, size_t len) {
     return at;
 }
 
-/* Past the closing quote. Every escape is good afterwards. */
+/* Advances past the closing quote, and validates every escape sequence on the way. */
 static RC read_string(struct reader *r, struct span *text, bool *is_escaped) {
     uint8_t scratch[UTF8_BYTES_MAX];
     size_t scratch_len = 0;
@@ -136,33 +138,21 @@ static RC read_string(struct reader *r, struct span *text, bool *is_escaped) {
     return OK;
 }
 
-/* Writes the next character of a string that read_string has taken. */
-static size_t next_char(struct reader *r, uint8_t out[static UTF8_BYTES_MAX]) {
-    uint8_t c = r->ptr[0];
-    size_t len = 1;
-    advance(r, 1);
-    if (c != '\\') {
-        out[0] = c;
-        return 1;
-    }
-    struct rc rc = read_escape(r, out, &len);
-    ASSERT(rc.err == E_OK);
-    return len;
-}
-
-size_t nova_json_text(const struct nova_json_member *member, uint8_t *out) {
-    if (!member->is_escaped) {
-        if (member->text.len > 0) {
-            memmove(out, member->text.ptr, member->text.len);
-        }
-        return member->text.len;
-    }
+size_t secret_json_text(const struct secret_json_member *member, uint8_t *out) {
     struct reader r = { member->text.ptr, member->text.len };
     size_t at = 0;
     while (r.len > 0) {
-        uint8_t c[UTF8_BYTES_MAX];
-        size_t len = next_char(&r, c); /* No escape is shorter than what it stands for. */
-        memcpy(out + at, c, len);
+        size_t len = member->is_escaped ? plain_len(r.ptr, r.len) : r.len;
+        if (len == 0) {
+            uint8_t bytes[UTF8_BYTES_MAX];
+            advance(&r, 1);
+            struct rc rc = read_escape(&r, bytes, &len);
+            ASSERT(rc.err == E_OK);       /* read_string has checked it. */
+            memcpy(out + at, bytes, len); /* An escape is never shorter than its character. */
+        } else {
+            memmove(out + at, r.ptr, len);
+            advance(&r, len);
+        }
         at += len;
     }
     return at;
@@ -214,26 +204,26 @@ static RC skip_word(struct reader *r) {
 }
 
 /* A string, a number, true, false or null. */
-static RC read_scalar(struct reader *r, struct nova_json_member *out) {
+static RC read_scalar(struct reader *r, struct secret_json_member *out) {
     const uint8_t *from = r->ptr;
     if (peek(r) == '"') {
-        out->kind = NOVA_JSON_STRING;
+        out->kind = SECRET_JSON_STRING;
         return read_string(r, &out->text, &out->is_escaped);
     }
     if (peek(r) == '-' || (peek(r) >= '0' && peek(r) <= '9')) {
-        out->kind = NOVA_JSON_NUMBER;
+        out->kind = SECRET_JSON_NUMBER;
         TRY(skip_number(r));
         out->text = (struct span){ from, (size_t)(r->ptr - from) };
         return OK;
     }
-    out->kind = NOVA_JSON_OTHER;
+    out->kind = SECRET_JSON_OTHER;
     ENSURE(r->len > 0, TRUNCATED);
     TRY(skip_word(r));
     out->text = (struct span){ from, (size_t)(r->ptr - from) };
     return OK;
 }
 
-/* The brackets that are open: a bit for each, set for an object. */
+/* The stack of open brackets: one bit for each, set for an object. */
 struct nest {
     uint32_t is_object;
     uint32_t depth;
@@ -249,9 +239,10 @@ static RC skip_name(struct reader *r) {
     return expect(r, ':');
 }
 
-/* A value's begin: a scalar, or a bracket and what must follow it. *is_whole: a value has ended. */
+/* Skips the start of a value: a scalar, or an opening bracket and an object's first name. Sets
+ * *is_whole if no inner value follows. */
 static RC skip_start(struct reader *r, struct nest *nest, bool *is_whole) {
-    struct nova_json_member scalar = { 0 };
+    struct secret_json_member scalar = { 0 };
     skip_blanks(r);
     bool is_object = peek(r) == '{';
     *is_whole = !is_object && peek(r) != '[';
@@ -263,11 +254,11 @@ static RC skip_start(struct reader *r, struct nest *nest, bool *is_whole) {
     nest->is_object = nest->is_object << 1 | is_object;
     nest->depth++;
     skip_blanks(r);
-    *is_whole = peek(r) == (is_object ? '}' : ']'); /* An empty one: the bracket ends it below. */
+    *is_whole = peek(r) == (is_object ? '}' : ']'); /* Empty: skip_end closes it. */
     return *is_whole || !is_object ? OK : skip_name(r);
 }
 
-/* After a value: closes what ends here, up to a comma or the last bracket. */
+/* Skips the closing brackets after a value, up to a comma or the outermost bracket. */
 static RC skip_end(struct reader *r, struct nest *nest) {
     while (nest->depth > 0) {
         bool is_object = (nest->is_object & 1) != 0;
@@ -298,26 +289,26 @@ static RC skip_nested(struct reader *r, uint32_t depth_max) {
 
 /* ---- The object ---- */
 
-static RC read_value(struct reader *r, struct nova_json_member *out, uint32_t depth_max) {
+static RC read_value(struct reader *r, struct secret_json_member *out, uint32_t depth_max) {
     skip_blanks(r);
     if (peek(r) != '{' && peek(r) != '[') {
         return read_scalar(r, out);
     }
     const uint8_t *from = r->ptr;
-    out->kind = NOVA_JSON_OTHER;
+    out->kind = SECRET_JSON_OTHER;
     TRY(skip_nested(r, depth_max));
     out->text = (struct span){ from, (size_t)(r->ptr - from) };
     return OK;
 }
 
-/* The member of that name, or NULL. */
-static struct nova_json_member *find(const struct nova_json_object *object,
-                                     const struct nova_json_member *name) {
-    uint8_t text[NOVA_JSON_NAME_BYTES_MAX * 6]; /* \u0041 */
+/* Returns the wanted member with that name, or NULL. */
+static struct secret_json_member *find(const struct secret_json_object *object,
+                                       const struct secret_json_member *name) {
+    uint8_t text[SECRET_JSON_NAME_BYTES_MAX * SECRET_JSON_ESCAPE_BYTES_MAX];
     if (name->text.len > sizeof(text)) {
         return NULL;
     }
-    struct span plain = { text, nova_json_text(name, text) };
+    struct span plain = { text, secret_json_text(name, text) };
     for (size_t i = 0; i < object->member_count; i++) {
         if (span_equal(plain, span_str(object->members[i].name))) {
             return &object->members[i];
@@ -326,25 +317,25 @@ static struct nova_json_member *find(const struct nova_json_object *object,
     return NULL;
 }
 
-static RC read_member(struct reader *r, struct nova_json_object *object) {
-    struct nova_json_member name = { 0 };
-    struct nova_json_member other = { 0 };
+static RC read_member(struct reader *r, struct secret_json_object *object) {
+    struct secret_json_member name = { 0 };
+    struct secret_json_member other = { 0 };
     skip_blanks(r);
     TRY(read_string(r, &name.text, &name.is_escaped));
     skip_blanks(r);
     TRY(expect(r, ':'));
-    struct nova_json_member *member = find(object, &name);
+    struct secret_json_member *member = find(object, &name);
     object->has_others = object->has_others || member == NULL;
-    ENSURE(member == NULL || member->kind == NOVA_JSON_ABSENT, MALFORMED);
-    return read_value(r, member == NULL ? &other : member, NOVA_JSON_DEPTH_MAX - 1);
+    ENSURE(member == NULL || member->kind == SECRET_JSON_ABSENT, MALFORMED);
+    return read_value(r, member == NULL ? &other : member, SECRET_JSON_DEPTH_MAX - 1);
 }
 
-RC nova_json_read(struct reader *r, struct nova_json_object *object) {
-    struct nova_json_member other = { 0 };
+RC secret_json_read(struct reader *r, struct secret_json_object *object) {
+    struct secret_json_member other = { 0 };
     skip_blanks(r);
     object->is_object = peek(r) == '{';
     if (!object->is_object) {
-        TRY(read_value(r, &other, NOVA_JSON_DEPTH_MAX));
+        TRY(read_value(r, &other, SECRET_JSON_DEPTH_MAX));
         skip_blanks(r);
         return OK;
     }
@@ -364,22 +355,31 @@ RC nova_json_read(struct reader *r, struct nova_json_object *object) {
     return OK;
 }
 
-/* ---- What is inside of values ---- */
+RC secret_json_read_object(struct span text, struct secret_json_member *members, size_t count) {
+    struct secret_json_object object = { .members = members, .member_count = count };
+    struct reader r = { text.ptr, text.len };
+    ENSURE(span_is_utf8(text), MALFORMED);
+    ENSURE(secret_json_read(&r, &object).err == E_OK, MALFORMED);
+    ENSURE(object.is_object && r.len == 0, MALFORMED);
+    return OK;
+}
 
-static RC read_next(struct reader *in, struct nova_json_member *name,
-                    struct nova_json_member *value) {
+/* ---- Iteration ---- */
+
+static RC read_next(struct reader *in, struct secret_json_member *name,
+                    struct secret_json_member *value) {
     if (name != NULL) {
-        *name = (struct nova_json_member){ .kind = NOVA_JSON_STRING };
+        *name = (struct secret_json_member){ .kind = SECRET_JSON_STRING };
         TRY(read_string(in, &name->text, &name->is_escaped));
         skip_blanks(in);
         TRY(expect(in, ':'));
     }
-    *value = (struct nova_json_member){ 0 };
-    return read_value(in, value, NOVA_JSON_DEPTH_MAX);
+    *value = (struct secret_json_member){ 0 };
+    return read_value(in, value, SECRET_JSON_DEPTH_MAX);
 }
 
-bool nova_json_next(struct reader *in, struct nova_json_member *name,
-                    struct nova_json_member *value) {
+bool secret_json_next(struct reader *in, struct secret_json_member *name,
+                      struct secret_json_member *value) {
     skip_blanks(in);
     bool is_first = peek(in) == '{' || peek(in) == '[';
     if (!is_first && peek(in) != ',') {
@@ -391,6 +391,53 @@ bool nova_json_next(struct reader *in, struct nova_json_member *name,
         return false;
     }
     struct rc rc = read_next(in, name, value);
-    ASSERT(rc.err == E_OK); /* Somebody has read it before. */
+    ASSERT(rc.err == E_OK); /* secret_json_read has checked it. */
     return true;
+}
+
+/* ---- Writing ---- */
+
+static RC write_unit(struct writer *w, uint8_t c) {
+    char text[SECRET_JSON_ESCAPE_BYTES_MAX + 1] = "\\u00";
+    hex_encode((struct span){ &c, 1 }, text + UNIT_DIGITS);
+    return write_span(w, span_str(text));
+}
+
+static RC write_escaped(struct writer *w, uint8_t c) {
+    if (c < 0x20) {
+        return write_unit(w, c);
+    }
+    TRY(write_u8(w, '\\'));
+    return write_u8(w, c);
+}
+
+size_t secret_json_string_bytes(struct span text) {
+    size_t bytes = 2;
+    while (text.len > 0) {
+        const size_t len = plain_len(text.ptr, text.len);
+        bytes += len;
+        if (len == text.len) {
+            break;
+        }
+        bytes += text.ptr[len] < 0x20 ? SECRET_JSON_ESCAPE_BYTES_MAX : 2;
+        text = (struct span){ text.ptr + len + 1, text.len - len - 1 };
+    }
+    return bytes;
+}
+
+RC secret_json_write_string(struct writer *w, struct span text) {
+    struct writer at = *w;
+    TRY(write_u8(&at, '"'));
+    while (text.len > 0) {
+        size_t len = plain_len(text.ptr, text.len);
+        TRY(write_span(&at, (struct span){ text.ptr, len }));
+        if (len < text.len) {
+            TRY(write_escaped(&at, text.ptr[len]));
+            len++;
+        }
+        text = (struct span){ text.ptr + len, text.len - len };
+    }
+    TRY(write_u8(&at, '"'));
+    *w = at;
+    return OK;
 }

@@ -2,7 +2,7 @@
 #include "odyn/odyn_answer.h"
 
 #include "base/hex.h"
-#include "odyn/odyn_json.h"
+#include "base/secret_json.h"
 
 #define V_BASE 27
 #define SNIPPET_BYTES_MAX 80
@@ -15,10 +15,9 @@ static RC refuse(const struct odyn_answer *answer, const char *field, const char
 }
 
 /* Finds count fields; each may still be missing. */
-static RC take(const struct odyn_answer *answer, struct odyn_json_field *fields, size_t count,
+static RC take(const struct odyn_answer *answer, struct secret_json_member *fields, size_t count,
                struct status *why) {
-    uint8_t *text = (uint8_t *)(uintptr_t)answer->text.ptr; /* Ours, and not constant. */
-    if (odyn_json_take(text, answer->text.len, fields, count).err != E_OK) {
+    if (secret_json_read_object(answer->text, fields, count).err != E_OK) {
         status_set(why, STATUS_INTERNAL, "Odyn's answer to %s is not a JSON object.", answer->path);
         return ERR(MALFORMED);
     }
@@ -28,17 +27,18 @@ static RC take(const struct odyn_answer *answer, struct odyn_json_field *fields,
 /* One field of an answer, which was taken. */
 struct field {
     const struct odyn_answer *answer;
-    const struct odyn_json_field *taken;
+    const struct secret_json_member *taken;
 };
 
 static RC read_text(const struct field *field, struct span *out, struct status *why) {
-    *out = field->taken->value;
-    if (!field->taken->is_found) {
+    if (field->taken->kind == SECRET_JSON_ABSENT) {
         return refuse(field->answer, field->taken->name, "is missing", why);
     }
-    if (out->ptr == NULL) {
+    if (field->taken->kind != SECRET_JSON_STRING) {
         return refuse(field->answer, field->taken->name, "is not a string", why);
     }
+    uint8_t *text = (uint8_t *)(uintptr_t)field->taken->text.ptr; /* The buffer is writable. */
+    *out = (struct span){ text, secret_json_text(field->taken, text) };
     return OK;
 }
 
@@ -97,14 +97,14 @@ static RC read_key(const struct field *field, struct envelope_public *out, struc
 }
 
 RC odyn_answer_address(const struct odyn_answer *answer, struct wallet *out, struct status *why) {
-    struct odyn_json_field address = { .name = "address" };
+    struct secret_json_member address = { .name = "address" };
     TRY(take(answer, &address, 1, why));
     return read_wallet(&(struct field){ answer, &address }, out, why);
 }
 
 RC odyn_answer_sign(const struct odyn_answer *answer, struct odyn_signature *out,
                     struct status *why) {
-    struct odyn_json_field taken[] = { { .name = "address" }, { .name = "signature" } };
+    struct secret_json_member taken[] = { { .name = "address" }, { .name = "signature" } };
     TRY(take(answer, taken, 2, why));
     TRY(read_wallet(&(struct field){ answer, &taken[0] }, &out->wallet, why));
     const struct field field = { answer, &taken[1] };
@@ -120,9 +120,9 @@ RC odyn_answer_sign(const struct odyn_answer *answer, struct odyn_signature *out
 /* The field "signature" is not read: the transaction holds it, and there it is checked. */
 RC odyn_answer_sign_tx(const struct odyn_answer *answer, struct identity_odyn_raw *out,
                        struct wallet *wallet, struct status *why) {
-    struct odyn_json_field taken[] = { { .name = "address" },
-                                       { .name = "transaction_hash" },
-                                       { .name = "raw_transaction" } };
+    struct secret_json_member taken[] = { { .name = "address" },
+                                          { .name = "transaction_hash" },
+                                          { .name = "raw_transaction" } };
     TRY(take(answer, taken, 3, why));
     TRY(read_wallet(&(struct field){ answer, &taken[0] }, wallet, why));
     TRY(read_hex_exact(&(struct field){ answer, &taken[1] }, out->hash, sizeof(out->hash), why));
@@ -134,21 +134,21 @@ RC odyn_answer_sign_tx(const struct odyn_answer *answer, struct identity_odyn_ra
 
 RC odyn_answer_encryption_key(const struct odyn_answer *answer, struct envelope_public *out,
                               struct status *why) {
-    struct odyn_json_field key = { .name = "public_key_der" };
+    struct secret_json_member key = { .name = "public_key_der" };
     TRY(take(answer, &key, 1, why));
     return read_key(&(struct field){ answer, &key }, out, why);
 }
 
 RC odyn_answer_sealed(const struct odyn_answer *answer, struct odyn_answer_sealed *out,
                       struct status *why) {
-    struct odyn_json_field taken[] = { { .name = "enclave_public_key" },
-                                       { .name = "nonce" },
-                                       { .name = "encrypted_data" } };
+    struct secret_json_member taken[] = { { .name = "enclave_public_key" },
+                                          { .name = "nonce" },
+                                          { .name = "encrypted_data" } };
     TRY(take(answer, taken, 3, why));
     TRY(read_key(&(struct field){ answer, &taken[0] }, &out->sender, why));
     TRY(read_hex_exact(&(struct field){ answer, &taken[1] }, out->nonce, sizeof(out->nonce), why));
     TRY(read_text(&(struct field){ answer, &taken[2] }, &out->hex, why));
-    if (!odyn_hex_check(&out->hex)) {
+    if (!hex_check_prefixed(&out->hex)) {
         return refuse(answer, taken[2].name, "is not hex", why);
     }
     return OK;
@@ -169,7 +169,7 @@ RC odyn_answer_encrypt(const struct odyn_answer *answer, struct identity_odyn_se
 
 RC odyn_answer_secret(const struct odyn_answer *answer, const char *field, struct span *out,
                       struct status *why) {
-    struct odyn_json_field taken = { .name = field };
+    struct secret_json_member taken = { .name = field };
     TRY(take(answer, &taken, 1, why));
     return read_text(&(struct field){ answer, &taken }, out, why);
 }

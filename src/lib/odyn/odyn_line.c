@@ -5,9 +5,10 @@
 
 #include <utlist.h>
 
+#include "base/hex.h"
+#include "base/secret_json.h"
 #include "odyn/odyn_conn.h"
 #include "odyn/odyn_desk.h"
-#include "odyn/odyn_json.h"
 #include "odyn/odyn_queue.h"
 
 #define CONNECTION_COUNT 4
@@ -296,7 +297,7 @@ RC odyn_line_decrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg,
                      struct odyn_job **out) {
     *out = NULL;
     struct odyn_ask ask = { .kind = ODYN_ASK_DECRYPT, .sealed = *sealed, .der = sender_der };
-    ENSURE(odyn_hex_check(&ask.sealed.hex), INVALID);
+    ENSURE(hex_check_prefixed(&ask.sealed.hex), INVALID);
     const size_t len = ask.sealed.hex.len / 2;
     ENSURE(len >= ENVELOPE_TAG_BYTES, INVALID);
     ENSURE(len <= line->plain_bytes_max + ENVELOPE_TAG_BYTES, INVALID);
@@ -311,7 +312,7 @@ RC odyn_line_encrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg, str
     ENSURE(plain.len > 0 && plain.len <= ODYN_LINE_TEXT_BYTES_MAX, INVALID);
     ENSURE(receiver_der.len == ENVELOPE_DER_BYTES && span_is_utf8(plain), INVALID);
     /* With all that is escaped, and the rest of the request. */
-    ENSURE(odyn_json_string_bytes(plain) < ODYN_CONN_BODY_BYTES_MAX - 1024, INVALID);
+    ENSURE(secret_json_string_bytes(plain) < ODYN_CONN_BODY_BYTES_MAX - 1024, INVALID);
     return start(line, cfg, &ask, out);
 }
 

@@ -4,7 +4,6 @@
 #include "base/hex.h"
 #include "crypto/random.h"
 #include "odyn/odyn_desk.h"
-#include "odyn/odyn_json.h"
 
 /* One job on libuv's pool, with copies of all it needs: whoever asked may be gone before it ends. */
 struct work {

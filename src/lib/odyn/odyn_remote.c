@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "base/secret_json.h"
 #include "odyn/odyn_conn.h"
 #include "odyn/odyn_desk.h"
-#include "odyn/odyn_json.h"
 #include "odyn/odyn_request.h"
 
 /* More than everything in a request or an answer but its longest text. */
@@ -44,7 +44,7 @@ static size_t answer_bytes_max(const struct odyn_ask *ask) {
     case ODYN_ASK_SIGN:
         break;
     case ODYN_ASK_DECRYPT: /* Each byte may be escaped. */
-        return ask->sealed.hex.len / 2 * ODYN_JSON_ESCAPE_BYTES_MAX + REST_BYTES;
+        return ask->sealed.hex.len / 2 * SECRET_JSON_ESCAPE_BYTES_MAX + REST_BYTES;
     case ODYN_ASK_ENCRYPT:
         return 2 * ask->text.len + REST_BYTES;
     }
@@ -58,8 +58,8 @@ static RC ask_remote(struct odyn_desk *desk, const struct odyn_ask *ask) {
         TRY(span_copy(ask->text, remote->signed_text, sizeof(remote->signed_text)));
     }
     struct writer w;
-    TRY(odyn_conn_write(remote->conn,
-                        odyn_json_string_bytes(ask->text) + ask->sealed.hex.len + REST_BYTES, &w));
+    TRY(odyn_conn_write(
+        remote->conn, secret_json_string_bytes(ask->text) + ask->sealed.hex.len + REST_BYTES, &w));
     TRY(write_request(ask, &w));
     const struct odyn_conn_call call = {
         .path = odyn_ask_path(ask->kind),

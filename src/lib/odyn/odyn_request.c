@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "base/secret_json.h"
 #include "crypto/envelope.h"
-#include "odyn/odyn_json.h"
 
 static RC add(struct writer *w, const char *text) {
     return write_span(w, span_str(text));
@@ -42,7 +42,7 @@ static RC add_value(struct writer *w, const uint8_t wei[static RLP_U256_BYTES]) 
 
 RC odyn_request_sign(struct writer *w, struct span text) {
     TRY(add(w, "{\"message\":"));
-    TRY(odyn_json_write_string(w, text));
+    TRY(secret_json_write_string(w, text));
     return add(w, ",\"include_attestation\":false}");
 }
 
@@ -65,7 +65,7 @@ RC odyn_request_encrypt(struct writer *w, struct span plain, struct span receive
     TRY(add(w, "{\"client_public_key\":"));
     TRY(add_hex(w, receiver_der));
     TRY(add(w, ",\"plaintext\":"));
-    TRY(odyn_json_write_string(w, plain));
+    TRY(secret_json_write_string(w, plain));
     return add(w, "}");
 }
 

@@ -7,16 +7,16 @@
 #define FRAME_BYTES 128 /* Names, quotes and braces. */
 
 RC nova_body_read(struct span text, struct nova_body *out, size_t *at) {
-    struct nova_json_member members[] = {
+    struct secret_json_member members[] = {
         { .name = "encrypted_data" },
         { .name = "nonce" },
         { .name = "sender_tee_pubkey" },
     };
-    struct nova_json_object object = { .members = members, .member_count = 3 };
+    struct secret_json_object object = { .members = members, .member_count = 3 };
     struct reader r = { text.ptr, text.len };
     *at = 0;
     ENSURE(span_is_utf8(text), MALFORMED);
-    struct rc rc = nova_json_read(&r, &object);
+    struct rc rc = secret_json_read(&r, &object);
     *at = text.len - r.len;
     TRY(rc);
     *out = (struct nova_body){ object.is_object, members[0], members[1], members[2] };
@@ -24,24 +24,24 @@ RC nova_body_read(struct span text, struct nova_body *out, size_t *at) {
 }
 
 /* Hex needs no escapes, and nobody writes it with some. */
-static bool is_hex(const struct nova_json_member *member, uint8_t *out, size_t len) {
+static bool is_hex(const struct secret_json_member *member, uint8_t *out, size_t len) {
     return !member->is_escaped && hex_decode(member->text, out, len).err == E_OK;
 }
 
 enum nova_fault nova_envelope_open(const struct nova_body *body, struct span registered_der,
                                    struct odyn_sealed *out) {
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
-    if (body->data.kind == NOVA_JSON_ABSENT || body->nonce.kind == NOVA_JSON_ABSENT ||
-        body->sender.kind == NOVA_JSON_ABSENT) {
+    if (body->data.kind == SECRET_JSON_ABSENT || body->nonce.kind == SECRET_JSON_ABSENT ||
+        body->sender.kind == SECRET_JSON_ABSENT) {
         return NOVA_FAULT_PLAINTEXT;
     }
-    if (body->sender.kind != NOVA_JSON_STRING) {
+    if (body->sender.kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_SENDER;
     }
-    if (body->nonce.kind != NOVA_JSON_STRING) {
+    if (body->nonce.kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_NONCE;
     }
-    if (body->data.kind != NOVA_JSON_STRING) {
+    if (body->data.kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_DATA;
     }
     if (registered_der.len == 0 || registered_der.len > sizeof(sender) ||

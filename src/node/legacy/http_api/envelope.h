@@ -4,17 +4,17 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/secret_json.h"
 #include "crypto/envelope.h"
 #include "http_api/fault.h"
-#include "http_api/json.h"
 #include "odyn/odyn_line.h"
 
 /* What the body's JSON has in it. */
 struct nova_body {
     bool is_object;
-    struct nova_json_member data;
-    struct nova_json_member nonce;
-    struct nova_json_member sender;
+    struct secret_json_member data;
+    struct secret_json_member nonce;
+    struct secret_json_member sender;
 };
 /* Reads a body, lent from text. What follows its JSON value is ignored, as are other members.
  * MALFORMED, TRUNCATED, TOO_BIG: *at says where it stopped. */

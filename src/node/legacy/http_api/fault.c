@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/auth_rules.h"
-#include "odyn/odyn_json.h"
+#include "base/secret_json.h"
 
 const struct nova_fault_text *nova_fault_text(enum nova_fault fault) {
 #define FAULT_TEXT(name, status, code, text) { status, code, text },
@@ -54,9 +54,9 @@ enum nova_reading nova_fault_reading(unsigned status, struct span body) {
 static struct span write_body(const struct nova_fault_text *fault, const char *text, char *body) {
     struct writer w = { (uint8_t *)body, 0, NOVA_FAULT_BODY_BYTES };
     struct rc rc = write_span(&w, SPAN_LIT("{\"code\":"));
-    rc = rc.err == E_OK ? odyn_json_write_string(&w, span_str(fault->code)) : rc;
+    rc = rc.err == E_OK ? secret_json_write_string(&w, span_str(fault->code)) : rc;
     rc = rc.err == E_OK ? write_span(&w, SPAN_LIT(",\"message\":")) : rc;
-    rc = rc.err == E_OK ? odyn_json_write_string(&w, span_str(text)) : rc;
+    rc = rc.err == E_OK ? secret_json_write_string(&w, span_str(text)) : rc;
     rc = rc.err == E_OK ? write_u8(&w, '}') : rc;
     return rc.err == E_OK ? writer_span(&w) : SPAN_EMPTY;
 }

@@ -5,8 +5,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "http_api/json.h"
-#include "odyn/odyn_json.h"
+#include "base/secret_json.h"
 #include "service/checks.h"
 #include "store/store.h"
 
@@ -18,23 +17,23 @@
 /* ---- Requests ---- */
 
 /* Copies a string into the arena. False without memory. */
-static bool take_text(const struct nova_json_member *member, struct arena *arena,
+static bool take_text(const struct secret_json_member *member, struct arena *arena,
                       struct span *out) {
     uint8_t *text = arena_take(arena, member->text.len);
     if (text == NULL) {
         return false;
     }
-    *out = (struct span){ text, nova_json_text(member, text) };
+    *out = (struct span){ text, secret_json_text(member, text) };
     return true;
 }
 
-static enum nova_fault take_length(const struct nova_json_member *member, uint32_t *out) {
+static enum nova_fault take_length(const struct secret_json_member *member, uint32_t *out) {
     uint64_t length = 0;
     *out = NOVA_KEY_LENGTH_DEFAULT;
-    if (member->kind == NOVA_JSON_ABSENT) {
+    if (member->kind == SECRET_JSON_ABSENT) {
         return NOVA_FINE;
     }
-    if (member->kind == NOVA_JSON_OTHER || member->text.len == 0) {
+    if (member->kind == SECRET_JSON_OTHER || member->text.len == 0) {
         return NOVA_FAULT_LENGTH;
     }
     bool is_negative = member->text.ptr[0] == '-';
@@ -50,14 +49,14 @@ static enum nova_fault take_length(const struct nova_json_member *member, uint32
     return NOVA_FINE;
 }
 
-static enum nova_fault take_derive(const struct nova_json_member *members, struct arena *arena,
+static enum nova_fault take_derive(const struct secret_json_member *members, struct arena *arena,
                                    struct nova_fields *out) {
-    const struct nova_json_member *path = &members[0];
-    const struct nova_json_member *context = &members[1];
-    if (path->kind != NOVA_JSON_STRING) {
+    const struct secret_json_member *path = &members[0];
+    const struct secret_json_member *context = &members[1];
+    if (path->kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_PATH;
     }
-    if (context->kind != NOVA_JSON_ABSENT && context->kind != NOVA_JSON_STRING) {
+    if (context->kind != SECRET_JSON_ABSENT && context->kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_CONTEXT;
     }
     if (!take_text(path, arena, &out->path) || !take_text(context, arena, &out->context)) {
@@ -69,11 +68,11 @@ static enum nova_fault take_derive(const struct nova_json_member *members, struc
 
 /* What is longer than the store keeps anything is for ever: applications give such numbers for
  * that. */
-static enum nova_fault take_ttl(const struct nova_json_member *member, uint64_t *out) {
-    if (member->kind == NOVA_JSON_ABSENT) {
+static enum nova_fault take_ttl(const struct secret_json_member *member, uint64_t *out) {
+    if (member->kind == SECRET_JSON_ABSENT) {
         return NOVA_FINE;
     }
-    if (member->kind != NOVA_JSON_NUMBER ||
+    if (member->kind != SECRET_JSON_NUMBER ||
         bytes_parse_decimal(member->text, UINT64_MAX, out).err != E_OK) {
         return NOVA_FAULT_TTL;
     }
@@ -81,21 +80,21 @@ static enum nova_fault take_ttl(const struct nova_json_member *member, uint64_t 
     return NOVA_FINE;
 }
 
-static enum nova_fault take_put(const struct nova_json_member *members, struct arena *arena,
+static enum nova_fault take_put(const struct secret_json_member *members, struct arena *arena,
                                 struct nova_fields *out) {
-    const struct nova_json_member *value = &members[1];
+    const struct secret_json_member *value = &members[1];
     size_t len = 0;
-    if (members[0].kind != NOVA_JSON_STRING) {
+    if (members[0].kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_KEY;
     }
-    if (value->kind != NOVA_JSON_STRING) {
+    if (value->kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_VALUE;
     }
     uint8_t *bytes = arena_take(arena, value->text.len);
     if (bytes == NULL || !take_text(&members[0], arena, &out->key)) {
         return NOVA_FAULT_NO_MEMORY;
     }
-    struct span text = { bytes, nova_json_text(value, bytes) }; /* "\/" is allowed for "/". */
+    struct span text = { bytes, secret_json_text(value, bytes) }; /* "\/" is allowed for "/". */
     if (base64_decode(text, bytes, &len).err != E_OK) {
         return NOVA_FAULT_BASE64;
     }
@@ -103,9 +102,9 @@ static enum nova_fault take_put(const struct nova_json_member *members, struct a
     return take_ttl(&members[2], &out->ttl_ms);
 }
 
-static enum nova_fault take_delete(const struct nova_json_member *members, struct arena *arena,
+static enum nova_fault take_delete(const struct secret_json_member *members, struct arena *arena,
                                    struct nova_fields *out) {
-    if (members[0].kind != NOVA_JSON_STRING) {
+    if (members[0].kind != SECRET_JSON_STRING) {
         return NOVA_FAULT_NO_KEY;
     }
     return take_text(&members[0], arena, &out->key) ? NOVA_FINE : NOVA_FAULT_NO_MEMORY;
@@ -114,7 +113,7 @@ static enum nova_fault take_delete(const struct nova_json_member *members, struc
 struct form {
     const char *names[3];
     size_t count;
-    enum nova_fault (*take)(const struct nova_json_member *members, struct arena *arena,
+    enum nova_fault (*take)(const struct secret_json_member *members, struct arena *arena,
                             struct nova_fields *out);
 };
 
@@ -127,18 +126,18 @@ static enum nova_fault read_form(enum nova_call_kind kind, struct span plain, bo
     };
     const struct form *form = &forms[kind];
     ASSERT(form->take != NULL);
-    struct nova_json_member members[3] = { 0 };
+    struct secret_json_member members[3] = { 0 };
     for (size_t i = 0; i < form->count; i++) {
         members[i].name = form->names[i];
     }
-    struct nova_json_object object = { .members = members, .member_count = form->count };
+    struct secret_json_object object = { .members = members, .member_count = form->count };
     struct reader r = { plain.ptr, plain.len };
     *out = (struct nova_fields){ 0 };
-    if (!span_is_utf8(plain) || nova_json_read(&r, &object).err != E_OK || r.len > 0 ||
+    if (!span_is_utf8(plain) || secret_json_read(&r, &object).err != E_OK || r.len > 0 ||
         !object.is_object) {
         return NOVA_FAULT_CONTENT;
     }
-    if (is_runtime && kind == NOVA_DERIVE && members[2].kind == NOVA_JSON_STRING) {
+    if (is_runtime && kind == NOVA_DERIVE && members[2].kind == SECRET_JSON_STRING) {
         return NOVA_FAULT_LENGTH;
     }
     return object.has_others && !is_runtime ? NOVA_FAULT_FIELDS : form->take(members, arena, out);
@@ -164,7 +163,7 @@ static RC write_number(struct writer *w, const char *name, uint64_t value) {
 
 static RC write_text(struct writer *w, const char *name, struct span text) {
     TRY(write_span(w, span_str(name)));
-    return odyn_json_write_string(w, text);
+    return secret_json_write_string(w, text);
 }
 
 /* Base64 in quotes, written where it stands: it is a key or a value. */

@@ -32,31 +32,31 @@ struct takeover_client {
 
 /* ---- Who is an earlier node ---- */
 
-static bool is_true(const struct nova_json_member *member) {
+static bool is_true(const struct secret_json_member *member) {
     return span_equal(member->text, SPAN_LIT("true"));
 }
 
 /* Reads members of an object, which the text is. */
-static bool read_object(struct span text, struct nova_json_member *members, size_t count) {
-    struct nova_json_object object = { .members = members, .member_count = count };
+static bool read_object(struct span text, struct secret_json_member *members, size_t count) {
+    struct secret_json_object object = { .members = members, .member_count = count };
     struct reader r = { text.ptr, text.len };
-    return span_is_utf8(text) && nova_json_read(&r, &object).err == E_OK && object.is_object;
+    return span_is_utf8(text) && secret_json_read(&r, &object).err == E_OK && object.is_object;
 }
 
 /* Its page /status, if that is of the wallet which the registry has. One of ours names its writers there. */
 static void take_status(struct span text, const struct wallet *wallet, struct takeover_about *out) {
-    struct nova_json_member top[] = { { .name = "node" }, { .name = "data_store" } };
-    struct nova_json_member node[] = { { .name = "tee_wallet" },
-                                       { .name = "service_available" },
-                                       { .name = "writers" },
-                                       { .name = "master_secret_initialized" } };
+    struct secret_json_member top[] = { { .name = "node" }, { .name = "data_store" } };
+    struct secret_json_member node[] = { { .name = "tee_wallet" },
+                                         { .name = "service_available" },
+                                         { .name = "writers" },
+                                         { .name = "master_secret_initialized" } };
     struct wallet said = { 0 };
-    if (!read_object(text, top, 2) || top[1].kind == NOVA_JSON_ABSENT ||
+    if (!read_object(text, top, 2) || top[1].kind == SECRET_JSON_ABSENT ||
         !read_object(top[0].text, node, 4) || wallet_parse(node[0].text, &said).err != E_OK ||
         !wallet_equal(&said, wallet)) {
         return;
     }
-    out->kind = node[2].kind == NOVA_JSON_ABSENT ? TAKEOVER_EARLIER : TAKEOVER_OURS;
+    out->kind = node[2].kind == SECRET_JSON_ABSENT ? TAKEOVER_EARLIER : TAKEOVER_OURS;
     out->serves = is_true(&node[1]);
     out->has_secret = is_true(&node[3]);
 }
@@ -126,10 +126,10 @@ static void talk_close(struct talk *talk) {
 
 /* Beyond the sentence that a status has: what the node says itself. */
 static RC refuse(struct status *why, const struct takeover_request *r) {
-    struct nova_json_member message = { .name = "message" };
+    struct secret_json_member message = { .name = "message" };
     char text[LOG_PEER_TEXT_BYTES] = "";
     if (read_object((struct span){ r->answer, r->answer_len }, &message, 1) &&
-        message.kind == NOVA_JSON_STRING) {
+        message.kind == SECRET_JSON_STRING) {
         (void)log_peer_text(message.text, text);
     }
     status_set(why, STATUS_UNAVAILABLE, "it answers %u%s%s to %s", r->code,

@@ -8,9 +8,9 @@
 #include <mbedtls/md.h>
 
 #include "base/hex.h"
+#include "base/secret_json.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/sha256.h"
-#include "http_api/json.h"
 
 #define SYNC_PATH "sync_hmac_key"
 #define SECRET_SALT "nova-kms:sealed-master-secret"
@@ -25,12 +25,12 @@ const char *takeover_proof_text(const char *nonce, const struct wallet *callee, 
 }
 
 RC takeover_nonce_read(struct span body, char nonce[static TAKEOVER_NONCE_BYTES]) {
-    struct nova_json_member member = { .name = "nonce" };
-    struct nova_json_object object = { .members = &member, .member_count = 1 };
+    struct secret_json_member member = { .name = "nonce" };
+    struct secret_json_object object = { .members = &member, .member_count = 1 };
     struct reader r = { body.ptr, body.len };
     ENSURE(span_is_utf8(body), MALFORMED);
-    TRY(nova_json_read(&r, &object));
-    ENSURE(member.kind == NOVA_JSON_STRING && !member.is_escaped, MALFORMED);
+    TRY(secret_json_read(&r, &object));
+    ENSURE(member.kind == SECRET_JSON_STRING && !member.is_escaped, MALFORMED);
     ENSURE(member.text.len > 0 && member.text.len < TAKEOVER_NONCE_BYTES, MALFORMED);
     memcpy(nonce, member.text.ptr, member.text.len);
     nonce[member.text.len] = '\0';
@@ -107,27 +107,27 @@ struct sealed_secret {
     uint8_t bytes[KDF_MASTER_BYTES + AES_GCM_TAG_BYTES];
 };
 
-static RC take_hex(const struct nova_json_member *member, uint8_t *out, size_t len) {
-    ENSURE(member->kind == NOVA_JSON_STRING && !member->is_escaped, MALFORMED);
+static RC take_hex(const struct secret_json_member *member, uint8_t *out, size_t len) {
+    ENSURE(member->kind == SECRET_JSON_STRING && !member->is_escaped, MALFORMED);
     return hex_decode(member->text, out, len);
 }
 
 static RC read_sealed(struct span answer, struct sealed_secret *out) {
-    struct nova_json_member outer = { .name = "sealed" };
-    struct nova_json_object object = { .members = &outer, .member_count = 1 };
+    struct secret_json_member outer = { .name = "sealed" };
+    struct secret_json_object object = { .members = &outer, .member_count = 1 };
     struct reader r = { answer.ptr, answer.len };
     ENSURE(span_is_utf8(answer), MALFORMED);
-    TRY(nova_json_read(&r, &object));
-    ENSURE(r.len == 0 && outer.kind == NOVA_JSON_OTHER, MALFORMED);
-    struct nova_json_member members[] = {
+    TRY(secret_json_read(&r, &object));
+    ENSURE(r.len == 0 && outer.kind == SECRET_JSON_OTHER, MALFORMED);
+    struct secret_json_member members[] = {
         { .name = "ephemeral_pubkey" },
         { .name = "nonce" },
         { .name = "encrypted_data" },
     };
     uint8_t der[ENVELOPE_DER_BYTES];
-    object = (struct nova_json_object){ .members = members, .member_count = 3 };
+    object = (struct secret_json_object){ .members = members, .member_count = 3 };
     r = (struct reader){ outer.text.ptr, outer.text.len };
-    TRY(nova_json_read(&r, &object));
+    TRY(secret_json_read(&r, &object));
     TRY(take_hex(&members[0], der, sizeof(der)));
     TRY(take_hex(&members[1], out->nonce, sizeof(out->nonce)));
     TRY(take_hex(&members[2], out->bytes, sizeof(out->bytes)));

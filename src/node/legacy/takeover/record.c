@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
-#include "http_api/json.h"
+#include "base/secret_json.h"
 
 #define COUNT_BYTES (WALLET_BYTES + 8)
 /* Flags, times, and two lengths. */
@@ -134,11 +134,11 @@ static int compare_counts(const void *a, const void *b) {
 }
 
 static size_t count_members(struct span object) {
-    struct nova_json_member name;
-    struct nova_json_member value;
+    struct secret_json_member name;
+    struct secret_json_member value;
     struct reader in = { object.ptr, object.len };
     size_t count = 0;
-    while (nova_json_next(&in, &name, &value)) {
+    while (secret_json_next(&in, &name, &value)) {
         count++;
     }
     return count;
@@ -158,21 +158,21 @@ static size_t join_same(struct takeover_count *clock, size_t count) {
 }
 
 /* {"0x<wallet>":2}; nothing is an empty one. */
-static RC take_clock(const struct nova_json_member *member, struct arena *arena,
+static RC take_clock(const struct secret_json_member *member, struct arena *arena,
                      struct takeover_record *out) {
-    struct nova_json_member name;
-    struct nova_json_member value;
-    if (member->kind == NOVA_JSON_ABSENT) {
+    struct secret_json_member name;
+    struct secret_json_member value;
+    if (member->kind == SECRET_JSON_ABSENT) {
         return OK;
     }
-    ENSURE(member->kind == NOVA_JSON_OTHER && member->text.ptr[0] == '{', MALFORMED);
+    ENSURE(member->kind == SECRET_JSON_OTHER && member->text.ptr[0] == '{', MALFORMED);
     size_t room = count_members(member->text);
     struct takeover_count *clock = arena_take(arena, room * sizeof(*clock));
     ENSURE(clock != NULL, NOMEM);
     struct reader in = { member->text.ptr, member->text.len };
     size_t count = 0;
-    for (; nova_json_next(&in, &name, &value); count++) {
-        ENSURE(value.kind == NOVA_JSON_NUMBER && !name.is_escaped, MALFORMED);
+    for (; secret_json_next(&in, &name, &value); count++) {
+        ENSURE(value.kind == SECRET_JSON_NUMBER && !name.is_escaped, MALFORMED);
         TRY(wallet_parse(name.text, &clock[count].writer));
         TRY(bytes_parse_decimal(value.text, UINT64_MAX, &clock[count].count));
     }
@@ -182,16 +182,17 @@ static RC take_clock(const struct nova_json_member *member, struct arena *arena,
     return OK;
 }
 
-static RC take_number(const struct nova_json_member *member, uint64_t *out) {
-    if (member->kind == NOVA_JSON_ABSENT) {
+static RC take_number(const struct secret_json_member *member, uint64_t *out) {
+    if (member->kind == SECRET_JSON_ABSENT) {
         return OK;
     }
-    ENSURE(member->kind == NOVA_JSON_NUMBER, MALFORMED);
+    ENSURE(member->kind == SECRET_JSON_NUMBER, MALFORMED);
     return bytes_parse_decimal(member->text, UINT64_MAX, out);
 }
 
-static RC take_value(const struct nova_json_member *member, struct arena *arena, struct span *out) {
-    ENSURE(member->kind == NOVA_JSON_STRING && !member->is_escaped, MALFORMED);
+static RC take_value(const struct secret_json_member *member, struct arena *arena,
+                     struct span *out) {
+    ENSURE(member->kind == SECRET_JSON_STRING && !member->is_escaped, MALFORMED);
     size_t prefix_len = span_has_prefix(member->text, SPAN_LIT("0x")) ? 2 : 0;
     size_t len = (member->text.len - prefix_len) / 2;
     ENSURE(len >= TAKEOVER_SEAL_BYTES && len <= TAKEOVER_VALUE_BYTES_MAX, MALFORMED);
@@ -201,19 +202,19 @@ static RC take_value(const struct nova_json_member *member, struct arena *arena,
     return hex_decode(member->text, bytes, len);
 }
 
-static RC take_key(const struct nova_json_member *member, struct arena *arena, struct span *out) {
-    ENSURE(member->kind == NOVA_JSON_STRING, MALFORMED);
+static RC take_key(const struct secret_json_member *member, struct arena *arena, struct span *out) {
+    ENSURE(member->kind == SECRET_JSON_STRING, MALFORMED);
     uint8_t *text = arena_take(arena, member->text.len);
     ENSURE(text != NULL, NOMEM);
-    *out = (struct span){ text, nova_json_text(member, text) };
+    *out = (struct span){ text, secret_json_text(member, text) };
     return OK;
 }
 
 enum { KEY, VALUE, VERSION, UPDATED, TOMBSTONE, TTL, MEMBER_COUNT };
 
-static RC take_record(const struct nova_json_member *value, struct arena *arena,
+static RC take_record(const struct secret_json_member *value, struct arena *arena,
                       struct takeover_record *out) {
-    struct nova_json_member members[MEMBER_COUNT] = {
+    struct secret_json_member members[MEMBER_COUNT] = {
         [KEY] = { .name = "key" },
         [VALUE] = { .name = "value" },
         [VERSION] = { .name = "version" },
@@ -221,11 +222,11 @@ static RC take_record(const struct nova_json_member *value, struct arena *arena,
         [TOMBSTONE] = { .name = "tombstone" },
         [TTL] = { .name = "ttl_ms" },
     };
-    struct nova_json_object object = { .members = members, .member_count = MEMBER_COUNT };
+    struct secret_json_object object = { .members = members, .member_count = MEMBER_COUNT };
     struct reader r = { value->text.ptr, value->text.len };
     *out = (struct takeover_record){ 0 };
-    ENSURE(value->kind == NOVA_JSON_OTHER, MALFORMED);
-    TRY(nova_json_read(&r, &object));
+    ENSURE(value->kind == SECRET_JSON_OTHER, MALFORMED);
+    TRY(secret_json_read(&r, &object));
     ENSURE(object.is_object, MALFORMED);
     out->is_deleted = span_equal(members[TOMBSTONE].text, SPAN_LIT("true"));
     TRY(take_key(&members[KEY], arena, &out->key));
@@ -241,36 +242,36 @@ static RC take_record(const struct nova_json_member *value, struct arena *arena,
 /* ---- Snapshots ---- */
 
 RC takeover_snapshot_open(struct span text, struct takeover_snapshot *out) {
-    struct nova_json_member members[] = { { .name = "status" }, { .name = "data" } };
-    const struct nova_json_member *data = &members[1];
-    struct nova_json_object object = { .members = members, .member_count = 2 };
+    struct secret_json_member members[] = { { .name = "status" }, { .name = "data" } };
+    const struct secret_json_member *data = &members[1];
+    struct secret_json_object object = { .members = members, .member_count = 2 };
     struct reader r = { text.ptr, text.len };
     *out = (struct takeover_snapshot){ 0 };
     ENSURE(span_is_utf8(text), MALFORMED);
-    TRY(nova_json_read(&r, &object));
+    TRY(secret_json_read(&r, &object));
     ENSURE(span_equal(members[0].text, SPAN_LIT("ok")), MALFORMED);
-    ENSURE(r.len == 0 && data->kind == NOVA_JSON_OTHER && data->text.ptr[0] == '{', MALFORMED);
+    ENSURE(r.len == 0 && data->kind == SECRET_JSON_OTHER && data->text.ptr[0] == '{', MALFORMED);
     out->apps = (struct reader){ data->text.ptr, data->text.len };
     return OK;
 }
 
 static RC next_app(struct takeover_snapshot *s) {
-    struct nova_json_member name;
-    struct nova_json_member records;
+    struct secret_json_member name;
+    struct secret_json_member records;
     s->records = (struct reader){ 0 };
-    ENSURE(nova_json_next(&s->apps, &name, &records), NOT_FOUND);
+    ENSURE(secret_json_next(&s->apps, &name, &records), NOT_FOUND);
     if (bytes_parse_decimal(name.text, APP_ID_MAX, &s->app_id).err != E_OK) {
         s->app_id = 0;
     }
-    ENSURE(records.kind == NOVA_JSON_OTHER && records.text.ptr[0] == '[', MALFORMED);
+    ENSURE(records.kind == SECRET_JSON_OTHER && records.text.ptr[0] == '[', MALFORMED);
     s->records = (struct reader){ records.text.ptr, records.text.len };
     return OK;
 }
 
 RC takeover_snapshot_next(struct takeover_snapshot *snapshot, struct arena *arena,
                           struct takeover_record *out) {
-    struct nova_json_member value;
-    while (!nova_json_next(&snapshot->records, NULL, &value)) {
+    struct secret_json_member value;
+    while (!secret_json_next(&snapshot->records, NULL, &value)) {
         TRY(next_app(snapshot));
     }
     ENSURE(snapshot->app_id != 0, MALFORMED);

@@ -1,15 +1,120 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_json.h"
+#include "base/hex.h"
+#include "base/secret_json.h"
 #include "test.h"
 
-static struct rc take(uint8_t *in, size_t len, struct span *out) {
-    struct odyn_json_field field = { .name = "a" };
-    struct rc rc = odyn_json_take(in, len, &field, 1);
-    if (rc.err == E_OK && field.value.ptr == NULL) {
-        return field.is_found ? ERR(INVALID) : ERR(NOT_FOUND);
+/* ---- One value: the member "a" of each text, and the bytes left after the value ---- */
+
+struct json_row {
+    const char *name;
+    const char *text;
+    enum err want;
+    enum secret_json_kind kind;
+    const char *value;
+    size_t left;
+};
+
+#define GOOD(name, text, kind, value) \
+    { name, text, E_OK, SECRET_JSON_##kind, value, 0 }
+#define BAD(name, text) \
+    { name, text, E_MALFORMED, SECRET_JSON_ABSENT, NULL, 0 }
+#define CUT(name, text) \
+    { name, text, E_TRUNCATED, SECRET_JSON_ABSENT, NULL, 0 }
+
+static struct json_row json_rows[] = {
+    GOOD("string", "{\"a\":\"b\"}", STRING, "b"),
+    GOOD("blanks", " \r\n\t{ \"a\" : \"b\" } \n", STRING, "b"),
+    GOOD("empty_string", "{\"a\":\"\"}", STRING, ""),
+    GOOD("number", "{\"a\":-12.5e+3}", NUMBER, "-12.5e+3"),
+    GOOD("zero", "{\"a\":0}", NUMBER, "0"),
+    GOOD("null", "{\"a\":null}", OTHER, NULL),
+    GOOD("true_and_false", "{\"b\":true,\"a\":false}", OTHER, NULL),
+    GOOD("nested", "{\"a\":{\"a\":[1,{},[],{\"x\":[{}]}]},\"b\":[]}", OTHER, NULL),
+    GOOD("escapes", "{\"a\":\"\\\"\\\\\\/\\b\\f\\n\\r\\t\\u0041\"}", STRING, "\"\\/\b\f\n\r\tA"),
+    GOOD("surrogates", "{\"a\":\"\\ud83d\\uDE00\\u00e9\\u20ac\"}", STRING,
+         "\xf0\x9f\x98\x80\xc3\xa9\xe2\x82\xac"),
+    GOOD("escaped_name", "{\"\\u0061\":\"b\"}", STRING, "b"),
+    GOOD("absent", "{\"A\":\"b\"}", ABSENT, NULL),
+    GOOD("empty_object", "{}", ABSENT, NULL),
+    GOOD("array", "[\"a\",\"b\"]", ABSENT, NULL),
+    GOOD("string_alone", "\"a\"", ABSENT, NULL),
+    GOOD("long_name", "{\"0123456789012345678901234567890123456789\":1,\"a\":2}", NUMBER, "2"),
+    GOOD("others_may_repeat", "{\"b\":1,\"b\":2,\"a\":3}", NUMBER, "3"),
+    { "more_behind_it", "{\"a\":1} x", E_OK, SECRET_JSON_NUMBER, "1", 1 },
+    BAD("twice", "{\"a\":1,\"a\":1}"),
+    BAD("twice_in_other_spelling", "{\"a\":1,\"\\u0061\":1}"),
+    BAD("leading_zero", "{\"a\":01}"),
+    BAD("no_fraction", "{\"a\":1.}"),
+    BAD("no_exponent", "{\"a\":1e}"),
+    BAD("plus", "{\"a\":+1}"),
+    BAD("minus_alone", "{\"a\":-}"),
+    BAD("not_a_word", "{\"a\":nul}"),
+    BAD("control_character", "{\"a\":\"\n\"}"),
+    BAD("unknown_escape", "{\"a\":\"\\x\"}"),
+    BAD("lone_low_surrogate", "{\"a\":\"\\udc00\"}"),
+    BAD("lone_high_surrogate", "{\"a\":\"\\ud800\\u0041\"}"),
+    BAD("high_surrogate_and_text", "{\"a\":\"\\ud800abcdef\"}"),
+    BAD("no_colon", "{\"a\" 1}"),
+    BAD("comma_at_the_end", "{\"a\":1,}"),
+    BAD("wrong_bracket", "{\"a\":[1}"),
+    BAD("bracket_of_another", "{\"a\":{\"b\":1]}"),
+    BAD("name_without_quotes", "{a:1}"),
+    BAD("number_as_name", "{\"b\":{1:1}}"),
+    CUT("nothing", ""),
+    CUT("open", "{"),
+    CUT("open_string", "{\"a\":\"b"),
+    CUT("open_escape", "{\"a\":\"\\"),
+    CUT("open_unit", "{\"a\":\"\\u00"),
+    CUT("open_value", "{\"a\":"),
+    CUT("open_array", "{\"a\":[1"),
+};
+
+static void test_json(void **state) {
+    const struct json_row *row = *state;
+    size_t len = strlen(row->text);
+    uint8_t *text = test_dup(row->text, len);
+    struct secret_json_member member = { .name = "a" };
+    struct secret_json_object object = { .members = &member, .member_count = 1 };
+    struct reader r = { text, len };
+    assert_err_equal(secret_json_read(&r, &object), row->want);
+    if (row->want == E_OK) {
+        assert_int_equal(member.kind, row->kind);
+        assert_int_equal(r.len, row->left);
     }
-    *out = rc.err == E_OK ? field.value : SPAN_EMPTY;
-    return rc;
+    if (row->value != NULL) {
+        size_t value_len = secret_json_text(&member, text); /* In place. */
+        assert_int_equal(value_len, strlen(row->value));
+        assert_memory_equal(text, row->value, value_len);
+    }
+    free(text);
+}
+
+static void test_json_depth(void **state) {
+    (void)state;
+    for (size_t depth = SECRET_JSON_DEPTH_MAX - 1; depth <= SECRET_JSON_DEPTH_MAX; depth++) {
+        char text[128] = "{\"b\":";
+        size_t len = strlen(text);
+        memset(text + len, '[', depth);
+        memset(text + len + depth, ']', depth);
+        text[len + 2 * depth] = '}';
+        struct secret_json_object object = { 0 };
+        struct reader r = { (const uint8_t *)text, len + 2 * depth + 1 };
+        /* The object counts too. */
+        assert_err_equal(secret_json_read(&r, &object),
+                         depth < SECRET_JSON_DEPTH_MAX ? E_OK : E_TOO_BIG);
+        assert_true(object.has_others);
+    }
+}
+
+/* ---- A whole text that must be one object ---- */
+
+static struct rc take(uint8_t *in, size_t len, struct span *out) {
+    struct secret_json_member member = { .name = "a" };
+    TRY(secret_json_read_object((struct span){ in, len }, &member, 1));
+    ENSURE(member.kind != SECRET_JSON_ABSENT, NOT_FOUND);
+    ENSURE(member.kind == SECRET_JSON_STRING, INVALID);
+    *out = (struct span){ in, secret_json_text(&member, in) };
+    return OK;
 }
 
 struct take_row {
@@ -48,8 +153,8 @@ static struct take_row take_rows[] = {
     { "nested_twice", "{\"x\":[{\"a\":[1,\"]}\\\"\"]}, 2 ] ,\"a\":\"b\"}", E_OK, "b" },
     { "nested_open", "{\"x\":[{},\"a\":\"b\"", E_MALFORMED, "" },
     { "nested_string_open", "{\"x\":[\"],\"a\":1}", E_MALFORMED, "" },
-    { "nested_deep", "{\"x\":[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]],\"a\":\"b\"}", E_OK, "b" },
-    { "nested_deeper", "{\"x\":[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]],\"a\":\"b\"}", E_MALFORMED, "" },
+    { "nested_deep", "{\"x\":[[[[[[[[[[[[[[[]]]]]]]]]]]]]]],\"a\":\"b\"}", E_OK, "b" },
+    { "nested_deeper", "{\"x\":[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]],\"a\":\"b\"}", E_MALFORMED, "" },
     { "after_the_end", "{\"a\":\"b\"}x", E_MALFORMED, "" },
     { "two_objects", "{\"a\":\"b\"}{}", E_MALFORMED, "" },
     { "unquoted_name", "{a:\"b\"}", E_MALFORMED, "" },
@@ -102,19 +207,19 @@ static void test_write(void **state) {
     uint8_t *out = malloc(len);
     assert_non_null(out);
     struct writer w = { out, 0, len };
-    assert_ok(odyn_json_write_string(&w, span_str(row->in)));
+    assert_ok(secret_json_write_string(&w, span_str(row->in)));
     assert_true(span_equal(writer_span(&w), span_str(row->out)));
-    assert_int_equal(odyn_json_string_bytes(span_str(row->in)), len);
+    assert_int_equal(secret_json_string_bytes(span_str(row->in)), len);
     for (size_t room = 0; room < len; room++) {
         w = (struct writer){ out, 0, room };
-        assert_err(odyn_json_write_string(&w, span_str(row->in)), TOO_BIG);
+        assert_err(secret_json_write_string(&w, span_str(row->in)), TOO_BIG);
         assert_int_equal(w.len, 0);
     }
     free(out);
     uint8_t text[128];
     w = (struct writer){ text, 0, sizeof(text) };
     assert_ok(write_span(&w, SPAN_LIT("{\"a\":")));
-    assert_ok(odyn_json_write_string(&w, span_str(row->in)));
+    assert_ok(secret_json_write_string(&w, span_str(row->in)));
     assert_ok(write_span(&w, SPAN_LIT("}")));
     struct span back = SPAN_EMPTY;
     assert_ok(take(text, w.len, &back));
@@ -134,17 +239,17 @@ static void test_long(void **state) {
     memcpy(w.ptr + w.len + half, "\\n", 2);
     w.len += 2 * half + 2;
     assert_ok(write_span(&w, SPAN_LIT("\",\"z\":null,\"m\":\"\"}")));
-    struct odyn_json_field fields[] = {
+    struct secret_json_member fields[] = {
         { .name = "m" }, { .name = "a" }, { .name = "z" }, { .name = "q" }, { .name = "n" }
     };
-    assert_ok(odyn_json_take(text, w.len, fields, TEST_ROWS(fields)));
-    assert_true(fields[0].value.ptr != NULL && fields[0].value.len == 0);
-    assert_int_equal(fields[1].value.len, 2 * half + 1);
-    assert_int_equal(fields[1].value.ptr[half], '\n');
-    assert_int_equal(fields[1].value.ptr[half + 1], 'x');
-    assert_true(fields[2].is_found && fields[2].value.ptr == NULL);
-    assert_false(fields[3].is_found);
-    assert_true(span_equal(fields[4].value, SPAN_LIT("00")));
+    assert_ok(secret_json_read_object(writer_span(&w), fields, TEST_ROWS(fields)));
+    assert_true(fields[0].kind == SECRET_JSON_STRING && fields[0].text.len == 0);
+    assert_int_equal(fields[2].kind, SECRET_JSON_OTHER);
+    assert_int_equal(fields[3].kind, SECRET_JSON_ABSENT);
+    assert_true(span_equal(fields[4].text, SPAN_LIT("00")));
+    assert_int_equal(secret_json_text(&fields[1], text), 2 * half + 1);
+    assert_int_equal(text[half], '\n');
+    assert_int_equal(text[half + 1], 'x');
     free(text);
 }
 
@@ -173,7 +278,7 @@ static struct hex_row hex_rows[] = {
 static void test_hex(void **state) {
     const struct hex_row *row = *state;
     struct span text = span_str(row->in);
-    assert_int_equal(odyn_hex_check(&text), row->is_hex);
+    assert_int_equal(hex_check_prefixed(&text), row->is_hex);
     assert_false(span_has_prefix(text, SPAN_LIT("0x")) && row->is_hex);
 }
 
@@ -186,20 +291,23 @@ static void test_every_byte(void **state) {
             memset(text, 0xbf, sizeof(text));
             text[at] = (uint8_t)c;
             const size_t want = 2 + sizeof(text) + (c < 0x20 ? 5 : 0) + (c == '"' || c == '\\');
-            assert_int_equal(odyn_json_string_bytes((struct span){ text, sizeof(text) }), want);
+            assert_int_equal(secret_json_string_bytes((struct span){ text, sizeof(text) }), want);
             memset(text, 0x20, at);
-            assert_int_equal(odyn_json_string_bytes((struct span){ text, sizeof(text) }), want);
+            assert_int_equal(secret_json_string_bytes((struct span){ text, sizeof(text) }), want);
         }
     }
 }
 
 int main(void) {
-    struct CMUnitTest tests[2 + TEST_ROWS(take_rows) + TEST_ROWS(write_rows) +
-                            TEST_ROWS(hex_rows)] = { cmocka_unit_test(test_long),
-                                                     cmocka_unit_test(test_every_byte) };
-    size_t count = 2;
+    struct CMUnitTest tests[3 + TEST_ROWS(json_rows) + TEST_ROWS(take_rows) +
+                            TEST_ROWS(write_rows) + TEST_ROWS(hex_rows)] = {
+        cmocka_unit_test(test_long), cmocka_unit_test(test_json_depth),
+        cmocka_unit_test(test_every_byte)
+    };
+    size_t count = 3;
+    TEST_ADD_ROWS(tests, count, test_json, json_rows);
     TEST_ADD_ROWS(tests, count, test_hex, hex_rows);
     TEST_ADD_ROWS(tests, count, test_take, take_rows);
     TEST_ADD_ROWS(tests, count, test_write, write_rows);
-    return cmocka_run_group_tests_name("odyn_json", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("secret_json", tests, NULL, NULL);
 }

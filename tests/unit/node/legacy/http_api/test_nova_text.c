@@ -1,113 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What strangers send, piece by piece: JSON, URLs, nonces. */
+/* The parsers for what unauthenticated clients send: URLs and nonces. */
 #include "http_api/form.h"
-#include "http_api/json.h"
 #include "http_api/nonce.h"
 #include "http_api/seen.h"
 #include "vectors.h"
-
-/* ---- JSON: the member "a" of each text, and what is left behind it ---- */
-
-struct json_row {
-    const char *name;
-    const char *text;
-    enum err want;
-    enum nova_json_kind kind;
-    const char *value;
-    size_t left;
-};
-
-#define GOOD(name, text, kind, value) \
-    { name, text, E_OK, NOVA_JSON_##kind, value, 0 }
-#define BAD(name, text) \
-    { name, text, E_MALFORMED, NOVA_JSON_ABSENT, NULL, 0 }
-#define CUT(name, text) \
-    { name, text, E_TRUNCATED, NOVA_JSON_ABSENT, NULL, 0 }
-
-static struct json_row json_rows[] = {
-    GOOD("string", "{\"a\":\"b\"}", STRING, "b"),
-    GOOD("blanks", " \r\n\t{ \"a\" : \"b\" } \n", STRING, "b"),
-    GOOD("empty_string", "{\"a\":\"\"}", STRING, ""),
-    GOOD("number", "{\"a\":-12.5e+3}", NUMBER, "-12.5e+3"),
-    GOOD("zero", "{\"a\":0}", NUMBER, "0"),
-    GOOD("null", "{\"a\":null}", OTHER, NULL),
-    GOOD("true_and_false", "{\"b\":true,\"a\":false}", OTHER, NULL),
-    GOOD("nested", "{\"a\":{\"a\":[1,{},[],{\"x\":[{}]}]},\"b\":[]}", OTHER, NULL),
-    GOOD("escapes", "{\"a\":\"\\\"\\\\\\/\\b\\f\\n\\r\\t\\u0041\"}", STRING, "\"\\/\b\f\n\r\tA"),
-    GOOD("surrogates", "{\"a\":\"\\ud83d\\uDE00\\u00e9\\u20ac\"}", STRING,
-         "\xf0\x9f\x98\x80\xc3\xa9\xe2\x82\xac"),
-    GOOD("escaped_name", "{\"\\u0061\":\"b\"}", STRING, "b"),
-    GOOD("absent", "{\"A\":\"b\"}", ABSENT, NULL),
-    GOOD("empty_object", "{}", ABSENT, NULL),
-    GOOD("array", "[\"a\",\"b\"]", ABSENT, NULL),
-    GOOD("string_alone", "\"a\"", ABSENT, NULL),
-    GOOD("long_name", "{\"0123456789012345678901234567890123456789\":1,\"a\":2}", NUMBER, "2"),
-    GOOD("others_may_repeat", "{\"b\":1,\"b\":2,\"a\":3}", NUMBER, "3"),
-    { "more_behind_it", "{\"a\":1} x", E_OK, NOVA_JSON_NUMBER, "1", 1 },
-    BAD("twice", "{\"a\":1,\"a\":1}"),
-    BAD("twice_in_other_spelling", "{\"a\":1,\"\\u0061\":1}"),
-    BAD("leading_zero", "{\"a\":01}"),
-    BAD("no_fraction", "{\"a\":1.}"),
-    BAD("no_exponent", "{\"a\":1e}"),
-    BAD("plus", "{\"a\":+1}"),
-    BAD("minus_alone", "{\"a\":-}"),
-    BAD("not_a_word", "{\"a\":nul}"),
-    BAD("control_character", "{\"a\":\"\n\"}"),
-    BAD("unknown_escape", "{\"a\":\"\\x\"}"),
-    BAD("lone_low_surrogate", "{\"a\":\"\\udc00\"}"),
-    BAD("lone_high_surrogate", "{\"a\":\"\\ud800\\u0041\"}"),
-    BAD("high_surrogate_and_text", "{\"a\":\"\\ud800abcdef\"}"),
-    BAD("no_colon", "{\"a\" 1}"),
-    BAD("comma_at_the_end", "{\"a\":1,}"),
-    BAD("wrong_bracket", "{\"a\":[1}"),
-    BAD("bracket_of_another", "{\"a\":{\"b\":1]}"),
-    BAD("name_without_quotes", "{a:1}"),
-    BAD("number_as_name", "{\"b\":{1:1}}"),
-    CUT("nothing", ""),
-    CUT("open", "{"),
-    CUT("open_string", "{\"a\":\"b"),
-    CUT("open_escape", "{\"a\":\"\\"),
-    CUT("open_unit", "{\"a\":\"\\u00"),
-    CUT("open_value", "{\"a\":"),
-    CUT("open_array", "{\"a\":[1"),
-};
-
-static void test_json(void **state) {
-    const struct json_row *row = *state;
-    size_t len = strlen(row->text);
-    uint8_t *text = test_dup(row->text, len);
-    struct nova_json_member member = { .name = "a" };
-    struct nova_json_object object = { .members = &member, .member_count = 1 };
-    struct reader r = { text, len };
-    assert_err_equal(nova_json_read(&r, &object), row->want);
-    if (row->want == E_OK) {
-        assert_int_equal(member.kind, row->kind);
-        assert_int_equal(r.len, row->left);
-    }
-    if (row->value != NULL) {
-        size_t value_len = nova_json_text(&member, text); /* Over what it is read from. */
-        assert_int_equal(value_len, strlen(row->value));
-        assert_memory_equal(text, row->value, value_len);
-    }
-    free(text);
-}
-
-static void test_json_depth(void **state) {
-    (void)state;
-    for (size_t depth = NOVA_JSON_DEPTH_MAX - 1; depth <= NOVA_JSON_DEPTH_MAX; depth++) {
-        char text[128] = "{\"b\":";
-        size_t len = strlen(text);
-        memset(text + len, '[', depth);
-        memset(text + len + depth, ']', depth);
-        text[len + 2 * depth] = '}';
-        struct nova_json_object object = { 0 };
-        struct reader r = { (const uint8_t *)text, len + 2 * depth + 1 };
-        /* The object counts too. */
-        assert_err_equal(nova_json_read(&r, &object),
-                         depth < NOVA_JSON_DEPTH_MAX ? E_OK : E_TOO_BIG);
-        assert_true(object.has_others);
-    }
-}
 
 /* ---- URLs ---- */
 
@@ -253,11 +149,9 @@ static void test_seen(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(json_rows) + TEST_ROWS(query_rows) + 4];
+    struct CMUnitTest tests[TEST_ROWS(query_rows) + 3];
     size_t count = 0;
-    TEST_ADD_ROWS(tests, count, test_json, json_rows);
     TEST_ADD_ROWS(tests, count, test_query, query_rows);
-    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_json_depth);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_form_vectors);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_nonce);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_seen);
