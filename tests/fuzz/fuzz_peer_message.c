@@ -87,7 +87,7 @@ static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct a
     return record->ciphertext.ptr[record->ciphertext.len - 1] != 0;
 }
 
-static void check_proposal(const struct agree_proposal *p) {
+static void check_proposal(const struct consensus_proposal *p) {
     ASSERT(p->key.len > 0 && p->key.len <= STORE_KEY_BYTES_MAX);
     ASSERT(p->parent_hlc < p->version.hlc && p->version.hlc <= p->ballot);
 }
@@ -95,14 +95,14 @@ static void check_proposal(const struct agree_proposal *p) {
 /* The same bytes are read as a request and as a response. */
 static void check_vote(struct span bytes, ProtobufCAllocator *allocator, struct arena *arena) {
     static const struct peer_vote_check check = { 64, is_genuine_cb, NULL };
-    struct agree_request request;
-    struct agree_response response;
+    struct consensus_request request;
+    struct consensus_response response;
     struct status why = { 0 };
     const Novakms__V1__VoteRequest *asked =
         novakms__v1__vote_request__unpack(allocator, bytes.len, bytes.ptr);
     bool is_good = asked != NULL && peer_vote_request_in(asked, &check, arena, &request, &why);
     for (size_t i = 0; is_good && i < request.ask_count; i++) {
-        if (request.asks[i].phase == AGREE_ACCEPT) {
+        if (request.asks[i].phase == CONSENSUS_ACCEPT) {
             check_proposal(&request.asks[i].proposal);
         }
     }

@@ -251,22 +251,23 @@ static bool was_registered_before(const struct world *w, const struct wallet *wa
     return was;
 }
 
-/* Whether nobody can speak for the seat any more: its owner was taken out of the registry, replaced by
+/* Whether nobody can speak for the voter any more: its owner was taken out of the registry, replaced by
  * a later entry there, or has begun again with the same wallet. */
-static bool is_over(const struct world *w, const struct replica_seat *seat) {
-    const struct machine *m = &w->machines[seat->wallet.bytes[1]];
-    uint8_t gen = seat->wallet.bytes[2];
-    bool is_over = memcmp(m->writers[gen % WALLET_GEN_MAX], seat->boot, STORE_WRITER_BYTES) != 0;
+static bool is_over(const struct world *w, const struct voter *voter) {
+    const struct machine *m = &w->machines[voter->wallet.bytes[1]];
+    uint8_t gen = voter->wallet.bytes[2];
+    bool is_over =
+        memcmp(m->writers[gen % WALLET_GEN_MAX], voter->incarnation, STORE_WRITER_BYTES) != 0;
     for (size_t i = 0; i < w->chain.entry_count && !is_over; i++) {
         const struct chain_entry *entry = &w->chain.entries[i];
-        is_over = wallet_equal(&entry->wallet, &seat->wallet)
+        is_over = wallet_equal(&entry->wallet, &voter->wallet)
                       ? entry->removed_at_ms != 0
-                      : was_registered_before(w, &seat->wallet, entry);
+                      : was_registered_before(w, &voter->wallet, entry);
     }
     return is_over;
 }
 
-/* Entries of machines that have another one, too: without a council all count that a node may know of. */
+/* Entries of machines that have another one, too: without a voter set all count that a node may know of. */
 static uint32_t count_doubles(const struct world *w) {
     uint32_t machines = 0;
     uint32_t doubles = 0;
@@ -281,21 +282,21 @@ static uint32_t count_doubles(const struct world *w) {
     return doubles;
 }
 
-/* How many machines make one. A machine that has begun again may have two seats for a while. */
+/* How many machines make one. A machine that has begun again may have two voters for a while. */
 static uint32_t quorum_of(struct world *w, const struct machine *m) {
     struct replica_state state;
     struct replica_now now = node_now(w, m);
     uint32_t machines = 0;
-    uint32_t seats = 0;
+    uint32_t voters = 0;
     replica_own_state(m->replica, m->store, &now, &state);
-    const struct replica_council *c = &state.council;
+    const struct voter_set *c = &state.voter_set;
     for (uint32_t i = 0; i < c->count; i++) {
-        seats += is_over(w, &c->seats[i]) ? 0 : 1;
-        machines |= UINT32_C(1) << c->seats[i].wallet.bytes[1];
+        voters += is_over(w, &c->voters[i]) ? 0 : 1;
+        machines |= UINT32_C(1) << c->voters[i].wallet.bytes[1];
     }
     uint32_t doubles =
         c->number == 0 ? count_doubles(w) : c->count - (uint32_t)__builtin_popcount(machines);
-    uint32_t wanted = c->number == 0 ? 1 + replica_acks_for_quorum(m->replica) : seats / 2 + 1;
+    uint32_t wanted = c->number == 0 ? 1 + replica_acks_for_quorum(m->replica) : voters / 2 + 1;
     return wanted > doubles ? wanted - doubles : 1;
 }
 
@@ -313,15 +314,15 @@ static uint32_t see_holders(const struct world *w, const struct machine *first, 
 }
 
 /* After a durability_reset there may be two clusters for a while, which count different nodes: no majority of
- * one need meet the other's. Councils that follow each other by votes differ in their low 16 bits only. */
+ * one need meet the other's. Voter sets that follow each other by votes differ in their low 16 bits only. */
 static bool is_split(const struct world *w, const struct machine *m, uint32_t holders) {
     for (size_t i = 0; i < w->machine_count && w->durability_resets > 0; i++) {
         const struct machine *other = &w->machines[i];
         /* It entered service cut off, and has not heard since that the voters have gone on without it. */
         bool is_behind =
-            other->last_stats.durability_reset_count > 0 && other->council < m->council;
-        bool is_apart = (other->council == 0) != (m->council == 0) ||
-                        other->council >> 16 != m->council >> 16 || is_behind;
+            other->last_stats.durability_reset_count > 0 && other->voter_set < m->voter_set;
+        bool is_apart = (other->voter_set == 0) != (m->voter_set == 0) ||
+                        other->voter_set >> 16 != m->voter_set >> 16 || is_behind;
         if (is_apart && other->is_up && other->was_in_service && other->secret == m->secret &&
             (holders >> i & 1) == 0) {
             return true;
@@ -347,11 +348,11 @@ static void note_acked(struct world *w, const struct machine *m, struct write *w
     write->is_acked = true;
     write->acked_at_ms = w->now_ms;
     write->resets_before = w->durability_resets;
-    /* In a cluster that is being upgraded a council may have few of its members. */
+    /* In a cluster that is being upgraded a voter set may have few of its members. */
     bool is_mixed = w->old_percent != 0 && w->old_percent != 100;
     bool is_listed_majority =
         (uint32_t)__builtin_popcount(alive) > replica_acks_for_quorum(m->replica);
-    write->is_agreed = is_quorum && m->council != 0 && !is_mixed;
+    write->is_agreed = is_quorum && m->voter_set != 0 && !is_mixed;
     write->is_tracked =
         write->is_agreed || (is_quorum && w->now_ms - w->chain.members_changed_at_ms > VIEW_MS &&
                              (!is_mixed || is_listed_majority));
@@ -379,11 +380,11 @@ void check_acked(struct world *w, struct machine *m, struct write *write) {
 }
 
 /* A restore waits for long: nodes that had the write have ended meanwhile, and count as they do in the promise
- * only if there are enough without them. It also ends when all that answer have it, who may have no seats. */
+ * only if there are enough without them. It also ends when all that answer have it, who may have no votes. */
 void check_restored(struct world *w, struct machine *m, struct write *write,
                     const struct store_stamp *last) {
     uint32_t alive = see_holders(w, m, write->secret, last);
-    bool is_claimed = m->council == 0 || replica_has_quorum(m->replica, last);
+    bool is_claimed = m->voter_set == 0 || replica_has_quorum(m->replica, last);
     if (is_claimed && (uint32_t)__builtin_popcount(alive) >= quorum_of(w, m)) {
         write->durability = DURABILITY_QUORUM;
         note_acked(w, m, write, alive);
@@ -596,17 +597,17 @@ static bool is_same(struct world *w, struct machine *a, struct machine *b, char 
     return true;
 }
 
-/* Whether those that know of councils know the same one, and it can decide. */
+/* Whether those that know of voter sets know the same one, and it can decide. */
 static bool has_agreed(struct world *w, const struct machine *m, char why[static 200]) {
     struct status said;
     bool has = replica_can_agree(m->replica, &said);
     for (size_t i = 0; i < w->machine_count && has; i++) {
         const struct machine *other = &w->machines[i];
-        has = !other->is_up || other->is_old || other->council == m->council;
+        has = !other->is_up || other->is_old || other->voter_set == m->voter_set;
     }
     if (!has) {
-        (void)snprintf(why, 200, "n%u: not all know council %llu; %.100s", m->idx,
-                       (unsigned long long)m->council, said.text);
+        (void)snprintf(why, 200, "n%u: not all know voter set %llu; %.100s", m->idx,
+                       (unsigned long long)m->voter_set, said.text);
     }
     return has;
 }
@@ -638,8 +639,8 @@ bool check_converged(struct world *w, char why[static 200]) {
         if (!m->is_old && !has_agreed(w, m, why)) {
             return false;
         }
-        struct agree_stats votes;
-        agree_stats(m->agree, &votes);
+        struct consensus_stats votes;
+        consensus_stats(m->consensus, &votes);
         if (votes.pending_count > 0 &&
             replica_agreement(m->replica, m->store) == REPLICA_AGREEMENT_ON) {
             (void)snprintf(why, 200, "n%u has pending proposals", m->idx);

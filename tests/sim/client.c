@@ -125,9 +125,9 @@ static bool has_proof(const struct machine *m, const struct client *c) {
 /* Nothing was found, and there is no proof that nothing is missing. False: it waits, or goes on to
  * another node. */
 static bool seek_proof(struct world *w, struct machine *m, struct client *c) {
-    if (c->moment == 0 || c->moment_boot != m->boot) {
+    if (c->moment == 0 || c->moment_boot != m->process_id) {
         c->moment = replica_ask_absence(m->replica);
-        c->moment_boot = m->boot;
+        c->moment_boot = m->process_id;
         c->moment_ms = w->now_ms;
         node_hurry(w, m);
         if (has_proof(m, c)) {
@@ -149,7 +149,7 @@ static void get(struct world *w, struct machine *m, struct client *c) {
     check_data_call(w, m);
     cell_key(c->op_cell, key);
     bool is_sure =
-        !c->wants_proof || (c->moment != 0 && c->moment_boot == m->boot && has_proof(m, c));
+        !c->wants_proof || (c->moment != 0 && c->moment_boot == m->process_id && has_proof(m, c));
     struct rc rc = store_get(m->store, c->app_id, span_str(key), node_unix_ms(w, m), &r);
     if (rc.err != E_OK && !is_sure && !seek_proof(w, m, c)) {
         return;
@@ -210,7 +210,7 @@ static void change(struct world *w, struct machine *m, struct client *c) {
     *write = (struct write){ .cell = c->op_cell,
                              .client = (uint8_t)(c - w->clients),
                              .machine = m->idx,
-                             .boot = m->boot,
+                             .process_id = m->process_id,
                              .secret = m->secret,
                              .tombstone = c->op_kind == OP_DELETE,
                              .at_ms = w->now_ms };
@@ -289,7 +289,7 @@ void client_check_acks(struct world *w, struct machine *m) {
             continue;
         }
         struct write *write = &w->writes[c->write];
-        if (write->machine != m->idx || write->boot != m->boot || !m->is_serving) {
+        if (write->machine != m->idx || write->process_id != m->process_id || !m->is_serving) {
             continue;
         }
         if (write->durability == DURABILITY_QUORUM ? replica_has_quorum(m->replica, &write->stamp)

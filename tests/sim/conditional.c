@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Clients of conditional writes and linearizable reads. They contend for two keys on any nodes, and do
- * what service/agreement.c does around the agree module. */
+ * what service/agreement.c does around the consensus module. */
 #include "sim.h"
 
 #define CALL_TIMEOUT_MS 2400
@@ -37,17 +37,17 @@ static void choose(struct world *w, const struct contender *c, struct operation 
     unsigned key = rng_once_in(&w->rng, 4) ? 1 : 0;
     uint32_t dice = rng_below(&w->rng, 100);
     *operation = (struct operation){ .cell = (uint8_t)(CELL_COUNT - KEY_COUNT + key),
-                                     .kind = dice < 30   ? AGREE_GET
-                                             : dice < 85 ? AGREE_PUT
-                                                         : AGREE_DELETE,
+                                     .kind = dice < 30   ? CONSENSUS_GET
+                                             : dice < 85 ? CONSENSUS_PUT
+                                                         : CONSENSUS_DELETE,
                                      .expected = c->seen[key] };
-    if (operation->kind == AGREE_GET || rng_once_in(&w->rng, 4)) {
-        operation->condition = AGREE_ALWAYS;
+    if (operation->kind == CONSENSUS_GET || rng_once_in(&w->rng, 4)) {
+        operation->condition = CONSENSUS_ALWAYS;
     } else if (!store_stamp_is_none(&c->seen[key])) {
-        operation->condition = AGREE_IF_VERSION;
+        operation->condition = CONSENSUS_IF_VERSION;
     } else {
-        operation->kind = AGREE_PUT;
-        operation->condition = AGREE_IF_ABSENT;
+        operation->kind = CONSENSUS_PUT;
+        operation->condition = CONSENSUS_IF_ABSENT;
     }
 }
 
@@ -59,9 +59,9 @@ static void request(struct world *w, struct machine *m, struct contender *c) {
     choose(w, c, operation);
     cell_key(operation->cell, key);
     linear_value(operation->cell, all->operation_count++, value);
-    bool is_put = operation->kind == AGREE_PUT;
-    const struct agree_env env = vote_env(w, m);
-    const struct agree_call call = {
+    bool is_put = operation->kind == CONSENSUS_PUT;
+    const struct consensus_env env = vote_env(w, m);
+    const struct consensus_call call = {
         .kind = operation->kind,
         .condition = operation->condition,
         .app_id = APP_COUNT,
@@ -77,19 +77,19 @@ static void request(struct world *w, struct machine *m, struct contender *c) {
     check_data_call(w, m);
     linear_request(w, m, operation);
     c->operation = operation;
-    struct rc rc = agree_begin(m->agree, &env, &call, &c->op);
+    struct rc rc = consensus_begin(m->consensus, &env, &call, &c->op);
     ASSERT(rc.err == E_OK);
     again(w, c, CALL_TIMEOUT_MS);
     vote_pump(w, m);
 }
 
-static void respond(struct world *w, struct contender *c, const struct agree_result *result) {
+static void respond(struct world *w, struct contender *c, const struct consensus_result *result) {
     static const enum tally tallies[] = {
-        [AGREE_FOUND] = TALLY_CONDITIONAL_READ,
-        [AGREE_WRITTEN] = TALLY_CONDITIONAL_WRITTEN,
-        [AGREE_REFUSED] = TALLY_CLIENT_QUOTA,
-        [AGREE_UNAVAILABLE] = TALLY_CONDITIONAL_UNAVAILABLE,
-        [AGREE_UNKNOWN] = TALLY_CONDITIONAL_UNKNOWN,
+        [CONSENSUS_FOUND] = TALLY_CONDITIONAL_READ,
+        [CONSENSUS_WRITTEN] = TALLY_CONDITIONAL_WRITTEN,
+        [CONSENSUS_REFUSED] = TALLY_CLIENT_QUOTA,
+        [CONSENSUS_UNAVAILABLE] = TALLY_CONDITIONAL_UNAVAILABLE,
+        [CONSENSUS_UNKNOWN] = TALLY_CONDITIONAL_UNKNOWN,
     };
     struct operation *operation = c->operation;
     TRACE(w, "operation %d: outcome %d, value %d, version %llx, stamp %llx",
@@ -99,19 +99,21 @@ static void respond(struct world *w, struct contender *c, const struct agree_res
     world_count(w, tallies[result->outcome]);
     world_count_by(w, TALLY_CONDITIONAL_RESOLVED, result->is_durable ? 1 : 0);
     linear_response(w, operation, result);
-    if (result->outcome == AGREE_FOUND || result->outcome == AGREE_WRITTEN) {
-        bool is_deleted = result->outcome == AGREE_WRITTEN && operation->kind == AGREE_DELETE;
+    if (result->outcome == CONSENSUS_FOUND || result->outcome == CONSENSUS_WRITTEN) {
+        bool is_deleted =
+            result->outcome == CONSENSUS_WRITTEN && operation->kind == CONSENSUS_DELETE;
         c->seen[operation->cell % KEY_COUNT] = is_deleted ? STORE_STAMP_NONE : result->version;
     }
-    agree_end(w->machines[c->machine].agree, &c->op);
+    consensus_end(w->machines[c->machine].consensus, &c->op);
     c->operation = NULL;
     pause_until_beat(w, c);
 }
 
 /* Returns the result once the client may have it, else NULL. */
-static const struct agree_result *result_of(const struct machine *m, const struct contender *c) {
-    const struct agree_result *result = agree_result(c->op);
-    if (result == NULL || result->outcome != AGREE_WRITTEN || result->is_durable) {
+static const struct consensus_result *result_of(const struct machine *m,
+                                                const struct contender *c) {
+    const struct consensus_result *result = consensus_result(c->op);
+    if (result == NULL || result->outcome != CONSENSUS_WRITTEN || result->is_durable) {
         return result;
     }
     bool is_durable =
@@ -122,7 +124,7 @@ static const struct agree_result *result_of(const struct machine *m, const struc
 void conditional_poll(struct world *w, struct machine *m) {
     for (size_t i = 0; i < CONTENDER_COUNT; i++) {
         struct contender *c = &w->conditional.contenders[i];
-        const struct agree_result *result =
+        const struct consensus_result *result =
             c->op != NULL && c->machine == m->idx ? result_of(m, c) : NULL;
         if (result != NULL) {
             respond(w, c, result);
@@ -130,7 +132,7 @@ void conditional_poll(struct world *w, struct machine *m) {
     }
 }
 
-static const struct agree_result unknown = { .outcome = AGREE_UNKNOWN };
+static const struct consensus_result unknown = { .outcome = CONSENSUS_UNKNOWN };
 
 void conditional_crash(struct world *w, struct machine *m) {
     for (size_t i = 0; i < CONTENDER_COUNT; i++) {
@@ -147,8 +149,8 @@ void conditional_step(struct world *w, struct contender *c) {
     }
     if (c->op != NULL) {
         struct machine *m = &w->machines[c->machine];
-        agree_give_up(m->agree, c->op);
-        const struct agree_result *result = result_of(m, c);
+        consensus_give_up(m->consensus, c->op);
+        const struct consensus_result *result = result_of(m, c);
         respond(w, c, result == NULL ? &unknown : result);
         vote_pump(w, m);
         return;

@@ -19,9 +19,9 @@ struct world;
 /* One call of a client, from its request to its response. */
 struct operation {
     uint8_t cell;
-    enum agree_kind kind;
-    enum agree_condition condition;
-    struct store_stamp expected; /* For AGREE_IF_VERSION. */
+    enum consensus_kind kind;
+    enum consensus_condition condition;
+    struct store_stamp expected; /* For CONSENSUS_IF_VERSION. */
     uint64_t rank_before; /* Of the newest state that any response had shown at the request. */
     bool has_no_effect;   /* Its response said so. */
     struct store_stamp version; /* Under which its value was committed; or none. */
@@ -45,7 +45,7 @@ struct contender {
     uint64_t due_ms;
     uint8_t machine;
     struct operation *operation; /* NULL: idle. */
-    struct agree_op *op;
+    struct consensus_op *op;
     struct store_stamp seen[REGISTER_COUNT];
 };
 
@@ -80,8 +80,8 @@ struct vote;
 void vote_share(struct vote *vote);
 void vote_release(struct vote *vote);
 void vote_open(struct world *w, struct machine *m);
-struct agree_env vote_env(struct world *w, const struct machine *m);
-/* Steps the machine's agree module and sends its requests. */
+struct consensus_env vote_env(struct world *w, const struct machine *m);
+/* Steps the machine's consensus module and sends its requests. */
 void vote_pump(struct world *w, struct machine *m);
 /* These take ownership of the message. */
 void vote_take_request(struct world *w, struct machine *m, struct message *message);
@@ -103,9 +103,9 @@ void conditional_crash(struct world *w, struct machine *m);
 #define OPERATION_VALUE_BYTES 8
 void linear_value(unsigned cell, size_t operation_idx, uint8_t out[static OPERATION_VALUE_BYTES]);
 /* The machine has entered this voter set. */
-void linear_note_voters(struct world *w, const struct machine *m, const struct replica_council *c);
+void linear_note_voters(struct world *w, const struct machine *m, const struct voter_set *c);
 void linear_request(struct world *w, const struct machine *m, struct operation *operation);
 /* The machine has committed a decided record. */
 void linear_commit(struct world *w, struct machine *m, const struct store_remote *record);
 void linear_response(struct world *w, struct operation *operation,
-                     const struct agree_result *result);
+                     const struct consensus_result *result);

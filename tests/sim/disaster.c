@@ -219,8 +219,9 @@ static void stop_old(struct world *w) {
         struct machine *m = &w->machines[i];
         if (m->is_up && m->is_old) {
             node_crash(w, m);
-            world_after(w, 100,
-                        (struct event){ .kind = EVENT_START, .boot = m->boot, .a = m->idx });
+            world_after(
+                w, 100,
+                (struct event){ .kind = EVENT_START, .process_id = m->process_id, .a = m->idx });
         }
     }
 }

@@ -45,7 +45,7 @@ static void start_task(struct world *w, struct machine *m, const struct bootstra
     /* The slot's serial number tells a task of this boot from one that had the slot before. */
     world_after(w, span_ms,
                 (struct event){ .kind = EVENT_TASK,
-                                .boot = m->boot,
+                                .process_id = m->process_id,
                                 .a = m->idx,
                                 .b = task->serial * TASK_SLOT_COUNT + slot });
 }

@@ -22,7 +22,8 @@ static struct machine *add_machine(struct world *w) {
 }
 
 static void start_after(struct world *w, struct machine *m, uint64_t span_ms) {
-    world_after(w, span_ms, (struct event){ .kind = EVENT_START, .boot = m->boot, .a = m->idx });
+    world_after(w, span_ms,
+                (struct event){ .kind = EVENT_START, .process_id = m->process_id, .a = m->idx });
 }
 
 /* ---- Whom ---- */
@@ -212,7 +213,7 @@ static bool drain_some(struct world *w) {
     m->drain_until_ms = w->now_ms + DRAIN_MS;
     node_hurry(w, m);
     world_after(w, DRAIN_MS + 100 + rng_below(&w->rng, 2000),
-                (struct event){ .kind = EVENT_START, .boot = m->boot, .a = m->idx });
+                (struct event){ .kind = EVENT_START, .process_id = m->process_id, .a = m->idx });
     return true;
 }
 
@@ -299,7 +300,7 @@ static bool remove_member(struct world *w) {
 /* With all it holds, if it still runs. */
 static bool bring_back(struct world *w) {
     struct machine *m = any_machine(w);
-    if (!m->is_used || !m->is_retired || m->boot == 0 || !can_boot_again(w)) {
+    if (!m->is_used || !m->is_retired || m->process_id == 0 || !can_boot_again(w)) {
         return false;
     }
     /* Most come back after much was collected without them. */

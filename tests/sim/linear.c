@@ -14,7 +14,7 @@ static unsigned long long hex(uint64_t hlc) {
     return hlc;
 }
 
-void linear_note_voters(struct world *w, const struct machine *m, const struct replica_council *c) {
+void linear_note_voters(struct world *w, const struct machine *m, const struct voter_set *c) {
     struct lineage *lineage = &w->conditional.lineages[m->secret];
     if (c->number == 0 || c->number >= LINEAGE_COUNT_MAX) {
         lineage->has_forked = lineage->has_forked || c->number != 0;
@@ -23,7 +23,7 @@ void linear_note_voters(struct world *w, const struct machine *m, const struct r
     uint64_t digest = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         uint64_t part = 0;
-        memcpy(&part, c->seats[i].boot, sizeof(part));
+        memcpy(&part, c->voters[i].incarnation, sizeof(part));
         digest += part;
     }
     uint64_t *first = &lineage->digests[c->number];
@@ -86,10 +86,10 @@ static bool may_be_absent(const struct world *w, const struct version *version) 
 
 static bool holds_for(const struct world *w, const struct operation *operation,
                       const struct version *parent) {
-    if (operation->condition == AGREE_IF_VERSION) {
+    if (operation->condition == CONSENSUS_IF_VERSION) {
         return parent != NULL && is_same(&parent->id, &operation->expected);
     }
-    return operation->condition == AGREE_ALWAYS || may_be_absent(w, parent);
+    return operation->condition == CONSENSUS_ALWAYS || may_be_absent(w, parent);
 }
 
 static const struct version *before(const struct key_history *key, const struct version *version) {
@@ -128,7 +128,7 @@ static bool is_delete_wanted(const struct world *w, unsigned cell, const struct 
                                         (parent->operation >= 0 && may_be_absent(w, parent)));
     for (size_t i = 0; i < all->operation_count && !is_wanted; i++) {
         const struct operation *operation = &all->operations[i];
-        is_wanted = operation->cell == cell && operation->kind == AGREE_DELETE &&
+        is_wanted = operation->cell == cell && operation->kind == CONSENSUS_DELETE &&
                     !operation->has_no_effect && store_stamp_is_none(&operation->version) &&
                     may_follow(w, operation, parent);
     }
@@ -190,7 +190,7 @@ void linear_commit(struct world *w, struct machine *m, const struct store_remote
     *write = (struct write){ .cell = (uint8_t)(CELL_COUNT - KEY_COUNT + record->key.ptr[1] - '0'),
                              .client = CLIENT_COUNT_MAX,
                              .machine = m->idx,
-                             .boot = m->boot,
+                             .process_id = m->process_id,
                              .secret = m->secret,
                              .tombstone = record->tombstone,
                              .ciphertext_len = (uint8_t)record->ciphertext.len,
@@ -225,12 +225,12 @@ static uint64_t rank_of_nothing(const struct world *w, const struct key_history 
 }
 
 static uint64_t rank_of_found(struct world *w, const struct operation *operation,
-                              const struct agree_result *result) {
+                              const struct consensus_result *result) {
     const struct key_history *key = history_of(w, operation->cell);
-    bool holds = operation->condition == AGREE_IF_VERSION
+    bool holds = operation->condition == CONSENSUS_IF_VERSION
                      ? is_same(&result->version, &operation->expected)
-                     : operation->condition == AGREE_ALWAYS || !result->has_value;
-    REQUIRE(w, operation->kind == AGREE_GET || !holds, "cell %u: a true condition fails",
+                     : operation->condition == CONSENSUS_ALWAYS || !result->has_value;
+    REQUIRE(w, operation->kind == CONSENSUS_GET || !holds, "cell %u: a true condition fails",
             operation->cell);
     if (store_stamp_is_none(&result->stamp)) {
         return rank_of_nothing(w, key, operation->rank_before);
@@ -247,13 +247,13 @@ static uint64_t rank_of_found(struct world *w, const struct operation *operation
 }
 
 static uint64_t rank_of_written(struct world *w, struct operation *operation,
-                                const struct agree_result *result) {
+                                const struct consensus_result *result) {
     const struct key_history *key = history_of(w, operation->cell);
     const struct version *version = find_version(key, &result->version);
     if (version == NULL || 2 * version->id.hlc <= operation->rank_before) {
         return UINT64_MAX;
     }
-    if (operation->kind == AGREE_PUT) {
+    if (operation->kind == CONSENSUS_PUT) {
         return is_same(&operation->version, &version->id) ? rank_of(version, true) : UINT64_MAX;
     }
     const struct version *parent = before(key, version);
@@ -266,17 +266,18 @@ static uint64_t rank_of_written(struct world *w, struct operation *operation,
 }
 
 void linear_response(struct world *w, struct operation *operation,
-                     const struct agree_result *result) {
+                     const struct consensus_result *result) {
     struct key_history *key = history_of(w, operation->cell);
     int idx = (int)(operation - w->conditional.operations);
-    operation->has_no_effect = result->outcome != AGREE_WRITTEN && result->outcome != AGREE_UNKNOWN;
+    operation->has_no_effect =
+        result->outcome != CONSENSUS_WRITTEN && result->outcome != CONSENSUS_UNKNOWN;
     REQUIRE(w, !operation->has_no_effect || store_stamp_is_none(&operation->version),
             "operation %d fails although it took effect", idx);
-    if (result->outcome != AGREE_FOUND && result->outcome != AGREE_WRITTEN) {
+    if (result->outcome != CONSENSUS_FOUND && result->outcome != CONSENSUS_WRITTEN) {
         return;
     }
-    uint64_t rank = result->outcome == AGREE_FOUND ? rank_of_found(w, operation, result)
-                                                   : rank_of_written(w, operation, result);
+    uint64_t rank = result->outcome == CONSENSUS_FOUND ? rank_of_found(w, operation, result)
+                                                       : rank_of_written(w, operation, result);
     REQUIRE(w, rank != UINT64_MAX, "operation %d returns a state that the key cannot be in", idx);
     REQUIRE(w, rank >= operation->rank_before,
             "operation %d returns version %llx after %llx was shown", idx, hex(rank / 2),

@@ -72,7 +72,7 @@ static void open_replica(struct world *w, struct machine *m) {
                                      .backoff_max_ms = 2000,
                                      .settle_ms = SETTLE_MS,
                                      .start_wait_ms = m->is_old ? 3000 : 1000 * (1 + m->idx % 3u),
-                                     .seat_silence_ms = m->is_old ? 0 : SILENCE_MS,
+                                     .voter_silence_ms = m->is_old ? 0 : SILENCE_MS,
                                      .leave_ms = LEAVE_MS,
                                      .silent_keep_ms = KEEP_MS,
                                      .clock_skew_ms = SKEW_MS,
@@ -118,15 +118,15 @@ static void note_writer(struct machine *m, const uint8_t writer[static STORE_WRI
 void node_boot(struct world *w, struct machine *m) {
     ASSERT(!m->is_up);
     m->is_up = true;
-    m->boot++;
+    m->process_id++;
     m->booted_at_ms = w->now_ms;
     /* Nobody goes back to the first release. */
     bool is_upgraded =
-        w->old_percent < 100 && m->boot > 1 && (!m->is_old || rng_once_in(&w->rng, 2));
+        w->old_percent < 100 && m->process_id > 1 && (!m->is_old || rng_once_in(&w->rng, 2));
     m->is_old = !is_upgraded && rng_below(&w->rng, 100) < w->old_percent;
     m->is_old = m->is_old && !w->disaster.is_lost; /* It knows of no hold. */
-    m->is_previous =
-        !m->is_old && m->boot == 1 && rng_below(&w->rng, 100) < w->conditional.previous_percent;
+    m->is_previous = !m->is_old && m->process_id == 1 &&
+                     rng_below(&w->rng, 100) < w->conditional.previous_percent;
     m->state_since_ms = w->now_ms;
     m->mono_base_ms = 2 * HEAD_STALL_MS + rng_below(&w->rng, 1000000);
     m->is_serving = false;
@@ -151,7 +151,7 @@ void node_boot(struct world *w, struct machine *m) {
     m->pin_count = 0;
     m->step_due_ms = w->now_ms;
     m->tick_due_ms = w->now_ms + TICK_MS;
-    m->council = 0;
+    m->voter_set = 0;
     m->last_stats = (struct replica_stats){ 0 };
     m->last_store_stats = (struct store_stats){ 0 };
     memset(m->best, 0, sizeof(m->best));
@@ -181,7 +181,7 @@ void node_crash(struct world *w, struct machine *m) {
     m->secret = 0;
     m->last_wall_ms = wall_ms(w, m);
     store_close(&m->store);
-    agree_close(&m->agree);
+    consensus_close(&m->consensus);
     replica_close(&m->replica);
     auth_view_close(&m->view);
     disaster_note_crash(w);
@@ -310,7 +310,8 @@ void node_set_members(struct world *w, struct machine *m, const struct chain_sta
 void node_hurry(struct world *w, struct machine *m) {
     if (m->wake_at_ms > w->now_ms) {
         m->wake_at_ms = w->now_ms;
-        world_after(w, 0, (struct event){ .kind = EVENT_WAKE, .boot = m->boot, .a = m->idx });
+        world_after(w, 0,
+                    (struct event){ .kind = EVENT_WAKE, .process_id = m->process_id, .a = m->idx });
     }
 }
 
@@ -327,29 +328,32 @@ void node_changed(struct world *w, struct machine *m) {
 void node_serve_after(struct world *w, struct machine *m, uint64_t span_ms) {
     if (w->now_ms + span_ms < m->serve_at_ms) {
         m->serve_at_ms = w->now_ms + span_ms;
-        world_after(w, span_ms,
-                    (struct event){ .kind = EVENT_SERVE, .boot = m->boot, .a = m->idx });
+        world_after(
+            w, span_ms,
+            (struct event){ .kind = EVENT_SERVE, .process_id = m->process_id, .a = m->idx });
     }
 }
 
 /* Who counts for QUORUM has changed. */
-static void note_council(struct world *w, struct machine *m) {
+static void note_voter_set(struct world *w, struct machine *m) {
     struct replica_state state;
     struct replica_now now = { .unix_ms = node_unix_ms(w, m) };
     replica_own_state(m->replica, m->store, &now, &state);
-    const struct replica_council *c = &state.council;
+    const struct voter_set *c = &state.voter_set;
     linear_note_voters(w, m, c);
-    if (c->number == m->council) {
+    if (c->number == m->voter_set) {
         return;
     }
     node_tally(w, m); /* Whether something may be lost with the one before. */
-    world_count(w, c->number < m->council + 0x1000 || m->council == 0 ? TALLY_COUNCIL_CHANGED
-                                                                      : TALLY_COUNCIL_FOUNDED);
-    m->council = c->number;
-    TRACE(w, "n%u: council %llu", m->idx, (unsigned long long)c->number);
+    world_count(w, c->number < m->voter_set + 0x1000 || m->voter_set == 0
+                       ? TALLY_VOTER_SET_CHANGED
+                       : TALLY_VOTER_SET_FOUNDED);
+    m->voter_set = c->number;
+    TRACE(w, "n%u: voter set %llu", m->idx, (unsigned long long)c->number);
     for (uint32_t i = 0; i < c->count; i++) {
-        TRACE(w, "    n%u, wallet %u, writer %02x%02x", c->seats[i].wallet.bytes[1],
-              c->seats[i].wallet.bytes[2], c->seats[i].boot[0], c->seats[i].boot[1]);
+        TRACE(w, "    n%u, wallet %u, writer %02x%02x", c->voters[i].wallet.bytes[1],
+              c->voters[i].wallet.bytes[2], c->voters[i].incarnation[0],
+              c->voters[i].incarnation[1]);
     }
 }
 
@@ -370,7 +374,7 @@ static bool judge_hold(struct world *w, struct machine *m) {
 }
 
 void node_judge(struct world *w, struct machine *m) {
-    note_council(w, m);
+    note_voter_set(w, m);
     struct status why;
     bool in_service = replica_in_service(m->replica, &why);
     if (in_service && !m->was_in_service) {
@@ -466,7 +470,7 @@ void node_wake(struct world *w, struct machine *m) {
     if (next_ms < m->wake_at_ms) {
         m->wake_at_ms = next_ms;
         world_after(w, next_ms - w->now_ms,
-                    (struct event){ .kind = EVENT_WAKE, .boot = m->boot, .a = m->idx });
+                    (struct event){ .kind = EVENT_WAKE, .process_id = m->process_id, .a = m->idx });
     }
 }
 

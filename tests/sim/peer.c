@@ -49,7 +49,8 @@ static struct call *open_call(struct world *w, struct machine *m, const struct r
                            .to = to->idx };
     world_after(
         w, CALL_MS,
-        (struct event){ .kind = EVENT_CALL_OVER, .boot = m->boot, .a = m->idx, .b = todo->ticket });
+        (struct event){
+            .kind = EVENT_CALL_OVER, .process_id = m->process_id, .a = m->idx, .b = todo->ticket });
     return call;
 }
 
@@ -90,7 +91,7 @@ static void ask(struct world *w, struct machine *m, const struct replica_todo *t
     message->from = m->idx;
     message->to = to->idx;
     message->ticket = todo->ticket;
-    message->boot = m->boot;
+    message->process_id = m->process_id;
     message->from_wallet = m->wallet;
     message->to_wallet = todo->wallet;
     message->kind = MESSAGE_DIGEST;
@@ -139,7 +140,7 @@ struct message *peer_answer_to(struct world *w, const struct message *request,
     answer->from = request->to;
     answer->to = request->from;
     answer->ticket = request->ticket;
-    answer->boot = request->boot;
+    answer->process_id = request->process_id;
     return answer;
 }
 
@@ -170,8 +171,10 @@ static void park(struct world *w, struct machine *m, struct message *request) {
     place->request = request;
     place->serial = ++m->parked_serial;
     world_after(w, request->request.wait_ms,
-                (struct event){
-                    .kind = EVENT_PARKED_END, .boot = m->boot, .a = m->idx, .b = place->serial });
+                (struct event){ .kind = EVENT_PARKED_END,
+                                .process_id = m->process_id,
+                                .a = m->idx,
+                                .b = place->serial });
 }
 
 static void tell_heard(const struct machine *m, struct message *page) {
@@ -324,7 +327,8 @@ static void end_page(struct world *w, struct machine *m, struct call *call) {
 static void go_on_later(struct world *w, const struct machine *m, const struct call *call) {
     world_after(
         w, 1 + rng_below(&w->rng, 30),
-        (struct event){ .kind = EVENT_MERGE, .boot = m->boot, .a = m->idx, .b = call->ticket });
+        (struct event){
+            .kind = EVENT_MERGE, .process_id = m->process_id, .a = m->idx, .b = call->ticket });
 }
 
 /* All that is left at once, or a few records now and the others later. */
@@ -394,7 +398,7 @@ static void take_late(struct world *w, struct machine *m, const struct message *
 /* The call that a page answers. One for an earlier boot is taken for the answer to any call to that
  * member that is under way now, as if connections outlived processes: replica must see it. */
 static struct call *find_answered(struct machine *m, const struct message *page) {
-    if (page->boot == m->boot) {
+    if (page->process_id == m->process_id) {
         return find_call(m, page->ticket);
     }
     for (size_t i = 0; i < CALL_COUNT_MAX; i++) {
@@ -503,7 +507,7 @@ static void take_page(struct world *w, struct machine *m, struct message *page) 
 }
 
 static void take_digest_answer(struct world *w, struct machine *m, struct message *answer) {
-    struct call *call = answer->boot == m->boot ? find_call(m, answer->ticket) : NULL;
+    struct call *call = answer->process_id == m->process_id ? find_call(m, answer->ticket) : NULL;
     if (call != NULL && call->is_digest && call->to == answer->from) {
         struct replica_digests theirs = { .ticket = call->ticket,
                                           .state = answer->state,
@@ -519,7 +523,7 @@ static void take_digest_answer(struct world *w, struct machine *m, struct messag
 }
 
 static void take_refusal(struct world *w, struct machine *m, struct message *answer) {
-    struct call *call = answer->boot == m->boot ? find_call(m, answer->ticket) : NULL;
+    struct call *call = answer->process_id == m->process_id ? find_call(m, answer->ticket) : NULL;
     if (call != NULL && call->page == NULL && call->to == answer->from) {
         fail_call(w, m, call, answer->is_starting, "it refused");
     }

@@ -16,7 +16,7 @@ enum event_kind {
     EVENT_PARKED_END, /* a: machine, b: serial number of a parked request. */
     EVENT_START,      /* a: machine. It boots. */
     EVENT_STUMBLE,    /* a: machine, which has just booted or committed. It crashes. */
-    EVENT_VOTE_STEP,  /* a: machine. A timer of its agree module is due. */
+    EVENT_VOTE_STEP,  /* a: machine. A timer of its consensus module is due. */
     EVENT_VOTE_OVER,  /* a: machine, b: ticket. The response has taken too long. */
     EVENT_CONTENDER,  /* a: client of conditional writes. */
     EVENT_BLOCK,
@@ -30,7 +30,7 @@ struct event {
     uint64_t at_ms;
     uint64_t seq;
     enum event_kind kind;
-    uint32_t boot; /* Of the machine: what an earlier boot wanted does not happen. */
+    uint32_t process_id; /* The events of a machine's earlier process are dropped. */
     uint32_t a;
     uint32_t b;
     void *of;

@@ -110,7 +110,8 @@ void peer_read_on(struct world *w, struct machine *m, struct message *page) {
         if (span_ms > 0) {
             world_after(
                 w, span_ms,
-                (struct event){ .kind = EVENT_READ, .boot = m->boot, .a = m->idx, .of = page });
+                (struct event){
+                    .kind = EVENT_READ, .process_id = m->process_id, .a = m->idx, .of = page });
             return;
         }
         world_count(w, TALLY_PAGE_SECTION);

@@ -46,7 +46,7 @@ static void begin(struct world *w, struct machine *m) {
     struct rc rc = backup_bring_init(&restore->bring, &cfg);
     ASSERT(rc.err == E_OK);
     restore->machine = m->idx;
-    restore->boot = m->boot;
+    restore->process_id = m->process_id;
     TRACE(w, "n%u: a restore begins", m->idx);
 }
 
@@ -233,7 +233,8 @@ void restore_step(struct world *w) {
         take_copy(w);
         return;
     }
-    if (d->restore.bring != NULL && (!m->is_up || m->boot != d->restore.boot || !m->is_held)) {
+    if (d->restore.bring != NULL &&
+        (!m->is_up || m->process_id != d->restore.process_id || !m->is_held)) {
         backup_bring_close(&d->restore.bring);
     }
     if (d->restore.bring == NULL) {

@@ -72,7 +72,7 @@ struct write {
     bool is_everywhere;  /* At some time every node with its master secret had it. */
     uint8_t ciphertext_len;
     enum durability durability;
-    uint32_t boot;
+    uint32_t process_id;
     uint32_t secret; /* Which master secret it was made under. */
     struct store_stamp stamp;
     uint64_t ttl_ms;
@@ -156,7 +156,7 @@ struct message {
     uint8_t from;
     uint8_t to;
     uint32_t ticket;
-    uint32_t boot; /* Of the machine that asked. */
+    uint32_t process_id; /* Of the machine that asked. */
     struct wallet from_wallet;
     struct wallet to_wallet; /* Whom the caller means to talk to. */
     bool is_held;            /* By a peer that hangs. */
@@ -235,7 +235,7 @@ struct waiting {
 struct machine {
     uint8_t idx;
     /* What outlives a crash: the machine, and what surrounds it. */
-    uint32_t boot;
+    uint32_t process_id;
     uint32_t wallet_gen;
     struct wallet wallet;
     uint8_t tee_pubkey[8];
@@ -246,8 +246,8 @@ struct machine {
     int64_t wall_ms;   /* Its wall clock beside the true time. */
     bool is_clock_bad; /* Booted so: nothing but a restart mends it. */
     bool is_small;     /* The same of one with little memory. */
-    bool is_old;       /* Of the first release: it knows of no council. */
-    bool is_previous;  /* Of the release with councils and without conditional writes. */
+    bool is_old;       /* Of the first release: it knows of no voter set. */
+    bool is_previous;  /* Of the release with voter sets and without conditional writes. */
     uint64_t hung_until_ms;
     enum chain_fault chain_fault;
     uint64_t chain_fault_until_ms;
@@ -274,8 +274,8 @@ struct machine {
     uint64_t drain_until_ms;
     struct store *store;
     struct replica *replica;
-    struct agree *agree;
-    uint64_t vote_at_ms; /* When agree is stepped next. */
+    struct consensus *consensus;
+    uint64_t vote_at_ms; /* When consensus is stepped next. */
     struct bootstrap bootstrap;
     struct auth_view *view;
     struct service_clock clock;
@@ -298,7 +298,7 @@ struct machine {
     uint64_t wake_at_ms;
     uint64_t step_due_ms; /* Of bootstrap. */
     uint64_t tick_due_ms;
-    uint64_t council; /* The number of the one it knew last. */
+    uint64_t voter_set; /* The number of the one it knew last. */
     struct replica_stats last_stats;
     struct store_stats last_store_stats;
     /* The greatest stamp of each cell that this store has held. */
@@ -343,7 +343,7 @@ struct backup_bring;
 struct restore {
     struct backup_bring *bring; /* NULL: none is under way. */
     uint8_t machine;
-    uint32_t boot;
+    uint32_t process_id;
 };
 
 enum story { STORY_NONE, STORY_TRANSFER, STORY_RETURN }; /* survivor.c */

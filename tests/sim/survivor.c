@@ -40,7 +40,9 @@ bool survivor_begin(struct world *w) {
     }
     if (d->story == STORY_TRANSFER) {
         node_crash(w, m);
-        world_after(w, 100, (struct event){ .kind = EVENT_START, .boot = m->boot, .a = m->idx });
+        world_after(
+            w, 100,
+            (struct event){ .kind = EVENT_START, .process_id = m->process_id, .a = m->idx });
     } else if (fault_stop_all(w, m)) {
         m->hung_until_ms = w->now_ms + UNREACHABLE_MS_MAX;
         d->is_copy_gone = false;

@@ -83,8 +83,8 @@
     X(PROPOSAL_HANDED, "conditional: proposal handed over", 20)                    \
     X(LINEAR_CHECKED, "conditional: response checked", 300)                        \
     X(LINEAR_EXCUSED, "conditional: response after the guarantee ended", 0)        \
-    X(COUNCIL_CHANGED, "replica: another council", 900)                            \
-    X(COUNCIL_FOUNDED, "replica: council founded anew", 20)                        \
+    X(VOTER_SET_CHANGED, "replica: another voter set", 900)                        \
+    X(VOTER_SET_FOUNDED, "replica: voter set founded again", 20)                   \
     X(DURABILITY_RESET, "replica: durability_reset", 20)                           \
     X(NEWCOMER, "replica: member let in as a newcomer", 20)                        \
     X(STARTED, "replica: came into service", 900)                                  \

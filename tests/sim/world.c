@@ -109,9 +109,10 @@ static void look_for_end(struct world *w) {
 static void start_machine(struct world *w, struct machine *m) {
     if (!m->is_up && !m->is_retired) {
         node_boot(w, m);
-        if (!w->is_healed && m->boot > 1 && rng_once_in(&w->rng, 3)) {
-            world_after(w, 50 + rng_below(&w->rng, 1200),
-                        (struct event){ .kind = EVENT_STUMBLE, .boot = m->boot, .a = m->idx });
+        if (!w->is_healed && m->process_id > 1 && rng_once_in(&w->rng, 3)) {
+            world_after(
+                w, 50 + rng_below(&w->rng, 1200),
+                (struct event){ .kind = EVENT_STUMBLE, .process_id = m->process_id, .a = m->idx });
         }
     }
 }
@@ -212,7 +213,7 @@ static void happen(struct world *w, const struct event *event) {
     case EVENT_MERGE:
     case EVENT_SERVE:
     case EVENT_PARKED_END:
-        if (m->is_up && m->boot == event->boot) {
+        if (m->is_up && m->process_id == event->process_id) {
             happen_in(w, m, event);
         } else {
             drop(w, event);

@@ -1,3 +1,3 @@
 nova_module(consensus
-  SOURCES agree.c evaluate.c exchange.c handover.c pending.c round.c voter.c
+  SOURCES consensus.c evaluate.c exchange.c handover.c pending.c round.c voter.c
   MODULES replica store base)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The module's lifetime, the operations' lifetimes, and the step that drives them. */
-#include "consensus/agree.h"
+#include "consensus/consensus.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,19 +15,20 @@
 #define TRANSITION_COUNT_MAX 16u
 #define PASS_COUNT_MAX 4u
 
-static RC check_cfg(const struct agree_cfg *cfg) {
+static RC check_cfg(const struct consensus_cfg *cfg) {
     ENSURE(cfg->ballot_ms > 0 && cfg->ballot_ms <= cfg->clock_skew_ms / 2, BAD_CONFIG);
     ENSURE(cfg->cleanup_ms >= SWEEPS_PER_CLEANUP, BAD_CONFIG);
     ENSURE(cfg->slot_count > 0 && cfg->history_count > 0, BAD_CONFIG);
     ENSURE(cfg->op_count_max > 1 && cfg->pending_count_max > 0, BAD_CONFIG);
-    ENSURE(cfg->batch_count_max > 0 && cfg->batch_count_max <= AGREE_BATCH_COUNT_MAX, BAD_CONFIG);
+    ENSURE(cfg->batch_count_max > 0 && cfg->batch_count_max <= CONSENSUS_BATCH_COUNT_MAX,
+           BAD_CONFIG);
     return OK;
 }
 
-RC agree_init(struct agree **out, const struct agree_cfg *cfg) {
+RC consensus_init(struct consensus **out, const struct consensus_cfg *cfg) {
     *out = NULL;
     TRY(check_cfg(cfg));
-    AUTO(agree_close) struct agree *a = calloc(1, sizeof(*a));
+    AUTO(consensus_close) struct consensus *a = calloc(1, sizeof(*a));
     ENSURE(a != NULL, NOMEM);
     a->cfg = *cfg;
     a->hash_key = siphash_key_from(cfg->hash_key);
@@ -39,18 +40,18 @@ RC agree_init(struct agree **out, const struct agree_cfg *cfg) {
     return OK;
 }
 
-static void op_free(struct agree_op *op) {
+static void op_free(struct consensus_op *op) {
     free(op->found);
     free(op->value);
     free(op);
 }
 
-void agree_close(struct agree **agree) {
-    struct agree *a = *agree;
+void consensus_close(struct consensus **consensus) {
+    struct consensus *a = *consensus;
     if (a == NULL) {
         return;
     }
-    for (struct agree_op *op = a->ops, *next = NULL; op != NULL; op = next) {
+    for (struct consensus_op *op = a->ops, *next = NULL; op != NULL; op = next) {
         next = op->next;
         op_free(op);
     }
@@ -58,14 +59,14 @@ void agree_close(struct agree **agree) {
     free(a->slots);
     free(a->parents);
     free(a);
-    *agree = NULL;
+    *consensus = NULL;
 }
 
 /* ---- Changes of the incarnation and of the voter set ---- */
 
 /* The store was emptied, or belongs to another master secret. The new incarnation has promised nothing. */
-static void start_over(struct agree *a, const struct agree_env *env) {
-    for (struct agree_op *op = a->ops, *next = NULL; op != NULL; op = next) {
+static void start_over(struct consensus *a, const struct consensus_env *env) {
+    for (struct consensus_op *op = a->ops, *next = NULL; op != NULL; op = next) {
         next = op->next;
         if (op->state != OP_DONE) {
             op_fail(a, op, "the node dropped its data during the call");
@@ -82,16 +83,17 @@ static void start_over(struct agree *a, const struct agree_env *env) {
     memcpy(a->incarnation, store_writer(env->store), STORE_WRITER_BYTES);
 }
 
-static void enter_voters(struct agree *a, const struct agree_env *env, uint64_t former_epoch) {
+static void enter_voters(struct consensus *a, const struct consensus_env *env,
+                         uint64_t former_epoch) {
     /* Answers of two voter sets must never be mixed. */
     memset(a->links, 0, sizeof(a->links));
-    for (struct agree_op *op = a->ops; op != NULL; op = op->next) {
+    for (struct consensus_op *op = a->ops; op != NULL; op = op->next) {
         if (op->state == OP_ASKING) {
             round_end(a, env, op, 0);
         }
     }
     /* No handover asks a node outside the voter set, and its proposals could outlive a tombstone. */
-    if (!a->voters.has_seat) {
+    if (!a->voters.is_voter) {
         pending_clear(a);
     }
     /* Versions must keep growing although the highest may be lost. A lost ballot was at most the skew
@@ -102,7 +104,7 @@ static void enter_voters(struct agree *a, const struct agree_env *env, uint64_t 
     }
 }
 
-void agree_refresh(struct agree *a, const struct agree_env *env) {
+void consensus_refresh(struct consensus *a, const struct consensus_env *env) {
     if (!store_writer_is_of(a->incarnation, store_writer(env->store))) {
         start_over(a, env);
     }
@@ -116,11 +118,12 @@ void agree_refresh(struct agree *a, const struct agree_env *env) {
 
 /* ---- Operations ---- */
 
-static RC op_add(struct agree *a, const struct agree_call *call, struct agree_op **out) {
+static RC op_add(struct consensus *a, const struct consensus_call *call,
+                 struct consensus_op **out) {
     ENSURE(a->stats.op_count < a->cfg.op_count_max, QUOTA);
-    struct agree_op *op = malloc(sizeof(*op) + call->key.len + call->ciphertext.len);
+    struct consensus_op *op = malloc(sizeof(*op) + call->key.len + call->ciphertext.len);
     ENSURE(op != NULL, NOMEM);
-    *op = (struct agree_op){ .call = *call, .hash = key_hash(a, call->app_id, call->key) };
+    *op = (struct consensus_op){ .call = *call, .hash = key_hash(a, call->app_id, call->key) };
     memcpy(op->bytes, call->key.ptr, call->key.len);
     if (call->ciphertext.len > 0) {
         memcpy(op->bytes + call->key.len, call->ciphertext.ptr, call->ciphertext.len);
@@ -133,20 +136,20 @@ static RC op_add(struct agree *a, const struct agree_call *call, struct agree_op
     return OK;
 }
 
-static bool app_has_room(const struct agree *a, uint64_t app_id) {
+static bool app_has_room(const struct consensus *a, uint64_t app_id) {
     uint32_t count_max = a->cfg.op_count_max / 2;
     if (a->stats.op_count < count_max) {
         return true;
     }
     uint32_t count = 0;
-    for (const struct agree_op *op = a->ops; op != NULL; op = op->next) {
+    for (const struct consensus_op *op = a->ops; op != NULL; op = op->next) {
         count += op->call.app_id == app_id ? 1 : 0;
     }
     return count < count_max;
 }
 
 /* Returns true if the operation has moved. */
-static bool run(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+static bool run(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
     unsigned count = 0;
     while (count < TRANSITION_COUNT_MAX && op_advance(a, env, op)) {
         count++;
@@ -154,10 +157,10 @@ static bool run(struct agree *a, const struct agree_env *env, struct agree_op *o
     return count > 0;
 }
 
-RC agree_begin(struct agree *a, const struct agree_env *env, const struct agree_call *call,
-               struct agree_op **out) {
+RC consensus_begin(struct consensus *a, const struct consensus_env *env,
+                   const struct consensus_call *call, struct consensus_op **out) {
     *out = NULL;
-    agree_refresh(a, env);
+    consensus_refresh(a, env);
     ENSURE(app_has_room(a, call->app_id), QUOTA);
     TRY(op_add(a, call, out));
     /* A node that is its own majority completes the operation here. */
@@ -167,19 +170,19 @@ RC agree_begin(struct agree *a, const struct agree_env *env, const struct agree_
     return OK;
 }
 
-const struct agree_result *agree_result(const struct agree_op *op) {
+const struct consensus_result *consensus_result(const struct consensus_op *op) {
     return op->state == OP_DONE ? &op->result : NULL;
 }
 
-void agree_give_up(struct agree *a, struct agree_op *op) {
+void consensus_give_up(struct consensus *a, struct consensus_op *op) {
     if (op->state != OP_DONE) {
         op_fail(a, op, "no majority of the voters agreed in time");
     }
 }
 
-void agree_end(struct agree *a, struct agree_op **op) {
+void consensus_end(struct consensus *a, struct consensus_op **op) {
     if (*op != NULL) {
-        agree_give_up(a, *op);
+        consensus_give_up(a, *op);
         op_free(*op);
         *op = NULL;
     }
@@ -188,13 +191,13 @@ void agree_end(struct agree *a, struct agree_op **op) {
 /* ---- The step ---- */
 
 /* The proposer of an old pending proposal has probably gone. Completing it frees the voters' memory. */
-static void start_cleanups(struct agree *a, const struct agree_env *env) {
+static void start_cleanups(struct consensus *a, const struct consensus_env *env) {
     uint64_t now_ms = env->now.mono_ms;
     for (struct pending *at = a->pendings; at != NULL && can_vote(a); at = at->next) {
-        const struct agree_call call = { .app_id = at->proposal.app_id,
-                                         .key = at->proposal.key,
-                                         .give_up_at_ms = now_ms + a->cfg.ballot_ms };
-        struct agree_op *op = NULL;
+        const struct consensus_call call = { .app_id = at->proposal.app_id,
+                                             .key = at->proposal.key,
+                                             .give_up_at_ms = now_ms + a->cfg.ballot_ms };
+        struct consensus_op *op = NULL;
         if (now_ms >= at->cleanup_at_ms && a->stats.op_count < a->cfg.op_count_max / 4 &&
             op_add(a, &call, &op).err == E_OK) {
             op->is_cleanup = true;
@@ -203,8 +206,8 @@ static void start_cleanups(struct agree *a, const struct agree_env *env) {
     }
 }
 
-static void free_cleanups(struct agree *a) {
-    for (struct agree_op *op = a->ops, *next = NULL; op != NULL; op = next) {
+static void free_cleanups(struct consensus *a) {
+    for (struct consensus_op *op = a->ops, *next = NULL; op != NULL; op = next) {
         next = op->next;
         if (op->state == OP_DONE) {
             DL_DELETE(a->ops, op);
@@ -215,9 +218,9 @@ static void free_cleanups(struct agree *a) {
 }
 
 /* Returns true if another pass may find more to do. */
-static bool run_all(struct agree *a, const struct agree_env *env) {
+static bool run_all(struct consensus *a, const struct consensus_env *env) {
     bool has_moved = false;
-    for (struct agree_op *op = a->ops, *next = NULL; op != NULL; op = next) {
+    for (struct consensus_op *op = a->ops, *next = NULL; op != NULL; op = next) {
         next = op->next;
         has_moved = run(a, env, op) || has_moved;
     }
@@ -228,9 +231,9 @@ static uint64_t earlier(uint64_t next_at_ms, uint64_t at_ms, uint64_t now_ms) {
     return at_ms > now_ms ? min_u64(next_at_ms, at_ms) : next_at_ms;
 }
 
-static uint64_t next_timer_ms(const struct agree *a, uint64_t now_ms) {
+static uint64_t next_timer_ms(const struct consensus *a, uint64_t now_ms) {
     uint64_t at_ms = a->pendings == NULL ? UINT64_MAX : a->sweep_at_ms;
-    for (const struct agree_op *op = a->ops; op != NULL; op = op->next) {
+    for (const struct consensus_op *op = a->ops; op != NULL; op = op->next) {
         at_ms = earlier(at_ms, op->due_at_ms, now_ms);
         at_ms = earlier(at_ms, op->call.give_up_at_ms, now_ms);
     }
@@ -240,9 +243,10 @@ static uint64_t next_timer_ms(const struct agree *a, uint64_t now_ms) {
     return at_ms;
 }
 
-void agree_step(struct agree *a, const struct agree_env *env, struct agree_progress *out) {
+void consensus_step(struct consensus *a, const struct consensus_env *env,
+                    struct consensus_progress *out) {
     uint64_t now_ms = env->now.mono_ms;
-    agree_refresh(a, env);
+    consensus_refresh(a, env);
     if (now_ms >= a->sweep_at_ms) {
         a->sweep_at_ms = now_ms + a->cfg.cleanup_ms / SWEEPS_PER_CLEANUP;
         pending_sweep(a, env, true);
@@ -253,10 +257,11 @@ void agree_step(struct agree *a, const struct agree_env *env, struct agree_progr
         has_more = run_all(a, env);
     }
     free_cleanups(a);
-    *out = (struct agree_progress){ has_more ? now_ms : next_timer_ms(a, now_ms), a->has_changed };
+    *out =
+        (struct consensus_progress){ has_more ? now_ms : next_timer_ms(a, now_ms), a->has_changed };
     a->has_changed = false;
 }
 
-void agree_stats(const struct agree *a, struct agree_stats *out) {
+void consensus_stats(const struct consensus *a, struct consensus_stats *out) {
     *out = a->stats;
 }

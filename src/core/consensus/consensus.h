@@ -4,17 +4,17 @@
  * becomes an ordinary record in the store and spreads by pulls. docs/developers/conditional-writes.md has the
  * protocol and the argument for its safety.
  *
- * This header is for callers; agree/exchange.h is for the code that carries messages between nodes.
+ * This header is for callers; consensus/exchange.h is for the code that carries messages between nodes.
  * Pure: no I/O, clock, randomness or threads. One lock guards this module, the store and the replica,
  * and the caller holds it. */
 #pragma once
 
 #include "replica/voters.h"
 
-struct agree;    /* Opaque: one node's voter and proposer. */
-struct agree_op; /* Opaque: one read or write in progress. */
+struct consensus;    /* Opaque: one node's voter and proposer. */
+struct consensus_op; /* Opaque: one read or write in progress. */
 
-struct agree_cfg {
+struct consensus_cfg {
     uint8_t hash_key[SIPHASH_KEY_BYTES]; /* Random: applications choose the keys. */
     uint32_t clock_skew_ms;              /* As in the store. */
     uint32_t ballot_ms;                  /* Lifetime of a ballot; at most half of clock_skew_ms. */
@@ -26,49 +26,49 @@ struct agree_cfg {
     size_t
         pending_bytes_max; /* and their keys and values. One application may use a quarter of each
                                  * limit, and at least one proposal. */
-    uint32_t batch_count_max; /* Items in one message; at most AGREE_BATCH_COUNT_MAX. */
+    uint32_t batch_count_max; /* Items in one message; at most CONSENSUS_BATCH_COUNT_MAX. */
 };
-#define AGREE_BATCH_COUNT_MAX 64u
+#define CONSENSUS_BATCH_COUNT_MAX 64u
 
 /* Creates a module that the caller owns; *out is NULL on error. Copies cfg. BAD_CONFIG, NOMEM. */
-RC agree_init(struct agree **out, const struct agree_cfg *cfg);
+RC consensus_init(struct consensus **out, const struct consensus_cfg *cfg);
 /* Frees *agree with any operations left in it, and sets it to NULL. Accepts NULL. */
-void agree_close(struct agree **agree);
+void consensus_close(struct consensus **consensus);
 
 /* The node's state and the time. Borrowed for one call. */
-struct agree_env {
+struct consensus_env {
     struct store *store;
     struct replica *replica;
     struct replica_now now;
 };
 
-enum agree_kind { AGREE_GET, AGREE_PUT, AGREE_DELETE };
-enum agree_condition { AGREE_ALWAYS, AGREE_IF_ABSENT, AGREE_IF_VERSION };
+enum consensus_kind { CONSENSUS_GET, CONSENSUS_PUT, CONSENSUS_DELETE };
+enum consensus_condition { CONSENSUS_ALWAYS, CONSENSUS_IF_ABSENT, CONSENSUS_IF_VERSION };
 
 /* What an application asks for. */
-struct agree_call {
-    enum agree_kind kind;
-    enum agree_condition condition;
+struct consensus_call {
+    enum consensus_kind kind;
+    enum consensus_condition condition;
     uint64_t app_id;
     struct span key;
     struct span ciphertext;     /* The encrypted value of a put; empty otherwise. */
     uint64_t ttl_ms;            /* Of a put; 0 means never. */
-    struct store_stamp version; /* For AGREE_IF_VERSION. */
+    struct store_stamp version; /* For CONSENSUS_IF_VERSION. */
     uint64_t after_hlc;         /* The write's stamp is greater. */
     uint64_t
         give_up_at_ms; /* Monotonic. An operation that has proposed nothing by then is unavailable. */
 };
 
-enum agree_outcome {
-    AGREE_FOUND, /* A get, or a write whose condition is false. The result is the key's state. */
-    AGREE_WRITTEN,
-    AGREE_REFUSED,     /* The store's limits do not allow the write. Nothing was written. */
-    AGREE_UNAVAILABLE, /* Nothing was written, and nothing will be. */
-    AGREE_UNKNOWN,     /* The write may have taken effect, or may still do so. */
+enum consensus_outcome {
+    CONSENSUS_FOUND, /* A get, or a write whose condition is false. The result is the key's state. */
+    CONSENSUS_WRITTEN,
+    CONSENSUS_REFUSED,     /* The store's limits do not allow the write. Nothing was written. */
+    CONSENSUS_UNAVAILABLE, /* Nothing was written, and nothing will be. */
+    CONSENSUS_UNKNOWN,     /* The write may have taken effect, or may still do so. */
 };
 
-struct agree_result {
-    enum agree_outcome outcome;
+struct consensus_result {
+    enum consensus_outcome outcome;
     bool has_value; /* FOUND: the key holds a value. WRITTEN: it held one before. */
     /* WRITTEN: a majority has the record. If false, the caller must wait until replica_has_quorum holds
      * for `stamp` before it reports success: linearizable reads may miss the write until then. */
@@ -81,33 +81,34 @@ struct agree_result {
     const char *reason;         /* UNAVAILABLE and UNKNOWN: a static message. */
 };
 
-/* Starts an operation, which the caller owns and must pass to agree_end. Copies the call. The operation
- * may be complete at once, and may have changed the store. Otherwise agree_step must run soon. On error
+/* Starts an operation, which the caller owns and must pass to consensus_end. Copies the call. The operation
+ * may be complete at once, and may have changed the store. Otherwise consensus_step must run soon. On error
  * *out is NULL: QUOTA if too many operations are in progress, NOMEM. */
-RC agree_begin(struct agree *a, const struct agree_env *env, const struct agree_call *call,
-               struct agree_op **out);
-/* Returns NULL while the operation is in progress. The result is borrowed until agree_end. */
-const struct agree_result *agree_result(const struct agree_op *op);
+RC consensus_begin(struct consensus *c, const struct consensus_env *env,
+                   const struct consensus_call *call, struct consensus_op **out);
+/* Returns NULL while the operation is in progress. The result is borrowed until consensus_end. */
+const struct consensus_result *consensus_result(const struct consensus_op *op);
 /* Stops an operation that is in progress, as UNAVAILABLE or UNKNOWN. Leaves a complete one as it is. */
-void agree_give_up(struct agree *a, struct agree_op *op);
+void consensus_give_up(struct consensus *c, struct consensus_op *op);
 /* Gives up, frees *op and sets it to NULL. Accepts NULL. A complete operation shares nothing with the
  * module any more: reading its result and ending it need no lock. */
-void agree_end(struct agree *a, struct agree_op **op);
+void consensus_end(struct consensus *c, struct consensus_op **op);
 
-struct agree_progress {
+struct consensus_progress {
     uint64_t next_at_ms; /* Monotonic time of the next step; UINT64_MAX if no timer is needed. */
     bool has_changed; /* Since the last step an operation has completed or the store has changed. */
 };
 /* Advances all operations. Call it at next_at_ms, after any message of this module or of the replica, and
- * at least once a second. Then send what agree_next_request returns. */
-void agree_step(struct agree *a, const struct agree_env *env, struct agree_progress *out);
+ * at least once a second. Then send what consensus_next_request returns. */
+void consensus_step(struct consensus *c, const struct consensus_env *env,
+                    struct consensus_progress *out);
 
 /* The counters start with the process. */
-struct agree_stats {
-    uint64_t outcome_counts[AGREE_UNKNOWN + 1]; /* Of applications' operations. */
-    uint64_t retry_count;                       /* Rounds that ended without a result. */
+struct consensus_stats {
+    uint64_t outcome_counts[CONSENSUS_UNKNOWN + 1]; /* Of applications' operations. */
+    uint64_t retry_count;                           /* Rounds that ended without a result. */
     uint64_t finished_count; /* Proposals of earlier ballots that this node completed. */
     uint32_t pending_count;  /* A gauge, like the next. */
     uint32_t op_count;
 };
-void agree_stats(const struct agree *a, struct agree_stats *out);
+void consensus_stats(const struct consensus *c, struct consensus_stats *out);

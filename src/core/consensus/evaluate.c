@@ -13,16 +13,16 @@ static bool is_same(const struct store_stamp *x, const struct store_stamp *y) {
     return store_stamp_compare(x, y) == 0;
 }
 
-static bool should_write(const struct agree_call *call, const struct store_record *record) {
+static bool should_write(const struct consensus_call *call, const struct store_record *record) {
     const struct store_stamp version = store_record_version(record);
     bool is_live = record->state == STORE_LIVE;
-    if (call->kind == AGREE_GET) {
+    if (call->kind == CONSENSUS_GET) {
         return false;
     }
-    if (call->condition == AGREE_IF_VERSION) {
+    if (call->condition == CONSENSUS_IF_VERSION) {
         return is_live && is_same(&version, &call->version);
     }
-    return call->condition == AGREE_ALWAYS || !is_live;
+    return call->condition == CONSENSUS_ALWAYS || !is_live;
 }
 
 /* Clocks differ, so an expiry is decided like a delete before it is reported. That does not apply to a
@@ -32,24 +32,25 @@ static bool should_expire(const struct store_record *record) {
 }
 
 /* An operation that will probably not write starts with a Read, which displaces no other proposer. */
-static bool begin(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+static bool begin(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
     const struct store_record record = key_record(env, op->call.app_id, op->call.key);
     struct slot *slot = slot_of(a, op->hash);
     if (!op->is_cleanup && !has_attempt(op) && !should_write(&op->call, &record) &&
         !should_expire(&record)) {
-        round_begin(a, env, op, AGREE_READ);
+        round_begin(a, env, op, CONSENSUS_READ);
         return true;
     }
     if (slot->owner != NULL && slot->owner != op) {
         return false;
     }
     slot->owner = op;
-    round_begin(a, env, op, AGREE_PREPARE);
+    round_begin(a, env, op, CONSENSUS_PREPARE);
     return true;
 }
 
-static void report_found(struct agree *a, struct agree_op *op, const struct store_record *record) {
-    op->result = (struct agree_result){ .stamp = record->stamp };
+static void report_found(struct consensus *a, struct consensus_op *op,
+                         const struct store_record *record) {
+    op->result = (struct consensus_result){ .stamp = record->stamp };
     if (record->state == STORE_LIVE) {
         op->value = malloc(record->ciphertext.len);
         if (op->value == NULL) {
@@ -62,33 +63,35 @@ static void report_found(struct agree *a, struct agree_op *op, const struct stor
         op->result.version = store_record_version(record);
         op->result.expires_unix_ms = record->expires_unix_ms;
     }
-    op_complete(a, op, AGREE_FOUND);
+    op_complete(a, op, CONSENSUS_FOUND);
 }
 
-static void report_written(struct agree *a, struct agree_op *op, const struct store_stamp *stamp,
-                           bool is_durable) {
-    op->result = (struct agree_result){ .has_value = op->attempt.had_value,
-                                        .is_durable = is_durable,
-                                        .version = op->attempt.proposal.version,
-                                        .stamp = *stamp,
-                                        .expires_unix_ms = op->attempt.proposal.expires_unix_ms };
-    op_complete(a, op, AGREE_WRITTEN);
+static void report_written(struct consensus *a, struct consensus_op *op,
+                           const struct store_stamp *stamp, bool is_durable) {
+    op->result =
+        (struct consensus_result){ .has_value = op->attempt.had_value,
+                                   .is_durable = is_durable,
+                                   .version = op->attempt.proposal.version,
+                                   .stamp = *stamp,
+                                   .expires_unix_ms = op->attempt.proposal.expires_unix_ms };
+    op_complete(a, op, CONSENSUS_WRITTEN);
 }
 
 /* Returns a delete that follows the record. Its version is the open ballot. */
-static struct agree_proposal successor_of(const struct agree_env *env, const struct agree_op *op,
-                                          const struct store_record *record) {
-    return (struct agree_proposal){ .app_id = op->call.app_id,
-                                    .key = op->call.key,
-                                    .version =
-                                        store_ballot_stamp(store_writer(env->store), op->ballot),
-                                    .parent_hlc = store_record_version(record).hlc };
+static struct consensus_proposal successor_of(const struct consensus_env *env,
+                                              const struct consensus_op *op,
+                                              const struct store_record *record) {
+    return (struct consensus_proposal){ .app_id = op->call.app_id,
+                                        .key = op->call.key,
+                                        .version = store_ballot_stamp(store_writer(env->store),
+                                                                      op->ballot),
+                                        .parent_hlc = store_record_version(record).hlc };
 }
 
-static void propose_own(struct agree *a, const struct agree_env *env, struct agree_op *op,
-                        const struct store_record *record) {
-    const struct agree_call *call = &op->call;
-    struct agree_proposal p = successor_of(env, op, record);
+static void propose_own(struct consensus *a, const struct consensus_env *env,
+                        struct consensus_op *op, const struct store_record *record) {
+    const struct consensus_call *call = &op->call;
+    struct consensus_proposal p = successor_of(env, op, record);
     p.ciphertext = call->ciphertext;
     p.expires_unix_ms = call->ttl_ms == 0 ? 0 : env->now.unix_ms + call->ttl_ms;
     bool had_value = record->state == STORE_LIVE;
@@ -99,8 +102,8 @@ static void propose_own(struct agree *a, const struct agree_env *env, struct agr
                                        .now_unix_ms = env->now.unix_ms };
     struct store_written admitted;
     if (store_admit(env->store, &write, &admitted).err != E_OK) {
-        op->result = (struct agree_result){ .refusal = admitted.refusal };
-        op_complete(a, op, AGREE_REFUSED);
+        op->result = (struct consensus_result){ .refusal = admitted.refusal };
+        op_complete(a, op, CONSENSUS_REFUSED);
     } else if (!pending_has_room(a, env, &p)) {
         round_retry(a, env, op);
     } else {
@@ -111,8 +114,8 @@ static void propose_own(struct agree *a, const struct agree_env *env, struct agr
 
 /* An earlier Accept of this operation did not report a majority, but another node may have completed it.
  * Returns true if the attempt has provably lost, so that the operation starts afresh. */
-static bool resolve_attempt(struct agree *a, const struct agree_env *env, struct agree_op *op,
-                            const struct store_record *record) {
+static bool resolve_attempt(struct consensus *a, const struct consensus_env *env,
+                            struct consensus_op *op, const struct store_record *record) {
     const struct attempt *attempt = &op->attempt;
     const struct store_stamp version = store_record_version(record);
     if (is_same(&version, &attempt->proposal.version) || op->round.has_child) {
@@ -137,7 +140,7 @@ static bool resolve_attempt(struct agree *a, const struct agree_env *env, struct
 }
 
 /* A majority has the record, and none of it has reported a later state. */
-static void conclude(struct agree *a, const struct agree_env *env, struct agree_op *op,
+static void conclude(struct consensus *a, const struct consensus_env *env, struct consensus_op *op,
                      const struct store_record *record) {
     if (has_attempt(op) && !resolve_attempt(a, env, op, record)) {
         return;
@@ -145,18 +148,19 @@ static void conclude(struct agree *a, const struct agree_env *env, struct agree_
     bool writes = should_write(&op->call, record);
     if (!writes && !should_expire(record)) {
         report_found(a, op, record);
-    } else if (op->round.ask.phase == AGREE_READ) {
+    } else if (op->round.ask.phase == CONSENSUS_READ) {
         round_end(a, env, op, 0);
     } else if (writes) {
         propose_own(a, env, op, record);
     } else {
-        const struct agree_proposal tombstone = successor_of(env, op, record);
+        const struct consensus_proposal tombstone = successor_of(env, op, record);
         round_propose(a, env, op, &tombstone);
     }
 }
 
 /* A majority has answered a Read or a Prepare. Returns false if the operation has to wait. */
-static bool evaluate(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+static bool evaluate(struct consensus *a, const struct consensus_env *env,
+                     struct consensus_op *op) {
     struct round *round = &op->round;
     /* Paxos phase 2a: the highest proposal may be decided, so this ballot must carry it on. */
     if (op->found != NULL && op->found->proposal.ballot > round->top.hlc &&
@@ -165,7 +169,7 @@ static bool evaluate(struct agree *a, const struct agree_env *env, struct agree_
         return true;
     }
     if (op->is_cleanup) {
-        op_complete(a, op, AGREE_FOUND);
+        op_complete(a, op, CONSENSUS_FOUND);
         return true;
     }
     const struct store_record record = key_record(env, op->call.app_id, op->call.key);
@@ -181,11 +185,12 @@ static bool evaluate(struct agree *a, const struct agree_env *env, struct agree_
     return false;
 }
 
-static bool advance_round(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+static bool advance_round(struct consensus *a, const struct consensus_env *env,
+                          struct consensus_op *op) {
     const struct round *round = &op->round;
     uint32_t majority = round_majority(a);
     bool has_majority = round->granted_count >= majority;
-    if (has_majority && round->ask.phase == AGREE_ACCEPT) {
+    if (has_majority && round->ask.phase == CONSENSUS_ACCEPT) {
         op->state = OP_DECIDED;
         return true;
     }
@@ -206,7 +211,7 @@ static bool advance_round(struct agree *a, const struct agree_env *env, struct a
     return true;
 }
 
-bool op_advance(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+bool op_advance(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
     if (op->state == OP_DONE || op->state == OP_DECIDED) {
         return false;
     }
@@ -215,7 +220,7 @@ bool op_advance(struct agree *a, const struct agree_env *env, struct agree_op *o
         return true;
     }
     if (!has_attempt(op) && env->now.mono_ms >= op->call.give_up_at_ms) {
-        agree_give_up(a, op);
+        consensus_give_up(a, op);
         return true;
     }
     if (op->state == OP_ASKING) {
@@ -226,7 +231,8 @@ bool op_advance(struct agree *a, const struct agree_env *env, struct agree_op *o
 
 /* The record's stamp is the ballot, so records are ordered like decisions. A ballot may be ahead of the
  * expiry; the value then lives for another millisecond, and never expires early. */
-static struct store_remote record_for(const struct agree_env *env, const struct agree_proposal *p) {
+static struct store_remote record_for(const struct consensus_env *env,
+                                      const struct consensus_proposal *p) {
     struct store_remote r = { .app_id = p->app_id,
                               .key = p->key,
                               .ciphertext = p->ciphertext,
@@ -244,8 +250,8 @@ static struct store_remote record_for(const struct agree_env *env, const struct 
 }
 
 /* If the commit fails, the proposal stays pending on the voters, and a later ballot completes it. */
-static void commit(struct agree *a, const struct agree_env *env, struct agree_op *op) {
-    const struct agree_proposal *p = &op->round.ask.proposal;
+static void commit(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
+    const struct consensus_proposal *p = &op->round.ask.proposal;
     const struct store_remote record = record_for(env, p);
     /* Peers assume that this node issues no stamp that is older than the clock skew. */
     bool is_late = env->now.mono_ms >= op->ballot_ends_at_ms + a->cfg.ballot_ms;
@@ -258,7 +264,7 @@ static void commit(struct agree *a, const struct agree_env *env, struct agree_op
     if (is_same(&p->version, &op->attempt.proposal.version)) {
         report_written(a, op, &record.stamp, false);
     } else if (op->is_cleanup) {
-        op_complete(a, op, AGREE_FOUND);
+        op_complete(a, op, CONSENSUS_FOUND);
     } else {
         round_end(a, env, op, 0);
     }
@@ -266,7 +272,7 @@ static void commit(struct agree *a, const struct agree_env *env, struct agree_op
 
 /* In ballot order: the version vector covers all earlier ballots of this node with each commit, and peers
  * never fetch a record that their vector covers. */
-bool op_commit_decided(struct agree *a, const struct agree_env *env) {
+bool op_commit_decided(struct consensus *a, const struct consensus_env *env) {
     bool has_any = false;
     while (a->ballots != NULL && a->ballots->state == OP_DECIDED) {
         commit(a, env, a->ballots);

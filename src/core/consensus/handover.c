@@ -7,20 +7,20 @@
 /* A promise is at most twice the skew ahead of its voter's clock, which may be ahead of this one. */
 #define PROMISE_SKEWS_MAX 3u
 
-RC handover_read(const struct agree *a, uint64_t after, struct arena *arena,
-                 struct agree_handover *out) {
-    *out = (struct agree_handover){ .promised = a->promised_top };
-    out->proposals = arena_take(arena, a->cfg.batch_count_max * sizeof(*out->proposals));
+RC handover_read(const struct consensus *c, uint64_t after, struct arena *arena,
+                 struct consensus_handover *out) {
+    *out = (struct consensus_handover){ .promised = c->promised_top };
+    out->proposals = arena_take(arena, c->cfg.batch_count_max * sizeof(*out->proposals));
     ENSURE(out->proposals != NULL, NOMEM);
     size_t bytes = 0;
     uint64_t last = after;
-    for (const struct pending *at = a->pendings; at != NULL; at = at->next) {
+    for (const struct pending *at = c->pendings; at != NULL; at = at->next) {
         if (at->sequence <= after) {
             continue;
         }
         bytes += proposal_bytes(&at->proposal);
-        if (out->count == a->cfg.batch_count_max ||
-            (out->count > 0 && bytes > AGREE_BATCH_BYTES_MAX)) {
+        if (out->count == c->cfg.batch_count_max ||
+            (out->count > 0 && bytes > CONSENSUS_BATCH_BYTES_MAX)) {
             out->next = last;
             break;
         }
@@ -32,25 +32,24 @@ RC handover_read(const struct agree *a, uint64_t after, struct arena *arena,
     return OK;
 }
 
-RC handover_import(struct agree *a, const struct agree_env *env, uint32_t seat_idx,
-                   const struct agree_handover *page) {
+RC handover_import(struct consensus *c, const struct consensus_env *env, uint32_t voter_idx,
+                   const struct consensus_handover *page) {
     /* A voter with a broken clock must not block every key. */
-    uint64_t unix_ms_max = env->now.unix_ms + PROMISE_SKEWS_MAX * (uint64_t)a->cfg.clock_skew_ms;
+    uint64_t unix_ms_max = env->now.unix_ms + PROMISE_SKEWS_MAX * (uint64_t)c->cfg.clock_skew_ms;
     uint64_t promised = min_u64(page->promised, unix_ms_max << STORE_HLC_LOGICAL_BITS);
     /* Without the promise, an abandoned high ballot could outrank a later decision. */
-    voter_raise_floor(a, promised);
+    voter_raise_floor(c, promised);
     for (size_t i = 0; i < page->count; i++) {
-        const struct agree_proposal *p = &page->proposals[i];
+        const struct consensus_proposal *p = &page->proposals[i];
         if (p->ballot <= promised && !proposal_is_obsolete(env, p)) {
             /* The limits do not apply: the proposal may be decided. Only a faulty voter exceeds this. */
-            ENSURE(a->stats.pending_count / REPLICA_SEAT_COUNT_MAX < a->cfg.pending_count_max,
-                   QUOTA);
-            TRY(pending_put(a, env, p));
+            ENSURE(c->stats.pending_count / VOTER_COUNT_MAX < c->cfg.pending_count_max, QUOTA);
+            TRY(pending_put(c, env, p));
         }
     }
-    a->links[seat_idx].handover_after = page->next;
+    c->links[voter_idx].handover_after = page->next;
     if (page->next == 0) {
-        replica_note_handover(env->replica, seat_idx);
+        replica_note_handover(env->replica, voter_idx);
     }
     return OK;
 }

@@ -9,19 +9,19 @@
 
 #define BACKOFF_DOUBLINGS_MAX 6u
 
-uint32_t round_majority(const struct agree *a) {
+uint32_t round_majority(const struct consensus *c) {
     /* Of all voters. A threshold that shrank when one exits could turn old answers into a majority. */
-    return a->voters.count / 2 + 1;
+    return c->voters.count / 2 + 1;
 }
 
-uint64_t round_backoff_ms(const struct agree_env *env, const struct agree_op *op) {
+uint64_t round_backoff_ms(const struct consensus_env *env, const struct consensus_op *op) {
     uint64_t window_ms = UINT64_C(2) << min_u64(op->retry_count, BACKOFF_DOUBLINGS_MAX);
     return 1 + (env->now.random ^ op->hash) % window_ms;
 }
 
 /* Voters collect a dead record at different times. Such a record and its absence are the same state. */
-static struct store_stamp record_of(const struct agree_env *env, const struct round *round,
-                                    const struct agree_answer *answer) {
+static struct store_stamp record_of(const struct consensus_env *env, const struct round *round,
+                                    const struct consensus_answer *answer) {
     if (answer->has_collected && !round->is_known_live) {
         return round->ask.known;
     }
@@ -31,11 +31,11 @@ static struct store_stamp record_of(const struct agree_env *env, const struct ro
     return is_collected_here ? STORE_STAMP_NONE : answer->record;
 }
 
-static void note_pending(struct agree_op *op, const struct agree_proposal *pending) {
+static void note_pending(struct consensus_op *op, const struct consensus_proposal *pending) {
     if (pending->ballot <= (op->found == NULL ? 0 : op->found->proposal.ballot)) {
         return;
     }
-    struct agree_proposal own = *pending;
+    struct consensus_proposal own = *pending;
     own.app_id = op->call.app_id;
     own.key = op->call.key;
     free(op->found);
@@ -44,21 +44,21 @@ static void note_pending(struct agree_op *op, const struct agree_proposal *pendi
     op->round.is_void = op->round.is_void || op->found == NULL || pending->ballot >= op->ballot;
 }
 
-void round_count(const struct agree *a, const struct agree_env *env, struct agree_op *op,
-                 const struct agree_answer *answer) {
+void round_count(const struct consensus *c, const struct consensus_env *env,
+                 struct consensus_op *op, const struct consensus_answer *answer) {
     struct round *round = &op->round;
     if (!answer->is_granted) {
         /* No ballot can exceed a promise far ahead of the clock. The other voters may suffice. */
         bool can_exceed =
             answer->outranked_by != 0 &&
-            !store_hlc_is_future(answer->outranked_by, env->now.unix_ms, a->cfg.clock_skew_ms);
+            !store_hlc_is_future(answer->outranked_by, env->now.unix_ms, c->cfg.clock_skew_ms);
         round->refused_count++;
         round->is_void = round->is_void || can_exceed;
         op->call.after_hlc = max_u64(op->call.after_hlc, can_exceed ? answer->outranked_by : 0);
         return;
     }
     round->granted_count++;
-    if (round->ask.phase == AGREE_ACCEPT) {
+    if (round->ask.phase == CONSENSUS_ACCEPT) {
         return;
     }
     const struct store_stamp record = record_of(env, round, answer);
@@ -68,46 +68,47 @@ void round_count(const struct agree *a, const struct agree_env *env, struct agre
         round->top_count = 0;
     }
     round->top_count += order >= 0 ? 1 : 0;
-    if (round->ask.phase == AGREE_PREPARE) {
-        round->has_child = round->has_child || answer->fate == AGREE_FATE_HAS_CHILD;
-        round->no_child_count += answer->fate == AGREE_FATE_NO_CHILD ? 1 : 0;
+    if (round->ask.phase == CONSENSUS_PREPARE) {
+        round->has_child = round->has_child || answer->fate == CONSENSUS_FATE_HAS_CHILD;
+        round->no_child_count += answer->fate == CONSENSUS_FATE_NO_CHILD ? 1 : 0;
         note_pending(op, &answer->pending);
     }
 }
 
-static void ask_self(struct agree *a, const struct agree_env *env, struct agree_op *op) {
+static void ask_self(struct consensus *c, const struct consensus_env *env,
+                     struct consensus_op *op) {
     op->state = OP_ASKING;
     op->due_at_ms = op->ballot_ends_at_ms;
-    if (can_vote(a)) {
-        struct agree_answer answer;
-        voter_answer(a, env, &op->round.ask, &answer);
-        op->round.asked_mask = UINT32_C(1) << a->voters.own_idx;
-        round_count(a, env, op, &answer);
+    if (can_vote(c)) {
+        struct consensus_answer answer;
+        voter_answer(c, env, &op->round.ask, &answer);
+        op->round.asked_mask = UINT32_C(1) << c->voters.own_idx;
+        round_count(c, env, op, &answer);
     }
 }
 
-static RC open_ballot(struct agree *a, const struct agree_env *env, struct agree_op *op,
+static RC open_ballot(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                       uint64_t record_hlc) {
-    uint64_t after = max_u64(max_u64(a->last_ballot, op->call.after_hlc),
+    uint64_t after = max_u64(max_u64(c->last_ballot, op->call.after_hlc),
                              max_u64(record_hlc, store_horizon_hlc(env->store)));
-    uint64_t promised = voter_promised(a, op->hash);
-    if (!store_hlc_is_future(promised, env->now.unix_ms, a->cfg.clock_skew_ms)) {
+    uint64_t promised = voter_promised(c, op->hash);
+    if (!store_hlc_is_future(promised, env->now.unix_ms, c->cfg.clock_skew_ms)) {
         after = max_u64(after, promised);
     }
-    TRY(store_hlc_next(env->now.unix_ms, after, a->cfg.clock_skew_ms, &op->ballot));
-    a->last_ballot = op->ballot;
-    DL_APPEND2(a->ballots, op, earlier, later);
+    TRY(store_hlc_next(env->now.unix_ms, after, c->cfg.clock_skew_ms, &op->ballot));
+    c->last_ballot = op->ballot;
+    DL_APPEND2(c->ballots, op, earlier, later);
     return OK;
 }
 
-void round_begin(struct agree *a, const struct agree_env *env, struct agree_op *op,
-                 enum agree_phase phase) {
+void round_begin(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
+                 enum consensus_phase phase) {
     const struct store_record record = key_record(env, op->call.app_id, op->call.key);
-    if (phase == AGREE_PREPARE && open_ballot(a, env, op, record.stamp.hlc).err != E_OK) {
-        round_retry(a, env, op);
+    if (phase == CONSENSUS_PREPARE && open_ballot(c, env, op, record.stamp.hlc).err != E_OK) {
+        round_retry(c, env, op);
         return;
     }
-    op->ballot_ends_at_ms = env->now.mono_ms + a->cfg.ballot_ms;
+    op->ballot_ends_at_ms = env->now.mono_ms + c->cfg.ballot_ms;
     op->round = (struct round){
         .ask = { .phase = phase,
                  .proposal = { .app_id = op->call.app_id,
@@ -117,19 +118,19 @@ void round_begin(struct agree *a, const struct agree_env *env, struct agree_op *
                  .attempt_hlc = op->attempt.proposal.version.hlc },
         .is_known_live = record.state == STORE_LIVE,
     };
-    ask_self(a, env, op);
+    ask_self(c, env, op);
 }
 
-void round_propose(struct agree *a, const struct agree_env *env, struct agree_op *op,
-                   const struct agree_proposal *p) {
-    op->round = (struct round){ .ask = { .phase = AGREE_ACCEPT, .proposal = *p } };
+void round_propose(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
+                   const struct consensus_proposal *p) {
+    op->round = (struct round){ .ask = { .phase = CONSENSUS_ACCEPT, .proposal = *p } };
     op->round.ask.proposal.ballot = op->ballot;
-    ask_self(a, env, op);
+    ask_self(c, env, op);
 }
 
-static void close_round(struct agree *a, struct agree_op *op) {
+static void close_round(struct consensus *c, struct consensus_op *op) {
     if (op->ballot != 0) {
-        DL_DELETE2(a->ballots, op, earlier, later);
+        DL_DELETE2(c->ballots, op, earlier, later);
         op->ballot = 0;
     }
     free(op->found);
@@ -137,34 +138,34 @@ static void close_round(struct agree *a, struct agree_op *op) {
     op->round = (struct round){ 0 };
 }
 
-void round_end(struct agree *a, const struct agree_env *env, struct agree_op *op,
+void round_end(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                uint64_t delay_ms) {
-    close_round(a, op);
+    close_round(c, op);
     op->state = OP_WAITING;
     op->due_at_ms = env->now.mono_ms + delay_ms;
 }
 
-void round_retry(struct agree *a, const struct agree_env *env, struct agree_op *op) {
-    round_end(a, env, op, round_backoff_ms(env, op));
+void round_retry(struct consensus *c, const struct consensus_env *env, struct consensus_op *op) {
+    round_end(c, env, op, round_backoff_ms(env, op));
     op->retry_count++;
-    a->stats.retry_count++;
+    c->stats.retry_count++;
 }
 
-void op_complete(struct agree *a, struct agree_op *op, enum agree_outcome outcome) {
-    close_round(a, op);
-    struct slot *slot = slot_of(a, op->hash);
+void op_complete(struct consensus *c, struct consensus_op *op, enum consensus_outcome outcome) {
+    close_round(c, op);
+    struct slot *slot = slot_of(c, op->hash);
     slot->owner = slot->owner == op ? NULL : slot->owner;
     op->state = OP_DONE;
     op->result.outcome = outcome;
-    if (!op->is_cleanup) { /* agree_step unlinks and frees those. */
-        DL_DELETE(a->ops, op);
-        a->stats.op_count--;
-        a->stats.outcome_counts[outcome]++;
-        a->has_changed = true;
+    if (!op->is_cleanup) { /* consensus_step unlinks and frees those. */
+        DL_DELETE(c->ops, op);
+        c->stats.op_count--;
+        c->stats.outcome_counts[outcome]++;
+        c->has_changed = true;
     }
 }
 
-void op_fail(struct agree *a, struct agree_op *op, const char *reason) {
-    op->result = (struct agree_result){ .reason = reason };
-    op_complete(a, op, has_attempt(op) ? AGREE_UNKNOWN : AGREE_UNAVAILABLE);
+void op_fail(struct consensus *c, struct consensus_op *op, const char *reason) {
+    op->result = (struct consensus_result){ .reason = reason };
+    op_complete(c, op, has_attempt(op) ? CONSENSUS_UNKNOWN : CONSENSUS_UNAVAILABLE);
 }

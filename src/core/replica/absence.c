@@ -18,14 +18,14 @@ static uint32_t needed_count(const struct replica *r) {
 
 struct since {
     uint64_t turn;
-    uint64_t council;
+    uint64_t voter_set;
 };
 
-static bool was_asked(const struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
+static bool was_asked(const struct member *m, const uint8_t incarnation[static STORE_WRITER_BYTES],
                       const void *arg) {
     const struct since *since = arg;
-    return m->clean.turn > since->turn && id_equal(m->clean.by, boot) &&
-           m->clean.former >= since->council;
+    return m->clean.turn > since->turn && id_equal(m->clean.by, incarnation) &&
+           m->clean.former >= since->voter_set;
 }
 
 void replica_prove_absence(const struct replica *r, uint64_t moment, struct replica_absence *out) {
@@ -34,14 +34,14 @@ void replica_prove_absence(const struct replica *r, uint64_t moment, struct repl
         out->asked_count += r->members[i].clean.turn > moment ? 1 : 0;
     }
     out->is_proven = r->in_service && out->asked_count >= out->needed_count;
-    if (r->council.number != 0) {
-        const struct since since = { moment, r->council.number };
-        const struct council_question q = {
-            .holds = was_asked, .arg = &since, .own = council_has_own_former(r), .is_read = true
+    if (r->voter_set.number != 0) {
+        const struct since since = { moment, r->voter_set.number };
+        const struct voter_set_question q = {
+            .holds = was_asked, .arg = &since, .own = voter_set_has_own_former(r), .is_read = true
         };
-        out->is_proven = (out->is_proven || !council_is_mixed(r)) && council_holds(r, &q);
+        out->is_proven = (out->is_proven || !voter_set_is_mixed(r)) && voter_set_holds(r, &q);
         out->is_proven = r->in_service && out->is_proven;
-        out->needed_count = council_needed_count(r);
+        out->needed_count = voter_set_needed_count(r);
     }
 }
 

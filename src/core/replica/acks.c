@@ -12,7 +12,7 @@
 
 /* Whether the member's latest vector stands for what its living boot holds. */
 static bool counts(const struct member *m) {
-    return m->shown.latest != NULL && boots_is_present(&m->boots, m->shown.by);
+    return m->shown.latest != NULL && incarnations_is_present(&m->incarnations, m->shown.by);
 }
 
 static bool has_acked(const struct member *m, const struct store_stamp *stamp) {
@@ -27,20 +27,20 @@ uint32_t replica_acks(const struct replica *r, const struct store_stamp *stamp) 
     return count;
 }
 
-static bool has_stamp(const struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
+static bool has_stamp(const struct member *m, const uint8_t incarnation[static STORE_WRITER_BYTES],
                       const void *arg) {
-    return id_equal(m->shown.by, boot) && has_acked(m, arg);
+    return id_equal(m->shown.by, incarnation) && has_acked(m, arg);
 }
 
 bool replica_has_quorum(const struct replica *r, const struct store_stamp *stamp) {
-    const struct council_question q = { .holds = has_stamp, .arg = stamp, .own = true };
-    bool counts_listed = r->council.number == 0 || council_is_mixed(r);
-    return (r->council.number == 0 || council_holds(r, &q)) &&
+    const struct voter_set_question q = { .holds = has_stamp, .arg = stamp, .own = true };
+    bool counts_listed = r->voter_set.number == 0 || voter_set_is_mixed(r);
+    return (r->voter_set.number == 0 || voter_set_holds(r, &q)) &&
            (!counts_listed || replica_acks(r, stamp) >= replica_acks_for_quorum(r));
 }
 
 uint32_t replica_acks_for_quorum(const struct replica *r) {
-    return (uint32_t)((voter_count(r) + 1) / 2);
+    return (uint32_t)((listed_other_count(r) + 1) / 2);
 }
 
 uint32_t replica_other_count(const struct replica *r) {
@@ -99,7 +99,7 @@ bool replica_is_level(const struct replica *r, const struct replica_now *now, st
                    poll.skewed_count, poll.heard_count, r->cfg.clock_skew_ms);
         return false;
     }
-    if (council_waits_for_seat(r, now->mono_ms)) {
+    if (voter_set_waits_for_voter(r, now->mono_ms)) {
         status_set(why, STATUS_UNAVAILABLE, "it does not count for QUORUM yet");
         return false;
     }

@@ -15,7 +15,8 @@ bool hash_equal(const uint8_t a[static REPLICA_HASH_BYTES],
                       (struct span){ b, REPLICA_HASH_BYTES });
 }
 
-bool boots_is_retired(const struct boots *b, const uint8_t id[static STORE_WRITER_BYTES]) {
+bool incarnations_is_retired(const struct incarnations *b,
+                             const uint8_t id[static STORE_WRITER_BYTES]) {
     for (uint32_t i = 0; i < b->retired_count && i < RETIRED_COUNT_MAX; i++) {
         if (id_equal(b->retired[i], id)) {
             return true;
@@ -24,15 +25,16 @@ bool boots_is_retired(const struct boots *b, const uint8_t id[static STORE_WRITE
     return false;
 }
 
-static void retire(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES]) {
-    if (!id_is_zero(id) && !boots_is_retired(b, id)) {
+static void retire(struct incarnations *b, const uint8_t id[static STORE_WRITER_BYTES]) {
+    if (!id_is_zero(id) && !incarnations_is_retired(b, id)) {
         memcpy(b->retired[b->retired_count % RETIRED_COUNT_MAX], id, STORE_WRITER_BYTES);
         b->retired_count++;
     }
 }
 
-bool boots_hear(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES], uint64_t *turn) {
-    if (boots_is_retired(b, id)) {
+bool incarnations_hear(struct incarnations *b, const uint8_t id[static STORE_WRITER_BYTES],
+                       uint64_t *turn) {
+    if (incarnations_is_retired(b, id)) {
         return false;
     }
     bool is_known = id_is_zero(id) || id_equal(b->present, id);
@@ -53,8 +55,8 @@ bool boots_hear(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES], ui
     return true;
 }
 
-bool boots_confirm(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES], uint64_t turn,
-                   uint64_t sent_ms) {
+bool incarnations_confirm(struct incarnations *b, const uint8_t id[static STORE_WRITER_BYTES],
+                          uint64_t turn, uint64_t sent_ms) {
     bool is_other = !id_equal(b->present, id);
     if (is_other) {
         retire(b, b->present);
@@ -77,19 +79,20 @@ bool boots_confirm(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES],
     return is_other;
 }
 
-bool boots_is_present(const struct boots *b, const uint8_t id[static STORE_WRITER_BYTES]) {
+bool incarnations_is_present(const struct incarnations *b,
+                             const uint8_t id[static STORE_WRITER_BYTES]) {
     return b->heard_count == 0 && !id_is_zero(id) && id_equal(b->present, id);
 }
 
 static size_t copy_one(const struct member *m, struct replica_heard *out, size_t room) {
     size_t count = 0;
-    if (!id_is_zero(m->boots.present) && count < room) {
+    if (!id_is_zero(m->incarnations.present) && count < room) {
         out[count].wallet = m->wallet;
-        memcpy(out[count++].incarnation, m->boots.present, STORE_WRITER_BYTES);
+        memcpy(out[count++].incarnation, m->incarnations.present, STORE_WRITER_BYTES);
     }
-    for (uint32_t i = 0; i < m->boots.heard_count && count < room; i++) {
+    for (uint32_t i = 0; i < m->incarnations.heard_count && count < room; i++) {
         out[count].wallet = m->wallet;
-        memcpy(out[count++].incarnation, m->boots.heard[i].incarnation, STORE_WRITER_BYTES);
+        memcpy(out[count++].incarnation, m->incarnations.heard[i].incarnation, STORE_WRITER_BYTES);
     }
     return count;
 }
@@ -103,11 +106,12 @@ size_t replica_heard_copy(const struct replica *r, struct replica_heard *out,
     return count;
 }
 
-void boots_hear_all(struct replica *r, const struct replica_heard *heard, size_t heard_count) {
+void incarnations_hear_all(struct replica *r, const struct replica_heard *heard,
+                           size_t heard_count) {
     for (size_t i = 0; i < heard_count; i++) {
         struct member *m = member_find(r, &heard[i].wallet);
         if (m != NULL) {
-            bool can_live = boots_hear(&m->boots, heard[i].incarnation, &r->turn);
+            bool can_live = incarnations_hear(&m->incarnations, heard[i].incarnation, &r->turn);
             (void)can_live; /* Known to be over: whoever told of it has not heard that yet. */
         }
     }

@@ -12,13 +12,13 @@
  * any vector used now was shown, so a later boot has pulled only from those who knew as much. */
 static bool has_settled(const struct replica *r, struct member *m, uint64_t now_ms) {
     shown_age(&m->shown, r->cfg.settle_ms, now_ms);
-    return m->shown.settled != NULL && boots_is_present(&m->boots, m->shown.by) &&
-           now_ms - m->boots.present_ms <= r->cfg.settle_ms;
+    return m->shown.settled != NULL && incarnations_is_present(&m->incarnations, m->shown.by) &&
+           now_ms - m->incarnations.present_ms <= r->cfg.settle_ms;
 }
 
 uint64_t member_all_unix_ms(const struct replica *r, const struct member *m) {
     uint64_t skew_ms = r->cfg.clock_skew_ms;
-    bool is_sure = m->boots.heard_count == 0 && m->clean.unix_ms > skew_ms;
+    bool is_sure = m->incarnations.heard_count == 0 && m->clean.unix_ms > skew_ms;
     return is_sure ? m->clean.unix_ms - skew_ms : 0;
 }
 
@@ -28,40 +28,43 @@ bool rest_covers(const struct store *s, uint64_t hlc) {
     return store_covers(s, &stamp);
 }
 
-void note_returned_boot(struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
-                        const struct store_known *known) {
+void note_returned_incarnation(struct member *m,
+                               const uint8_t incarnation[static STORE_WRITER_BYTES],
+                               const struct store_known *known) {
     struct departed *d = &m->returned;
-    if (d->is_set && id_is_zero(d->boot) && id_is_zero(d->first) && !known_is_empty(known)) {
-        memcpy(d->first, boot, sizeof(d->first));
+    if (d->is_set && id_is_zero(d->incarnation) && id_is_zero(d->first) && !known_is_empty(known)) {
+        memcpy(d->first, incarnation, sizeof(d->first));
     }
 }
 
 /* R5: whether this boot of the member, which knows that, had left, and what it wrote may since have
  * come to count as known without being here. */
 static bool was_left_behind(const struct store *s, const struct member *m,
-                            const uint8_t boot[static STORE_WRITER_BYTES],
+                            const uint8_t incarnation[static STORE_WRITER_BYTES],
                             const struct store_known *known) {
     if (!m->returned.is_set) {
         return false;
     }
-    if (id_is_zero(m->returned.boot)) {
+    if (id_is_zero(m->returned.incarnation)) {
         /* It left before it had answered once, so nothing is known of what it has. */
         return !known_is_empty(known) && rest_covers(s, known->rest_hlc + 1);
     }
-    return id_equal(m->returned.boot, boot) &&
+    return id_equal(m->returned.incarnation, incarnation) &&
            rest_covers(s, (m->returned.all_unix_ms + 1) << STORE_HLC_LOGICAL_BITS);
 }
 
 /* R5: the same for what any other member may have come to count as known meanwhile. */
 static bool was_away_too_long(const struct replica *r, const struct member *m,
-                              const uint8_t boot[static STORE_WRITER_BYTES], uint64_t now_ms) {
+                              const uint8_t incarnation[static STORE_WRITER_BYTES],
+                              uint64_t now_ms) {
     if (!m->returned.is_set || r->was_away || r->cfg.compact_after_ms == 0) {
         return false;
     }
     /* Another may have seen it leave so much earlier, and see it come back so much later. */
     uint64_t view_ms = r->cfg.members_age_max_ms;
-    const uint8_t *left = id_is_zero(m->returned.boot) ? m->returned.first : m->returned.boot;
-    return id_equal(left, boot) &&
+    const uint8_t *left =
+        id_is_zero(m->returned.incarnation) ? m->returned.first : m->returned.incarnation;
+    return id_equal(left, incarnation) &&
            now_ms - m->returned.left_ms + 2 * view_ms >= r->cfg.compact_after_ms;
 }
 
@@ -81,8 +84,8 @@ static bool has_kept_up(const struct replica *r, const struct store_known *known
 
 bool must_drop(const struct replica *r, const struct store *s, const struct member *m,
                const struct back *back, const struct replica_now *now) {
-    return (was_left_behind(s, m, back->boot, back->known) ||
-            was_away_too_long(r, m, back->boot, now->mono_ms)) &&
+    return (was_left_behind(s, m, back->incarnation, back->known) ||
+            was_away_too_long(r, m, back->incarnation, now->mono_ms)) &&
            !has_kept_up(r, back->known, now->unix_ms);
 }
 

@@ -75,7 +75,7 @@ static bool is_ordered(const struct replica_digests *theirs, uint64_t after_app_
 }
 
 static bool is_sound(const struct member *m, const struct replica_digests *theirs) {
-    return id_equal(theirs->state.incarnation, m->boots.present) &&
+    return id_equal(theirs->state.incarnation, m->incarnations.present) &&
            theirs->count <= REPLICA_DIGEST_APP_COUNT_MAX && (theirs->count > 0 || !theirs->more) &&
            theirs->known.count <= REPLICA_KNOWN_COUNT_MAX &&
            is_ordered(theirs, m->compared.after_app_id);
@@ -261,7 +261,8 @@ bool digest_go_on(struct replica *r, const struct store *s, const struct replica
         return false;
     }
     struct member *m = member_find(r, &c->wallet);
-    if (m == NULL || !id_equal(m->boots.present, c->incarnation) || now->mono_ms >= c->until_ms) {
+    if (m == NULL || !id_equal(m->incarnations.present, c->incarnation) ||
+        now->mono_ms >= c->until_ms) {
         comparison_close(&r->comparison);
         return false;
     }

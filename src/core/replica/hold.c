@@ -83,7 +83,7 @@ void hold_note_pass(struct replica *r, const struct replica_state *state) {
 
 bool hold_is_due(const struct replica *r) {
     uint8_t id[REPLICA_HOLD_BYTES];
-    return r->source == SOURCE_NONE && r->cfg.seat_silence_ms != 0 && !replica_is_held(r, id);
+    return r->source == SOURCE_NONE && r->cfg.voter_silence_ms != 0 && !replica_is_held(r, id);
 }
 
 void hold_if_incomplete(struct replica *r) {

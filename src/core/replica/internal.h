@@ -49,7 +49,7 @@ struct heard {
 /* Where a member's boot stands (docs/reference/replication-proof.md, section 6). `present` answered a request of
  * ours: it was alive then, so every other one heard of before that request was sent is dead. What
  * merely called may be a late message of a dead one. */
-struct boots {
+struct incarnations {
     uint8_t present[STORE_WRITER_BYTES]; /* All zero: none. */
     uint64_t present_ms;                 /* When the request was sent that it answered last. */
     struct heard heard[HEARD_COUNT_MAX];
@@ -108,9 +108,9 @@ struct spoke {
     uint64_t number;
     uint64_t pulled;
     uint64_t promised;
-    struct replica_seat wanted;
+    struct voter wanted;
     uint64_t accepted;
-    struct replica_seat next;
+    struct voter next;
     bool is_mixed;
     uint64_t unix_ms; /* Its clock when it said that last. */
 };
@@ -131,7 +131,7 @@ struct clean {
     uint64_t unix_ms;               /* when that was asked for; 0: none came in boots.present. */
     uint64_t turn;                  /* The same by replica.turn, whatever boot it came from; */
     uint8_t by[STORE_WRITER_BYTES]; /* that one, */
-    uint64_t council;               /* and the council that it knew then. */
+    uint64_t voter_set;             /* and the council that it knew then. */
     uint64_t former;         /* The last council for which it then had all that counted before. */
     uint64_t pulled_unix_ms; /* As its last page said; 0: it did not. */
 };
@@ -150,9 +150,9 @@ enum repair { REPAIR_NONE, REPAIR_WANTED, REPAIR_UNDER_WAY, REPAIR_DONE };
 struct departed {
     bool is_set;
     struct wallet wallet;
-    uint8_t boot[STORE_WRITER_BYTES];  /* That answered last. All zero: it never did. */
-    uint8_t first[STORE_WRITER_BYTES]; /* Then this one came back, knowing something. */
-    uint64_t all_unix_ms;              /* Up to there, all that it stamped was here. */
+    uint8_t incarnation[STORE_WRITER_BYTES]; /* That answered last. All zero: it never did. */
+    uint8_t first[STORE_WRITER_BYTES];       /* Then this one came back, knowing something. */
+    uint64_t all_unix_ms;                    /* Up to there, all that it stamped was here. */
     uint64_t left_ms;     /* When this node saw that it had left, or took it for away. */
     uint64_t unlisted_ms; /* When the registry did not list it any more; 0: it does. */
 };
@@ -207,7 +207,7 @@ struct member {
     struct wallet wallet;
     char *url;
     uint64_t instance_id;
-    struct boots boots;
+    struct incarnations incarnations;
     struct shown shown;
     struct task task;
     struct task ahead[REPLICA_AHEAD_COUNT_MAX]; /* The pulls behind task's, in their order. */
@@ -263,7 +263,7 @@ struct lost;       /* lost.c */
  * make one, and it passes on what it knows of each. */
 struct heir {
     uint8_t hash[REPLICA_HASH_BYTES]; /* All zero: none. */
-    struct replica_council council;   /* That of the member that gave the secret. */
+    struct voter_set voter_set;       /* That of the member that gave the secret. */
 };
 #define HEIR_COUNT 8
 
@@ -272,25 +272,25 @@ struct vote {
     struct heir heirs[HEIR_COUNT];
     uint32_t heir_count; /* So far; the oldest makes room. */
     uint64_t settled; /* A majority of the council with that number has what counted before it. */
-    uint64_t council_ms; /* When this council was learnt. */
-    uint64_t listed_ms;  /* When the registry's list was read first after that, or last in part; 0:
+    uint64_t voter_set_ms; /* When this council was learnt. */
+    uint64_t listed_ms; /* When the registry's list was read first after that, or last in part; 0:
                           * not yet. */
-    uint64_t news_ms;    /* When there was news of the vote, or nothing to vote on. */
-    uint64_t news_turn;  /* Members that were asked before have not heard all of it. */
-    uint64_t old_turn;   /* When the first release may have agreed last on what is not here; 0: */
-    uint64_t old_ms;     /* all is. The same by the clock. */
-    uint64_t lost_turn;  /* When no majority of the council was left; 0: there is one. */
-    uint64_t ballot;     /* Our own; 0: none. */
+    uint64_t news_ms;   /* When there was news of the vote, or nothing to vote on. */
+    uint64_t news_turn; /* Members that were asked before have not heard all of it. */
+    uint64_t old_turn;  /* When the first release may have agreed last on what is not here; 0: */
+    uint64_t old_ms;    /* all is. The same by the clock. */
+    uint64_t lost_turn; /* When no majority of the council was left; 0: there is one. */
+    uint64_t ballot;    /* Our own; 0: none. */
     uint32_t ballot_count; /* Of our own, for the present council. */
     uint64_t pulled; /* The seats that this boot has pulled to the end since it knows of them. */
     uint64_t epoch;  /* Counts the councils that this node has entered. */
     uint64_t loss_epoch; /* Of the last that was founded because its predecessor was lost. */
     /* By seat: when its handover to this council was complete, by replica.turn; 0: not yet. */
-    uint64_t handed_turn[REPLICA_SEAT_COUNT_MAX];
+    uint64_t handed_turn[VOTER_COUNT_MAX];
     bool is_under_way;
     bool begins_anew; /* All that counted before a recovery is gone, and data is served again. */
     bool
-        is_seat_void; /* This node was out of the registry, and nobody has said since that the council
+        is_voter_void; /* This node was out of the registry, and nobody has said since that the council
                         * is the same. */
 };
 
@@ -338,7 +338,7 @@ struct replica {
     uint64_t turn;      /* Counts what is sent and what is heard, to know which came first. */
     uint64_t left_turn; /* When a member left last. */
     struct wallet self;
-    struct replica_council council;
+    struct voter_set voter_set;
     struct vote vote;
     struct hold holds[HOLD_COUNT_MAX]; /* Oldest first. */
     size_t hold_count;
@@ -356,7 +356,7 @@ struct replica {
     bool is_founder; /* It made the secret, and knows who can have come into service since. */
     bool has_own;
     bool in_service;
-    uint64_t seat_due_ms; /* From when on it serves without a seat, too. */
+    uint64_t voter_due_ms; /* From when on it serves without a seat, too. */
     struct start start;
     uint64_t members_ms; /* When replica_set_members was called last. */
     uint64_t self_id;    /* This node's own entry in the registry; 0: it has none. */
@@ -410,16 +410,20 @@ bool member_is_reachable(const struct replica *r, const struct member *m, uint64
 
 /* A message of this incarnation has come, or somebody told of it. Returns whether it can be
  * alive. */
-bool boots_hear(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES], uint64_t *turn);
+bool incarnations_hear(struct incarnations *b, const uint8_t id[static STORE_WRITER_BYTES],
+                       uint64_t *turn);
 /* The same for what a member has heard of the others. */
-void boots_hear_all(struct replica *r, const struct replica_heard *heard, size_t heard_count);
+void incarnations_hear_all(struct replica *r, const struct replica_heard *heard,
+                           size_t heard_count);
 /* It has answered a request that was sent at `turn`, sent_ms. Returns whether it is another one
  * than before: what was known of the former is void. */
-bool boots_confirm(struct boots *b, const uint8_t id[static STORE_WRITER_BYTES], uint64_t turn,
-                   uint64_t sent_ms);
-bool boots_is_retired(const struct boots *b, const uint8_t id[static STORE_WRITER_BYTES]);
+bool incarnations_confirm(struct incarnations *b, const uint8_t id[static STORE_WRITER_BYTES],
+                          uint64_t turn, uint64_t sent_ms);
+bool incarnations_is_retired(const struct incarnations *b,
+                             const uint8_t id[static STORE_WRITER_BYTES]);
 /* Whether id answered us, and nothing has been heard since that could mean that it is over. */
-bool boots_is_present(const struct boots *b, const uint8_t id[static STORE_WRITER_BYTES]);
+bool incarnations_is_present(const struct incarnations *b,
+                             const uint8_t id[static STORE_WRITER_BYTES]);
 
 /* ---- hold.c ---- */
 
@@ -470,12 +474,13 @@ void note_bound(struct replica *r, const struct member *m, uint64_t now_ms);
 bool rest_covers(const struct store *s, uint64_t hlc);
 /* A message of this boot of the member has come, which knows that. If the member never answered
  * before it left, the first boot that comes back with something is taken for the one that left. */
-void note_returned_boot(struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
-                        const struct store_known *known);
+void note_returned_incarnation(struct member *m,
+                               const uint8_t incarnation[static STORE_WRITER_BYTES],
+                               const struct store_known *known);
 /* R5: whether this boot of the member, which knows that, was away, and must drop its state: what it
  * has may count as known by now where it never came. */
 struct back {
-    const uint8_t *boot;
+    const uint8_t *incarnation;
     const struct store_known *known;
 };
 bool must_drop(const struct replica *r, const struct store *s, const struct member *m,
@@ -500,7 +505,7 @@ size_t start_needed_count(const struct replica *r);
 #define SILENT_FAIL_COUNT 200u
 #define SILENT_FACTOR 20u
 /* The other members that count for a majority. */
-size_t voter_count(const struct replica *r);
+size_t listed_other_count(const struct replica *r);
 
 /* ---- members.c ---- */
 

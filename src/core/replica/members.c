@@ -54,7 +54,7 @@ void member_restart(struct member *m) {
     struct member fresh = { .wallet = m->wallet,
                             .url = m->url,
                             .instance_id = m->instance_id,
-                            .boots = m->boots,
+                            .incarnations = m->incarnations,
                             .spoke = m->spoke,
                             .returned = m->returned,
                             .seen_ms = m->seen_ms, /* Or one that was never heard would be away. */
@@ -89,7 +89,7 @@ uint64_t member_heard_ms(const struct member *m) {
 bool member_is_silent(const struct replica *r, const struct member *m) {
     uint64_t heard_ms = member_heard_ms(m);
     /* now_ms is of the last step, and an answer may be later: a difference would wrap. */
-    return r->now_ms >= (heard_ms == 0 ? r->vote.council_ms : heard_ms) + r->cfg.seat_silence_ms;
+    return r->now_ms >= (heard_ms == 0 ? r->vote.voter_set_ms : heard_ms) + r->cfg.voter_silence_ms;
 }
 
 /* ---- replica_set_members ---- */
@@ -188,7 +188,7 @@ static void note_departed(struct replica *r, const struct member *m, uint64_t no
                             .wallet = m->wallet,
                             .all_unix_ms = member_all_unix_ms(r, m),
                             .left_ms = now_ms };
-    memcpy(d->boot, m->boots.present, sizeof(d->boot));
+    memcpy(d->incarnation, m->incarnations.present, sizeof(d->incarnation));
 }
 
 const struct departed *departed_find(const struct replica *r, const struct wallet *wallet) {
@@ -227,7 +227,7 @@ void members_age(struct replica *r, uint64_t now_ms) {
         }
         return;
     }
-    if (r->cfg.silent_keep_ms == 0 || r->council.number == 0 || !replica_can_agree(r, &why)) {
+    if (r->cfg.silent_keep_ms == 0 || r->voter_set.number == 0 || !replica_can_agree(r, &why)) {
         return; /* It may be this node that is away. */
     }
     for (size_t i = 0; i < r->count; i++) {
@@ -302,7 +302,7 @@ static void start_again(struct replica *r) {
         task_end(&r->members[i]);
     }
     r->in_service = false;
-    r->vote.is_seat_void = true;
+    r->vote.is_voter_void = true;
     r->is_whole = false;
     r->start.is_set = false;
     r->is_founder = false;

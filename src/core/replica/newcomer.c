@@ -19,8 +19,8 @@ static size_t admitted_count(const struct replica *r) {
  * as soon as this node has accepted it. With two seats a node can start from the other one, and this node
  * does not know of it: members of the first release would count it. */
 static bool is_in_each_majority(const struct replica *r) {
-    uint32_t seat_count = r->council.count + (r->council.accepted != 0 ? 1 : 0);
-    return seat_count < (council_has_heard_old(r) ? 2 : 3);
+    uint32_t voter_count = r->voter_set.count + (r->voter_set.accepted != 0 ? 1 : 0);
+    return voter_count < (voter_set_has_heard_old(r) ? 2 : 3);
 }
 
 /* Whether nobody can have come into service without a page from here: those who got one are too few

@@ -18,12 +18,12 @@ static bool was_served_recently(const struct pace *pace, uint64_t now_us) {
 }
 
 /* Returns true if m can acknowledge the next write sooner than the candidate. */
-static bool is_faster(const struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
+static bool is_faster(const struct member *m, const uint8_t incarnation[static STORE_WRITER_BYTES],
                       const void *arg) {
     const struct contest *contest = arg;
     const struct pace *pace = &m->pace;
-    bool acknowledges =
-        m->shown.latest != NULL && id_equal(m->shown.by, boot) && boots_is_present(&m->boots, boot);
+    bool acknowledges = m->shown.latest != NULL && id_equal(m->shown.by, incarnation) &&
+                        incarnations_is_present(&m->incarnations, incarnation);
     return m != contest->candidate && acknowledges && !pace->is_delayed &&
            was_served_recently(pace, contest->now_us) && pace->round_trip_us != 0 &&
            pace->round_trip_us <= contest->candidate->pace.round_trip_us;
@@ -35,9 +35,9 @@ static bool faster_make_majority(const struct replica *r, const struct contest *
     for (const struct member *m = r->members; m < r->members + r->count; m++) {
         count += is_faster(m, m->shown.by, contest) ? 1 : 0;
     }
-    const struct council_question q = { .holds = is_faster, .arg = contest, .own = true };
-    bool counts_listed = r->council.number == 0 || council_is_mixed(r);
-    return count > 0 && (r->council.number == 0 || council_holds(r, &q)) &&
+    const struct voter_set_question q = { .holds = is_faster, .arg = contest, .own = true };
+    bool counts_listed = r->voter_set.number == 0 || voter_set_is_mixed(r);
+    return count > 0 && (r->voter_set.number == 0 || voter_set_holds(r, &q)) &&
            (!counts_listed || count >= replica_acks_for_quorum(r));
 }
 

@@ -37,7 +37,7 @@ static const char *origin_fault(const struct replica *r, const struct store *s,
     if (id_is_zero(state->incarnation)) {
         return "the page names no incarnation of its sender";
     }
-    if (boots_is_retired(&m->boots, state->incarnation)) {
+    if (incarnations_is_retired(&m->incarnations, state->incarnation)) {
         return "the page comes from an earlier incarnation of its sender";
     }
     if (!hash_equal(state->secret_hash, r->secret_hash)) {
@@ -195,10 +195,10 @@ static bool may_join_floor(struct replica *r, const struct store *s, const struc
 
 /* That boot is over. What the old bound waits for may have been there, and have gone on to a member
  * that was pulled before: if this boot was not pulled meanwhile, the bound begins anew. */
-static void end_boot(struct replica *r, const struct member *before, uint64_t now_ms) {
+static void end_incarnation(struct replica *r, const struct member *before, uint64_t now_ms) {
     struct bound *old = &r->old_bound;
     bool was_pulled = before->clean.ms >= old->at_ms + r->cfg.settle_ms;
-    if (!id_is_zero(before->boots.present) && !was_pulled) {
+    if (!id_is_zero(before->incarnations.present) && !was_pulled) {
         old->at_ms = now_ms;
     }
     note_bound(r, before, now_ms);
@@ -208,8 +208,9 @@ static void end_boot(struct replica *r, const struct member *before, uint64_t no
 static void confirm(struct replica *r, struct member *m, const struct replica_page *page,
                     const struct replica_now *now) {
     const struct member before = *m;
-    if (boots_confirm(&m->boots, page->state.incarnation, m->task.turn, m->task.sent_ms)) {
-        end_boot(r, &before, now->mono_ms);
+    if (incarnations_confirm(&m->incarnations, page->state.incarnation, m->task.turn,
+                             m->task.sent_ms)) {
+        end_incarnation(r, &before, now->mono_ms);
         m->clean.ms = 0;
         m->cursor.since = 0;
         m->cursor.repair = 0;
@@ -231,10 +232,10 @@ static void confirm(struct replica *r, struct member *m, const struct replica_pa
         }
     }
     member_is_seen(r, m, now->mono_ms);
-    note_returned_boot(m, page->state.incarnation, &page->known);
+    note_returned_incarnation(m, page->state.incarnation, &page->known);
     member_hear(m, &page->state, now);
     newcomer_hear(r, m, &page->state);
-    council_hear(r, m, &page->state, now);
+    voter_set_hear(r, m, &page->state, now);
     m->said.answered_ms = now->mono_ms;
     m->reach = m->reach == REACH_ANSWERS ? REACH_ANSWERS : REACH_NONE;
 }
@@ -273,7 +274,7 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
         return drop(r, NULL, "the page follows another one than the one before it", now, why);
     }
     confirm(r, m, page, now);
-    boots_hear_all(r, page->heard, page->heard_count);
+    incarnations_hear_all(r, page->heard, page->heard_count);
     if (page->reset && !m->task.has_known) {
         return drop(r, m, "the member asks for a reset of one who knows nothing", now, why);
     }
@@ -472,9 +473,9 @@ static bool join(struct replica *r, struct store *s, struct member *m,
     m->clean.ms = now->mono_ms;
     m->clean.pulled_unix_ms = page->state.pulled_unix_ms;
     m->clean.turn = m->task.turn;
-    m->clean.council = page->state.council.number;
+    m->clean.voter_set = page->state.voter_set.number;
     uint64_t had_number = id_equal(m->clean.by, page->state.incarnation) ? m->clean.former : 0;
-    uint64_t has_number = council_former_number(&m->wallet, &page->state);
+    uint64_t has_number = voter_set_former_number(&m->wallet, &page->state);
     m->clean.former = has_number > had_number ? has_number : had_number;
     memcpy(m->clean.by, page->state.incarnation, sizeof(m->clean.by));
     m->is_complete = m->task.turn > r->left_turn;

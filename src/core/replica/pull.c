@@ -35,7 +35,8 @@ void task_advance(struct member *m) {
     const struct task *next = m->ahead;
     bool is_next = m->ahead_count > 0 && next->was_asked &&
                    (next->is_follow || next->since == m->cursor.since) &&
-                   id_equal(next->own, m->task.own) && id_equal(next->theirs, m->boots.present);
+                   id_equal(next->own, m->task.own) &&
+                   id_equal(next->theirs, m->incarnations.present);
     if (!is_next) {
         task_end(m);
         return;
@@ -169,7 +170,7 @@ static uint64_t next_at_ms(const struct replica *r, const struct member *m) {
 static bool wants_anew(const struct replica *r, const struct member *m, bool is_open) {
     bool is_waiting = m->task.kind == REPLICA_PULL && m->task.can_wait && !m->task.is_merging;
     bool is_due = (is_open && m->clean.turn < r->absence_turn) ||
-                  ((is_open || !r->in_service) && council_has_news(r, m)) ||
+                  ((is_open || !r->in_service) && voter_set_has_news(r, m)) ||
                   (r->in_service && m->asked_turn < r->vote.news_turn);
     return is_due && m->fail_count == 0 && (m->task.kind == REPLICA_IDLE || is_waiting);
 }
@@ -180,7 +181,7 @@ void replica_next(struct replica *r, const struct store *s, const struct replica
     start_update(r, now->mono_ms);
     hold_update(r);
     absence_age(r, now->mono_ms);
-    council_step(r, now);
+    voter_set_step(r, now);
     bool compares = digest_go_on(r, s, now);
     *out = (struct replica_todo){ .at_ms = now->mono_ms + (compares ? 0 : r->cfg.interval_ms) };
     if (!r->has_secret) {
@@ -244,7 +245,8 @@ bool replica_ahead(struct replica *r, const struct replica_arrival *arrival,
 /* Who is not at the end, or does not know which boot it asks, wants an answer at once; and a
  * starting node hears soon of a boot that began meanwhile. */
 static uint32_t wait_ms(const struct replica *r, const struct member *m) {
-    if (!m->cursor.is_at_end || m->task.is_repair || m->task.is_anew || m->boots.heard_count > 0) {
+    if (!m->cursor.is_at_end || m->task.is_repair || m->task.is_anew ||
+        m->incarnations.heard_count > 0) {
         return 0;
     }
     return r->in_service || r->cfg.wait_ms < START_POLL_MS ? r->cfg.wait_ms : START_POLL_MS;
@@ -283,10 +285,10 @@ RC replica_pull_request(struct replica *r, const struct store *s, const struct r
         t->since = t->is_repair ? m->cursor.repair : since;
     }
     memcpy(t->own, store_writer(s), sizeof(t->own));
-    memcpy(t->theirs, m->boots.present, sizeof(t->theirs));
+    memcpy(t->theirs, m->incarnations.present, sizeof(t->theirs));
     m->repair = t->is_repair ? REPAIR_UNDER_WAY : m->repair;
     replica_own_state(r, s, now, &out->state);
-    out->state.in_service = out->state.in_service && council_may_acknowledge(r, m);
+    out->state.in_service = out->state.in_service && voter_set_may_acknowledge(r, m);
     memcpy(out->responder_incarnation, t->theirs, sizeof(t->theirs));
     out->since = t->since;
     out->follow = t->is_follow;

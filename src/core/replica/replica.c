@@ -71,7 +71,7 @@ void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HAS
     if (!is_same) {
         start_over(r);
         r->start.is_set = false;
-        council_begin(r, hash, is_new);
+        voter_set_begin(r, hash, is_new);
         memcpy(r->secret_hash, hash, REPLICA_HASH_BYTES);
         r->has_secret = true;
         r->is_founder = is_new;
@@ -101,6 +101,6 @@ void replica_own_state(const struct replica *r, const struct store *s,
                                    .start_wait_ms = start_told_wait_ms(r, now->mono_ms) };
     memcpy(out->incarnation, store_writer(s), STORE_WRITER_BYTES);
     memcpy(out->secret_hash, r->secret_hash, REPLICA_HASH_BYTES);
-    council_copy(r, &out->council);
+    voter_set_copy(r, &out->voter_set);
     hold_tell(r, r->secret_hash, out);
 }

@@ -37,7 +37,7 @@ struct replica_state;
 #define REPLICA_DIGEST_APP_COUNT_MAX 1024u
 #define REPLICA_START_WAIT_MS_MAX 3600000u
 /* Boots that count for QUORUM at once. More members than these serve, and are not counted. */
-#define REPLICA_SEAT_COUNT_MAX 32u
+#define VOTER_COUNT_MAX 32u
 
 struct replica_cfg {
     uint32_t interval_ms;    /* DATA_SYNC_INTERVAL_SECONDS: from each member at least this often. */
@@ -53,7 +53,7 @@ struct replica_cfg {
     uint32_t head_lag_max;     /* Blocks behind most others at which the node does not serve. */
     uint64_t compact_after_ms; /* store_compact_known for what is older: tombstone_retention_ms plus
                                 * the skew. 0: never. */
-    uint32_t seat_silence_ms;  /* After which a member does not count for QUORUM any more, if a
+    uint32_t voter_silence_ms; /* After which a member does not count for QUORUM any more, if a
                                * majority agrees. 0: there is no council, and those count whom the
                                * registry lists. */
     uint32_t leave_ms;       /* In which a member that lives sees that the registry does not list it
@@ -105,8 +105,7 @@ void replica_set_listed(struct replica *r, size_t other_count);
 void replica_note_unread(struct replica *r);
 /* Who must be among those that are given then, if the registry lists them, however silent: a seat whose owner
  * is missing counts as one that was stopped on chain. Gives how many. */
-size_t replica_seat_owners(const struct replica *r,
-                           struct wallet out[static REPLICA_SEAT_COUNT_MAX]);
+size_t replica_voter_wallets(const struct replica *r, struct wallet out[static VOTER_COUNT_MAX]);
 /* The master secret's hash; data flows only between equal ones. Another one than before starts all
  * over: the caller has emptied the store and given it a new writer. is_new: this node generated the
  * secret for this cluster just now, so that there is no data anywhere to wait for. */
@@ -128,30 +127,30 @@ void replica_set_head(struct replica *r, uint64_t head_block);
 
 /* ---- Who counts ---- */
 
-struct replica_seat {
+struct voter {
     struct wallet wallet;
-    uint8_t boot[STORE_WRITER_BYTES]; /* Its incarnation. */
+    uint8_t incarnation[STORE_WRITER_BYTES]; /* Its incarnation. */
 };
 
 /* The boots that count (docs/reference/replication-proof.md, section 10), and how their owner votes on the next
  * change. */
-struct replica_council {
+struct voter_set {
     bool is_told;    /* Of a message: its sender knows of councils. */
     uint64_t number; /* Each follows the one before it. 0: none is known, and the registry's members
                       * count. */
     uint32_t count;
-    struct replica_seat seats[REPLICA_SEAT_COUNT_MAX]; /* By wallet, then boot; growing. */
-    struct replica_seat changed; /* Who joined or left last. All zero: it was founded. */
-    uint64_t pulled;   /* Bit n: its owner has pulled seat n to the end since both know of it. */
-    uint64_t promised; /* No ballot below is accepted any more. */
-    struct replica_seat wanted; /* What that ballot is to change, if nothing was accepted before. */
-    uint64_t accepted;          /* The ballot in which next was accepted; 0: nothing was. */
-    struct replica_seat next;   /* Joins if it has no seat, else leaves. */
+    struct voter voters[VOTER_COUNT_MAX]; /* By wallet, then boot; growing. */
+    struct voter changed;                 /* Who joined or left last. All zero: it was founded. */
+    uint64_t pulled;     /* Bit n: its owner has pulled seat n to the end since both know of it. */
+    uint64_t promised;   /* No ballot below is accepted any more. */
+    struct voter wanted; /* What that ballot is to change, if nothing was accepted before. */
+    uint64_t accepted;   /* The ballot in which next was accepted; 0: nothing was. */
+    struct voter next;   /* Joins if it has no seat, else leaves. */
     bool is_mixed; /* Its sender has heard members that know of no council: of the first release. */
 };
 
 /* Whether it can be true: seats in their order, and room for its next change. */
-bool replica_council_is_sane(const struct replica_council *council);
+bool voter_set_is_valid(const struct voter_set *voter_set);
 
 /* ---- After a recovery (docs/operators/recovery.md) ---- */
 
@@ -190,7 +189,7 @@ struct replica_state {
     bool in_service;
     uint32_t
         start_wait_ms; /* Whoever gets the secret from here insists so long on enough members. */
-    struct replica_council council;
+    struct voter_set voter_set;
     bool tells_hold;                  /* Of a message: its sender knows of recoveries. */
     uint8_t hold[REPLICA_HOLD_BYTES]; /* All zero: it serves data. */
 };
@@ -509,7 +508,7 @@ struct replica_stats {
     uint64_t digest_alarm_count;     /* A difference survived its repair. */
     uint64_t durability_reset_count; /* Served without having heard enough members. */
     uint64_t newcomer_count;         /* Members told that they never were in service. */
-    uint32_t seat_count;             /* Of the council; 0: there is none. */
+    uint32_t voter_count;            /* Of the council; 0: there is none. */
     uint32_t other_count;            /* Members beside this node that count for QUORUM, */
     uint32_t reachable_count;        /* and those of them whose last pull ended well. */
 };

@@ -30,7 +30,7 @@ static const char *request_fault(const struct replica *r, const struct store *s,
  * than the one that answers, may be old: it must not decide where the clocks stand. */
 static void hear_state(struct member *m, const struct replica_state *state,
                        const struct replica_now *now) {
-    bool is_present = boots_is_present(&m->boots, state->incarnation);
+    bool is_present = incarnations_is_present(&m->incarnations, state->incarnation);
     if (is_present && state->unix_ms > m->said.unix_ms) {
         member_hear(m, state, now);
     }
@@ -51,7 +51,7 @@ static void hear_state(struct member *m, const struct replica_state *state,
 static RC take_vector(const struct replica *r, struct member *m, const struct replica_request *q,
                       const struct replica_now *now) {
     TRY(shown_ask(&m->shown, &q->known));
-    const uint8_t *present = m->boots.present;
+    const uint8_t *present = m->incarnations.present;
     if (q->state.in_service && (id_is_zero(present) || id_equal(present, q->state.incarnation))) {
         shown_acknowledge(&m->shown, q->state.incarnation, now->mono_ms);
     }
@@ -82,14 +82,14 @@ static bool judge_request(const struct replica *r, const struct store *s,
 /* Takes in what the request says. False when it is refused. */
 static bool take_request(struct replica *r, struct member *m, const struct replica_request *q,
                          const struct replica_now *now, struct status *why) {
-    if (!boots_hear(&m->boots, q->state.incarnation, &r->turn)) {
+    if (!incarnations_hear(&m->incarnations, q->state.incarnation, &r->turn)) {
         refuse(why, STATUS_FAILED_PRECONDITION,
                "the request comes from an earlier incarnation of its sender");
         return false;
     }
-    boots_hear_all(r, q->heard, q->heard_count);
+    incarnations_hear_all(r, q->heard, q->heard_count);
     member_is_seen(r, m, now->mono_ms);
-    note_returned_boot(m, q->state.incarnation, &q->known);
+    note_returned_incarnation(m, q->state.incarnation, &q->known);
     struct rc rc = take_vector(r, m, q, now);
     if (rc.err == E_NOMEM) {
         refuse(why, STATUS_RESOURCE_EXHAUSTED, "this node is out of memory");
@@ -101,7 +101,7 @@ static bool take_request(struct replica *r, struct member *m, const struct repli
     }
     hear_state(m, &q->state, now);
     newcomer_hear(r, m, &q->state);
-    council_hear(r, m, &q->state, now);
+    voter_set_hear(r, m, &q->state, now);
     m->relay_at_ms = 0;
     return true;
 }

@@ -5,12 +5,12 @@
 #include "replica/council.h"
 #include "replica/internal.h"
 
-size_t voter_count(const struct replica *r) {
+size_t listed_other_count(const struct replica *r) {
     return r->listed_count > r->count ? r->listed_count : r->count;
 }
 
 size_t start_needed_count(const struct replica *r) {
-    size_t n = voter_count(r) + 1;
+    size_t n = listed_other_count(r) + 1;
     size_t w = n / 2 + 1;
     return r->count == 0 ? 0 : n - w + 1;
 }
@@ -18,7 +18,7 @@ size_t start_needed_count(const struct replica *r) {
 /* Whether all of the member's data is here, and the boot that gave it is the one alive: one that
  * has started again meanwhile may acknowledge without having heard of this node's start. */
 static bool is_complete(const struct member *m) {
-    return m->is_complete && m->boots.heard_count == 0;
+    return m->is_complete && m->incarnations.heard_count == 0;
 }
 
 static size_t complete_count(const struct replica *r) {
@@ -29,11 +29,11 @@ static size_t complete_count(const struct replica *r) {
     return count;
 }
 
-static bool has_given_all(const struct member *m, const uint8_t boot[static STORE_WRITER_BYTES],
-                          const void *arg) {
+static bool has_given_all(const struct member *m,
+                          const uint8_t incarnation[static STORE_WRITER_BYTES], const void *arg) {
     const struct replica *r = arg;
-    return is_complete(m) && id_equal(m->boots.present, boot) &&
-           m->clean.former >= r->council.number;
+    return is_complete(m) && id_equal(m->incarnations.present, incarnation) &&
+           m->clean.former >= r->voter_set.number;
 }
 
 /* Whether nobody can hold what this node must have and has not. */
@@ -43,10 +43,10 @@ static bool has_enough(const struct replica *r) {
         const struct member *m = &r->members[i];
         is_newcomer = is_newcomer || (is_complete(m) && m->has_admitted);
     }
-    const struct council_question q = { .holds = has_given_all, .arg = r, .is_read = true };
-    bool counts_listed = r->council.number == 0 || council_is_mixed(r);
+    const struct voter_set_question q = { .holds = has_given_all, .arg = r, .is_read = true };
+    bool counts_listed = r->voter_set.number == 0 || voter_set_is_mixed(r);
     return is_newcomer || r->is_founder || r->count == 0 ||
-           ((r->council.number == 0 || council_holds(r, &q)) &&
+           ((r->voter_set.number == 0 || voter_set_holds(r, &q)) &&
             (!counts_listed || complete_count(r) >= start_needed_count(r)));
 }
 
@@ -86,7 +86,7 @@ static void begin_service(struct replica *r, uint64_t now_ms) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     r->in_service = true;
     hold_if_incomplete(r);
-    r->seat_due_ms = replica_is_held(r, hold) ? 0 : now_ms + r->cfg.seat_silence_ms / 3;
+    r->voter_due_ms = replica_is_held(r, hold) ? 0 : now_ms + r->cfg.voter_silence_ms / 3;
 }
 
 void start_update(struct replica *r, uint64_t now_ms) {
@@ -131,7 +131,7 @@ bool replica_in_service(const struct replica *r, struct status *why) {
         status_set(why, STATUS_UNAVAILABLE,
                    "it has all data of %zu other members in service, and needs those of %zu",
                    complete_count(r),
-                   r->council.number != 0 ? council_needed_count(r) : start_needed_count(r));
+                   r->voter_set.number != 0 ? voter_set_needed_count(r) : start_needed_count(r));
     }
     return false;
 }

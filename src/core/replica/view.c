@@ -5,11 +5,11 @@
 /* Where there is a council, others that the registry lists may be long over. */
 void replica_stats(const struct replica *r, struct replica_stats *out) {
     *out = r->stats;
-    out->seat_count = r->council.count;
+    out->voter_count = r->voter_set.count;
     out->other_count = 0;
     out->reachable_count = 0;
     for (size_t i = 0; i < r->count; i++) {
-        if (r->council.number == 0 || council_has(r, &r->members[i])) {
+        if (r->voter_set.number == 0 || voter_set_has(r, &r->members[i])) {
             out->other_count++;
             out->reachable_count += r->members[i].reach == REACH_ANSWERS ? 1 : 0;
         }
@@ -48,19 +48,19 @@ static void check_shown(const struct shown *shown) {
            vector_covers(shown->candidate, shown->settled));
 }
 
-static void check_boots(const struct boots *b) {
+static void check_incarnations(const struct incarnations *b) {
     ASSERT(b->heard_count <= HEARD_COUNT_MAX);
     for (uint32_t i = 0; i < b->heard_count; i++) {
         ASSERT(!id_is_zero(b->heard[i].incarnation));
         ASSERT(!id_equal(b->heard[i].incarnation, b->present));
-        ASSERT(!boots_is_retired(b, b->heard[i].incarnation));
+        ASSERT(!incarnations_is_retired(b, b->heard[i].incarnation));
     }
-    ASSERT(id_is_zero(b->present) || !boots_is_retired(b, b->present));
+    ASSERT(id_is_zero(b->present) || !incarnations_is_retired(b, b->present));
 }
 
 static void check_member(const struct replica *r, const struct member *m) {
     check_shown(&m->shown);
-    check_boots(&m->boots);
+    check_incarnations(&m->incarnations);
     ASSERT(m->url != NULL);
     ASSERT(m->task.kind == REPLICA_IDLE || m->task.ticket != 0);
     ASSERT(!m->task.is_merging || m->task.was_asked);
@@ -73,7 +73,7 @@ static void check_member(const struct replica *r, const struct member *m) {
         ASSERT(!t->is_merging && !t->is_repair);
         ASSERT(i + 1 >= m->ahead_count || t->was_asked);
     }
-    ASSERT(m->cursor.since == 0 || !id_is_zero(m->boots.present));
+    ASSERT(m->cursor.since == 0 || !id_is_zero(m->incarnations.present));
     ASSERT(!m->is_complete || r->has_secret);
     ASSERT(m->lead.turn <= r->turn);
 }

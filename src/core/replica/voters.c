@@ -6,13 +6,13 @@
 
 /* A node without a registry on chain has no council and no other member. */
 static bool is_alone(const struct replica *r) {
-    return r->cfg.seat_silence_ms == 0 && r->count == 0;
+    return r->cfg.voter_silence_ms == 0 && r->count == 0;
 }
 
 static bool has_old_release(const struct replica *r) {
-    bool has = council_knows_of_old(r);
-    for (uint32_t i = 0; i < r->council.count && !has; i++) {
-        has = !store_writer_is_tagged(r->council.seats[i].boot);
+    bool has = voter_set_knows_of_old(r);
+    for (uint32_t i = 0; i < r->voter_set.count && !has; i++) {
+        has = !store_writer_is_tagged(r->voter_set.voters[i].incarnation);
     }
     for (size_t i = 0; i < r->count && !has; i++) {
         const struct member *m = &r->members[i];
@@ -29,8 +29,8 @@ enum replica_agreement replica_agreement(const struct replica *r, const struct s
     if (!r->in_service || replica_is_held(r, hold)) {
         return REPLICA_AGREEMENT_NO_DATA;
     }
-    /* The founder of COUNCIL_AMONG_LISTED may still lack writes of the listed members. */
-    bool has_voters = r->council.number > (r->count == 0 ? 0 : COUNCIL_AMONG_LISTED);
+    /* The founder of VOTER_SET_AMONG_LISTED may still lack writes of the listed members. */
+    bool has_voters = r->voter_set.number > (r->count == 0 ? 0 : VOTER_SET_AMONG_LISTED);
     return has_voters || is_alone(r) ? REPLICA_AGREEMENT_ON : REPLICA_AGREEMENT_NO_VOTERS;
 }
 
@@ -52,29 +52,29 @@ const char *replica_agreement_reason(enum replica_agreement agreement) {
 
 /* Between two voters of this release, each voter of the previous set hands over. A set that was
  * founded has no previous set. */
-static bool owes_handover(const struct replica *r, uint32_t seat_idx) {
-    const struct replica_seat *seat = &r->council.seats[seat_idx];
-    return store_writer_is_tagged(r->own) && store_writer_is_tagged(seat->boot) &&
-           !id_equal(seat->boot, r->own) && !id_is_zero(r->council.changed.boot) &&
-           seat_compare(seat, &r->council.changed) != 0 && council_has_vote(r);
+static bool owes_handover(const struct replica *r, uint32_t voter_idx) {
+    const struct voter *voter = &r->voter_set.voters[voter_idx];
+    return store_writer_is_tagged(r->own) && store_writer_is_tagged(voter->incarnation) &&
+           !id_equal(voter->incarnation, r->own) && !id_is_zero(r->voter_set.changed.incarnation) &&
+           voter_compare(voter, &r->voter_set.changed) != 0 && voter_set_has_vote(r);
 }
 
-bool voters_pass_follows_handover(const struct replica *r, uint32_t seat_idx,
+bool voters_pass_follows_handover(const struct replica *r, uint32_t voter_idx,
                                   const struct member *m) {
-    uint64_t handed_turn = r->vote.handed_turn[seat_idx];
-    return handed_turn == 0 ? !owes_handover(r, seat_idx) : m->clean.turn > handed_turn;
+    uint64_t handed_turn = r->vote.handed_turn[voter_idx];
+    return handed_turn == 0 ? !owes_handover(r, voter_idx) : m->clean.turn > handed_turn;
 }
 
 void replica_voters(const struct replica *r, struct replica_voters *out) {
-    const struct replica_council *c = &r->council;
-    *out = (struct replica_voters){ .epoch = r->vote.epoch, .count = 1, .seats = c->seats };
+    const struct voter_set *c = &r->voter_set;
+    *out = (struct replica_voters){ .epoch = r->vote.epoch, .count = 1, .at = c->voters };
     if (is_alone(r)) {
-        out->has_seat = true;
+        out->is_voter = true;
         return;
     }
     out->count = c->count;
-    out->own_idx = council_has_own_former(r) ? seat_own_place(r) : c->count;
-    out->has_seat = council_has_vote(r);
+    out->own_idx = voter_set_has_own_former(r) ? voter_own_place(r) : c->count;
+    out->is_voter = voter_set_has_vote(r);
     out->loss_epoch = r->vote.loss_epoch;
     for (uint32_t i = 0; i < c->count; i++) {
         bool is_due = r->vote.handed_turn[i] == 0 && owes_handover(r, i);
@@ -86,10 +86,10 @@ uint64_t replica_voters_epoch(const struct replica *r) {
     return r->vote.epoch;
 }
 
-static bool is_same_set(const struct replica_council *a, const struct replica_council *b) {
+static bool is_same_set(const struct voter_set *a, const struct voter_set *b) {
     bool is_same = a->number == b->number && a->count == b->count;
     for (uint32_t i = 0; i < a->count && is_same; i++) {
-        is_same = seat_compare(&a->seats[i], &b->seats[i]) == 0;
+        is_same = voter_compare(&a->voters[i], &b->voters[i]) == 0;
     }
     return is_same;
 }
@@ -100,13 +100,13 @@ bool replica_hear_voters(struct replica *r, const struct wallet *sender,
     if (m == NULL || !r->has_secret || !hash_equal(state->secret_hash, r->secret_hash)) {
         return false;
     }
-    if (!is_same_set(&state->council, &r->council)) {
-        council_hear(r, m, state, now);
+    if (!is_same_set(&state->voter_set, &r->voter_set)) {
+        voter_set_hear(r, m, state, now);
     }
-    return r->council.number != 0 && is_same_set(&state->council, &r->council);
+    return r->voter_set.number != 0 && is_same_set(&state->voter_set, &r->voter_set);
 }
 
-void replica_note_handover(struct replica *r, uint32_t seat_idx) {
-    r->vote.handed_turn[seat_idx] = ++r->turn;
+void replica_note_handover(struct replica *r, uint32_t voter_idx) {
+    r->vote.handed_turn[voter_idx] = ++r->turn;
     r->vote.news_turn = ++r->turn;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the protocol for conditional writes (agree/agree.h) needs to know about the voter set, which the
+/* What the protocol for conditional writes (consensus/consensus.h) needs to know about the voter set, which the
  * replica maintains and calls the council. Pure. The caller holds the replica's lock. */
 #pragma once
 
@@ -21,9 +21,9 @@ struct replica_voters {
     uint64_t epoch; /* Changes whenever the voter set does. */
     uint32_t
         count; /* All voters, including those that have exited. A development node is its own. */
-    const struct replica_seat *seats; /* Borrowed until the next call that changes the replica. */
-    uint32_t own_idx;                 /* `count` if this node cannot vote now. */
-    bool has_seat;                    /* True also while this node cannot vote yet. */
+    const struct voter *at; /* Borrowed until the next call that changes the replica. */
+    uint32_t own_idx;       /* `count` if this node cannot vote now. */
+    bool is_voter;          /* True also while this node cannot vote yet. */
     uint64_t loss_epoch;    /* The last epoch whose set was founded after a lost majority; or 0. */
     uint32_t handover_mask; /* Bit n: voter n has not handed its proposals over to this node. */
 };
@@ -36,6 +36,6 @@ uint64_t replica_voters_epoch(const struct replica *r);
  * master secret, and both nodes now have the same voter set. */
 bool replica_hear_voters(struct replica *r, const struct wallet *sender,
                          const struct replica_state *state, const struct replica_now *now);
-/* Records that voter `seat_idx` has handed over all its proposals. The replica pulls from that voter
+/* Records that voter `voter_idx` has handed over all its proposals. The replica pulls from that voter
  * again: a proposal may have moved into the voter's store before the handover reached it. */
-void replica_note_handover(struct replica *r, uint32_t seat_idx);
+void replica_note_handover(struct replica *r, uint32_t voter_idx);

@@ -55,7 +55,7 @@ struct node {
     atomic_bool is_step_dated; /* The clock stepped, and the chain has its new date. */
     struct service_readiness readiness;
     struct service_kv *kv;
-    struct agree *agree;
+    struct consensus *consensus;
     struct replica *replica; /* Guarded by kv's lock. */
     atomic_bool is_stopping; /* For long polls. */
     struct service_durability_stats durability_stats;

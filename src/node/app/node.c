@@ -27,9 +27,9 @@
  * REGISTRY_REFRESH_SECONDS, and call a head unreadable after HEAD_STALL_SECONDS. */
 #define HEAD_LAG_MAX 120u
 /* A member that was not heard for so many intervals does not count for QUORUM; nor sooner than
- * after SEAT_SILENCE_MS. */
-#define SEAT_SILENCE_INTERVALS 3
-#define SEAT_SILENCE_MS 5000u
+ * after VOTER_SILENCE_MS. */
+#define VOTER_SILENCE_INTERVALS 3
+#define VOTER_SILENCE_MS 5000u
 /* How long a node that stops waits for the others to have its writes; at most half of
  * DRAIN_TIMEOUT_SECONDS. */
 #define HAND_OVER_MS_MAX 5000u
@@ -40,7 +40,7 @@
 /* Beyond MAX_STORE_BYTES an eighth of it is kept for this many apps that hold little. */
 #define RESERVE_PART 8u
 #define SHARE_COUNT 1024u
-/* Conditional writes: see struct agree_cfg. */
+/* Conditional writes: see struct consensus_cfg. */
 #define BALLOT_MS_MAX 2500u
 #define PROPOSAL_CLEANUP_MS 2000u
 #define PROMISE_SLOT_COUNT 16384u
@@ -76,9 +76,9 @@ static RC make_store(struct node *node) {
     return rc;
 }
 
-static uint32_t seat_silence_ms(uint64_t interval_ms) {
-    uint64_t silence_ms = SEAT_SILENCE_INTERVALS * interval_ms;
-    return silence_ms < SEAT_SILENCE_MS ? SEAT_SILENCE_MS : (uint32_t)silence_ms;
+static uint32_t silence_ms(uint64_t interval_ms) {
+    uint64_t span_ms = VOTER_SILENCE_INTERVALS * interval_ms;
+    return span_ms < VOTER_SILENCE_MS ? VOTER_SILENCE_MS : (uint32_t)span_ms;
 }
 
 static RC make_replica(struct node *node) {
@@ -94,7 +94,7 @@ static RC make_replica(struct node *node) {
         .settle_ms = (uint32_t)(config->registry_cache_ttl_s * 1000 + wait_ms + PULL_MARGIN_MS),
         .start_wait_ms = (uint32_t)config->start_wait_s * 1000,
         .clock_skew_ms = (uint32_t)config->clock_skew_max_ms,
-        .seat_silence_ms = node->cfg->is_on_chain ? seat_silence_ms(interval_ms) : 0,
+        .voter_silence_ms = node->cfg->is_on_chain ? silence_ms(interval_ms) : 0,
         .leave_ms = (uint32_t)(config->registry_refresh_s * 1500),
         .silent_keep_ms = config->tombstone_retention_ms,
         .head_lag_max = HEAD_LAG_MAX,
@@ -105,9 +105,9 @@ static RC make_replica(struct node *node) {
     return replica_init(&node->replica, &cfg);
 }
 
-static RC make_agree(struct node *node) {
+static RC make_consensus(struct node *node) {
     uint32_t skew_ms = (uint32_t)node->cfg->config->clock_skew_max_ms;
-    struct agree_cfg cfg = {
+    struct consensus_cfg cfg = {
         .clock_skew_ms = skew_ms,
         .ballot_ms = skew_ms / 2 < BALLOT_MS_MAX ? skew_ms / 2 : BALLOT_MS_MAX,
         .cleanup_ms = PROPOSAL_CLEANUP_MS,
@@ -116,10 +116,10 @@ static RC make_agree(struct node *node) {
         .op_count_max = CONDITIONAL_CALL_COUNT_MAX,
         .pending_count_max = PROPOSAL_COUNT_MAX,
         .pending_bytes_max = PROPOSAL_BYTES_MAX,
-        .batch_count_max = AGREE_BATCH_COUNT_MAX,
+        .batch_count_max = CONSENSUS_BATCH_COUNT_MAX,
     };
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
-    return agree_init(&node->agree, &cfg);
+    return consensus_init(&node->consensus, &cfg);
 }
 
 /* A node of its own has no other member: it has all data from the beginning. */
@@ -261,11 +261,11 @@ static RC make_parts(struct node *node, struct registry **source) {
     service_clock_init(&node->clock, config->clock_skew_max_ms, clock_mono_ms(), clock_unix_ms());
     TRY(make_store(node));
     TRY(make_replica(node));
-    TRY(make_agree(node));
+    TRY(make_consensus(node));
     node->shared = (struct service_shared){
         .kv = node->kv,
         .replica = node->replica,
-        .agree = node->agree,
+        .consensus = node->consensus,
         .is_stopping = &node->is_stopping,
         .is_data_held = &node->is_data_held,
         .readiness = &node->readiness,
@@ -659,7 +659,7 @@ static struct rc close_node(struct node *node) {
     backup_service_close(&node->backup_service);
     recovery_close(&node->recovery);
     service_status_close(&node->status);
-    agree_close(&node->agree);
+    consensus_close(&node->consensus);
     replica_close(&node->replica);
     service_kv_close(&node->kv);
     keys_ring_close(&node->keys);

@@ -107,7 +107,7 @@ static bool is_member(const struct node *node) {
 /* Whom the registry's thread should follow before others, when it lists more than a node can. Who counts for
  * QUORUM is among them also when it is cut off for long: if it were missing, it would count as stopped. */
 static void tell_living(struct node *node) {
-    struct wallet living[REPLICA_MEMBER_COUNT_MAX + REPLICA_SEAT_COUNT_MAX];
+    struct wallet living[REPLICA_MEMBER_COUNT_MAX + VOTER_COUNT_MAX];
     struct replica_now now;
     struct replica_view view;
     size_t count = 0;
@@ -120,7 +120,7 @@ static void tell_living(struct node *node) {
         }
     }
     if (node->members->listed_count > node->members->count) {
-        count += replica_seat_owners(node->replica, &living[count]);
+        count += replica_voter_wallets(node->replica, &living[count]);
     }
     service_kv_unlock(node->kv, false);
     for (size_t i = 0; i < count; i++) {

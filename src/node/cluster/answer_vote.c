@@ -3,13 +3,13 @@
 #include "cluster/answer_internal.h"
 #include "service/moment.h"
 
-static RC serve(const struct peer_service *peer, const struct agree_incoming *incoming,
-                struct arena *arena, struct agree_response *response) {
+static RC serve(const struct peer_service *peer, const struct consensus_incoming *incoming,
+                struct arena *arena, struct consensus_response *response) {
     const struct service_shared *shared = peer->cfg.shared;
-    struct agree_env env = { .replica = shared->replica };
+    struct consensus_env env = { .replica = shared->replica };
     env.store = service_lock_now(shared, &env.now);
     uint64_t epoch = replica_voters_epoch(shared->replica);
-    struct rc rc = agree_serve(shared->agree, &env, incoming, arena, response);
+    struct rc rc = consensus_serve(shared->consensus, &env, incoming, arena, response);
     bool has_new_voters = replica_voters_epoch(shared->replica) != epoch;
     service_kv_unlock(shared->kv, has_new_voters);
     if (has_new_voters && peer->cfg.heard != NULL) {
@@ -27,13 +27,13 @@ void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__Vot
     }
     const struct service_caller *caller = rpc_call_context(call);
     struct arena *arena = rpc_call_arena(call);
-    struct agree_incoming incoming = { .from = caller->wallet };
+    struct consensus_incoming incoming = { .from = caller->wallet };
     struct status why;
     if (!peer_vote_request_in(in, &peer->cfg.vote_check, arena, &incoming.request, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }
-    struct agree_response response;
+    struct consensus_response response;
     Novakms__V1__VoteResponse out = NOVAKMS__V1__VOTE_RESPONSE__INIT;
     if (serve(peer, &incoming, arena, &response).err != E_OK ||
         peer_vote_response_out(&response, arena, &out).err != E_OK) {

@@ -64,7 +64,7 @@ bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
     if (out->tells_hold) {
         memcpy(out->hold, in->hold.data, sizeof(out->hold));
     }
-    return peer_council_in(in->council, &out->council, why);
+    return peer_voter_set_in(in->council, &out->voter_set, why);
 }
 
 static int compare_entries(const void *a, const void *b) {
@@ -297,7 +297,7 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
                   Novakms__V1__PeerState **out) {
     struct {
         Novakms__V1__PeerState message;
-        Novakms__V1__Council council;
+        Novakms__V1__Council voter_set;
         struct replica_state copy;
     } *made = arena_take(arena, sizeof(*made));
     ENSURE(made != NULL, NOMEM);
@@ -317,9 +317,9 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
     if (state->tells_hold) {
         made->message.hold = bytes_of(made->copy.hold, REPLICA_HOLD_BYTES);
     }
-    if (state->council.is_told) {
-        peer_council_out(&made->copy.council, &made->council);
-        made->message.council = &made->council;
+    if (state->voter_set.is_told) {
+        peer_voter_set_out(&made->copy.voter_set, &made->voter_set);
+        made->message.council = &made->voter_set;
     }
     *out = &made->message;
     return OK;

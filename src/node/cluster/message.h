@@ -58,9 +58,8 @@ bool peer_digests_in(const Novakms__V1__GetDigestResponse *in, const struct peer
 
 RC peer_state_out(const struct replica_state *state, struct arena *arena,
                   Novakms__V1__PeerState **out);
-bool peer_council_in(const Novakms__V1__Council *in, struct replica_council *out,
-                     struct status *why);
-void peer_council_out(const struct replica_council *council, Novakms__V1__Council *out);
+bool peer_voter_set_in(const Novakms__V1__Council *in, struct voter_set *out, struct status *why);
+void peer_voter_set_out(const struct voter_set *voter_set, Novakms__V1__Council *out);
 RC peer_known_out(const struct store_known *known, struct arena *arena, Novakms__V1__Known **out);
 RC peer_heard_out(const struct replica_heard *heard, size_t count, struct arena *arena,
                   Novakms__V1__MemberIncarnation ***out, size_t *out_count);

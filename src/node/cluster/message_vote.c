@@ -3,13 +3,13 @@
 
 #include "service/checks.h"
 
-_Static_assert((int)AGREE_READ == (int)NOVAKMS__V1__ASK__PHASE__READ &&
-                   (int)AGREE_PREPARE == (int)NOVAKMS__V1__ASK__PHASE__PREPARE &&
-                   (int)AGREE_ACCEPT == (int)NOVAKMS__V1__ASK__PHASE__ACCEPT,
+_Static_assert((int)CONSENSUS_READ == (int)NOVAKMS__V1__ASK__PHASE__READ &&
+                   (int)CONSENSUS_PREPARE == (int)NOVAKMS__V1__ASK__PHASE__PREPARE &&
+                   (int)CONSENSUS_ACCEPT == (int)NOVAKMS__V1__ASK__PHASE__ACCEPT,
                "phases have their wire values");
-_Static_assert((int)AGREE_FATE_FORGOTTEN == (int)NOVAKMS__V1__ANSWER__FATE__FORGOTTEN &&
-                   (int)AGREE_FATE_NO_CHILD == (int)NOVAKMS__V1__ANSWER__FATE__NO_CHILD &&
-                   (int)AGREE_FATE_HAS_CHILD == (int)NOVAKMS__V1__ANSWER__FATE__HAS_CHILD,
+_Static_assert((int)CONSENSUS_FATE_FORGOTTEN == (int)NOVAKMS__V1__ANSWER__FATE__FORGOTTEN &&
+                   (int)CONSENSUS_FATE_NO_CHILD == (int)NOVAKMS__V1__ANSWER__FATE__NO_CHILD &&
+                   (int)CONSENSUS_FATE_HAS_CHILD == (int)NOVAKMS__V1__ANSWER__FATE__HAS_CHILD,
                "fates have their wire values");
 
 /* ---- In ---- */
@@ -28,9 +28,9 @@ static bool refuse(const struct reading *r, const char *text) {
 /* Returns room for a message's items; NULL with r->why set on error. */
 static void *take_items(const struct reading *r, const char *field, size_t count,
                         size_t item_bytes) {
-    if (count > AGREE_BATCH_COUNT_MAX) {
+    if (count > CONSENSUS_BATCH_COUNT_MAX) {
         status_set(r->why, STATUS_INVALID_ARGUMENT, "%s: has %zu entries; at most %u are allowed",
-                   field, count, AGREE_BATCH_COUNT_MAX);
+                   field, count, CONSENSUS_BATCH_COUNT_MAX);
         return NULL;
     }
     void *items = arena_take(r->arena, count * item_bytes + 1);
@@ -48,7 +48,7 @@ static bool stamp_in(const struct reading *r, const char *field, const Novakms__
 }
 
 static bool value_in(const struct reading *r, const Novakms__V1__Proposal *in,
-                     struct agree_proposal *out) {
+                     struct consensus_proposal *out) {
     out->ciphertext = service_span(in->sealed);
     out->parent_hlc = in->parent_hlc;
     out->expires_unix_ms = in->expires_unix_ms;
@@ -71,28 +71,28 @@ static bool value_in(const struct reading *r, const Novakms__V1__Proposal *in,
 }
 
 static bool proposal_in(const struct reading *r, const Novakms__V1__Proposal *in, bool has_value,
-                        struct agree_proposal *out) {
+                        struct consensus_proposal *out) {
     if (in == NULL || in->app_id == 0) {
         return refuse(r, "proposal: is missing, or has no app_id");
     }
-    *out = (struct agree_proposal){ .app_id = in->app_id,
-                                    .key = service_span(in->key),
-                                    .ballot = in->ballot };
+    *out = (struct consensus_proposal){ .app_id = in->app_id,
+                                        .key = service_span(in->key),
+                                        .ballot = in->ballot };
     return service_check_key(out->key, r->why) && (!has_value || value_in(r, in, out));
 }
 
-static bool ask_in(const struct reading *r, const Novakms__V1__Ask *in, struct agree_ask *out) {
-    if ((unsigned)in->phase > AGREE_ACCEPT) {
+static bool ask_in(const struct reading *r, const Novakms__V1__Ask *in, struct consensus_ask *out) {
+    if ((unsigned)in->phase > CONSENSUS_ACCEPT) {
         return refuse(r, "asks.phase: must be READ, PREPARE or ACCEPT");
     }
-    *out =
-        (struct agree_ask){ .phase = (enum agree_phase)in->phase, .attempt_hlc = in->attempt_hlc };
-    return proposal_in(r, in->proposal, out->phase == AGREE_ACCEPT, &out->proposal) &&
+    *out = (struct consensus_ask){ .phase = (enum consensus_phase)in->phase,
+                                   .attempt_hlc = in->attempt_hlc };
+    return proposal_in(r, in->proposal, out->phase == CONSENSUS_ACCEPT, &out->proposal) &&
            stamp_in(r, "asks.known", in->known, &out->known);
 }
 
 bool peer_vote_request_in(const Novakms__V1__VoteRequest *in, const struct peer_vote_check *check,
-                          struct arena *arena, struct agree_request *out, struct status *why) {
+                          struct arena *arena, struct consensus_request *out, struct status *why) {
     const struct reading r = { check, arena, why };
     out->ask_count = in->n_asks;
     out->handover_after = in->handover_after;
@@ -105,29 +105,30 @@ bool peer_vote_request_in(const Novakms__V1__VoteRequest *in, const struct peer_
 }
 
 static bool answer_in(const struct reading *r, const Novakms__V1__Answer *in,
-                      struct agree_answer *out) {
-    if ((unsigned)in->fate > AGREE_FATE_HAS_CHILD) {
+                      struct consensus_answer *out) {
+    if ((unsigned)in->fate > CONSENSUS_FATE_HAS_CHILD) {
         return refuse(r, "answers.fate: must be FORGOTTEN, NO_CHILD or HAS_CHILD");
     }
-    *out = (struct agree_answer){ .is_granted = in->granted != 0,
-                                  .outranked_by = in->outranked_by,
-                                  .is_live = in->live != 0,
-                                  .has_collected = in->collected != 0,
-                                  .fate = (enum agree_fate)in->fate };
+    *out = (struct consensus_answer){ .is_granted = in->granted != 0,
+                                      .outranked_by = in->outranked_by,
+                                      .is_live = in->live != 0,
+                                      .has_collected = in->collected != 0,
+                                      .fate = (enum consensus_fate)in->fate };
     return stamp_in(r, "answers.record", in->record, &out->record) &&
            (in->pending == NULL || proposal_in(r, in->pending, true, &out->pending));
 }
 
 bool peer_vote_response_in(const Novakms__V1__VoteResponse *in, const struct peer_vote_check *check,
-                           struct arena *arena, struct agree_response *out, struct status *why) {
+                           struct arena *arena, struct consensus_response *out,
+                           struct status *why) {
     const struct reading r = { check, arena, why };
-    struct agree_handover *page = &out->handover;
+    struct consensus_handover *page = &out->handover;
     out->is_served = in->served != 0;
     out->answer_count = in->n_answers;
     out->answers = take_items(&r, "answers", in->n_answers, sizeof(*out->answers));
-    *page = (struct agree_handover){ .promised = in->handover_promised,
-                                     .count = in->n_handover_proposals,
-                                     .next = in->handover_next };
+    *page = (struct consensus_handover){ .promised = in->handover_promised,
+                                         .count = in->n_handover_proposals,
+                                         .next = in->handover_next };
     page->proposals = take_items(&r, "handover_proposals", page->count, sizeof(*page->proposals));
     bool is_good = out->answers != NULL && page->proposals != NULL &&
                    peer_state_in(in->state, &out->state, why);
@@ -160,7 +161,7 @@ static Novakms__V1__Stamp *stamp_out(const struct store_stamp *stamp, Novakms__V
     return store_stamp_is_none(stamp) ? NULL : out;
 }
 
-static Novakms__V1__Proposal *proposal_out(const struct agree_proposal *p, struct item *item) {
+static Novakms__V1__Proposal *proposal_out(const struct consensus_proposal *p, struct item *item) {
     Novakms__V1__Proposal *out = &item->proposal;
     novakms__v1__proposal__init(out);
     out->app_id = p->app_id;
@@ -173,14 +174,14 @@ static Novakms__V1__Proposal *proposal_out(const struct agree_proposal *p, struc
     return out;
 }
 
-RC peer_vote_request_out(const struct agree_request *request, struct arena *arena,
+RC peer_vote_request_out(const struct consensus_request *request, struct arena *arena,
                          Novakms__V1__VoteRequest *out) {
     size_t count = request->ask_count;
     struct item *items = arena_take(arena, count * sizeof(*items) + 1);
     out->asks = arena_take(arena, count * sizeof(Novakms__V1__Ask *) + 1);
     ENSURE(items != NULL && out->asks != NULL, NOMEM);
     for (size_t i = 0; i < count; i++) {
-        const struct agree_ask *from = &request->asks[i];
+        const struct consensus_ask *from = &request->asks[i];
         Novakms__V1__Ask *ask = &items[i].ask;
         novakms__v1__ask__init(ask);
         ask->phase = (Novakms__V1__Ask__Phase)from->phase;
@@ -194,7 +195,7 @@ RC peer_vote_request_out(const struct agree_request *request, struct arena *aren
     return peer_state_out(&request->state, arena, &out->state);
 }
 
-static Novakms__V1__Answer *answer_out(const struct agree_answer *from, struct item *item) {
+static Novakms__V1__Answer *answer_out(const struct consensus_answer *from, struct item *item) {
     Novakms__V1__Answer *answer = &item->answer;
     novakms__v1__answer__init(answer);
     answer->granted = from->is_granted;
@@ -207,9 +208,9 @@ static Novakms__V1__Answer *answer_out(const struct agree_answer *from, struct i
     return answer;
 }
 
-RC peer_vote_response_out(const struct agree_response *response, struct arena *arena,
+RC peer_vote_response_out(const struct consensus_response *response, struct arena *arena,
                           Novakms__V1__VoteResponse *out) {
-    const struct agree_handover *page = &response->handover;
+    const struct consensus_handover *page = &response->handover;
     size_t count = response->answer_count;
     struct item *items = arena_take(arena, (count + page->count) * sizeof(*items) + 1);
     out->answers = arena_take(arena, count * sizeof(Novakms__V1__Answer *) + 1);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Carries this node's Vote requests to the other voters, and their responses back to the agree module. */
+/* Carries this node's Vote requests to the other voters, and their responses back to the consensus module. */
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -13,17 +13,17 @@ struct vote_call {
     uint64_t ticket;
 };
 
-static void lock_env(const struct service_shared *shared, struct agree_env *env) {
+static void lock_env(const struct service_shared *shared, struct consensus_env *env) {
     env->replica = shared->replica;
     env->store = service_lock_now(shared, &env->now);
 }
 
 static void take_response(struct cluster *c, uint64_t ticket,
-                          const struct agree_response *response) {
+                          const struct consensus_response *response) {
     const struct service_shared *shared = c->cfg.shared;
-    struct agree_env env;
+    struct consensus_env env;
     lock_env(shared, &env);
-    agree_take_response(shared->agree, &env, ticket, response);
+    consensus_take_response(shared->consensus, &env, ticket, response);
     service_kv_unlock(shared->kv, false);
     cluster_soon(c);
 }
@@ -37,7 +37,7 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
     struct vote_call *call = closure_data;
     struct cluster *c = call->peer->cluster;
     const struct peer_vote_check check = { c->scratch_bytes, is_genuine_cb, c };
-    struct agree_response response;
+    struct consensus_response response;
     struct status why;
     bool is_good = in != NULL && peer_vote_response_in(in, &check, &c->in, &response, &why);
     if (in != NULL && !is_good) {
@@ -48,7 +48,7 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
     free(call);
 }
 
-static RC send_request(struct cluster *c, const struct agree_outgoing *outgoing) {
+static RC send_request(struct cluster *c, const struct consensus_outgoing *outgoing) {
     struct peer *peer = cluster_find(c, &outgoing->to);
     ENSURE(cluster_unreachable(c, peer) == NULL, UNAVAILABLE);
     Novakms__V1__VoteRequest request = NOVAKMS__V1__VOTE_REQUEST__INIT;
@@ -66,12 +66,12 @@ static RC send_request(struct cluster *c, const struct agree_outgoing *outgoing)
 
 uint64_t cluster_pump_votes(struct cluster *c) {
     const struct service_shared *shared = c->cfg.shared;
-    struct agree_env env;
-    struct agree_progress progress;
-    struct agree_outgoing outgoing;
+    struct consensus_env env;
+    struct consensus_progress progress;
+    struct consensus_outgoing outgoing;
     lock_env(shared, &env);
-    agree_step(shared->agree, &env, &progress);
-    bool has_request = agree_next_request(shared->agree, &env, &c->out, &outgoing);
+    consensus_step(shared->consensus, &env, &progress);
+    bool has_request = consensus_next_request(shared->consensus, &env, &c->out, &outgoing);
     service_kv_unlock(shared->kv, progress.has_changed);
     for (unsigned i = 0; has_request; i++) {
         if (send_request(c, &outgoing).err != E_OK) {
@@ -79,11 +79,11 @@ uint64_t cluster_pump_votes(struct cluster *c) {
             progress.next_at_ms = 0; /* The retry needs a timer. */
         }
         arena_reset(&c->out);
-        if (i == REPLICA_SEAT_COUNT_MAX) {
+        if (i == VOTER_COUNT_MAX) {
             return 0;
         }
         lock_env(shared, &env);
-        has_request = agree_next_request(shared->agree, &env, &c->out, &outgoing);
+        has_request = consensus_next_request(shared->consensus, &env, &c->out, &outgoing);
         service_kv_unlock(shared->kv, false);
     }
     return progress.next_at_ms;

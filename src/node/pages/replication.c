@@ -76,16 +76,16 @@ static json_t *silent_object(const struct http_node *node) {
 }
 
 static enum replica_agreement read_agreement(const struct http_node *node,
-                                             struct agree_stats *stats) {
+                                             struct consensus_stats *stats) {
     const struct store *store = service_kv_lock(node->shared->kv);
     enum replica_agreement agreement = replica_agreement(node->shared->replica, store);
-    agree_stats(node->shared->agree, stats);
+    consensus_stats(node->shared->consensus, stats);
     service_kv_unlock(node->shared->kv, false);
     return agreement;
 }
 
 static json_t *conditional_object(const struct http_node *node, const struct status *no_quorum) {
-    struct agree_stats stats;
+    struct consensus_stats stats;
     const char *reason = replica_agreement_reason(read_agreement(node, &stats));
     reason = reason == NULL && no_quorum->code != STATUS_OK ? no_quorum->text : reason;
     return json_pack("{s:b,s:s?}", "available", reason == NULL, "reason", reason);
@@ -112,7 +112,7 @@ json_t *http_cluster_object(const struct http_node *node, const struct service_s
                      wallet_format(&cfg->kms_registry, registry), "total_instances",
                      (json_int_t)now->member_count, "unusable_instances",
                      (json_int_t)now->unusable_count, "silent_instances", silent_object(node),
-                     "in_service", (int)in_service, "seats", (json_int_t)stats.seat_count,
+                     "in_service", (int)in_service, "seats", (json_int_t)stats.voter_count,
                      "no_quorum", no_quorum.text, "reachable", (json_int_t)stats.reachable_count,
                      "durability_resets", (json_int_t)stats.durability_reset_count, "resets",
                      (json_int_t)stats.reset_count, "conditional_writes",
@@ -222,7 +222,7 @@ static void write_durability(const struct service_durability_stats *stats, struc
 }
 
 static void write_conditional(const struct http_node *node, struct http_text *body) {
-    struct agree_stats stats;
+    struct consensus_stats stats;
     struct store_stats store;
     bool is_on = read_agreement(node, &stats) == REPLICA_AGREEMENT_ON;
     struct status no_quorum = { 0 };
@@ -231,9 +231,10 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
     const uint64_t *counts = stats.outcome_counts;
     WRITE_PAIRS(body, "conditional_operations_total",
                 "Conditional writes and linearizable reads, by outcome.",
-                { "read", counts[AGREE_FOUND] }, { "written", counts[AGREE_WRITTEN] },
-                { "refused", counts[AGREE_REFUSED] }, { "unavailable", counts[AGREE_UNAVAILABLE] },
-                { "unknown", counts[AGREE_UNKNOWN] });
+                { "read", counts[CONSENSUS_FOUND] }, { "written", counts[CONSENSUS_WRITTEN] },
+                { "refused", counts[CONSENSUS_REFUSED] },
+                { "unavailable", counts[CONSENSUS_UNAVAILABLE] },
+                { "unknown", counts[CONSENSUS_UNKNOWN] });
     const struct http_sample samples[] = {
         { "conditional_writes_enabled", "gauge",
           "Whether this node has data, a voter set, and no member of an older release.", is_on },

@@ -19,10 +19,10 @@ bool service_is_mixed_release(const struct service_worker *worker,
 void service_agreement_collect(const struct service_shared *shared, struct arena *arena,
                                struct service_agreement *open, struct service_written *written) {
     (void)service_kv_lock(shared->kv);
-    agree_give_up(shared->agree, open->op);
+    consensus_give_up(shared->consensus, open->op);
     service_kv_unlock(shared->kv, false);
     /* A complete operation belongs to its caller alone, so the value is copied outside the lock. */
-    open->result = *agree_result(open->op);
+    open->result = *consensus_result(open->op);
     const struct span ciphertext = open->result.ciphertext;
     if (ciphertext.len > 0) {
         open->value.ciphertext = arena_take(arena, ciphertext.len);
@@ -31,19 +31,19 @@ void service_agreement_collect(const struct service_shared *shared, struct arena
             memcpy(open->value.ciphertext, ciphertext.ptr, ciphertext.len);
         } else {
             open->result =
-                (struct agree_result){ .outcome = AGREE_UNAVAILABLE,
-                                       .reason = "the node is out of memory for this call" };
+                (struct consensus_result){ .outcome = CONSENSUS_UNAVAILABLE,
+                                           .reason = "the node is out of memory for this call" };
         }
     }
     open->result.ciphertext = SPAN_EMPTY;
-    agree_end(shared->agree, &open->op);
-    enum agree_outcome outcome = open->result.outcome;
+    consensus_end(shared->consensus, &open->op);
+    enum consensus_outcome outcome = open->result.outcome;
     written->may_be_written =
-        written->may_be_written || outcome == AGREE_WRITTEN || outcome == AGREE_UNKNOWN;
+        written->may_be_written || outcome == CONSENSUS_WRITTEN || outcome == CONSENSUS_UNKNOWN;
 }
 
 static struct service_agreement *find(const struct service_call *call,
-                                      const struct agree_call *what) {
+                                      const struct consensus_call *what) {
     struct service_agreement *at = call->agreements;
     while (at != NULL && (at->kind != what->kind || !span_equal(at->key, what->key))) {
         at = at->next;
@@ -53,16 +53,16 @@ static struct service_agreement *find(const struct service_call *call,
 
 /* Returns false with call->why set if the operation cannot start. */
 static bool begin_locked(const struct service_shared *shared, struct service_call *call,
-                         struct agree_call *what, struct service_agreement *made) {
-    struct agree_env env = { .replica = shared->replica };
+                         struct consensus_call *what, struct service_agreement *made) {
+    struct consensus_env env = { .replica = shared->replica };
     env.store = service_lock_now(shared, &env.now);
     /* With half of its time left, a client can still try another node. */
     uint64_t now_ms = env.now.mono_ms;
     what->give_up_at_ms =
         now_ms + 1 + (call->deadline_at_ms > now_ms ? call->deadline_at_ms - now_ms : 0) / 2;
     bool has_majority = replica_can_agree(shared->replica, &call->why);
-    struct rc rc = has_majority ? agree_begin(shared->agree, &env, what, &made->op) : OK;
-    bool is_done = made->op != NULL && agree_result(made->op) != NULL;
+    struct rc rc = has_majority ? consensus_begin(shared->consensus, &env, what, &made->op) : OK;
+    bool is_done = made->op != NULL && consensus_result(made->op) != NULL;
     service_kv_unlock(shared->kv, is_done);
     if (rc.err == E_QUOTA) {
         status_set(&call->why, STATUS_UNAVAILABLE,
@@ -78,13 +78,13 @@ static bool begin_locked(const struct service_shared *shared, struct service_cal
 }
 
 static bool begin(struct service_worker *worker, struct service_call *call,
-                  const struct agree_call *plain) {
-    struct agree_call what = *plain;
+                  const struct consensus_call *plain) {
+    struct consensus_call what = *plain;
     what.app_id = call->caller->app_id;
     what.after_hlc = service_stamp_to_follow(worker, call).hlc;
     struct service_agreement *made = arena_take(call->arena, sizeof(*made) + what.key.len);
     struct rc rc = made == NULL ? ERR(NOMEM) : OK;
-    if (made != NULL && what.kind == AGREE_PUT) {
+    if (made != NULL && what.kind == CONSENSUS_PUT) {
         rc = service_seal_value(worker, call, what.key, plain->ciphertext, &what.ciphertext);
     }
     if (made == NULL || rc.err != E_OK) {
@@ -105,13 +105,13 @@ static bool begin(struct service_worker *worker, struct service_call *call,
 
 static enum service_outcome report(struct service_worker *worker, struct service_call *call,
                                    struct service_agreement *done, struct service_value *out) {
-    const struct agree_result *result = &done->result;
+    const struct consensus_result *result = &done->result;
     *out = (struct service_value){ .is_found = result->has_value,
                                    .version = result->version,
                                    .stamp = result->stamp,
                                    .expires_unix_ms = result->expires_unix_ms };
     switch (result->outcome) {
-    case AGREE_FOUND:
+    case CONSENSUS_FOUND:
         if (!result->has_value) {
             return SERVICE_ANSWERED;
         }
@@ -122,21 +122,22 @@ static enum service_outcome report(struct service_worker *worker, struct service
             return SERVICE_ANSWERED;
         }
         break;
-    case AGREE_WRITTEN:
+    case CONSENSUS_WRITTEN:
         if (!result->is_durable) {
             call->written.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
             service_note_written(call, &result->stamp);
         }
         return SERVICE_ANSWERED;
-    case AGREE_REFUSED:
+    case CONSENSUS_REFUSED:
         service_explain_refusal(worker, call, result->refusal, &call->why);
         break;
-    case AGREE_UNAVAILABLE:
+    case CONSENSUS_UNAVAILABLE:
         status_set(&call->why, STATUS_UNAVAILABLE, "%s: %s",
-                   done->kind == AGREE_GET ? "cannot read the latest value" : "nothing was written",
+                   done->kind == CONSENSUS_GET ? "cannot read the latest value"
+                                               : "nothing was written",
                    result->reason);
         break;
-    case AGREE_UNKNOWN:
+    case CONSENSUS_UNKNOWN:
         status_set(&call->why, STATUS_UNKNOWN,
                    "the write may have taken effect, or may still do so: %s", result->reason);
         break;
@@ -145,7 +146,7 @@ static enum service_outcome report(struct service_worker *worker, struct service
 }
 
 enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,
-                                   const struct agree_call *what, struct service_value *out,
+                                   const struct consensus_call *what, struct service_value *out,
                                    bool *is_written) {
     struct service_agreement *known = find(call, what);
     if (known == NULL) {
@@ -157,6 +158,6 @@ enum service_outcome service_agree(struct service_worker *worker, struct service
     if (service_agreement_is_open(known)) {
         return SERVICE_WAITS;
     }
-    *is_written = known->result.outcome == AGREE_WRITTEN;
+    *is_written = known->result.outcome == CONSENSUS_WRITTEN;
     return report(worker, call, known, out);
 }

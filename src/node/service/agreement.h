@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects a call to the protocol in agree/agree.h. A method that has to wait is called again from its
+/* Connects a call to the protocol in consensus/consensus.h. A method that has to wait is called again from its
  * start, so the call keeps the result of each operation in its arena and finds it there the next time.
  * All functions run on the call's worker, and take the store's lock unless they say otherwise. */
 #pragma once
@@ -9,10 +9,10 @@
 /* One operation of a call. */
 struct service_agreement {
     struct service_agreement *next;
-    enum agree_kind kind;
-    struct span key;     /* In the arena. */
-    struct agree_op *op; /* NULL once the result is collected. */
-    struct agree_result result;
+    enum consensus_kind kind;
+    struct span key;         /* In the arena. */
+    struct consensus_op *op; /* NULL once the result is collected. */
+    struct consensus_result result;
     struct service_kv_value value; /* That was found; encrypted until is_plain. */
     bool is_plain;
 };
@@ -23,7 +23,7 @@ static inline bool service_agreement_is_open(const struct service_agreement *new
 }
 /* Returns true if that operation is a write, open or not. Accepts NULL. Takes no lock. */
 static inline bool service_agreement_is_write(const struct service_agreement *newest) {
-    return newest != NULL && newest->kind != AGREE_GET;
+    return newest != NULL && newest->kind != CONSENSUS_GET;
 }
 /* Ends an open operation, giving up if it is not complete. Copies its result, and a value that it found
  * into the arena. Sets written->may_be_written unless it is certain that nothing was written. Must be

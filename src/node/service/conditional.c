@@ -11,10 +11,10 @@ bool service_is_same_value(const struct service_put *put, const struct service_v
 }
 
 static enum service_outcome fail_condition(struct service_call *call,
-                                           enum agree_condition condition,
+                                           enum consensus_condition condition,
                                            const struct service_value *found) {
     call->version = found->version;
-    if (condition == AGREE_IF_ABSENT) {
+    if (condition == CONSENSUS_IF_ABSENT) {
         status_set(&call->why, STATUS_ALREADY_EXISTS, "key: holds a value");
     } else {
         status_set(&call->why, STATUS_FAILED_PRECONDITION, "version: %s",
@@ -23,20 +23,21 @@ static enum service_outcome fail_condition(struct service_call *call,
     return SERVICE_FAILED;
 }
 
-static struct agree_call call_of(enum agree_kind kind, struct span key,
-                                 const struct store_stamp *version) {
-    return (struct agree_call){ .kind = kind,
-                                .key = key,
-                                .condition = version == NULL ? AGREE_ALWAYS : AGREE_IF_VERSION,
-                                .version = version == NULL ? STORE_STAMP_NONE : *version };
+static struct consensus_call call_of(enum consensus_kind kind, struct span key,
+                                     const struct store_stamp *version) {
+    return (struct consensus_call){ .kind = kind,
+                                    .key = key,
+                                    .condition =
+                                        version == NULL ? CONSENSUS_ALWAYS : CONSENSUS_IF_VERSION,
+                                    .version = version == NULL ? STORE_STAMP_NONE : *version };
 }
 
 enum service_outcome service_put_agreed(struct service_worker *worker, struct service_call *call,
                                         const struct service_put *put,
                                         const struct store_stamp *version,
                                         struct service_value *out) {
-    struct agree_call what = call_of(AGREE_PUT, put->key, version);
-    what.condition = put->only_new ? AGREE_IF_ABSENT : what.condition;
+    struct consensus_call what = call_of(CONSENSUS_PUT, put->key, version);
+    what.condition = put->only_new ? CONSENSUS_IF_ABSENT : what.condition;
     what.ciphertext = put->value;
     what.ttl_ms = put->ttl_ms;
     bool is_written = false;
@@ -51,7 +52,7 @@ enum service_outcome service_put_agreed(struct service_worker *worker, struct se
 enum service_outcome service_delete_agreed(struct service_worker *worker, struct service_call *call,
                                            struct span key, const struct store_stamp *version,
                                            struct service_value *out) {
-    const struct agree_call what = call_of(AGREE_DELETE, key, version);
+    const struct consensus_call what = call_of(CONSENSUS_DELETE, key, version);
     bool is_written = false;
     enum service_outcome outcome = service_agree(worker, call, &what, out, &is_written);
     return outcome != SERVICE_ANSWERED || is_written ? outcome

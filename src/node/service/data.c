@@ -119,9 +119,9 @@ struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
 }
 
 /* Boots do not come back: if it is the same one, it was so all the time. */
-static void note_boot(struct service_written *written, const struct store_stamp *stamp) {
+static void note_incarnation(struct service_written *written, const struct store_stamp *stamp) {
     bool is_same = span_equal((struct span){ stamp->writer, sizeof(stamp->writer) },
-                              (struct span){ written->boot, sizeof(written->boot) });
+                              (struct span){ written->incarnation, sizeof(written->incarnation) });
     written->is_torn = written->is_torn || !is_same;
 }
 
@@ -148,7 +148,7 @@ bool service_put_one(struct service_worker *worker, struct service_call *call,
         service_explain_refusal(worker, call, written.refusal, why);
         return false;
     }
-    note_boot(&call->written, &written.stamp);
+    note_incarnation(&call->written, &written.stamp);
     *stamp = written.stamp;
     return true;
 }
@@ -196,7 +196,7 @@ bool service_check_shown(const struct service_worker *worker, struct service_cal
 
 bool service_has_caught_up(const struct service_worker *worker, struct service_call *call) {
     /* What a boot knows it goes on to know, so the lock may be left before the call goes on. */
-    service_kv_writer(worker->shared->kv, call->written.boot);
+    service_kv_writer(worker->shared->kv, call->written.incarnation);
     return call->may_miss || service_kv_covers(worker->shared->kv, &call->shown);
 }
 
@@ -329,7 +329,7 @@ static enum service_outcome delete_now(struct service_worker *worker, struct ser
         service_explain_refusal(worker, call, written.refusal, &call->why);
         return SERVICE_FAILED;
     }
-    note_boot(&call->written, &written.stamp);
+    note_incarnation(&call->written, &written.stamp);
     call->written.durability = in->durability;
     call->written.existed = written.existed;
     service_note_written(call, &written.stamp);

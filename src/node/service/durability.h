@@ -15,7 +15,8 @@ struct service_written {
     uint32_t count;           /* Writes made; 0: nothing yet. */
     struct store_stamp stamp; /* The greatest of them: who knows it knows them all. */
     bool existed;
-    uint8_t boot[STORE_WRITER_BYTES]; /* This node's, when it knew of what the caller had shown. */
+    uint8_t incarnation
+        [STORE_WRITER_BYTES]; /* This node's, when it knew of what the caller had shown. */
     bool is_torn; /* Another boot has written: the node was told to drop its data meanwhile. */
     bool may_be_written; /* By a conditional write, which `count` may not include. */
     void *kept;          /* Of a batch: its answer so far, in the arena. */

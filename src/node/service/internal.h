@@ -110,7 +110,7 @@ bool service_is_mixed_release(const struct service_worker *worker, const struct 
  * here. *is_written tells a write from a failed condition. After a write the caller must still call
  * service_settle. */
 enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,
-                                   const struct agree_call *what, struct service_value *out,
+                                   const struct consensus_call *what, struct service_value *out,
                                    bool *is_written);
 
 /* ---- conditional.c ---- */

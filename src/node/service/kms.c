@@ -161,7 +161,7 @@ static bool is_proven(const struct service_wait *wait, const struct store *store
 
 static bool is_agreed(const struct service_wait *wait, const struct store *store) {
     (void)store;
-    return agree_result(run_of(wait)->agreements->op) != NULL;
+    return consensus_result(run_of(wait)->agreements->op) != NULL;
 }
 
 static bool has_acks(const struct service_wait *wait, const struct store *store) {

@@ -28,7 +28,7 @@ struct service_kms_cfg {
      * otherwise, and longer ones. For applications that have done so. */
     bool takes_old_paths;
     uint32_t key_count; /* Apps whose keys are kept; 0: SERVICE_KEYS_PER_WORKER. */
-    /* A call waits for what the members are to be asked: replica_next or agree_step has work. NULL:
+    /* A call waits for what the members are to be asked: replica_next or consensus_step has work. NULL:
      * there are none. */
     void (*ask_members)(void *ctx);
     void *ctx;

@@ -10,7 +10,7 @@
 #include "base/auth_facts.h"
 #include "base/status.h"
 #include "base/wallet.h"
-#include "consensus/agree.h"
+#include "consensus/consensus.h"
 #include "crypto/random.h"
 #include "keys/apps.h"
 #include "replica/replica.h"
@@ -36,10 +36,10 @@
 /* Set up before the workers start, unchanged while they run. */
 struct service_shared {
     struct service_kv *kv;
-    struct replica *replica;   /* Guarded by kv's lock. */
-    struct agree *agree;       /* Guarded by the same lock. */
-    atomic_bool *is_stopping;  /* Long polls end at once. */
-    atomic_bool *is_data_held; /* Data calls are refused (replica_is_held). NULL: never. */
+    struct replica *replica;     /* Guarded by kv's lock. */
+    struct consensus *consensus; /* Guarded by the same lock. */
+    atomic_bool *is_stopping;    /* Long polls end at once. */
+    atomic_bool *is_data_held;   /* Data calls are refused (replica_is_held). NULL: never. */
     const struct service_readiness *readiness; /* Whether a write that has waited may be made. */
     struct keys_ring *keys;
     /* Of the secret that workers begin with; zero: there is none before service_kms_use_secret. */

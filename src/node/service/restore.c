@@ -56,7 +56,7 @@ static bool collect(struct restore_task *task) {
         return true;
     }
     (void)service_kv_lock(shared->kv);
-    bool is_decided = agree_result(call->agreements->op) != NULL;
+    bool is_decided = consensus_result(call->agreements->op) != NULL;
     service_kv_unlock(shared->kv, false);
     if (is_decided || call->is_over) {
         service_agreement_collect(shared, &task->arena, call->agreements, &call->written);

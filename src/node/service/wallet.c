@@ -52,7 +52,8 @@ static enum service_outcome read_stored(struct service_worker *worker, struct se
         }
     }
     bool is_written = false;
-    return service_agree(worker, call, &(struct agree_call){ .kind = AGREE_GET, .key = key }, out,
+    return service_agree(worker, call,
+                         &(struct consensus_call){ .kind = CONSENSUS_GET, .key = key }, out,
                          &is_written);
 }
 

@@ -287,7 +287,7 @@ static void second_is_of_another_secret(struct pull *pulls) {
 }
 
 /* It started again between the two, and gives the page from its new log's beginning. */
-static void second_is_of_another_boot(struct pull *pulls) {
+static void second_is_of_another_incarnation(struct pull *pulls) {
     pulls[2].page.state.incarnation[0] = 77;
     pulls[2].page.from = 0;
 }
@@ -339,7 +339,7 @@ static struct two_row {
     { "two_second_starts_elsewhere", second_starts_elsewhere, 2, 1 },
     { "two_first_other_secret", first_is_of_another_secret, 1, 0 },
     { "two_second_other_secret", second_is_of_another_secret, 2, 1 },
-    { "two_second_other_boot", second_is_of_another_boot, 3, 2 },
+    { "two_second_other_incarnation", second_is_of_another_incarnation, 3, 2 },
     { "two_restart", restart, 1, AGAIN_FROM_START },
     { "two_member_back", member_goes_and_comes_back, 1, AGAIN_FROM_START },
     { "two_self_back", self_goes_and_comes_back, 1, AGAIN_FROM_START },
@@ -540,7 +540,7 @@ static struct nothing_row {
     bool from_start;
 } nothing_rows[] = {
     { "nothing_for_this_requester", requester_is_another, false },
-    { "nothing_in_this_boot", responder_is_another, false },
+    { "nothing_in_this_incarnation", responder_is_another, false },
     { "nothing_and_another_log", responder_is_another_than_asked, true },
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Members that are listed, and were silent for so long that a node waits for them no more. */
-#include "council_fixture.h"
+#include "voter_set_fixture.h"
 
 /* The third is listed, and was never heard. It is away a day after that, also when this node has begun again
  * meanwhile. */

@@ -48,7 +48,7 @@ static void test_born_together(void **state) {
     cluster_close(&c);
 }
 
-/* The same boot may ask as often as it likes: it is the same one. */
+/* The same incarnation may ask as often as it likes: it is the same one. */
 static void test_a_newcomer_asks_again(void **state) {
     (void)state;
     struct cluster c;
@@ -69,21 +69,21 @@ static void test_a_newcomer_asks_again(void **state) {
 enum birth_fault {
     BIRTH_UNSHARED,  /* The founder gave the secret to nobody: it does not know who has it. */
     BIRTH_LATE,      /* Others may have waited long enough meanwhile. */
-    BIRTH_SECOND,    /* An earlier boot of the member may have been in service. */
+    BIRTH_SECOND,    /* An earlier incarnation of the member may have been in service. */
     BIRTH_RESET,     /* Another incarnation of the same boot. */
     BIRTH_STRANGER,  /* Somebody came into service without the founder. */
     BIRTH_CHANGED,   /* A member left, or came back as another, after some were let in. */
-    BIRTH_FOUNDER_2, /* The founder is another boot. */
+    BIRTH_FOUNDER_2, /* The founder is another incarnation. */
     BIRTH_HASTY,     /* One that was let in began again, and serves as it waited for nobody. */
 };
 static struct birth_row {
     const char *name;
     enum birth_fault fault;
 } birth_rows[] = {
-    { "unshared", BIRTH_UNSHARED },       { "late", BIRTH_LATE },
-    { "second_boot", BIRTH_SECOND },      { "after_a_reset", BIRTH_RESET },
-    { "stranger", BIRTH_STRANGER },       { "members_changed", BIRTH_CHANGED },
-    { "founder_again", BIRTH_FOUNDER_2 }, { "hasty_second_boot", BIRTH_HASTY },
+    { "unshared", BIRTH_UNSHARED },         { "late", BIRTH_LATE },
+    { "second_incarnation", BIRTH_SECOND }, { "after_a_reset", BIRTH_RESET },
+    { "stranger", BIRTH_STRANGER },         { "members_changed", BIRTH_CHANGED },
+    { "founder_again", BIRTH_FOUNDER_2 },   { "hasty_second_incarnation", BIRTH_HASTY },
 };
 
 /* Its own setting makes it serve alone after a moment. */

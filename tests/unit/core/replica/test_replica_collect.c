@@ -136,7 +136,7 @@ static void live(struct cluster *c, size_t count, unsigned up, uint64_t span_ms)
     }
 }
 
-/* Each boot writes under another id, and may end before the bound that the one before it left does. */
+/* Each incarnation writes under another id, and may end before the bound that the one before it left does. */
 static void test_a_member_that_restarts_often(void **state) {
     (void)state;
     struct cluster c;
@@ -213,7 +213,7 @@ static void open_for_days(struct cluster *c) {
     cluster_boot(c, 3);
     for (size_t i = 0; i < c->count; i++) {
         struct replica_cfg cfg = fixture_replica_cfg();
-        cfg.seat_silence_ms = RETENTION_MS / 10;
+        cfg.voter_silence_ms = RETENTION_MS / 10;
         cfg.silent_keep_ms = RETENTION_MS;
         replica_close(&c->nodes[i].replica);
         assert_ok(replica_init(&c->nodes[i].replica, &cfg));
@@ -380,7 +380,7 @@ static void test_resets_one_that_was_away_too_long(void **state) {
     assert_int_equal(pull_after(RETENTION_MS + SKEW_MS), REPLICA_RESET);
 }
 
-/* The same, where b had never got an answer from a. So nothing says which boot of a it was that left,
+/* The same, where b had never got an answer from a. So nothing says which incarnation of a it was that left,
  * and the first one that comes back with something stands for it. */
 static void test_resets_one_that_it_never_pulled(void **state) {
     (void)state;
@@ -394,7 +394,8 @@ static void test_resets_one_that_it_never_pulled(void **state) {
     assert_int_equal(pull(&p.b, &p.a), REPLICA_DROP);
     assert_absent(p.b.store, "l", world.unix_ms);
     assert_int_equal(pull(&p.a, &p.b), REPLICA_RESET);
-    assert_int_equal(pull(&p.a, &p.b), REPLICA_TAKE); /* Of the next boot nobody has to be wary. */
+    assert_int_equal(pull(&p.a, &p.b),
+                     REPLICA_TAKE); /* Of the next incarnation nobody has to be wary. */
     pair_close(&p);
 }
 

@@ -100,9 +100,9 @@ static void assert_w_arrives(void) {
     cluster_close(&c);
 }
 
-/* What a boot wrote unheard may have gone elsewhere before it ended: it goes on to bound what
+/* What an incarnation wrote unheard may have gone elsewhere before it ended: it goes on to bound what
  * counts as known. */
-static void test_the_boot_has_ended(void **state) {
+static void test_the_incarnation_has_ended(void **state) {
     (void)state;
     write_unheard();
     pull_all(&c.nodes[2], 2);
@@ -111,7 +111,7 @@ static void test_the_boot_has_ended(void **state) {
     assert_w_arrives();
 }
 
-/* The same, and it came elsewhere when the next boot was there already: the page was on its way. */
+/* The same, and it came elsewhere when the next incarnation was there already: the page was on its way. */
 static void test_the_page_was_on_its_way(void **state) {
     (void)state;
     static struct pull late;
@@ -224,7 +224,7 @@ static uint64_t rest_of(const struct node *n, bool of_floor) {
     return known.rest_hlc;
 }
 
-/* Another boot of the member was heard of: what was known of the one before it tells nothing now.
+/* Another incarnation of the member was heard of: what was known of the one before it tells nothing now.
  * */
 static void test_nothing_is_shortened_in_doubt(void **state) {
     (void)state;
@@ -305,7 +305,7 @@ static void test_a_short_absence_beside_a_dead_member(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_boot_has_ended),
+        cmocka_unit_test(test_the_incarnation_has_ended),
         cmocka_unit_test(test_the_page_was_on_its_way),
         cmocka_unit_test(test_it_was_always_elsewhere),
         cmocka_unit_test(test_listed_a_moment_before),

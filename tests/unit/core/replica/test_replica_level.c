@@ -413,7 +413,7 @@ static void test_lost_in_two_namespaces(void **state) {
 }
 
 /* The member begins again while it is repaired from: so does the next repair. */
-static void test_repair_from_the_next_boot(void **state) {
+static void test_repair_from_the_next_incarnation(void **state) {
     (void)state;
     struct cluster c;
     cluster_open(&c, 2);
@@ -520,7 +520,7 @@ static size_t collect(struct node *n) {
     return node_collect(n).removed_count;
 }
 
-/* R3: every member's vector, shown long enough ago, by the boot that answers. */
+/* R3: every member's vector, shown long enough ago, by the incarnation that answers. */
 static void test_collect(void **state) {
     (void)state;
     struct cluster c;
@@ -543,7 +543,7 @@ static void test_collect(void **state) {
     cluster_close(&c);
 }
 
-static void test_collect_blocked_by_a_new_boot(void **state) {
+static void test_collect_blocked_by_a_new_incarnation(void **state) {
     (void)state;
     struct cluster c;
     cluster_open(&c, 2);
@@ -665,11 +665,11 @@ int main(void) {
         cmocka_unit_test(test_repair),
         cmocka_unit_test(test_repair_of_one_left_behind),
         cmocka_unit_test(test_lost_in_two_namespaces),
-        cmocka_unit_test(test_repair_from_the_next_boot),
+        cmocka_unit_test(test_repair_from_the_next_incarnation),
         cmocka_unit_test(test_repair_after_doubt),
         cmocka_unit_test(test_repair_after_absence),
         cmocka_unit_test(test_collect),
-        cmocka_unit_test(test_collect_blocked_by_a_new_boot),
+        cmocka_unit_test(test_collect_blocked_by_a_new_incarnation),
         cmocka_unit_test(test_drained),
     };
     struct CMUnitTest tests[TEST_ROWS(single) + TEST_ROWS(lost_rows) + TEST_ROWS(level_rows)];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node that has the master secret without the cluster's data, and an old node that returns after a
  * restore. */
-#include "council_fixture.h"
+#include "voter_set_fixture.h"
 
 #define OLD 1U /* The founder, as a set for live(). */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which members get their pages later under a stream of writes. Node 0 sends the pages. */
-#include "council_fixture.h"
+#include "voter_set_fixture.h"
 
 #define START_US UINT64_C(1000000)
 

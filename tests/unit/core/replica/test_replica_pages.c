@@ -170,8 +170,8 @@ static void test_pages_to_the_end(void **state) {
     pair_close(&p);
 }
 
-/* A new boot of the member: its log is read from the start, whatever the cursor said. */
-static void test_new_boot_of_the_member(void **state) {
+/* A new incarnation of the member: its log is read from the start, whatever the cursor said. */
+static void test_new_incarnation_of_the_member(void **state) {
     (void)state;
     struct pair p;
     pair_open_with(&p, 3);
@@ -192,7 +192,7 @@ static void test_new_boot_of_the_member(void **state) {
     assert_int_equal(p.pull.verdict, REPLICA_TAKE);
     assert_int_equal(view_of(&p.a).position, 3);
     assert_value(p.a.store, "n0", world.unix_ms, "new");
-    /* What the boot before might still say is void, now that this one has answered. */
+    /* What the incarnation before might still say is void, now that this one has answered. */
     pair_answer(&p);
     p.pull.page.state.incarnation[0] = 2;
     pull_deliver(&p.pull, 0);
@@ -498,7 +498,7 @@ int main(void) {
     TEST_ADD_ROWS(tests, count, test_refused, refuse_rows);
     TEST_ADD_ROWS(tests, count, test_what_no_vector_covers, orphan_rows);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_pages_to_the_end);
-    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_new_boot_of_the_member);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_new_incarnation_of_the_member);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_collected_between_steps);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_a_late_page);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_member_left_between_steps);

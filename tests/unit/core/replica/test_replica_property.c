@@ -14,7 +14,7 @@
 #define FLIGHTS 32
 #define STEPS 1500
 #define SEEDS 150
-#define BOOTS_MAX 60
+#define INCARNATIONS_MAX 60
 #define SKEW 1000
 #define RETENTION 20000
 #define SETTLE 4000
@@ -27,7 +27,7 @@
 struct write {
     size_t key;
     size_t node;
-    uint8_t boot;
+    uint8_t incarnation;
     struct store_stamp stamp;
     bool acked;
 };
@@ -36,17 +36,17 @@ struct flight {
     struct pull pull;
     size_t from;
     size_t to;
-    uint8_t from_boot;
+    uint8_t from_incarnation;
     uint64_t sent_ms;
 };
 
 struct peer {
     struct node n;
-    uint8_t boot; /* 0: down. */
+    uint8_t incarnation; /* 0: down. */
     bool is_listed;
     uint64_t view_ms;           /* When it last read the registry. */
     uint64_t left_ms;           /* When it left the registry, or came back. */
-    uint64_t durability_resets; /* Of its boots that are over. */
+    uint64_t durability_resets; /* Of its incarnations that are over. */
 };
 
 static struct peer peers[NODES_MAX];
@@ -56,7 +56,7 @@ static bool is_cut[NODES_MAX][NODES_MAX];
 static struct write writes[WRITES_MAX];
 static size_t write_count;
 static struct store_stamp collected[KEYS]; /* The greatest of each key. */
-static uint8_t last_boot;
+static uint8_t last_incarnation;
 static bool has_changing_members;
 /* Over all seeds: that each kind of thing happened. */
 static uint64_t acked_count, reset_count, collected_count, restart_count, lost_count, judged_count,
@@ -88,7 +88,7 @@ static uint64_t resets_of(size_t idx) {
 
 static void boot(size_t idx, bool is_new) {
     struct peer *p = &peers[idx];
-    struct store_cfg store_cfg = fixture_cfg(++last_boot);
+    struct store_cfg store_cfg = fixture_cfg(++last_incarnation);
     store_cfg.tombstone_retention_ms = RETENTION;
     store_cfg.clock_skew_ms = SKEW;
     struct replica_cfg cfg = fixture_replica_cfg();
@@ -98,7 +98,7 @@ static void boot(size_t idx, bool is_new) {
     cfg.settle_ms = SETTLE;
     cfg.start_wait_ms = has_changing_members ? 10000 : 120000;
     cfg.compact_after_ms = RETENTION + SKEW;
-    p->boot = last_boot;
+    p->incarnation = last_incarnation;
     p->n.wallet = (struct wallet){ { (uint8_t)(idx + 1) } };
     p->n.clock_ms = (int64_t)below(SKEW) - SKEW / 2;
     (void)snprintf(p->n.url, sizeof(p->n.url), "https://n%u", (unsigned)idx);
@@ -111,20 +111,20 @@ static void boot(size_t idx, bool is_new) {
 static void crash(size_t idx) {
     peers[idx].durability_resets += resets_of(idx);
     node_close(&peers[idx].n);
-    peers[idx].boot = 0;
+    peers[idx].incarnation = 0;
 }
 
 /* ---- What the nodes do ---- */
 
 static void write_some(size_t idx) {
-    if (peers[idx].boot == 0 || !is_in_service(&peers[idx].n) || write_count == WRITES_MAX ||
+    if (peers[idx].incarnation == 0 || !is_in_service(&peers[idx].n) || write_count == WRITES_MAX ||
         !peers[idx].is_listed) {
         return;
     }
     struct write *w = &writes[write_count];
     *w = (struct write){ .key = (write_count / KEYS_ACTIVE + below(KEYS_ACTIVE)) % KEYS,
                          .node = idx,
-                         .boot = peers[idx].boot };
+                         .incarnation = peers[idx].incarnation };
     char key[8];
     char value[16];
     key_of(w->key, key);
@@ -147,7 +147,7 @@ static void note_acks(size_t idx) {
     const struct peer *p = &peers[idx];
     for (size_t i = write_count > 40 ? write_count - 40 : 0; i < write_count; i++) {
         struct write *w = &writes[i];
-        if (!w->acked && w->node == idx && w->boot == p->boot &&
+        if (!w->acked && w->node == idx && w->incarnation == p->incarnation &&
             replica_acks(p->n.replica, &w->stamp) >= replica_acks_for_quorum(p->n.replica)) {
             w->acked = true;
             acked_count++;
@@ -159,7 +159,7 @@ static void compare_digests(size_t idx, size_t to, uint32_t ticket) {
     struct node *n = &peers[idx].n;
     struct replica_now now = now_of(n);
     struct replica_now their_now = now_of(&peers[to].n);
-    if (peers[to].boot == 0 || is_cut[idx][to] ||
+    if (peers[to].incarnation == 0 || is_cut[idx][to] ||
         !replica_is_comparable(peers[to].n.replica, store_of(to), &their_now)) {
         replica_digest_failed(n->replica, ticket, &now);
         return;
@@ -192,7 +192,7 @@ static struct flight *free_flight(void) {
 
 static void act(size_t idx) {
     struct node *n = &peers[idx].n;
-    while (peers[idx].boot != 0) {
+    while (peers[idx].incarnation != 0) {
         struct replica_now now = now_of(n);
         struct replica_todo todo;
         struct flight *f = free_flight();
@@ -209,15 +209,16 @@ static void act(size_t idx) {
             compare_digests(idx, to, todo.ticket);
             continue;
         }
-        *f = (struct flight){
-            .from = idx, .to = to, .from_boot = peers[idx].boot, .sent_ms = world.mono_ms
-        };
+        *f = (struct flight){ .from = idx,
+                              .to = to,
+                              .from_incarnation = peers[idx].incarnation,
+                              .sent_ms = world.mono_ms };
         pull_send(&f->pull, n, &peers[to].n, todo.ticket);
     }
 }
 
 static bool is_alive(const struct flight *f) {
-    return peers[f->from].boot == f->from_boot;
+    return peers[f->from].incarnation == f->from_incarnation;
 }
 
 static void give_up(struct flight *f) {
@@ -234,13 +235,13 @@ static void deliver(struct flight *f) {
         return;
     }
     bool repeat = below(8) == 0;
-    uint8_t new_boot = (uint8_t)(last_boot + 1);
+    uint8_t new_incarnation = (uint8_t)(last_incarnation + 1);
     bool taken = f->pull.answer != REPLICA_ANSWER_REFUSE;
-    pull_deliver(&f->pull, new_boot);
+    pull_deliver(&f->pull, new_incarnation);
     if (taken && f->pull.verdict == REPLICA_RESET) {
-        last_boot++;
+        last_incarnation++;
         reset_count++;
-        peers[f->from].boot = last_boot;
+        peers[f->from].incarnation = last_incarnation;
         return;
     }
     if (taken && repeat) {
@@ -268,7 +269,7 @@ static void carry(struct flight *f, bool is_reliable) {
         deliver(f);
         return;
     }
-    if (peers[f->to].boot == 0) {
+    if (peers[f->to].incarnation == 0) {
         give_up(f);
         return;
     }
@@ -302,7 +303,7 @@ static struct store_stamp stamp_at(size_t idx, size_t key) {
 }
 
 static void collect_some(size_t idx) {
-    if (peers[idx].boot == 0 || !peers[idx].is_listed) {
+    if (peers[idx].incarnation == 0 || !peers[idx].is_listed) {
         return;
     }
     struct store_stamp before[KEYS];
@@ -324,7 +325,7 @@ static void collect_some(size_t idx) {
 /* Theorem 2: nothing comes back. Who has left may hold it, until it has pulled again. */
 static void check_revived(void) {
     for (size_t idx = 0; idx < peer_count; idx++) {
-        for (size_t i = 0; i < KEYS && peers[idx].boot != 0 && peers[idx].is_listed; i++) {
+        for (size_t i = 0; i < KEYS && peers[idx].incarnation != 0 && peers[idx].is_listed; i++) {
             struct store_stamp stamp = stamp_at(idx, i);
             CHECK(store_stamp_is_none(&stamp) || store_stamp_compare(&stamp, &collected[i]) >= 0);
         }
@@ -334,16 +335,16 @@ static void check_revived(void) {
 static size_t out_count(void) {
     size_t count = 0;
     for (size_t i = 0; i < peer_count; i++) {
-        count += peers[i].boot == 0 || !is_in_service(&peers[i].n) ? 1 : 0;
+        count += peers[i].incarnation == 0 || !is_in_service(&peers[i].n) ? 1 : 0;
     }
     return count;
 }
 
 static void crash_or_boot(size_t idx) {
-    if (peers[idx].boot == 0) {
+    if (peers[idx].incarnation == 0) {
         boot(idx, false);
         restart_count++;
-    } else if (last_boot < BOOTS_MAX && 2 * (out_count() + 1) < peer_count) {
+    } else if (last_incarnation < INCARNATIONS_MAX && 2 * (out_count() + 1) < peer_count) {
         crash(idx);
     }
 }
@@ -360,7 +361,7 @@ static void change_members(size_t idx) {
     }
     peers[idx].is_listed = !peers[idx].is_listed;
     bool was_long = world.mono_ms - peers[idx].left_ms > RETENTION / 2;
-    if (peers[idx].is_listed && was_long && peers[idx].boot != 0) {
+    if (peers[idx].is_listed && was_long && peers[idx].incarnation != 0) {
         crash(
             idx); /* Who was away for so long has to start again (docs/reference/replication.md, R5). */
     }
@@ -381,7 +382,7 @@ static void cut_or_heal(void) {
 
 static void read_old_views(void) {
     for (size_t i = 0; i < peer_count; i++) {
-        if (peers[i].boot != 0 && world.mono_ms - peers[i].view_ms > VIEW_AGE_MAX / 2) {
+        if (peers[i].incarnation != 0 && world.mono_ms - peers[i].view_ms > VIEW_AGE_MAX / 2) {
             read_registry(i);
         }
     }
@@ -421,7 +422,7 @@ static void settle(void) {
         if (!peers[i].is_listed) {
             change_members(i);
         }
-        if (peers[i].boot == 0) {
+        if (peers[i].incarnation == 0) {
             boot(i, false);
         }
     }
@@ -513,7 +514,7 @@ static void run(void) {
     memset(peers, 0, sizeof(peers));
     uint64_t start_count = collected_count;
     write_count = 0;
-    last_boot = 0;
+    last_incarnation = 0;
     world = (struct replica_now){ .mono_ms = 1000000, .unix_ms = NOW, .random = (uint32_t)seed };
     for (size_t i = 0; i < peer_count; i++) {
         peers[i].is_listed = true;

@@ -263,7 +263,7 @@ static void test_starting_node_does_not_acknowledge(void **state) {
     pair_close(&p);
 }
 
-/* Requests of one boot may come in any order: the vector only grows. */
+/* Requests of one incarnation may come in any order: the vector only grows. */
 static void test_late_request_takes_nothing_back(void **state) {
     (void)state;
     struct pair p;
@@ -279,9 +279,9 @@ static void test_late_request_takes_nothing_back(void **state) {
     pair_close(&p);
 }
 
-/* A new boot ends what the one before acknowledged; and the late messages of that are refused once
+/* A new incarnation ends what the one before acknowledged; and the late messages of that are refused once
  * the new one has answered. */
-static void test_new_boot(void **state) {
+static void test_new_incarnation(void **state) {
     (void)state;
     struct pair p;
     pair_open(&p);
@@ -291,7 +291,7 @@ static void test_new_boot(void **state) {
     pull_copy(&late, &p.pull);
     (void)pull_serve(&p.pull, false);
     assert_int_equal(replica_acks(p.a.replica, &put.stamp), 1);
-    /* The new boot only asks: it may be a late message itself, but the acknowledgement is in
+    /* The new incarnation only asks: it may be a late message itself, but the acknowledgement is in
      * doubt. */
     node_close(&p.b);
     node_boot(&p.b, 1, 3);
@@ -318,9 +318,9 @@ static void test_new_boot(void **state) {
     pair_close(&p);
 }
 
-/* A late message of a boot that was never heard of before puts the present one in doubt, until it
+/* A late message of an incarnation that was never heard of before puts the present one in doubt, until it
  * has answered again; then the other is known to be over. */
-static void test_unheard_boot(void **state) {
+static void test_unheard_incarnation(void **state) {
     (void)state;
     struct pair p;
     pair_open(&p);
@@ -381,8 +381,8 @@ static void test_heard_from_another(void **state) {
     pair_close(&p);
 }
 
-/* More boots than there is room for still put the present one in doubt. */
-static void test_many_boots(void **state) {
+/* More incarnations than there is room for still put the present one in doubt. */
+static void test_many_incarnations(void **state) {
     (void)state;
     struct pair p;
     pair_open(&p);
@@ -508,10 +508,10 @@ int main(void) {
         cmocka_unit_test(test_since_is_no_acknowledgement),
         cmocka_unit_test(test_starting_node_does_not_acknowledge),
         cmocka_unit_test(test_late_request_takes_nothing_back),
-        cmocka_unit_test(test_new_boot),
-        cmocka_unit_test(test_unheard_boot),
+        cmocka_unit_test(test_new_incarnation),
+        cmocka_unit_test(test_unheard_incarnation),
         cmocka_unit_test(test_heard_from_another),
-        cmocka_unit_test(test_many_boots),
+        cmocka_unit_test(test_many_incarnations),
     };
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_refuse, refuse_rows);

@@ -90,9 +90,9 @@ static void test_start_waits_for_whoever_answers(void **state) {
     cluster_close(&c);
 }
 
-/* A member that has begun again is pulled anew: its new boot may acknowledge without knowing of
+/* A member that has begun again is pulled anew: its new incarnation may acknowledge without knowing of
  * this start. */
-static void test_start_beside_a_new_boot(void **state) {
+static void test_start_beside_a_new_incarnation(void **state) {
     (void)state;
     struct cluster c;
     cluster_open(&c, 4);
@@ -575,7 +575,7 @@ int main(void) {
     struct CMUnitTest tests[TEST_ROWS(start_rows) + TEST_ROWS(members_rows) + 16];
     const struct CMUnitTest single[] = {
         cmocka_unit_test(test_start_waits_for_whoever_answers),
-        cmocka_unit_test(test_start_beside_a_new_boot),
+        cmocka_unit_test(test_start_beside_a_new_incarnation),
         cmocka_unit_test(test_start_while_a_member_leaves),
         cmocka_unit_test(test_starting_is_not_asked_for_data),
         cmocka_unit_test(test_other_secret_starts_over),

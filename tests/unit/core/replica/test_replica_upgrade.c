@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who counts for QUORUM beside members of the first release, which count whom the registry lists. */
-#include "council_fixture.h"
+#include "voter_set_fixture.h"
 
 static bool are_both_in_service(void) {
     return is_in_service(&c.nodes[1]) && is_in_service(&c.nodes[2]);
@@ -46,7 +46,7 @@ static void test_a_member_of_the_first_release_and_a_founder_behind(void **state
 
 /* One of two that count is cut off when a third node begins, and one of the first release: it does not
  * know that the registry's list counts as well, and would prove that nothing was written. */
-static void test_a_member_of_the_first_release_and_a_seat_cut_off(void **state) {
+static void test_a_member_of_the_first_release_and_a_voter_cut_off(void **state) {
     (void)state;
     open_as(4, 3, (struct how){ .leave_ms = LEAVE_MS, .old = 8 });
     live(5, 1000);
@@ -75,14 +75,14 @@ static void test_a_member_of_the_first_release_is_upgraded(void **state) {
     assert_false(is_in_service(&c.nodes[2]));
     live(7, 2 * FIXTURE_WAIT_MS);
     assert_value(c.nodes[2].store, "w", world.unix_ms, "v");
-    expect_seats(7, "1 2 50 ");
-    assert_false(council_of(&c.nodes[1])->is_mixed);
+    expect_voters(7, "1 2 50 ");
+    assert_false(voter_set_of(&c.nodes[1])->is_mixed);
     for (size_t i = 3; i < 6; i++) { /* Starts that have ended: they change nothing. */
         list(i);
     }
     node_list(&c.nodes[1], c.listed, 6);
     live(7, 1000);
-    assert_false(council_of(&c.nodes[1])->is_mixed);
+    assert_false(voter_set_of(&c.nodes[1])->is_mixed);
     cluster_close(&c);
 }
 
@@ -100,10 +100,10 @@ static void test_who_has_not_heard_the_first_release(void **state) {
     assert_true(replica_has_quorum(c.nodes[3].replica, &stamp));
     live(6, 1500);
     assert_false(is_in_service(&c.nodes[2]));
-    expect_seats(3, "1 ");
+    expect_voters(3, "1 ");
     live(31, 3000);
     assert_value(c.nodes[2].store, "w", world.unix_ms, "v");
-    expect_seats(7, "1 2 3 ");
+    expect_voters(7, "1 2 3 ");
     cluster_close(&c);
 }
 
@@ -111,11 +111,11 @@ static void test_who_has_not_heard_the_first_release(void **state) {
 static void test_a_member_of_the_first_release_has_ended(void **state) {
     (void)state;
     open_as(4, ~0U, (struct how){ .leave_ms = LEAVE_MS, .old = 8 });
-    expect_seats(7, "1 2 3 ");
+    expect_voters(7, "1 2 3 ");
     live(7, SILENCE_MS + 1000);
     boot_again(2, 50);
     live(7, 3000);
-    expect_seats(7, "1 2 50 ");
+    expect_voters(7, "1 2 50 ");
     cluster_close(&c);
 }
 
@@ -123,7 +123,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_of_the_first_release_that_only_asked),
         cmocka_unit_test(test_a_member_of_the_first_release_and_a_founder_behind),
-        cmocka_unit_test(test_a_member_of_the_first_release_and_a_seat_cut_off),
+        cmocka_unit_test(test_a_member_of_the_first_release_and_a_voter_cut_off),
         cmocka_unit_test(test_a_member_of_the_first_release_is_upgraded),
         cmocka_unit_test(test_who_has_not_heard_the_first_release),
         cmocka_unit_test(test_a_member_of_the_first_release_has_ended),

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who counts for QUORUM: members that join, end, fall silent, come back, and vote on it. */
-#include "council_fixture.h"
+#include "voter_set_fixture.h"
 
 static void test_members_join(void **state) {
     (void)state;
     open_cluster(4);
-    expect_seats(15, "1 2 3 4 ");
+    expect_voters(15, "1 2 3 4 ");
     for (size_t i = 0; i < 4; i++) {
         struct status why;
         assert_true(replica_can_agree(c.nodes[i].replica, &why));
@@ -23,7 +23,7 @@ static void test_a_newcomer_misses_nothing(void **state) {
     struct replica_now now = now_of(&c.nodes[0]);
     replica_note_shared(c.nodes[0].replica, &now);
     live(7, 1000);
-    expect_seats(7, "1 2 3 ");
+    expect_voters(7, "1 2 3 ");
     struct store_stamp stamp = fixture_put(c.nodes[1].store, "w", "v", 0, world.unix_ms).stamp;
     live(6, 500);
     assert_true(replica_has_quorum(c.nodes[1].replica, &stamp));
@@ -36,10 +36,10 @@ static void test_a_newcomer_misses_nothing(void **state) {
     cluster_close(&c);
 }
 
-/* Both have accepted the third seat, and only the second can know it. */
+/* Both have accepted the third voter, and only the second can know it. */
 static bool is_founder_behind(void) {
-    return council_of(&c.nodes[0])->count == 2 && council_of(&c.nodes[0])->accepted != 0 &&
-           council_of(&c.nodes[1])->accepted != 0;
+    return voter_set_of(&c.nodes[0])->count == 2 && voter_set_of(&c.nodes[0])->accepted != 0 &&
+           voter_set_of(&c.nodes[1])->accepted != 0;
 }
 
 /* The same, when the founder has accepted the third and not heard yet that it counts. */
@@ -72,7 +72,7 @@ static void test_a_secret_is_given_before_the_first_list(void **state) {
     (void)state;
     struct replica_cfg cfg = fixture_replica_cfg();
     struct replica_state told;
-    cfg.seat_silence_ms = SILENCE_MS;
+    cfg.voter_silence_ms = SILENCE_MS;
     open_some(2, 0);
     struct node *n = &c.nodes[0];
     const struct replica_now now = now_of(n);
@@ -81,8 +81,8 @@ static void test_a_secret_is_given_before_the_first_list(void **state) {
     replica_set_wallet(n->replica, &n->wallet);
     replica_set_secret(n->replica, fixture_hash, true);
     replica_giver_state(n->replica, n->store, fixture_hash, &now, &told);
-    assert_int_equal(told.council.count, 1);
-    assert_true(wallet_equal(&told.council.seats[0].wallet, &n->wallet));
+    assert_int_equal(told.voter_set.count, 1);
+    assert_true(wallet_equal(&told.voter_set.voters[0].wallet, &n->wallet));
     cluster_close(&c);
 }
 
@@ -101,7 +101,7 @@ static void test_two_secrets_at_a_birth(void **state) {
     pass_on(&c.nodes[1], &c.nodes[2], other_hash);
     pass_on(&c.nodes[2], &c.nodes[3], fixture_hash);
     replica_set_secret(c.nodes[3].replica, fixture_hash, false);
-    expect_seats(9, "1 ");
+    expect_voters(9, "1 ");
     cluster_close(&c);
 }
 
@@ -110,25 +110,25 @@ static void test_a_silent_member(void **state) {
     (void)state;
     open_cluster(3);
     live(3, SILENCE_MS / 2);
-    expect_seats(3, "1 2 3 ");
+    expect_voters(3, "1 2 3 ");
     live(3, SILENCE_MS);
-    expect_seats(3, "1 2 ");
+    expect_voters(3, "1 2 ");
     live(7, 12000); /* It comes back as it was, and is told. */
-    expect_seats(7, "1 2 3 ");
+    expect_voters(7, "1 2 3 ");
     cluster_close(&c);
 }
 
-/* Two do not reach each other, and all others reach both: nobody loses its seat. One that only a minority
+/* Two do not reach each other, and all others reach both: nobody loses its vote. One that only a minority
  * hears does, and gets one when a majority hears it. */
 static void test_broken_links(void **state) {
     (void)state;
     for (size_t count = 4; count <= 5; count++) {
         open_cluster(count);
-        uint64_t number = council_of(&c.nodes[0])->number;
+        uint64_t number = voter_set_of(&c.nodes[0])->number;
         set_link(2, 3, false);
         live(~0U, 5 * SILENCE_MS);
-        expect_seats(~0U, count == 4 ? "1 2 3 4 " : "1 2 3 4 5 ");
-        assert_int_equal(council_of(&c.nodes[0])->number, number);
+        expect_voters(~0U, count == 4 ? "1 2 3 4 " : "1 2 3 4 5 ");
+        assert_int_equal(voter_set_of(&c.nodes[0])->number, number);
         if (count == 4) {
             cluster_close(&c);
         }
@@ -137,22 +137,22 @@ static void test_broken_links(void **state) {
         set_link(i, 4, false);
     }
     live(~0U, 2 * SILENCE_MS);
-    expect_seats(15, "1 2 3 4 ");
-    uint64_t number = council_of(&c.nodes[0])->number;
+    expect_voters(15, "1 2 3 4 ");
+    uint64_t number = voter_set_of(&c.nodes[0])->number;
     live(~0U, 5 * SILENCE_MS);
-    assert_int_equal(council_of(&c.nodes[0])->number, number);
+    assert_int_equal(voter_set_of(&c.nodes[0])->number, number);
     set_link(0, 4, true);
     set_link(1, 4, true);
     live(~0U, 2 * SILENCE_MS);
-    expect_seats(~0U, "1 2 3 4 5 ");
-    number = council_of(&c.nodes[0])->number;
+    expect_voters(~0U, "1 2 3 4 5 ");
+    number = voter_set_of(&c.nodes[0])->number;
     live(~0U, 5 * SILENCE_MS);
-    assert_int_equal(council_of(&c.nodes[0])->number, number);
+    assert_int_equal(voter_set_of(&c.nodes[0])->number, number);
     cluster_close(&c);
 }
 
 /* Two pairs do not reach each other: each would change something, but nothing that a majority would. Who is
- * silent to all still loses its seat. */
+ * silent to all still loses its vote. */
 static void test_two_broken_links(void **state) {
     (void)state;
     for (size_t count = 4; count <= 6; count++) {
@@ -160,13 +160,13 @@ static void test_two_broken_links(void **state) {
         set_link(0, 1, false);
         set_link(2, 3, false);
         live(~0U, 2 * SILENCE_MS);
-        uint64_t number = council_of(&c.nodes[0])->number;
+        uint64_t number = voter_set_of(&c.nodes[0])->number;
         live(~0U, 5 * SILENCE_MS);
-        assert_int_equal(council_of(&c.nodes[0])->number, number);
-        expect_seats(~0U, count == 4 ? "1 2 3 4 " : count == 5 ? "1 2 3 4 5 " : "1 2 3 4 5 6 ");
+        assert_int_equal(voter_set_of(&c.nodes[0])->number, number);
+        expect_voters(~0U, count == 4 ? "1 2 3 4 " : count == 5 ? "1 2 3 4 5 " : "1 2 3 4 5 6 ");
         if (count == 6) {
             live(31, 5 * SILENCE_MS);
-            expect_seats(31, "1 2 3 4 5 ");
+            expect_voters(31, "1 2 3 4 5 ");
         }
         cluster_close(&c);
     }
@@ -185,7 +185,7 @@ static void test_restarts_as_new_members(void **state) {
         assert_int_equal(stats_of(n).durability_reset_count, 0);
         assert_true(is_acked(n, ~0U));
     }
-    expect_seats(7, "59 60 61 ");
+    expect_voters(7, "59 60 61 ");
     cluster_close(&c);
 }
 
@@ -196,7 +196,7 @@ static void test_no_majority(void **state) {
     struct node *n = &c.nodes[0];
     struct status why;
     live(1, 4 * SILENCE_MS);
-    expect_seats(1, "1 2 ");
+    expect_voters(1, "1 2 ");
     assert_false(replica_can_agree(n->replica, &why));
     assert_string_equal(why.text,
                         "only 1 of 2 nodes that count answer; stop on chain those that are "
@@ -208,14 +208,14 @@ static void test_no_majority(void **state) {
     live(1, LEAVE_MS);
     node_list(n, c.listed, 2);
     live(1, 1000);
-    expect_seats(1, "1 ");
+    expect_voters(1, "1 ");
     assert_true(replica_can_agree(n->replica, &why));
     assert_int_equal(stats_of(n).durability_reset_count, 0); /* It had all that counted. */
     cluster_close(&c);
 }
 
 /* Custodians brought the secret back. Those of before count, and are named, until data is served again: then
- * the nodes that live begin a council. One that was only cut off joins it, with what it has. */
+ * the nodes that live begin a voter set. One that was only cut off joins it, with what it has. */
 static void test_a_recovery(void **state) {
     (void)state;
     static const uint8_t hold[REPLICA_HOLD_BYTES] = { 0x40, 1 };
@@ -228,28 +228,28 @@ static void test_a_recovery(void **state) {
     replica_set_hold(n->replica, fixture_hash, hold);
     live(1, 60000);
     assert_true(is_in_service(n));
-    expect_seats(1, "");
+    expect_voters(1, "");
     assert_false(replica_can_agree(n->replica, &why));
     assert_string_equal(why.text,
                         "only 1 of 4 nodes that count answer; stop on chain those that are "
                         "over: instances 2 3 4");
     replica_end_hold(n->replica);
     live(5, 12000);
-    expect_seats(5, "9 10 ");
+    expect_voters(5, "9 10 ");
     assert_true(is_acked(n, 5));
     live(7, 12000);
-    expect_seats(7, "9 2 10 ");
+    expect_voters(7, "9 2 10 ");
     assert_value(c.nodes[2].store, "w", world.unix_ms, "v");
     cluster_close(&c);
 }
 
-static bool is_out_for_its_seat(void) {
+static bool is_out_until_it_votes(void) {
     struct status why;
     const struct replica_now now = now_of(&c.nodes[2]);
     return !replica_is_level(c.nodes[2].replica, &now, &why);
 }
 
-/* It has served keys during the hold, and does not stop for a seat in the council that begins after it. */
+/* It has served keys during the hold, and does not stop for a vote in the voter set that begins after it. */
 static void test_keys_are_served_through_a_recovery(void **state) {
     (void)state;
     static const uint8_t hold[REPLICA_HOLD_BYTES] = { 0x40, 1 };
@@ -262,8 +262,8 @@ static void test_keys_are_served_through_a_recovery(void **state) {
         live(5, 250);
     }
     replica_end_hold(c.nodes[0].replica);
-    live_until(5, 12000, is_out_for_its_seat);
-    expect_seats(5, "9 11 ");
+    live_until(5, 12000, is_out_until_it_votes);
+    expect_voters(5, "9 11 ");
     cluster_close(&c);
 }
 
@@ -297,7 +297,7 @@ static void test_who_was_away_and_is_stopped(void **state) {
     live(7, how.silent_keep_ms);
     (void)node_collect(&c.nodes[0]); /* They are away now. */
     live(7, LEAVE_MS + 1000);
-    expect_seats(7, "1 2 3 4 5 ");
+    expect_voters(7, "1 2 3 4 5 ");
     c.listed[3] = NULL;
     c.listed[4] = NULL;
     node_list(&c.nodes[0], c.listed, 5);
@@ -320,7 +320,7 @@ static void test_who_was_never_listed_here(void **state) {
     boot(3, 4, false);
     live(14, 8000);
     live(15, 500);
-    expect_seats(15, "1 2 3 4 ");
+    expect_voters(15, "1 2 3 4 ");
     live(3, SILENCE_MS + 1000);
     for (size_t i = 0; i < 3; i++) {
         node_list(&c.nodes[0], c.listed, 3);
@@ -338,7 +338,7 @@ static void test_who_was_never_listed_here(void **state) {
     cluster_close(&c);
 }
 
-/* One that was stopped on chain comes back as another boot, and has a seat before this node has read that
+/* One that was stopped on chain comes back as another incarnation, and has a vote before this node has read that
  * it is listed again. It lives, and a read may ask it. */
 static void test_who_is_back_before_that_is_read(void **state) {
     (void)state;
@@ -348,13 +348,13 @@ static void test_who_is_back_before_that_is_read(void **state) {
         node_list(&c.nodes[i], c.listed, 4);
     }
     live(7, LEAVE_MS + 1000);
-    expect_seats(7, "1 2 3 ");
+    expect_voters(7, "1 2 3 ");
     list(3);
     boot_again(3, 50);
     node_list(&c.nodes[0], c.listed, 4);
     node_list(&c.nodes[1], c.listed, 4);
     live(15, 3000);
-    expect_seats(15, "1 2 3 50 ");
+    expect_voters(15, "1 2 3 50 ");
     assert_false(is_acked(&c.nodes[2], 6));
     cluster_close(&c);
 }
@@ -377,7 +377,7 @@ static void test_who_is_stopped_does_not_count(void **state) {
     node_list(&c.nodes[1], c.listed, 4);
     assert_true(is_acked(&c.nodes[0], 3));
     live(3, 1000);
-    expect_seats(3, "1 2 3 ");
+    expect_voters(3, "1 2 3 ");
     assert_true(is_acked(&c.nodes[1], 3));
     assert_int_equal(stats_of(&c.nodes[0]).durability_reset_count, 0);
     cluster_close(&c);
@@ -396,7 +396,7 @@ static void test_who_is_stopped_alive_counts_until_he_knows(void **state) {
     live(1, 1000);
     assert_true(is_acked(&c.nodes[0], 1));
     assert_true(can_agree(&c.nodes[0]));
-    expect_seats(1, "1 ");
+    expect_voters(1, "1 ");
     cluster_close(&c);
 }
 
@@ -421,11 +421,11 @@ static void test_who_is_registered_again(void **state) {
 
 /* The registry lists more than a node can follow, and two of four that count are cut off for long. They are
  * followed all the same: who is missing counts as stopped. */
-static void test_seats_in_a_long_list(void **state) {
+static void test_voters_in_a_long_list(void **state) {
     (void)state;
     open_cluster(4);
-    struct wallet owners[REPLICA_SEAT_COUNT_MAX];
-    size_t count = replica_seat_owners(c.nodes[0].replica, owners);
+    struct wallet owners[VOTER_COUNT_MAX];
+    size_t count = replica_voter_wallets(c.nodes[0].replica, owners);
     assert_int_equal(count, 4);
     struct node *followed[4];
     for (size_t i = 0; i < count; i++) {
@@ -464,30 +464,30 @@ static void test_three_of_seven(void **state) {
     (void)state;
     open_cluster(7);
     live(15, 2 * SILENCE_MS);
-    expect_seats(15, "1 2 3 4 ");
+    expect_voters(15, "1 2 3 4 ");
     assert_true(is_acked(&c.nodes[3], 15));
     cluster_close(&c);
 }
 
-/* What a seat would say of the present council. */
-static struct replica_council told_by(const struct node *n) {
-    return *council_of(n);
+/* What a voter would say of the present voter set. */
+static struct voter_set told_by(const struct node *n) {
+    return *voter_set_of(n);
 }
 
-static struct replica_seat seat_at(const struct node *n) {
-    struct replica_seat seat = { .wallet = n->wallet };
-    memcpy(seat.boot, store_writer(n->store), sizeof(seat.boot));
-    return seat;
+static struct voter voter_at(const struct node *n) {
+    struct voter voter = { .wallet = n->wallet };
+    memcpy(voter.incarnation, store_writer(n->store), sizeof(voter.incarnation));
+    return voter;
 }
 
 /* A request of `from` reaches `to`, and says that. */
-static void say(struct node *from, struct node *to, const struct replica_council *council) {
+static void say(struct node *from, struct node *to, const struct voter_set *voter_set) {
     pass_ms(100);
     for (struct replica_todo todo = node_next(from); todo.kind != REPLICA_IDLE;
          todo = node_next(from)) {
         if (todo.kind == REPLICA_PULL && wallet_equal(&todo.wallet, &to->wallet)) {
             pull_send(&pull, from, to, todo.ticket);
-            pull.request.state.council = *council;
+            pull.request.state.voter_set = *voter_set;
             assert_true(pull_serve(&pull, true));
             return;
         }
@@ -496,26 +496,26 @@ static void say(struct node *from, struct node *to, const struct replica_council
     fail_msg("it asks nobody");
 }
 
-/* Of the new council {1 2 3 4} two are enough for a read. But what was on 2 and 3 when the council was
+/* Of the new voter set {1 2 3 4} two are enough for a read. But what was on 2 and 3 when the voter set was
  * {1 2 3} may not be on 4 yet: its answers count once it has pulled two of those. */
 static void test_a_read_asks_who_has_what_counted_before(void **state) {
     (void)state;
     open_some(4, 7);
-    expect_seats(7, "1 2 3 ");
+    expect_voters(7, "1 2 3 ");
     struct node *n = &c.nodes[0];
-    struct replica_council next = told_by(&c.nodes[1]);
+    struct voter_set next = told_by(&c.nodes[1]);
     next.number++;
-    next.seats[next.count++] = seat_at(&c.nodes[3]);
-    next.changed = seat_at(&c.nodes[3]);
+    next.voters[next.count++] = voter_at(&c.nodes[3]);
+    next.changed = voter_at(&c.nodes[3]);
     next.pulled = 0;
     replica_set_secret(c.nodes[3].replica, fixture_hash, false);
     live(15, 250);
-    expect_seats(1, "1 2 3 ");
+    expect_voters(1, "1 2 3 ");
     say(&c.nodes[1], n, &next);
-    expect_seats(1, "1 2 3 4 ");
+    expect_voters(1, "1 2 3 4 ");
     assert_false(is_proven_by(n, &c.nodes[3]));
     live(15, 1000);
-    expect_seats(15, "1 2 3 4 ");
+    expect_voters(15, "1 2 3 4 ");
     assert_true(is_proven_by(n, &c.nodes[3]));
     cluster_close(&c);
 }
@@ -525,14 +525,14 @@ static void test_a_start_asks_who_has_what_counted_before(void **state) {
     (void)state;
     open_some(4, 7);
     assert_true(is_acked(&c.nodes[1], 6));
-    struct replica_council next = told_by(&c.nodes[1]);
+    struct voter_set next = told_by(&c.nodes[1]);
     next.number++;
-    next.changed = next.seats[--next.count];
+    next.changed = next.voters[--next.count];
     next.pulled = 0;
     pass_ms(1000); /* It asks again who did not answer. */
     say(&c.nodes[1], &c.nodes[0], &next);
     live(9, 1000);
-    expect_seats(9, "1 2 ");
+    expect_voters(9, "1 2 ");
     assert_false(is_in_service(&c.nodes[3]));
     live(15, 3000);
     assert_true(is_in_service(&c.nodes[3]));
@@ -542,18 +542,18 @@ static void test_a_start_asks_who_has_what_counted_before(void **state) {
 
 /* Of {1 2 3 4} two are enough for a read. Once one of them has accepted that 5 joins, there may be writes
  * on 2, 4 and 5. */
-static void test_a_read_asks_the_council_to_come(void **state) {
+static void test_a_read_asks_the_voter_set_to_come(void **state) {
     (void)state;
     open_some(5, 15);
-    expect_seats(15, "1 2 3 4 ");
+    expect_voters(15, "1 2 3 4 ");
     struct node *n = &c.nodes[0];
     assert_true(is_proven_by(n, &c.nodes[2]));
-    struct replica_council council = told_by(&c.nodes[1]);
-    council.promised = council.accepted = 33;
-    council.next = seat_at(&c.nodes[4]);
-    say(&c.nodes[1], n, &council);
+    struct voter_set voter_set = told_by(&c.nodes[1]);
+    voter_set.promised = voter_set.accepted = 33;
+    voter_set.next = voter_at(&c.nodes[4]);
+    say(&c.nodes[1], n, &voter_set);
     assert_false(is_proven_by(n, &c.nodes[2]));
-    expect_seats(1, "1 2 3 4 ");
+    expect_voters(1, "1 2 3 4 ");
     cluster_close(&c);
 }
 
@@ -563,24 +563,25 @@ static void test_a_proposal_goes_on(void **state) {
     open_cluster(3);
     struct node *n = &c.nodes[0];
     live(3, SILENCE_MS - 1000);
-    struct replica_council council = told_by(n);
-    for (int i = 0; i < 20 && council.promised == 0; i++) {
+    struct voter_set voter_set = told_by(n);
+    for (int i = 0; i < 20 && voter_set.promised == 0; i++) {
         pass_ms(250);
         for (struct replica_todo todo = node_next(n); todo.kind != REPLICA_IDLE;
              todo = node_next(n)) {
             node_pull_failed(n, todo.ticket, "it does not answer");
         }
-        council = told_by(n);
+        voter_set = told_by(n);
     }
-    uint64_t ballot = council.promised;
+    uint64_t ballot = voter_set.promised;
     assert_true(ballot > 1);
-    council.accepted = 1;
-    council.next = seat_at(&c.nodes[1]);
-    say(&c.nodes[1], n, &council);
+    voter_set.accepted = 1;
+    voter_set.next = voter_at(&c.nodes[1]);
+    say(&c.nodes[1], n, &voter_set);
     (void)node_next(n);
-    council = told_by(n);
-    assert_true(council.accepted == ballot);
-    assert_memory_equal(council.next.boot, store_writer(c.nodes[1].store), STORE_WRITER_BYTES);
+    voter_set = told_by(n);
+    assert_true(voter_set.accepted == ballot);
+    assert_memory_equal(voter_set.next.incarnation, store_writer(c.nodes[1].store),
+                        STORE_WRITER_BYTES);
     cluster_close(&c);
 }
 
@@ -591,7 +592,7 @@ static void test_most_begin_again(void **state) {
     boot_again(1, 50);
     boot_again(2, 51);
     live(7, FIXTURE_START_WAIT_MS + 10000);
-    expect_seats(7, "1 50 51 ");
+    expect_voters(7, "1 50 51 ");
     assert_true(stats_of(&c.nodes[0]).durability_reset_count > 0);
     assert_true(is_acked(&c.nodes[2], ~0U));
     cluster_close(&c);
@@ -643,12 +644,12 @@ static void test_a_partition(void **state) {
     (void)state;
     open_cluster(5);
     live(7, 3 * SILENCE_MS);
-    expect_seats(7, "1 2 3 ");
-    expect_seats(24, "1 2 3 4 5 ");
+    expect_voters(7, "1 2 3 ");
+    expect_voters(24, "1 2 3 4 5 ");
     live(24, 3 * SILENCE_MS);
-    expect_seats(24, "1 2 3 4 5 ");
+    expect_voters(24, "1 2 3 4 5 ");
     live(31, 12000);
-    expect_seats(31, "1 2 3 4 5 ");
+    expect_voters(31, "1 2 3 4 5 ");
     cluster_close(&c);
 }
 
@@ -673,16 +674,16 @@ int main(void) {
         cmocka_unit_test(test_who_is_back_before_that_is_read),
         cmocka_unit_test(test_who_is_stopped_alive_counts_until_he_knows),
         cmocka_unit_test(test_who_is_registered_again),
-        cmocka_unit_test(test_seats_in_a_long_list),
+        cmocka_unit_test(test_voters_in_a_long_list),
         cmocka_unit_test(test_who_has_lost_its_url),
         cmocka_unit_test(test_three_of_seven),
         cmocka_unit_test(test_a_read_asks_who_has_what_counted_before),
         cmocka_unit_test(test_a_start_asks_who_has_what_counted_before),
-        cmocka_unit_test(test_a_read_asks_the_council_to_come),
+        cmocka_unit_test(test_a_read_asks_the_voter_set_to_come),
         cmocka_unit_test(test_a_proposal_goes_on),
         cmocka_unit_test(test_most_begin_again),
         cmocka_unit_test(test_an_acknowledgement_of_the_dead),
         cmocka_unit_test(test_a_partition),
     };
-    return cmocka_run_group_tests_name("replica_council", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("replica_voter_set", tests, NULL, NULL);
 }

@@ -135,53 +135,53 @@ static void short_hash(void) {
 static void short_hold(void) {
     p.state.hold = bytes(ids[0], REPLICA_HOLD_BYTES - 1);
 }
-/* Two seats, the second of which may leave. */
-static void add_council(void) {
-    static uint8_t seats[2 * sizeof(struct replica_seat)];
-    static Novakms__V1__Council council;
-    memset(seats, 0, sizeof(seats));
-    seats[0] = 1;
-    seats[WALLET_BYTES] = 11;
-    seats[sizeof(struct replica_seat)] = 2;
-    seats[sizeof(struct replica_seat) + WALLET_BYTES] = 12;
-    novakms__v1__council__init(&council);
-    council.number = 7;
-    council.seats = bytes(seats, sizeof(seats));
-    council.pulled = 3;
-    council.promised = 65;
-    council.accepted = 64;
-    council.next = bytes(seats + sizeof(struct replica_seat), sizeof(struct replica_seat));
-    p.state.council = &council;
+/* Two voters, the second of which may leave. */
+static void add_voter_set(void) {
+    static uint8_t voters[2 * sizeof(struct voter)];
+    static Novakms__V1__Council voter_set;
+    memset(voters, 0, sizeof(voters));
+    voters[0] = 1;
+    voters[WALLET_BYTES] = 11;
+    voters[sizeof(struct voter)] = 2;
+    voters[sizeof(struct voter) + WALLET_BYTES] = 12;
+    novakms__v1__council__init(&voter_set);
+    voter_set.number = 7;
+    voter_set.seats = bytes(voters, sizeof(voters));
+    voter_set.pulled = 3;
+    voter_set.promised = 65;
+    voter_set.accepted = 64;
+    voter_set.next = bytes(voters + sizeof(struct voter), sizeof(struct voter));
+    p.state.council = &voter_set;
 }
-static void half_a_seat(void) {
-    add_council();
+static void half_a_voter(void) {
+    add_voter_set();
     p.state.council->seats.len--;
 }
-static void too_many_seats(void) {
-    static uint8_t seats[(REPLICA_SEAT_COUNT_MAX + 1) * sizeof(struct replica_seat)];
-    add_council();
-    p.state.council->seats = bytes(seats, sizeof(seats));
+static void too_many_voters(void) {
+    static uint8_t voters[(VOTER_COUNT_MAX + 1) * sizeof(struct voter)];
+    add_voter_set();
+    p.state.council->seats = bytes(voters, sizeof(voters));
 }
 static void short_next(void) {
-    add_council();
+    add_voter_set();
     p.state.council->next.len--;
 }
-static void seats_back(void) {
-    add_council();
+static void voters_back(void) {
+    add_voter_set();
     p.state.council->seats.data[0] = 3;
 }
 static void last_leaves(void) {
-    add_council();
+    add_voter_set();
     p.state.council->next = p.state.council->seats;
-    p.state.council->next.len = sizeof(struct replica_seat);
-    p.state.council->seats.len = sizeof(struct replica_seat);
+    p.state.council->next.len = sizeof(struct voter);
+    p.state.council->seats.len = sizeof(struct voter);
 }
 static void nobody_counts(void) {
-    add_council();
+    add_voter_set();
     p.state.council->seats.len = 0;
 }
 static void accepted_nothing(void) {
-    add_council();
+    add_voter_set();
     p.state.council->next.len = 0;
 }
 static void short_writer(void) {
@@ -196,7 +196,7 @@ static void too_many_writers(void) {
 static void short_wallet(void) {
     p.heard[1].wallet.len = 19;
 }
-static void short_boot(void) {
+static void short_heard(void) {
     p.heard[1].incarnation.len = 1;
 }
 static void too_many_heard(void) {
@@ -263,10 +263,10 @@ static struct refusal_row {
     { "zero_incarnation", zero_incarnation, REQUEST | RESPONSE | DIGESTS, "state.incarnation: " },
     { "short_hash", short_hash, REQUEST | RESPONSE | DIGESTS, "state.master_secret_hash: " },
     { "short_hold", short_hold, REQUEST | RESPONSE | DIGESTS, "state.hold: has 15" },
-    { "half_a_seat", half_a_seat, REQUEST | RESPONSE | DIGESTS, "state.council.seats: has 71" },
-    { "too_many_seats", too_many_seats, REQUEST | RESPONSE | DIGESTS, "state.council.seats: " },
+    { "half_a_voter", half_a_voter, REQUEST | RESPONSE | DIGESTS, "state.council.seats: has 71" },
+    { "too_many_voters", too_many_voters, REQUEST | RESPONSE | DIGESTS, "state.council.seats: " },
     { "short_next", short_next, REQUEST | RESPONSE | DIGESTS, "state.council: changed, next" },
-    { "seats_back", seats_back, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },
+    { "voters_back", voters_back, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },
     { "last_leaves", last_leaves, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },
     { "nobody_counts", nobody_counts, REQUEST | RESPONSE | DIGESTS, "state.council: its seats" },
     { "accepted_nothing", accepted_nothing, REQUEST | RESPONSE | DIGESTS,
@@ -275,7 +275,7 @@ static struct refusal_row {
     { "writer_twice", writer_twice, REQUEST | RESPONSE | DIGESTS, "known: names a writer twice" },
     { "too_many_writers", too_many_writers, REQUEST | RESPONSE | DIGESTS, "known: has 5 entries" },
     { "short_wallet", short_wallet, REQUEST, "heard.wallet: " },
-    { "short_boot", short_boot, REQUEST, "heard.incarnation: " },
+    { "short_heard", short_heard, REQUEST, "heard.incarnation: " },
     { "too_many_heard", too_many_heard, REQUEST | RESPONSE, "heard: has 1281 entries" },
     { "short_responder", short_responder, REQUEST, "responder_incarnation: " },
     { "long_wait", long_wait, REQUEST, "wait_ms: is 60001" },
@@ -383,22 +383,22 @@ static void test_no_memory(void **state) {
 
 /* ---- There and back ---- */
 
-static void test_council_travels(void **state) {
+static void test_voter_set_travels(void **state) {
     (void)state;
     struct replica_state first;
     struct replica_state second;
     struct status why = { 0 };
     Novakms__V1__PeerState *out = NULL;
     assert_true(peer_state_in(&p.state, &first, &why));
-    assert_false(first.council.is_told); /* Of a node that knows of none. */
+    assert_false(first.voter_set.is_told); /* Of a node that knows of none. */
     assert_false(first.tells_hold);
-    add_council();
+    add_voter_set();
     p.state.hold = bytes(ids[0], REPLICA_HOLD_BYTES);
     p.state.pulled_unix_ms = 99;
     assert_true(peer_state_in(&p.state, &first, &why));
-    assert_int_equal(first.council.number, 7);
-    assert_int_equal(first.council.count, 2);
-    assert_int_equal(first.council.seats[1].boot[0], 12);
+    assert_int_equal(first.voter_set.number, 7);
+    assert_int_equal(first.voter_set.count, 2);
+    assert_int_equal(first.voter_set.voters[1].incarnation[0], 12);
     assert_true(first.tells_hold);
     assert_memory_equal(first.hold, ids[0], REPLICA_HOLD_BYTES);
     assert_ok(peer_state_out(&first, &p.arena, &out));
@@ -463,7 +463,7 @@ int main(void) {
     TEST_ADD_ROWS(tests, count, test_refusal, refusal_rows);
     const struct CMUnitTest others[] = {
         PART_TEST(test_limits_are_allowed), PART_TEST(test_records_in_any_parts),
-        PART_TEST(test_no_memory),          PART_TEST(test_council_travels),
+        PART_TEST(test_no_memory),          PART_TEST(test_voter_set_travels),
         PART_TEST(test_request_travels),    PART_TEST(test_digests_are_read),
     };
     memcpy(tests + count, others, sizeof(others));

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "agree_fixture.h"
+#include "consensus_fixture.h"
 #include "http/http.h"
 #include "pages/metrics.h"
 #include "pages/pages.h"
@@ -132,7 +132,7 @@ static void open_replica(struct site *site) {
     assert_ok(replica_set_members(site->replica, &self, &other, 1, &now));
     site->shared = (struct service_shared){ .kv = site->kv,
                                             .replica = site->replica,
-                                            .agree = agree_fixture_open(5000),
+                                            .consensus = consensus_fixture_open(5000),
                                             .clock = &site->clock,
                                             .durability_stats = &site->durability_stats };
     service_durability_count(&site->durability_stats, 2, true);
@@ -211,7 +211,7 @@ static void close_site(struct site *site) {
     recovery_close(&site->recovery);
     service_status_close(&site->status);
     service_status_close(&site->status);
-    agree_close(&site->shared.agree);
+    consensus_close(&site->shared.consensus);
     replica_close(&site->replica);
     service_kv_close(&site->kv);
     service_readiness_close(&site->readiness);
