@@ -35,7 +35,7 @@ ban 'goto ' 'AUTO and early returns replace goto' src
 
 ban '#include [<"](uv\.h|curl/|mbedtls/(ssl|net_sockets)\.h|pthread\.h|threads\.h|sys/(socket|random|time)\.h|netinet/|poll\.h|unistd\.h|fcntl\.h)' \
     'a pure module does no I/O and starts no thread' "${pure[@]}"
-ban '#include "(base/(clock|log)|crypto/random)\.h"' \
+ban '#include "(base/(clock|http_client|log)|crypto/random)\.h"' \
     'a pure module gets time and random bytes as arguments, and does not log' "${pure[@]}"
 ban "$word(time|clock_gettime|gettimeofday|clock_mono_[mu]s|clock_unix_ms|getrandom|getentropy|random_bytes|uv_[a-z_]+|pthread_[a-z_]+)\(" \
     'a pure module gets time and random bytes as arguments' "${pure[@]}"
@@ -46,6 +46,8 @@ ban "$word(sleep|usleep|nanosleep)\(" 'wait for the event, not for time' \
     src/{core,lib,node} src/client/{agent,libnovakms,options} tests
 ban "${word}(f?printf|puts|perror)\(" 'LOG in the node; only programs print' \
     src/lib/{crypto,http,identity,net,odyn,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
+ban '#include <curl/' 'only base/http_client.c and base/url.c use libcurl' src/{core,node,client} \
+    src/lib/{accel,crypto,ethereum,http,identity,net,registry,rpc,wire}
 ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.

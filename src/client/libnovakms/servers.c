@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/url.h"
 #include "crypto/random.h"
 #include "libnovakms/client.h"
-#include "registry/url.h"
 
 _Static_assert(NOVAKMS_SERVER_COUNT_MAX <= 32, "a mask of servers has 32 bits");
 
@@ -140,8 +140,8 @@ static void compare(struct novakms *client, struct newcomers *newcomers) {
     client->unusable_count = 0;
     client->unusable_why.code = STATUS_OK;
     for (size_t i = 0; i < members->count; i++) {
-        char target[REGISTRY_TARGET_BYTES];
-        if (registry_url_target(members->at[i].url, target).err != E_OK) {
+        char target[URL_TARGET_BYTES];
+        if (url_target(members->at[i].url, target).err != E_OK) {
             client->unusable_count++;
             continue;
         }
@@ -166,10 +166,10 @@ static uint32_t add_newcomers(struct novakms *client, const struct newcomers *ne
         if (place == NOVAKMS_SERVER_COUNT_MAX) {
             break;
         }
-        char target[REGISTRY_TARGET_BYTES];
+        char target[URL_TARGET_BYTES];
         const struct auth_instance *member = &client->members.latest->at[newcomers->at[i].idx];
         /* The second of two members at one address has no place of its own. */
-        if (registry_url_target(member->url, target).err == E_OK && find(client, target) == NULL) {
+        if (url_target(member->url, target).err == E_OK && find(client, target) == NULL) {
             struct status why = { 0 };
             if (start(client, &client->servers[place], target, &why).err != E_OK) {
                 client->unusable_why = why;

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "base/url.h"
 #include "novakmsctl/output.h"
-#include "registry/url.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
 #define RECOVERY_SERVICE &novakms__v1__recovery_service__descriptor
@@ -192,11 +192,11 @@ static struct ctl_node *add(struct ctl_nodes *nodes, const struct ctl_options *o
 
 static void add_member(struct ctl_nodes *nodes, const struct ctl_options *o,
                        const struct auth_instance *member) {
-    char target[REGISTRY_TARGET_BYTES];
+    char target[URL_TARGET_BYTES];
     char wallet[WALLET_TEXT_BYTES];
     struct novakms_cfg cfg = { .servers = target,
                                .server_wallets = wallet_format(&member->wallet, wallet) };
-    if (registry_url_target(member->url, target).err != E_OK) {
+    if (url_target(member->url, target).err != E_OK) {
         cfg.servers = "-"; /* It is refused, with a sentence. */
     }
     struct ctl_node *node = add(nodes, o, cfg);

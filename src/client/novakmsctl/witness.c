@@ -9,39 +9,44 @@
 #include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "novakmsctl/nodes.h"
 #include "novakmsctl/output.h"
-#include "registry/url.h"
 
 /* The chain has a block each two seconds, which one server may have before the other. */
 #define AGAIN_S 1u
 
 /* ---- The servers ---- */
 
-static bool read_host(const char *option, char host[static REGISTRY_URL_BYTES]) {
+/* Reads the option's host, without a trailing dot. */
+static bool read_host(const char *option, struct url_parts *out) {
     const struct span text = text_setting(option);
     char *url = strndup((const char *)text.ptr, text.len);
-    bool ok = url != NULL && registry_url_host(url, host).err == E_OK;
+    bool ok = url != NULL && url_parse(url, out).err == E_OK;
     free(url);
+    size_t len = ok ? strlen(out->host) : 0;
+    if (len > 0 && out->host[len - 1] == '.') {
+        out->host[len - 1] = '\0';
+    }
     return ok;
 }
 
 bool ctl_witnesses_are_distinct(const struct ctl_options *o) {
-    char hosts[CTL_CHAIN_RPC_COUNT][REGISTRY_URL_BYTES];
+    struct url_parts urls[CTL_CHAIN_RPC_COUNT];
     if (o->chain_rpc[1] == NULL) {
         ctl_complain(
             "recovery give needs two independent servers of the chain, as both must agree: "
             "--chain-rpc URL --chain-rpc URL.");
         return false;
     }
-    if (!read_host(o->chain_rpc[0], hosts[0]) || !read_host(o->chain_rpc[1], hosts[1])) {
+    if (!read_host(o->chain_rpc[0], &urls[0]) || !read_host(o->chain_rpc[1], &urls[1])) {
         ctl_complain("--chain-rpc must be an http or https URL.");
         return false;
     }
-    if (strcmp(hosts[0], hosts[1]) == 0) {
+    if (strcmp(urls[0].host, urls[1].host) == 0) {
         ctl_complain("both --chain-rpc URLs have the host %s. Use two different hosts, run by "
                      "different providers.",
-                     hosts[0]);
+                     urls[0].host);
         return false;
     }
     return true;

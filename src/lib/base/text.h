@@ -62,3 +62,8 @@ RC text_read_hex(struct span text, struct writer *out, const char **why);
 /* The same for padded base64, of either alphabet of RFC 4648, with line ends anywhere. A blank within a
  * line is refused, as it may have been a +. */
 RC text_read_base64(struct span text, struct writer *out, const char **why);
+
+/* Escapes untrusted text for use in a message, and returns out. Printable ASCII stays; a backslash
+ * and every other byte become \xNN. A result that does not fit into out_bytes (at least 4, including
+ * the NUL) is truncated and ends in "...". */
+const char *text_escape(struct span text, char *out, size_t out_bytes);

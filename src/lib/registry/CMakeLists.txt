@@ -1,9 +1,9 @@
 nova_module(registry
   SOURCES abi.c abi_many.c chain.c chain_facts.c chain_members.c chain_reads.c chain_signer.c chain_tx.c choose.c
-          escape.c file.c file_create.c file_parse.c head.c jsonrpc.c jsonrpc_batch.c living.c mark.c
-          registry.c service.c signatures.c url.c
+          file.c file_create.c file_parse.c head.c jsonrpc.c jsonrpc_batch.c living.c mark.c
+          registry.c service.c signatures.c
   MODULES base crypto
-  LIBRARIES Curl::Curl Jansson::Jansson Threads::Threads)
+  LIBRARIES Jansson::Jansson Threads::Threads)
 if(NOVA_ANALYZE)
   # gcc 12 loses sight of a member that is stored through an index; LeakSanitizer does not.
   set_source_files_properties(chain_members.c PROPERTIES COMPILE_OPTIONS -Wno-analyzer-malloc-leak)

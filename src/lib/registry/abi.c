@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "crypto/keccak.h"
 #include "registry/abi_words.h"
-#include "registry/escape.h"
 
 /* ---- Calls ---- */
 
@@ -488,7 +488,7 @@ static bool name_string(struct span args, char text[static ABI_REVERT_TEXT_BYTES
     }
     char escaped[ABI_REVERT_TEXT_BYTES - 2];
     (void)snprintf(text, ABI_REVERT_TEXT_BYTES, "\"%s\"",
-                   registry_escape(reason, escaped, sizeof(escaped)));
+                   text_escape(reason, escaped, sizeof(escaped)));
     return true;
 }
 

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/auth_rules.h"
+#include "base/url.h"
 #include "crypto/keccak.h"
 #include "registry/chain_internal.h"
-#include "registry/url.h"
 
 /* A record that was refused is looked at again after so long. */
 #define REFUSED_MS 600000u
@@ -114,10 +114,10 @@ RC chain_members_sync(struct chain *chain, struct chain_reads *reads, size_t lis
 
 /* Without a URL it has its own. */
 static uint64_t hash_url(const struct auth_instance *instance) {
-    char url[REGISTRY_URL_BYTES];
+    char url[URL_NORMAL_BYTES];
     uint8_t hash[KECCAK256_BYTES];
     uint64_t out = 0;
-    bool is_url = registry_url_normalize(instance->url, url).err == E_OK;
+    bool is_url = url_normalize(instance->url, url).err == E_OK;
     keccak256(is_url ? span_str(url) : wallet_span(&instance->wallet), hash);
     memcpy(&out, hash, sizeof(out));
     return out;

@@ -26,7 +26,6 @@ struct jsonrpc_cfg {
 #define JSONRPC_MS_MAX 3600000u
 #define JSONRPC_ATTEMPT_COUNT_MAX 16u
 #define JSONRPC_ANSWER_BYTES_MAX (64u * 1024 * 1024)
-#define JSONRPC_HEADER_BYTES_MAX 16384u
 
 /* Gives *out, NULL on error. Connects at the first request. BAD_CONFIG with the why, NOMEM. */
 RC jsonrpc_init(struct jsonrpc **out, const struct jsonrpc_cfg *cfg, struct status *why);

@@ -6,8 +6,8 @@
 
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "registry/abi.h"
-#include "registry/escape.h"
 
 #define MESSAGE_SHOWN_BYTES 96
 /* "error -32000 (MESSAGE)" */
@@ -93,7 +93,7 @@ static void format_error(const json_t *error, char *out, size_t out_bytes) {
     const json_t *code = json_object_get(error, "code");
     (void)snprintf(
         out, out_bytes, "error %" JSON_INTEGER_FORMAT " (%s)", json_integer_value(code),
-        registry_escape(string_span(json_object_get(error, "message")), message, sizeof(message)));
+        text_escape(string_span(json_object_get(error, "message")), message, sizeof(message)));
 }
 
 static bool is_version_2(const json_t *item) {
@@ -175,7 +175,7 @@ static RC parse(struct span text, size_t bytes_max, json_t **out, struct status 
     }
     char shown[JSON_ERROR_BYTES];
     status_set(why, status_of_err(rc.err), "answer is not JSON: %s",
-               registry_escape(span_str(error), shown, sizeof(shown)));
+               text_escape(span_str(error), shown, sizeof(shown)));
     return rc;
 }
 
@@ -247,8 +247,8 @@ bool jsonrpc_batch_error(const struct jsonrpc_batch *batch, size_t idx, struct j
         (void)snprintf(out->message, sizeof(out->message), "%s",
                        abi_revert_text((struct span){ data, len }, text));
     } else {
-        (void)registry_escape(string_span(json_object_get(error, "message")), out->message,
-                              sizeof(out->message));
+        (void)text_escape(string_span(json_object_get(error, "message")), out->message,
+                          sizeof(out->message));
     }
     if (out->message[0] == '\0') {
         (void)snprintf(out->message, sizeof(out->message), "no message");

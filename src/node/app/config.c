@@ -194,15 +194,12 @@ static RC parse_url(const char *text, char *out) {
 }
 
 void config_url_host(const char *url, char host[static CONFIG_URL_BYTES]) {
-    const char *scheme = strstr(url, "://");
-    const char *from = scheme == NULL ? url : scheme + 3;
-    size_t len = strcspn(from, ":/?#");
-    if (from[0] == '[') {
-        from++;
-        len = strcspn(from, "]");
-    }
-    ASSERT(len < CONFIG_URL_BYTES);
-    memcpy(host, from, len);
+    struct url_parts parts;
+    const char *name = url_parse(url, &parts).err == E_OK ? parts.host : "";
+    name += name[0] == '[' ? 1 : 0;
+    size_t len = strcspn(name, "]");
+    len = len < CONFIG_URL_BYTES ? len : 0;
+    memcpy(host, name, len);
     host[len] = '\0';
 }
 

@@ -7,7 +7,7 @@
 #include <mbedtls/version.h>
 
 #include "app/config.h"
-#include "base/text.h"
+#include "base/url.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
 #define TEXT_OF(value) #value
@@ -56,11 +56,7 @@ RC config_read_custodians(struct node_config *config, struct status *why) {
 
 /* Whoever answers there is believed about the chain: it must be inside the enclave. */
 bool config_build_allows_rpc(const char *url) {
-    char host[CONFIG_URL_BYTES];
-    config_url_host(url, host);
-    const struct span name = span_str(host);
-    bool is_loopback = span_equal(name, SPAN_LIT("127.0.0.1")) ||
-                       span_equal(name, SPAN_LIT("::1")) || text_is(name, "localhost");
-    return is_loopback &&
-           strchr(url, '@') == NULL; /* "127.0.0.1:80@host" is a user of another host. */
+    struct url_parts parts;
+    /* In "127.0.0.1:80@host" the address is a user name. The parser knows that; refuse it anyway. */
+    return url_parse(url, &parts).err == E_OK && parts.is_loopback && strchr(url, '@') == NULL;
 }

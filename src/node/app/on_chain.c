@@ -7,9 +7,9 @@
 #include "app/internal.h"
 #include "app/start.h"
 #include "base/log.h"
+#include "base/url.h"
 #include "crypto/random.h"
 #include "registry/chain.h"
-#include "registry/url.h"
 
 #define POST_RETRY_MS 10u
 /* A member makes two eth_calls in a row before it sends the master secret. This is for everything else. */
@@ -160,9 +160,9 @@ static bool take_wallet(struct node *node, const struct wallet *wallet) {
 }
 
 static bool take_url(struct node *node, const char *url) {
-    char target[REGISTRY_TARGET_BYTES];
+    char target[URL_TARGET_BYTES];
     char host[CONFIG_URL_BYTES];
-    if (registry_url_target(url, target).err != E_OK) {
+    if (url_target(url, target).err != E_OK) {
         return false; /* None yet. */
     }
     config_url_host(target, host);

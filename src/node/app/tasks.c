@@ -9,9 +9,9 @@
 #include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/url.h"
 #include "odyn/odyn_lease.h"
 #include "registry/chain.h"
-#include "registry/url.h"
 
 struct tasks {
     struct tasks_cfg cfg;
@@ -116,7 +116,7 @@ static void drop_self(struct registry_members *members, const struct wallet *sel
     size_t kept = 0;
     for (size_t i = 0; i < members->count; i++) {
         const struct auth_instance *member = &members->at[i];
-        if (!wallet_equal(&member->wallet, self) && !registry_url_equal(member->url, url)) {
+        if (!wallet_equal(&member->wallet, self) && !url_equal(member->url, url)) {
             members->at[kept] = members->at[i];
             kept++;
         }
@@ -129,9 +129,8 @@ static void drop_self(struct registry_members *members, const struct wallet *sel
 static bool is_own_url(const struct tasks *tasks) {
     const char *told = tasks->cfg.config->node_url;
     const char *url = tasks->facts.instance.url;
-    char target[REGISTRY_TARGET_BYTES];
-    return registry_url_target(url, target).err == E_OK &&
-           (told[0] == '\0' || registry_url_equal(told, url));
+    char target[URL_TARGET_BYTES];
+    return url_target(url, target).err == E_OK && (told[0] == '\0' || url_equal(told, url));
 }
 
 /* What is awaited of the registry, or wrong with its entry for this node. */

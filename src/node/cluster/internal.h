@@ -6,12 +6,12 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/url.h"
 #include "cluster/cluster.h"
 #include "cluster/message.h"
 #include "cluster/shelf.h"
 #include "keys/apps.h"
 #include "odyn/odyn_lease.h"
-#include "registry/url.h"
 #include "rpc/channel.h"
 
 /* One member, as it was listed. A change of wallet or URL makes another one. */
@@ -20,7 +20,7 @@ struct peer {
     struct peer *next;
     struct cluster *cluster;
     struct wallet wallet;
-    char url[REGISTRY_URL_BYTES];
+    char url[URL_NORMAL_BYTES];
     struct rpc_channel *channel;       /* NULL: see why. */
     uint32_t pull_ticket;              /* Of the pull that was sent last, */
     uint64_t pull_call;                /* and its call on the channel. */

@@ -40,7 +40,7 @@ static void set_url(struct peer *peer, const char *url) {
     if (memchr(authority, '@', strcspn(authority, "/?#")) != NULL) {
         peer->why = "its URL in the registry has credentials";
     }
-    if (registry_url_normalize(url, peer->url).err != E_OK) {
+    if (url_normalize(url, peer->url).err != E_OK) {
         (void)snprintf(peer->url, sizeof(peer->url), "%s", url);
     }
 }
@@ -232,8 +232,8 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
     set_listed(c, &listing);
     const struct auth_instance *own = own_entry(members, wallet);
     const char *own_url = own->url[0] != '\0' ? own->url : c->cfg.own_url;
-    char url[REGISTRY_URL_BYTES];
-    if (registry_url_normalize(own_url, url).err != E_OK) {
+    char url[URL_NORMAL_BYTES];
+    if (url_normalize(own_url, url).err != E_OK) {
         (void)snprintf(url, sizeof(url), "%s", own_url);
     }
     const struct replica_member self = { *wallet, url, own->id };

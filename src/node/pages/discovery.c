@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "registry/url.h"
+#include "base/url.h"
 
 #define SCHEME "https://"
 /* libcurl accepts more in a host, such as percent escapes and bytes above 127. */
@@ -25,8 +25,8 @@ static json_t *group_of(const struct auth_instance *member, const char *address)
 }
 
 static RC add_member(json_t *groups, const struct auth_instance *member) {
-    char url[REGISTRY_TARGET_BYTES];
-    struct rc rc = registry_url_target(member->url, url);
+    char url[URL_TARGET_BYTES];
+    struct rc rc = url_target(member->url, url);
     ENSURE(rc.err != E_NOMEM, NOMEM);
     const char *address = url + strlen(SCHEME);
     if (rc.err != E_OK || address[strspn(address, ADDRESS_CHARACTERS)] != '\0') {

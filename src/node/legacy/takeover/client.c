@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/url.h"
 #include "http_api/envelope.h"
-#include "registry/url.h"
 #include "takeover/enclave.h"
 #include "takeover/message.h"
 #include "takeover/web.h"
@@ -77,10 +77,10 @@ static void judge(const struct auth_instance *member, const struct takeover_requ
 static void probe_some(struct takeover_client *client, const struct auth_instance *const *members,
                        size_t count, struct takeover_about *about) {
     static const char *const upgrade[] = { "Connection: Upgrade", "Upgrade: novakms", NULL };
-    char bases[TAKEOVER_WEB_COUNT_MAX / 2][REGISTRY_TARGET_BYTES];
+    char bases[TAKEOVER_WEB_COUNT_MAX / 2][URL_TARGET_BYTES];
     struct takeover_request *requests = client->probes;
     for (size_t i = 0; i < count; i++) {
-        struct rc rc = registry_url_target(members[i]->url, bases[i]);
+        struct rc rc = url_target(members[i]->url, bases[i]);
         (void)rc.err; /* "" leads nowhere. */
         const struct takeover_request ask = { .base = bases[i],
                                               .timeout_ms = PROBE_TIMEOUT_MS,
@@ -116,7 +116,7 @@ struct talk {
     const struct auth_instance *member;
     struct takeover_enclave *enclave;
     struct status *why;
-    char base[REGISTRY_TARGET_BYTES];
+    char base[URL_TARGET_BYTES];
     char proof[NOVA_PROOF_SIGNATURE_BYTES];
 };
 
@@ -242,7 +242,7 @@ static RC begin(struct takeover_client *client, const struct auth_instance *memb
     *talk = (struct talk){ .client = client, .member = member, .why = why };
     *why = (struct status){ 0 };
     arena_reset(&client->arena);
-    if (registry_url_target(member->url, talk->base).err != E_OK) {
+    if (url_target(member->url, talk->base).err != E_OK) {
         return FAIL(why, MALFORMED,
                     "its URL in the registry is not https://HOST or https://HOST:PORT");
     }

@@ -5,63 +5,24 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include <curl/curl.h>
+#include "base/http_client.h"
 
-#define CONNECT_TIMEOUT_MS 3000L
-#define POLL_MS 200
-#define ANSWER_BYTES_FIRST 4096u
+#define CONNECT_TIMEOUT_MS 3000u
 #define URL_BYTES 512
 #define PROOF_FIELD "x-kms-peer-signature:"
 
+_Static_assert(TAKEOVER_WEB_COUNT_MAX <= HTTP_CLIENT_REQUEST_COUNT_MAX, "one send takes them all");
+
 struct takeover_web {
-    struct takeover_web_cfg cfg;
-    CURLM *multi; /* Keeps the connections. */
+    const struct net_proxy *proxy;
+    struct http_client *http;
+    char proxy_url[NET_URL_BYTES];
+    char proxy_header[NET_PROXY_AUTHORIZATION_BYTES + 32]; /* Holds the proxy's password. */
+    /* The requests in flight. They are too large for the stack. */
+    char urls[TAKEOVER_WEB_COUNT_MAX][URL_BYTES];
+    struct http_client_request requests[TAKEOVER_WEB_COUNT_MAX];
+    struct http_client_response responses[TAKEOVER_WEB_COUNT_MAX];
 };
-
-/* A request under way. */
-struct exchange {
-    struct takeover_request *request;
-    CURL *easy;
-    struct curl_slist *fields;
-    struct curl_slist *proxy_fields;
-    size_t answer_bytes; /* Room. */
-    bool is_switched;    /* 101: what follows is no HTTP. */
-};
-
-/* ---- Receiving ---- */
-
-static bool make_room(struct exchange *x, size_t bytes) {
-    size_t want = x->answer_bytes == 0 ? ANSWER_BYTES_FIRST : x->answer_bytes;
-    while (want < bytes) {
-        want *= 2;
-    }
-    uint8_t *answer =
-        want == x->answer_bytes ? x->request->answer : realloc(x->request->answer, want);
-    if (answer == NULL) {
-        x->request->rc = ERR(NOMEM);
-        return false;
-    }
-    x->request->answer = answer;
-    x->answer_bytes = want;
-    return true;
-}
-
-/* libcurl stops when fewer bytes are taken than it has. */
-static size_t body_cb(char *data, size_t size, size_t count, void *ctx) {
-    struct exchange *x = ctx;
-    struct takeover_request *r = x->request;
-    size_t len = size * count;
-    if (len > r->answer_bytes_max - r->answer_len) {
-        r->rc = ERR(TOO_BIG);
-        return 0;
-    }
-    if (!make_room(x, r->answer_len + len)) {
-        return 0;
-    }
-    memcpy(r->answer + r->answer_len, data, len);
-    r->answer_len += len;
-    return len;
-}
 
 static void take_proof(struct takeover_request *r, struct span value) {
     while (value.len > 0 && value.ptr[0] == ' ') {
@@ -76,186 +37,87 @@ static void take_proof(struct takeover_request *r, struct span value) {
     }
 }
 
-static size_t header_cb(char *data, size_t size, size_t count, void *ctx) {
-    struct exchange *x = ctx;
-    const size_t len = size * count;
+static bool header_cb(void *ctx, struct span line) {
+    struct takeover_request *r = ctx;
     const size_t name_len = strlen(PROOF_FIELD);
-    const struct span line = { (const uint8_t *)data, len };
     if (span_has_prefix(line, SPAN_LIT("HTTP/1.1 101"))) {
-        x->is_switched = true;
-        return 0;
-    }
-    if (len > name_len && strncasecmp(data, PROOF_FIELD, name_len) == 0) {
-        take_proof(x->request, (struct span){ line.ptr + name_len, len - name_len });
-    }
-    return len;
-}
-
-/* ---- Options ---- */
-
-static RC set_number(const struct exchange *x, CURLoption option, long value) {
-    ENSURE(curl_easy_setopt(x->easy, option, value) == CURLE_OK, NOMEM);
-    return OK;
-}
-
-static RC set_pointer(const struct exchange *x, CURLoption option, const void *value) {
-    ENSURE(curl_easy_setopt(x->easy, option, value) == CURLE_OK, NOMEM);
-    return OK;
-}
-
-static RC add_field(struct curl_slist **list, const char *field) {
-    struct curl_slist *more = curl_slist_append(*list, field);
-    ENSURE(more != NULL, NOMEM);
-    *list = more;
-    return OK;
-}
-
-/* The one for members, whatever the environment says to libcurl. */
-static RC set_proxy(const struct takeover_web *web, struct exchange *x) {
-    const struct net_proxy *proxy = web->cfg.proxy;
-    struct net_target target;
-    char text[NET_TARGET_BYTES];
-    char url[NET_URL_BYTES];
-    char field[NET_PROXY_AUTHORIZATION_BYTES + 32];
-    TRY(net_target_parse(span_str(x->request->base), &target));
-    if (!net_proxy_covers(proxy, &target)) {
-        return set_pointer(x, CURLOPT_PROXY, "");
-    }
-    (void)snprintf(url, sizeof(url), "http://%s", net_target_format(&proxy->target, text));
-    TRY(set_pointer(x, CURLOPT_PROXY, url));
-    TRY(set_pointer(x, CURLOPT_NOPROXY, ""));
-    if (proxy->authorization[0] == '\0') {
-        return OK;
-    }
-    (void)snprintf(field, sizeof(field), "Proxy-Authorization: %s", proxy->authorization);
-    struct rc rc = add_field(&x->proxy_fields, field);
-    secret_wipe(field, sizeof(field));
-    TRY(rc);
-    TRY(set_number(x, CURLOPT_HEADEROPT, CURLHEADER_SEPARATE));
-    return set_pointer(x, CURLOPT_PROXYHEADER, x->proxy_fields);
-}
-
-static RC set_body(struct exchange *x) {
-    const struct span body = x->request->body;
-    if (body.len == 0) {
-        return OK;
-    }
-    TRY(add_field(&x->fields, "Content-Type: application/json"));
-    TRY(add_field(&x->fields, "Expect:"));
-    TRY(set_pointer(x, CURLOPT_POSTFIELDS, body.ptr));
-    return set_number(x, CURLOPT_POSTFIELDSIZE, (long)body.len);
-}
-
-static RC set_callbacks(struct exchange *x) {
-    TRY(set_pointer(x, CURLOPT_PRIVATE, x));
-    TRY(set_pointer(x, CURLOPT_WRITEDATA, x));
-    TRY(set_pointer(x, CURLOPT_HEADERDATA, x));
-    ENSURE(curl_easy_setopt(x->easy, CURLOPT_WRITEFUNCTION, body_cb) == CURLE_OK, NOMEM);
-    ENSURE(curl_easy_setopt(x->easy, CURLOPT_HEADERFUNCTION, header_cb) == CURLE_OK, NOMEM);
-    return OK;
-}
-
-static RC set_options(const struct takeover_web *web, struct exchange *x) {
-    const struct takeover_request *r = x->request;
-    char url[URL_BYTES];
-    (void)snprintf(url, sizeof(url), "%s%s", r->base, r->path);
-    TRY(set_pointer(x, CURLOPT_URL, url));
-    TRY(set_pointer(x, CURLOPT_PROTOCOLS_STR, "https"));
-    TRY(set_number(x, CURLOPT_SSL_VERIFYPEER, 0));
-    TRY(set_number(x, CURLOPT_SSL_VERIFYHOST, 0));
-    TRY(set_number(x, CURLOPT_FOLLOWLOCATION, 0));
-    TRY(set_number(x, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1));
-    TRY(set_number(x, CURLOPT_NOSIGNAL, 1)); /* Threads. */
-    TRY(set_number(x, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS));
-    TRY(set_number(x, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms));
-    TRY(set_callbacks(x));
-    TRY(set_proxy(web, x));
-    TRY(set_body(x));
-    for (const char *const *field = r->fields; field != NULL && *field != NULL; field++) {
-        TRY(add_field(&x->fields, *field));
-    }
-    return set_pointer(x, CURLOPT_HTTPHEADER, x->fields);
-}
-
-/* ---- The end ---- */
-
-static void judge(struct exchange *x, CURLcode code) {
-    struct takeover_request *r = x->request;
-    long status = 0;
-    if (x->is_switched) {
         r->code = 101;
-        r->rc = OK;
-        return;
+        return false; /* What follows is not HTTP. */
     }
-    if (r->rc.err == E_TOO_BIG || r->rc.err == E_NOMEM) {
-        status_complete(&r->why, r->rc);
-    } else if (code == CURLE_OPERATION_TIMEDOUT) {
-        r->rc = FAIL(&r->why, TIMEOUT, "no complete answer within %u ms", r->timeout_ms);
-    } else if (code != CURLE_OK) {
-        r->rc = FAIL(&r->why, UNAVAILABLE, "%s", curl_easy_strerror(code));
-    } else if (curl_easy_getinfo(x->easy, CURLINFO_RESPONSE_CODE, &status) != CURLE_OK ||
-               status == 502 || status == 504) {
-        r->rc = FAIL(&r->why, UNAVAILABLE, "the web server before it does not reach it");
-    } else {
-        r->code = (unsigned)status;
-        r->rc = OK;
+    if (line.len > name_len && strncasecmp((const char *)line.ptr, PROOF_FIELD, name_len) == 0) {
+        take_proof(r, (struct span){ line.ptr + name_len, line.len - name_len });
     }
+    return true;
 }
 
-static void take_ended(struct takeover_web *web) {
-    int left = 0;
-    const CURLMsg *message = NULL;
-    while ((message = curl_multi_info_read(web->multi, &left)) != NULL) {
-        struct exchange *x = NULL;
-        if (message->msg == CURLMSG_DONE &&
-            curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &x) == CURLE_OK) {
-            judge(x, message->data.result);
-        }
+/* Builds the HTTP request for r in slot idx. It uses the proxy for members, whatever the
+ * environment tells libcurl. */
+static RC prepare(struct takeover_web *web, struct takeover_request *r, size_t idx) {
+    struct net_target target;
+    TRY(net_target_parse(span_str(r->base), &target));
+    bool is_proxied = net_proxy_covers(web->proxy, &target);
+    if (is_proxied) {
+        char text[NET_TARGET_BYTES];
+        (void)snprintf(web->proxy_url, sizeof(web->proxy_url), "http://%s",
+                       net_target_format(&web->proxy->target, text));
+        (void)snprintf(web->proxy_header, sizeof(web->proxy_header), "Proxy-Authorization: %s",
+                       web->proxy->authorization);
     }
+    (void)snprintf(web->urls[idx], URL_BYTES, "%s%s", r->base, r->path);
+    web->requests[idx] = (struct http_client_request){
+        .url = web->urls[idx],
+        .headers = r->fields,
+        .body = r->body,
+        .proxy = is_proxied ? web->proxy_url : "",
+        .proxy_header =
+            is_proxied && web->proxy->authorization[0] != '\0' ? web->proxy_header : NULL,
+        .timeout_ms = r->timeout_ms,
+        .body_bytes_max = r->answer_bytes_max,
+        .ctx = r,
+        .header_cb = header_cb,
+    };
+    return OK;
 }
 
-/* ---- All of them ---- */
-
-static void begin(struct takeover_web *web, struct exchange *x) {
-    struct takeover_request *r = x->request;
-    r->rc = ERR(CLOSED); /* Unless it ends. */
-    x->easy = curl_easy_init();
-    struct rc rc = x->easy == NULL ? ERR(NOMEM) : set_options(web, x);
-    if (rc.err == E_OK && curl_multi_add_handle(web->multi, x->easy) != CURLM_OK) {
-        rc = ERR(NOMEM);
+/* Moves the response's body into r, and returns the outcome. */
+static RC take_response(struct takeover_request *r, const struct http_client_response *response) {
+    const enum err err = response->rc.err;
+    r->answer = response->body;
+    r->answer_len = response->body_len;
+    if (r->code == 101) {
+        return OK;
     }
-    if (rc.err != E_OK) {
-        r->rc = rc;
-        status_complete(&r->why, rc);
+    if (err == E_TOO_BIG || err == E_NOMEM || err == E_CLOSED) {
+        status_complete(&r->why, response->rc);
+        return response->rc;
     }
-}
-
-static void end(const struct takeover_web *web, struct exchange *x) {
-    if (x->easy != NULL) {
-        (void)curl_multi_remove_handle(web->multi, x->easy);
-        curl_easy_cleanup(x->easy);
+    if (err == E_TIMEOUT) {
+        return FAIL(&r->why, TIMEOUT, "no complete answer within %u ms", r->timeout_ms);
     }
-    curl_slist_free_all(x->fields);
-    curl_slist_free_all(x->proxy_fields);
+    if (err != E_OK) {
+        return FAIL(&r->why, UNAVAILABLE, "%s", response->summary);
+    }
+    if (response->status == 502 || response->status == 504) {
+        return FAIL(&r->why, UNAVAILABLE, "the web server before it does not reach it");
+    }
+    r->code = response->status;
+    return OK;
 }
 
 void takeover_web_do(struct takeover_web *web, struct takeover_request *requests, size_t count) {
-    struct exchange exchanges[TAKEOVER_WEB_COUNT_MAX] = { 0 };
-    int running = 1;
+    size_t sent_count = 0;
     ASSERT(count <= TAKEOVER_WEB_COUNT_MAX);
     for (size_t i = 0; i < count; i++) {
-        exchanges[i].request = &requests[i];
-        begin(web, &exchanges[i]);
+        requests[i].code = 0;
+        requests[i].rc = prepare(web, &requests[i], sent_count);
+        status_complete(&requests[i].why, requests[i].rc);
+        sent_count += requests[i].rc.err == E_OK ? 1 : 0;
     }
-    while (running > 0 && !atomic_load(web->cfg.stop) &&
-           curl_multi_perform(web->multi, &running) == CURLM_OK) {
-        take_ended(web);
-        if (running > 0) {
-            (void)curl_multi_poll(web->multi, NULL, 0, POLL_MS, NULL); /* It is only a wait. */
-        }
-    }
-    for (size_t i = 0; i < count; i++) {
-        end(web, &exchanges[i]);
+    http_client_send(web->http, web->requests, web->responses, sent_count);
+    secret_wipe(web->proxy_header, sizeof(web->proxy_header));
+    for (size_t i = 0; i < sent_count; i++) {
+        struct takeover_request *r = web->requests[i].ctx;
+        r->rc = take_response(r, &web->responses[i]);
     }
 }
 
@@ -271,9 +133,12 @@ RC takeover_web_init(struct takeover_web **out, const struct takeover_web_cfg *c
     *out = NULL;
     AUTO(takeover_web_close) struct takeover_web *web = calloc(1, sizeof(*web));
     ENSURE(web != NULL, NOMEM);
-    web->cfg = *cfg;
-    web->multi = curl_multi_init();
-    ENSURE(web->multi != NULL, NOMEM);
+    const struct http_client_cfg http = { .protocols = "https",
+                                          .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                                          .accepts_any_certificate = true,
+                                          .stop = cfg->stop };
+    web->proxy = cfg->proxy;
+    TRY(http_client_init(&web->http, &http));
     *out = web;
     web = NULL;
     return OK;
@@ -283,7 +148,7 @@ void takeover_web_close(struct takeover_web **web) {
     if (*web == NULL) {
         return;
     }
-    (void)curl_multi_cleanup((*web)->multi);
+    http_client_close(&(*web)->http);
     free(*web);
     *web = NULL;
 }

@@ -19,8 +19,7 @@ struct takeover_web_cfg {
     const atomic_bool *stop;       /* Once true, requests end within a second, with CLOSED. */
 };
 
-/* Gives *out, NULL on error. Connects to nobody. libcurl is ready, as whoever reads the chain makes it.
- * NOMEM. */
+/* Gives *out, NULL on error. Connects to nobody. NOMEM. */
 RC takeover_web_init(struct takeover_web **out, const struct takeover_web_cfg *cfg);
 /* Takes *web: closes its connections, frees, sets NULL. Accepts a closed one. */
 void takeover_web_close(struct takeover_web **web);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/text.h"
 #include "crypto/keccak.h"
 #include "registry/abi.h"
-#include "registry/escape.h"
 #include "test.h"
 #include "vectors.h"
 
@@ -431,14 +431,14 @@ static void test_revert_custom(void **state) {
 static void test_escape(void **state) {
     (void)state;
     char out[8];
-    assert_string_equal(registry_escape(SPAN_LIT("1234567"), out, sizeof(out)), "1234567");
-    assert_string_equal(registry_escape(SPAN_LIT("12345678"), out, sizeof(out)), "1234...");
-    assert_string_equal(registry_escape(SPAN_LIT("a\nb"), out, sizeof(out)), "a\\x0ab");
-    assert_string_equal(registry_escape(SPAN_LIT("abc\n"), out, sizeof(out)), "abc\\x0a");
-    assert_string_equal(registry_escape(SPAN_LIT("abcd\n"), out, sizeof(out)), "abcd...");
-    assert_string_equal(registry_escape(SPAN_LIT("\\"), out, sizeof(out)), "\\x5c");
-    assert_string_equal(registry_escape(SPAN_EMPTY, out, sizeof(out)), "");
-    assert_string_equal(registry_escape(SPAN_LIT("12345"), out, 4), "...");
+    assert_string_equal(text_escape(SPAN_LIT("1234567"), out, sizeof(out)), "1234567");
+    assert_string_equal(text_escape(SPAN_LIT("12345678"), out, sizeof(out)), "1234...");
+    assert_string_equal(text_escape(SPAN_LIT("a\nb"), out, sizeof(out)), "a\\x0ab");
+    assert_string_equal(text_escape(SPAN_LIT("abc\n"), out, sizeof(out)), "abc\\x0a");
+    assert_string_equal(text_escape(SPAN_LIT("abcd\n"), out, sizeof(out)), "abcd...");
+    assert_string_equal(text_escape(SPAN_LIT("\\"), out, sizeof(out)), "\\x5c");
+    assert_string_equal(text_escape(SPAN_EMPTY, out, sizeof(out)), "");
+    assert_string_equal(text_escape(SPAN_LIT("12345"), out, 4), "...");
 }
 
 int main(void) {

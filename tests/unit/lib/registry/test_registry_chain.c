@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "base/auth_rules.h"
 #include "chain_fixture.h"
-#include "registry/url.h"
 
 static void lookup_ok(uint64_t number, struct auth_facts *facts) {
     const struct wallet wallet = fake_wallet(number);
@@ -433,68 +432,6 @@ static void test_cfg(void **state) {
     chain_close(&for_members);
 }
 
-static void test_urls(void **state) {
-    (void)state;
-    char out[REGISTRY_URL_BYTES];
-    assert_ok(registry_url_normalize("HTTPS://Node.Example", out));
-    assert_string_equal(out, "https://node.example:443");
-    assert_ok(registry_url_normalize("https://u:p@n:8443/A/?q#f", out));
-    assert_string_equal(out, "https://n:8443/A");
-    assert_ok(registry_url_normalize("http://[::1]/", out));
-    assert_string_equal(out, "http://[::1]:80");
-    static const char *const bad[] = { "", "node:8443/x y", "ftp://a", "https://",
-                                       "https://a:99999" };
-    for (size_t i = 0; i < TEST_ROWS(bad); i++) {
-        assert_err(registry_url_normalize(bad[i], out), MALFORMED);
-        assert_string_equal(out, "");
-    }
-    char url[AUTH_URL_BYTES_MAX + 2];
-    (void)snprintf(url, sizeof(url), "https://a/");
-    memset(url + 10, 'x', sizeof(url) - 11);
-    url[AUTH_URL_BYTES_MAX + 1] = '\0';
-    assert_err(registry_url_normalize(url, out), MALFORMED);
-    url[AUTH_URL_BYTES_MAX] = '\0';
-    assert_ok(registry_url_normalize(url, out));
-    assert_true(registry_url_equal("https://a", "https://A:443/"));
-    assert_false(registry_url_equal("https://a", "http://a"));
-    assert_false(registry_url_equal("https://a", "x"));
-    assert_true(registry_url_equal("", ""));
-}
-
-static struct target_row {
-    const char *name;
-    const char *url;
-    const char *want; /* NULL: MALFORMED. */
-} target_rows[] = {
-    { "port", "https://Node.Example:8443", "https://node.example:8443" },
-    { "no_port", "https://node.example/", "https://node.example:443" },
-    { "v4", "HTTPS://127.0.0.1:1", "https://127.0.0.1:1" },
-    { "v6", "https://[::1]:9443/", "https://[::1]:9443" },
-    { "http", "http://node.example:8443", NULL },
-    { "no_scheme", "node.example:8443", NULL },
-    { "user", "https://u@node.example:8443", NULL },
-    { "password", "https://u:p@node.example:8443", NULL },
-    { "empty_user", "https://@node.example:8443", NULL },
-    { "path", "https://node.example:8443/kms", NULL },
-    { "query", "https://node.example:8443/?q", NULL },
-    { "fragment", "https://node.example:8443/#f", NULL },
-    { "port_too_big", "https://node.example:65536", NULL },
-    { "no_host", "https://:8443", NULL },
-    { "space", "https://node example:8443", NULL },
-    { "empty", "", NULL },
-};
-
-static void test_target(void **state) {
-    const struct target_row *row = *state;
-    char out[REGISTRY_TARGET_BYTES] = "x";
-    char *url = strdup(row->url);
-    assert_non_null(url);
-    struct rc rc = registry_url_target(url, out);
-    free(url);
-    assert_int_equal(rc.err, row->want == NULL ? E_MALFORMED : E_OK);
-    assert_string_equal(out, row->want == NULL ? "" : row->want);
-}
-
 int main(void) {
     static struct CMUnitTest tests[72] = {
         CHAIN_TEST(test_lookup),
@@ -515,11 +452,9 @@ int main(void) {
         CHAIN_TEST(test_read_instance),
         CHAIN_TEST(test_secret_hash_without_the_past),
         cmocka_unit_test(test_cfg),
-        cmocka_unit_test(test_urls),
     };
-    size_t count = 18;
+    size_t count = 17;
     TEST_ADD_ROWS(tests, count, test_lie, lie_rows);
-    TEST_ADD_ROWS(tests, count, test_target, target_rows);
     ASSERT(count <= TEST_ROWS(tests));
     return _cmocka_run_group_tests("registry_chain", tests, count, NULL, NULL);
 }
