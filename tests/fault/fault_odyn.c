@@ -5,7 +5,7 @@
 
 #include "fault.h"
 #include "identity/keyfile.h"
-#include "odyn/odyn_line.h"
+#include "odyn/pool.h"
 #include "odyn_sim.h"
 
 static uv_loop_t loop;
@@ -23,25 +23,25 @@ static void done_cb(void *ctx, const struct odyn_done *done) {
     outcome->err = done->rc.err;
 }
 
-static enum err run(struct odyn_line *line, bool is_sign) {
+static enum err run(struct odyn_pool *line, bool is_sign) {
     struct outcome outcome = { .err = E_OK };
     const struct odyn_job_cfg cfg = { 1, 60000, done_cb, &outcome };
     const struct span key = { der, sizeof(der) };
-    struct rc rc = is_sign ? odyn_line_sign(line, &cfg, SPAN_LIT("text"), &outcome.job)
-                           : odyn_line_encrypt(line, &cfg, SPAN_LIT("text"), key, &outcome.job);
+    struct rc rc = is_sign ? odyn_pool_sign(line, &cfg, SPAN_LIT("text"), &outcome.job)
+                           : odyn_pool_encrypt(line, &cfg, SPAN_LIT("text"), key, &outcome.job);
     while (rc.err == E_OK && outcome.job != NULL) {
         (void)uv_run(&loop, UV_RUN_ONCE);
     }
     return rc.err != E_OK ? rc.err : outcome.err;
 }
 
-static void run_rounds(const struct odyn_line_cfg *cfg) {
+static void run_rounds(const struct odyn_pool_cfg *cfg) {
     FAULT_EACH(nth) {
-        struct odyn_line *line = NULL;
+        struct odyn_pool *line = NULL;
         struct status why;
         assert_int_equal(uv_loop_init(&loop), 0);
         fault_arm(nth);
-        struct rc rc = odyn_line_init(&line, cfg, &why);
+        struct rc rc = odyn_pool_init(&line, cfg, &why);
         enum err sign = rc.err == E_OK ? run(line, true) : E_OK;
         enum err encrypt = rc.err == E_OK ? run(line, false) : E_OK;
         bool failed = fault_disarm();
@@ -51,7 +51,7 @@ static void run_rounds(const struct odyn_line_cfg *cfg) {
             assert_int_equal(run(line, true), E_OK);
             assert_int_equal(run(line, false), E_OK);
         }
-        odyn_line_close(&line, NULL, NULL);
+        odyn_pool_close(&line, NULL, NULL);
         assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
         assert_int_equal(uv_loop_close(&loop), 0);
     }
@@ -59,7 +59,7 @@ static void run_rounds(const struct odyn_line_cfg *cfg) {
 
 static void test_remote(void **state) {
     (void)state;
-    run_rounds(&(struct odyn_line_cfg){ .loop = &loop, .base_url = sim.url });
+    run_rounds(&(struct odyn_pool_cfg){ .loop = &loop, .base_url = sim.url });
 }
 
 static void test_local(void **state) {
@@ -70,8 +70,8 @@ static void test_local(void **state) {
     assert_ok(identity_keyfile_from_key(&keyfile, wallet_key));
     assert_ok(envelope_key_init(&key));
     const struct identity_signer signer = identity_keyfile_signer(&keyfile);
-    const struct odyn_line_local local = { &key, &signer };
-    run_rounds(&(struct odyn_line_cfg){ .loop = &loop, .local = &local });
+    const struct odyn_pool_local local = { &key, &signer };
+    run_rounds(&(struct odyn_pool_cfg){ .loop = &loop, .local = &local });
     envelope_key_close(&key);
     identity_keyfile_close(&keyfile);
 }

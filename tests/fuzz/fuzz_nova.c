@@ -22,7 +22,7 @@ static void check_string(const struct secret_json_member *member) {
 static void fuzz_body(struct span in) {
     static const uint8_t der[] = { 0xab, 0xcd };
     struct nova_body body = { 0 };
-    struct odyn_sealed sealed = { 0 };
+    struct odyn_ciphertext sealed = { 0 };
     size_t at = 0;
     struct rc rc = nova_body_read(in, &body, &at);
     ASSERT(at <= in.len);

@@ -5,7 +5,7 @@
 
 #include "base/secret_json.h"
 #include "fuzz.h"
-#include "odyn/odyn_answer.h"
+#include "odyn/response.h"
 
 /* A refusal has a sentence. */
 static void check(struct rc rc, const struct status *why) {
@@ -19,7 +19,7 @@ static void try_signatures(const struct odyn_answer *answer) {
     check(rc, &why);
     ASSERT(rc.err != E_OK || signature.signature.bytes[ETH_SIGNATURE_BYTES - 1] >= 27);
     why = (struct status){ .code = STATUS_OK };
-    struct identity_odyn_raw raw;
+    struct odyn_raw_tx raw;
     struct wallet wallet;
     rc = odyn_answer_sign_tx(answer, &raw, &wallet, &why);
     check(rc, &why);
@@ -36,7 +36,7 @@ static void try_keys(const struct odyn_answer *answer) {
     rc = odyn_answer_encryption_key(answer, &key, &why);
     check(rc, &why);
     why = (struct status){ .code = STATUS_OK };
-    struct identity_odyn_sealed sealed;
+    struct odyn_encrypted sealed;
     rc = odyn_answer_encrypt(answer, &sealed, &key, &why);
     check(rc, &why);
     ASSERT(rc.err != E_OK || sealed.len <= sizeof(sealed.bytes));

@@ -272,7 +272,7 @@ enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_c
 enum novakms_code novakms_open_odyn(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
                                     const char *odyn_url, struct novakms **out,
                                     char error[NOVAKMS_TEXT_BYTES]) {
-    return open_client(loop, cfg, odyn_url != NULL ? odyn_url : IDENTITY_ODYN_URL, out, error);
+    return open_client(loop, cfg, odyn_url != NULL ? odyn_url : ODYN_DEFAULT_URL, out, error);
 }
 
 enum novakms_code novakms_open(const struct novakms_cfg *cfg, struct novakms **out,

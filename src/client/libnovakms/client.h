@@ -62,7 +62,7 @@ struct client_identity {
     struct identity_signer signer;   /* Lends from keyfile, or from this. */
     novakms_sign_cb sign_cb;
     void *sign_data;
-    struct identity_odyn *odyn;              /* NULL unless Odyn holds the keys. */
+    struct odyn *odyn;                       /* NULL unless Odyn holds the keys. */
     struct identity_tee_prover prover;       /* Zero without Odyn. */
     void (*odyn_failed_cb)(const char *why); /* May be NULL. */
     struct status warning;                   /* Its code is OK; empty when there is none. */

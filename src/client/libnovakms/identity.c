@@ -30,25 +30,25 @@ static RC report(const struct client_identity *identity, struct rc rc, const str
 static RC sign_by_odyn(void *ctx, struct span text, struct eth_signature *out) {
     struct client_identity *identity = ctx;
     struct status why = { 0 };
-    return report(identity, identity_odyn_sign(identity->odyn, text, out, &why), &why);
+    return report(identity, odyn_sign(identity->odyn, text, out, &why), &why);
 }
 
 static RC encrypt_by_odyn(void *ctx, struct span text, const struct envelope_public *receiver,
                           struct identity_tee_proof *out, struct status *why) {
     struct client_identity *identity = ctx;
-    struct identity_odyn_sealed sealed;
-    TRY(report(identity, identity_odyn_encryption_key(identity->odyn, &out->key, why), why));
-    TRY(report(identity, identity_odyn_encrypt(identity->odyn, text, receiver, &sealed, why), why));
+    struct odyn_encrypted sealed;
+    TRY(report(identity, odyn_encryption_key(identity->odyn, &out->key, why), why));
+    TRY(report(identity, odyn_encrypt(identity->odyn, text, receiver, &sealed, why), why));
     memcpy(out->nonce, sealed.nonce, sizeof(out->nonce));
     return span_copy((struct span){ sealed.bytes, sealed.len }, out->sealed, sizeof(out->sealed));
 }
 
 static RC use_odyn(struct client_identity *identity, const char *url, struct status *why) {
-    const struct identity_odyn_cfg cfg = { .base_url = url,
-                                           .attempt_timeout_ms = ODYN_TIMEOUT_MS,
-                                           .attempt_count_max = 1 };
-    TRY(identity_odyn_init(&identity->odyn, &cfg, why));
-    TRY(identity_odyn_address(identity->odyn, &identity->signer.wallet, why));
+    const struct odyn_cfg cfg = { .base_url = url,
+                                  .attempt_timeout_ms = ODYN_TIMEOUT_MS,
+                                  .attempt_count_max = 1 };
+    TRY(odyn_init(&identity->odyn, &cfg, why));
+    TRY(odyn_address(identity->odyn, &identity->signer.wallet, why));
     identity->exists = true;
     identity->signer.sign_text = sign_by_odyn;
     identity->signer.ctx = identity;
@@ -105,7 +105,7 @@ RC client_identity_init(struct client_identity *identity, const struct novakms_c
 
 void client_identity_close(struct client_identity *identity) {
     identity_keyfile_close(&identity->keyfile);
-    identity_odyn_close(&identity->odyn);
+    odyn_close(&identity->odyn);
     *identity = (struct client_identity){ 0 };
 }
 

@@ -1,5 +1,5 @@
 nova_module(odyn
-  SOURCES odyn.c odyn_answer.c odyn_conn.c odyn_http.c odyn_known.c odyn_lease.c
-    odyn_line.c odyn_local.c odyn_nonces.c odyn_queue.c odyn_remote.c odyn_request.c odyn_url.c
+  SOURCES conn.c lease.c local.c nonces.c odyn.c odyn_http.c odyn_known.c odyn_url.c pool.c queue.c
+    remote.c request.c response.c
   MODULES identity crypto base
   LIBRARIES Curl::Curl Llhttp::Llhttp Threads::Threads Uv::Uv)

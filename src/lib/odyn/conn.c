@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_conn.h"
+#include "odyn/conn.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection to Odyn that is kept from call to call, on a libuv loop. One call at a time; what
- * passes through lies in memory that is wiped after it. For identity/odyn_line.c, which has the
+ * passes through lies in memory that is wiped after it. For odyn/pool.c, which has the
  * deadlines. */
 #pragma once
 

@@ -3,7 +3,7 @@
 
 #include "base/hex.h"
 #include "crypto/random.h"
-#include "odyn/odyn_desk.h"
+#include "odyn/worker.h"
 
 /* One job on libuv's pool, with copies of all it needs: whoever asked may be gone before it ends. */
 struct work {
@@ -92,13 +92,13 @@ static RC decrypt(struct odyn_local *shared, struct work *work) {
 static RC encrypt(struct odyn_local *shared, struct work *work) {
     struct envelope_public peer;
     TRY(read_peer(work, &peer));
-    TRY(random_bytes(work->done.sealed.nonce, ENVELOPE_NONCE_BYTES));
-    const struct envelope envelope = { shared->key, &peer, work->done.sealed.nonce };
+    TRY(random_bytes(work->done.ciphertext.nonce, ENVELOPE_NONCE_BYTES));
+    const struct envelope envelope = { shared->key, &peer, work->done.ciphertext.nonce };
     const size_t len = work->in_len + ENVELOPE_TAG_BYTES;
     uint8_t *sealed = work->out.ptr + HEX_TEXT_BYTES(len);
     TRY(envelope_seal(&envelope, (struct span){ work->in.ptr, work->in_len }, sealed));
     hex_encode((struct span){ sealed, len }, (char *)work->out.ptr);
-    work->done.sealed.hex = (struct span){ work->out.ptr, 2 * len };
+    work->done.ciphertext.hex = (struct span){ work->out.ptr, 2 * len };
     return OK;
 }
 

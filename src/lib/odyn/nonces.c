@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_nonces.h"
+#include "odyn/nonces.h"
 
 #include "crypto/random.h"
 

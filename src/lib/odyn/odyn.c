@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
-#include "odyn/odyn_answer.h"
 #include "odyn/odyn_http.h"
 #include "odyn/odyn_known.h"
-#include "odyn/odyn_request.h"
+#include "odyn/request.h"
+#include "odyn/response.h"
 
 #define PATH_ADDRESS "/v1/eth/address"
 #define PATH_SIGN "/v1/eth/sign"
@@ -21,16 +21,16 @@
 /* The longest request: a text of which every byte is escaped. */
 #define REQUEST_BYTES_MAX 32768
 
-struct identity_odyn {
+struct odyn {
     struct odyn_http *http;
     struct secret request; /* May hold a plaintext. */
     struct odyn_known known;
     struct status signer_why;
 };
 
-static struct identity_odyn_cfg with_defaults(const struct identity_odyn_cfg *cfg) {
-    struct identity_odyn_cfg full = *cfg;
-    full.base_url = full.base_url == NULL ? IDENTITY_ODYN_URL : full.base_url;
+static struct odyn_cfg with_defaults(const struct odyn_cfg *cfg) {
+    struct odyn_cfg full = *cfg;
+    full.base_url = full.base_url == NULL ? ODYN_DEFAULT_URL : full.base_url;
     full.connect_timeout_ms = full.connect_timeout_ms == 0 ? 1000 : full.connect_timeout_ms;
     full.attempt_timeout_ms = full.attempt_timeout_ms == 0 ? 5000 : full.attempt_timeout_ms;
     full.attempt_count_max = full.attempt_count_max == 0 ? 3 : full.attempt_count_max;
@@ -38,18 +38,17 @@ static struct identity_odyn_cfg with_defaults(const struct identity_odyn_cfg *cf
     return full;
 }
 
-RC identity_odyn_init(struct identity_odyn **out, const struct identity_odyn_cfg *cfg,
-                      struct status *why) {
+RC odyn_init(struct odyn **out, const struct odyn_cfg *cfg, struct status *why) {
     *out = NULL;
     status_set(why, STATUS_RESOURCE_EXHAUSTED,
                "There is no memory, or none that can be locked, for talking to Odyn.");
-    const struct identity_odyn_cfg full = with_defaults(cfg);
-    if (full.attempt_count_max > IDENTITY_ODYN_ATTEMPT_COUNT_MAX) {
+    const struct odyn_cfg full = with_defaults(cfg);
+    if (full.attempt_count_max > ODYN_ATTEMPT_COUNT_MAX) {
         status_set(why, STATUS_INVALID_ARGUMENT, "Odyn is asked at most %d times for one thing.",
-                   IDENTITY_ODYN_ATTEMPT_COUNT_MAX);
+                   ODYN_ATTEMPT_COUNT_MAX);
         return ERR(BAD_CONFIG);
     }
-    AUTO(identity_odyn_close) struct identity_odyn *odyn = calloc(1, sizeof(*odyn));
+    AUTO(odyn_close) struct odyn *odyn = calloc(1, sizeof(*odyn));
     ENSURE(odyn != NULL, NOMEM);
     TRY(odyn_http_init(&odyn->http, &full, why));
     TRY(secret_init(&odyn->request, REQUEST_BYTES_MAX));
@@ -59,7 +58,7 @@ RC identity_odyn_init(struct identity_odyn **out, const struct identity_odyn_cfg
     return OK;
 }
 
-void identity_odyn_close(struct identity_odyn **odyn) {
+void odyn_close(struct odyn **odyn) {
     if (*odyn == NULL) {
         return;
     }
@@ -69,19 +68,19 @@ void identity_odyn_close(struct identity_odyn **odyn) {
     *odyn = NULL;
 }
 
-void identity_odyn_cancel(struct identity_odyn *odyn) {
+void odyn_cancel(struct odyn *odyn) {
     odyn_http_cancel(odyn->http);
 }
 
 /* ---- Requests ---- */
 
-static struct writer start_request(struct identity_odyn *odyn) {
+static struct writer start_request(struct odyn *odyn) {
     return (struct writer){ odyn->request.ptr, 0, odyn->request.len };
 }
 
 /* Wipes the request, whatever came of it, and the answer on error. */
-static RC call(struct identity_odyn *odyn, const struct odyn_call *request,
-               struct odyn_answer *answer, struct status *why) {
+static RC call(struct odyn *odyn, const struct odyn_call *request, struct odyn_answer *answer,
+               struct status *why) {
     answer->path = request->path;
     struct rc rc = odyn_http_call(odyn->http, request, &answer->text, why);
     secret_wipe(odyn->request.ptr, request->body.len);
@@ -92,19 +91,18 @@ static RC call(struct identity_odyn *odyn, const struct odyn_call *request,
 }
 
 /* Wipes the answer too, once it has been read. */
-static RC done(struct identity_odyn *odyn, struct rc rc) {
+static RC done(struct odyn *odyn, struct rc rc) {
     odyn_http_forget(odyn->http);
     return rc;
 }
 
-static RC get(struct identity_odyn *odyn, const char *path, struct odyn_answer *answer,
-              struct status *why) {
+static RC get(struct odyn *odyn, const char *path, struct odyn_answer *answer, struct status *why) {
     return call(odyn, &(struct odyn_call){ .path = path, .repeatable = true }, answer, why);
 }
 
 /* ---- The calls ---- */
 
-RC identity_odyn_address(struct identity_odyn *odyn, struct wallet *out, struct status *why) {
+RC odyn_address(struct odyn *odyn, struct wallet *out, struct status *why) {
     struct odyn_answer answer = { 0 };
     TRY(get(odyn, PATH_ADDRESS, &answer, why));
     TRY(done(odyn, odyn_answer_address(&answer, out, why)));
@@ -116,9 +114,8 @@ static RC refuse_argument(struct status *why, const char *sentence) {
     return ERR(INVALID);
 }
 
-RC identity_odyn_sign(struct identity_odyn *odyn, struct span text, struct eth_signature *out,
-                      struct status *why) {
-    if (text.len == 0 || text.len > IDENTITY_ODYN_TEXT_BYTES_MAX || !span_is_utf8(text)) {
+RC odyn_sign(struct odyn *odyn, struct span text, struct eth_signature *out, struct status *why) {
+    if (text.len == 0 || text.len > ODYN_TEXT_BYTES_MAX || !span_is_utf8(text)) {
         return refuse_argument(why, "A text to sign must be 1 to 4096 bytes of UTF-8.");
     }
     struct writer w = start_request(odyn);
@@ -140,7 +137,7 @@ static RC refuse_tx(struct status *why, const char *what) {
     return ERR(BAD_AUTH);
 }
 
-static RC check_tx(const struct eip1559_tx *tx, const struct identity_odyn_raw *raw,
+static RC check_tx(const struct eip1559_tx *tx, const struct odyn_raw_tx *raw,
                    const struct wallet *wallet, struct status *why) {
     struct eip1559_signed parsed;
     struct rc rc = eip1559_parse((struct span){ raw->bytes, raw->len }, &parsed);
@@ -163,10 +160,10 @@ static RC check_tx(const struct eip1559_tx *tx, const struct identity_odyn_raw *
     return OK;
 }
 
-RC identity_odyn_sign_tx(struct identity_odyn *odyn, const struct eip1559_tx *tx,
-                         struct identity_odyn_raw *out, struct status *why) {
+RC odyn_sign_tx(struct odyn *odyn, const struct eip1559_tx *tx, struct odyn_raw_tx *out,
+                struct status *why) {
     out->len = 0;
-    if (tx->data.len > IDENTITY_ODYN_DATA_BYTES_MAX) {
+    if (tx->data.len > ODYN_DATA_BYTES_MAX) {
         return refuse_argument(why, "A transaction's data must be at most 4096 bytes.");
     }
     struct writer w = start_request(odyn);
@@ -175,7 +172,7 @@ RC identity_odyn_sign_tx(struct identity_odyn *odyn, const struct eip1559_tx *tx
     struct odyn_answer answer = { 0 };
     TRY(call(odyn, &request, &answer, why));
     struct wallet wallet;
-    struct identity_odyn_raw raw;
+    struct odyn_raw_tx raw;
     TRY(done(odyn, odyn_answer_sign_tx(&answer, &raw, &wallet, why)));
     TRY(odyn_known_wallet(&odyn->known, &wallet, why));
     TRY(check_tx(tx, &raw, &wallet, why));
@@ -208,11 +205,11 @@ static RC give_secret(struct secret *out, size_t len, struct status *why) {
     return rc;
 }
 
-RC identity_odyn_random(struct identity_odyn *odyn, struct secret *out, struct status *why) {
+RC odyn_random(struct odyn *odyn, struct secret *out, struct status *why) {
     *out = (struct secret){ 0 };
     struct odyn_answer answer = { 0 };
     TRY(get(odyn, PATH_RANDOM, &answer, why));
-    struct rc rc = give_secret(out, IDENTITY_ODYN_RANDOM_BYTES, why);
+    struct rc rc = give_secret(out, ODYN_RANDOM_BYTES, why);
     if (rc.err == E_OK) {
         rc = take_random(&answer, out, why);
     }
@@ -222,19 +219,17 @@ RC identity_odyn_random(struct identity_odyn *odyn, struct secret *out, struct s
     return done(odyn, rc);
 }
 
-RC identity_odyn_encryption_key(struct identity_odyn *odyn, struct envelope_public *out,
-                                struct status *why) {
+RC odyn_encryption_key(struct odyn *odyn, struct envelope_public *out, struct status *why) {
     struct odyn_answer answer = { 0 };
     TRY(get(odyn, PATH_KEY, &answer, why));
     TRY(done(odyn, odyn_answer_encryption_key(&answer, out, why)));
     return odyn_known_key(&odyn->known, out, why);
 }
 
-RC identity_odyn_encrypt(struct identity_odyn *odyn, struct span plain,
-                         const struct envelope_public *receiver, struct identity_odyn_sealed *out,
-                         struct status *why) {
+RC odyn_encrypt(struct odyn *odyn, struct span plain, const struct envelope_public *receiver,
+                struct odyn_encrypted *out, struct status *why) {
     out->len = 0;
-    if (plain.len == 0 || plain.len > IDENTITY_ODYN_PLAIN_BYTES_MAX || !span_is_utf8(plain)) {
+    if (plain.len == 0 || plain.len > ODYN_PLAIN_BYTES_MAX || !span_is_utf8(plain)) {
         return refuse_argument(why, "A text to encrypt must be 1 to 4096 bytes of UTF-8.");
     }
     struct writer w = start_request(odyn);
@@ -245,7 +240,7 @@ RC identity_odyn_encrypt(struct identity_odyn *odyn, struct span plain,
     struct odyn_answer answer = { 0 };
     TRY(call(odyn, &request, &answer, why));
     struct envelope_public sender;
-    struct identity_odyn_sealed sealed;
+    struct odyn_encrypted sealed;
     TRY(done(odyn, odyn_answer_encrypt(&answer, &sealed, &sender, why)));
     TRY(odyn_known_key(&odyn->known, &sender, why));
     if (sealed.len != plain.len + ENVELOPE_TAG_BYTES) {
@@ -262,25 +257,24 @@ RC identity_odyn_encrypt(struct identity_odyn *odyn, struct span plain,
 static RC take_plaintext(const struct odyn_answer *answer, struct secret *out, struct status *why) {
     struct span text = SPAN_EMPTY;
     TRY(odyn_answer_secret(answer, "plaintext", &text, why));
-    if (text.len == 0 || text.len > IDENTITY_ODYN_PLAIN_BYTES_MAX) {
+    if (text.len == 0 || text.len > ODYN_PLAIN_BYTES_MAX) {
         status_set(why, STATUS_INTERNAL,
                    "In Odyn's answer to %s the field plaintext has %zu bytes, not 1 to %d.",
-                   answer->path, text.len, IDENTITY_ODYN_PLAIN_BYTES_MAX);
+                   answer->path, text.len, ODYN_PLAIN_BYTES_MAX);
         return ERR(MALFORMED);
     }
     TRY(give_secret(out, text.len, why));
     return span_copy(text, out->ptr, out->len);
 }
 
-RC identity_odyn_decrypt(struct identity_odyn *odyn, const struct identity_odyn_sealed *sealed,
-                         const struct envelope_public *sender, struct secret *out,
-                         struct status *why) {
+RC odyn_decrypt(struct odyn *odyn, const struct odyn_encrypted *sealed,
+                const struct envelope_public *sender, struct secret *out, struct status *why) {
     *out = (struct secret){ 0 };
     if (sealed->len <= ENVELOPE_TAG_BYTES || sealed->len > sizeof(sealed->bytes)) {
         return refuse_argument(why, "Encrypted data must be 17 to 4112 bytes.");
     }
     struct writer w = start_request(odyn);
-    char hex[HEX_TEXT_BYTES(IDENTITY_ODYN_SEALED_BYTES_MAX)];
+    char hex[HEX_TEXT_BYTES(ODYN_CIPHERTEXT_BYTES_MAX)];
     hex_encode((struct span){ sealed->bytes, sealed->len }, hex);
     uint8_t der[ENVELOPE_DER_BYTES];
     envelope_public_write(sender, der);
@@ -294,20 +288,19 @@ RC identity_odyn_decrypt(struct identity_odyn *odyn, const struct identity_odyn_
 /* ---- The signer ---- */
 
 static RC sign_text(void *ctx, struct span text, struct eth_signature *out) {
-    struct identity_odyn *odyn = ctx;
-    return identity_odyn_sign(odyn, text, out, &odyn->signer_why);
+    struct odyn *odyn = ctx;
+    return odyn_sign(odyn, text, out, &odyn->signer_why);
 }
 
-RC identity_odyn_signer(struct identity_odyn *odyn, struct identity_signer *out,
-                        struct status *why) {
+RC odyn_signer(struct odyn *odyn, struct identity_signer *out, struct status *why) {
     if (!odyn->known.has_wallet) {
         struct wallet wallet;
-        TRY(identity_odyn_address(odyn, &wallet, why));
+        TRY(odyn_address(odyn, &wallet, why));
     }
     *out = (struct identity_signer){ odyn->known.wallet, sign_text, odyn };
     return OK;
 }
 
-const struct status *identity_odyn_signer_why(const struct identity_odyn *odyn) {
+const struct status *odyn_signer_why(const struct odyn *odyn) {
     return &odyn->signer_why;
 }

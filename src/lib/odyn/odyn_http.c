@@ -9,8 +9,8 @@
 #include <curl/curl.h>
 
 #include "crypto/random.h"
-#include "odyn/odyn_answer.h"
 #include "odyn/odyn_url.h"
+#include "odyn/response.h"
 
 #define URL_BYTES 256
 #define BACKOFF_MS_MAX 2000
@@ -20,7 +20,7 @@
 struct odyn_http {
     CURLM *multi;
     char base_url[URL_BYTES];
-    struct identity_odyn_cfg cfg;
+    struct odyn_cfg cfg;
     /* Answers hold secrets. curl's own buffers cannot be reached to wipe them: they are freed after
      * each call, in memory that secret_harden_process locked and keeps out of core dumps. */
     struct secret answer;
@@ -49,7 +49,7 @@ static RC copy_url(struct odyn_http *http, const char *text, struct status *why)
     return OK;
 }
 
-static RC start(struct odyn_http *http, const struct identity_odyn_cfg *cfg, struct status *why) {
+static RC start(struct odyn_http *http, const struct odyn_cfg *cfg, struct status *why) {
     http->cfg = *cfg;
     TRY(copy_url(http, cfg->base_url, why));
     http->cfg.base_url = http->base_url;
@@ -59,7 +59,7 @@ static RC start(struct odyn_http *http, const struct identity_odyn_cfg *cfg, str
     return OK;
 }
 
-RC odyn_http_init(struct odyn_http **out, const struct identity_odyn_cfg *cfg, struct status *why) {
+RC odyn_http_init(struct odyn_http **out, const struct odyn_cfg *cfg, struct status *why) {
     *out = NULL;
     ENSURE(pthread_once(&curl_once, start_curl) == 0 && curl_ready, NOMEM);
     AUTO(odyn_http_close) struct odyn_http *http = calloc(1, sizeof(*http));

@@ -12,8 +12,8 @@
 
 struct odyn_http; /* Opaque. */
 
-/* cfg without defaults to fill in. Errors of identity_odyn_init. */
-RC odyn_http_init(struct odyn_http **out, const struct identity_odyn_cfg *cfg, struct status *why);
+/* cfg without defaults to fill in. Errors of odyn_init. */
+RC odyn_http_init(struct odyn_http **out, const struct odyn_cfg *cfg, struct status *why);
 /* Takes *http, wipes the last answer, sets NULL. Accepts NULL in it. */
 void odyn_http_close(struct odyn_http **http);
 /* Any thread. */

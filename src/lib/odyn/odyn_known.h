@@ -3,7 +3,7 @@
  * BAD_AUTH for others, and for a signature that is not the wallet's; *why says it. One owner. */
 #pragma once
 
-#include "odyn/odyn_answer.h"
+#include "odyn/response.h"
 
 /* Embedded; zero knows nobody. */
 struct odyn_known {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_line.h"
+#include "odyn/pool.h"
 
 #include <stdlib.h>
 
@@ -7,9 +7,9 @@
 
 #include "base/hex.h"
 #include "base/secret_json.h"
-#include "odyn/odyn_conn.h"
-#include "odyn/odyn_desk.h"
-#include "odyn/odyn_queue.h"
+#include "odyn/conn.h"
+#include "odyn/queue.h"
+#include "odyn/worker.h"
 
 #define CONNECTION_COUNT 4
 #define JOB_COUNT_MAX 1024
@@ -17,7 +17,7 @@
 
 struct odyn_job {
     struct odyn_entry entry; /* First: the queue gives it back. */
-    struct odyn_line *line;
+    struct odyn_pool *line;
     struct odyn_job_cfg cfg;
     struct odyn_ask ask;
     uint64_t deadline_at_ms; /* On the loop's clock, as all here. */
@@ -30,14 +30,14 @@ struct odyn_job {
 
 /* A desk, and what it is at. */
 struct seat {
-    struct odyn_line *line;
+    struct odyn_pool *line;
     struct odyn_desk *desk;
     struct odyn_job *job; /* NULL while it is busy: the job was cancelled. */
     bool is_busy;
     uint64_t deadline_at_ms;
 };
 
-struct odyn_line {
+struct odyn_pool {
     uv_loop_t *loop;
     uv_timer_t timer;
     uint64_t wake_at_ms; /* When timer runs; UINT64_MAX: it does not. */
@@ -49,7 +49,7 @@ struct odyn_line {
     struct odyn_job *jobs; /* Waiting and under way. */
     struct odyn_job *over; /* Ended without an answer: their callbacks are still to run. */
     uint32_t over_count;
-    struct seat seats[ODYN_LINE_CONNECTION_COUNT_MAX];
+    struct seat seats[ODYN_POOL_CONNECTION_COUNT_MAX];
     uint32_t seat_count;
     uint32_t open_count; /* Desks and the timer. */
     bool is_closed;
@@ -125,7 +125,7 @@ static void finish(struct odyn_job *job, const struct odyn_done *done) {
 
 static void timer_cb(uv_timer_t *timer);
 
-static void wake_at(struct odyn_line *line, uint64_t at_ms) {
+static void wake_at(struct odyn_pool *line, uint64_t at_ms) {
     if (at_ms >= line->wake_at_ms) {
         return;
     }
@@ -165,7 +165,7 @@ static void take_seat(struct seat *seat, struct odyn_job *job) {
     job->seat = seat;
 }
 
-static void fill_seats(struct odyn_line *line) {
+static void fill_seats(struct odyn_pool *line) {
     for (uint32_t i = 0; i < line->seat_count; i++) {
         struct odyn_entry *next = line->seats[i].is_busy ? NULL : odyn_queue_pop(line->queue);
         if (next != NULL) {
@@ -176,7 +176,7 @@ static void fill_seats(struct odyn_line *line) {
 
 static void answered_cb(void *ctx, const struct odyn_done *done) {
     struct seat *seat = ctx;
-    struct odyn_line *line = seat->line;
+    struct odyn_pool *line = seat->line;
     if (seat->job != NULL) {
         finish(seat->job, done);
     }
@@ -189,7 +189,7 @@ static void answered_cb(void *ctx, const struct odyn_done *done) {
 /* ---- Time ---- */
 
 /* What has no time left. */
-static void end_late(struct odyn_line *line, uint64_t now_ms) {
+static void end_late(struct odyn_pool *line, uint64_t now_ms) {
     struct odyn_job *next = NULL;
     for (struct odyn_job *job = line->jobs; job != NULL; job = next) {
         next = job->next;
@@ -209,7 +209,7 @@ static void end_late(struct odyn_line *line, uint64_t now_ms) {
     }
 }
 
-static uint64_t next_deadline(const struct odyn_line *line) {
+static uint64_t next_deadline(const struct odyn_pool *line) {
     uint64_t next_ms = UINT64_MAX;
     for (const struct odyn_job *job = line->jobs; job != NULL; job = job->next) {
         next_ms = job->deadline_at_ms < next_ms ? job->deadline_at_ms : next_ms;
@@ -222,7 +222,7 @@ static uint64_t next_deadline(const struct odyn_line *line) {
 }
 
 /* Those that are over now: a callback may start others that are over at once. */
-static void tell_over(struct odyn_line *line) {
+static void tell_over(struct odyn_pool *line) {
     for (uint32_t left = line->over_count; left > 0 && line->over != NULL; left--) {
         struct odyn_job *job = line->over;
         const struct rc rc = job->rc;
@@ -233,7 +233,7 @@ static void tell_over(struct odyn_line *line) {
 }
 
 static void timer_cb(uv_timer_t *timer) {
-    struct odyn_line *line = timer->data;
+    struct odyn_pool *line = timer->data;
     line->wake_at_ms = UINT64_MAX;
     end_late(line, uv_now(line->loop));
     tell_over(line);
@@ -245,7 +245,7 @@ static void timer_cb(uv_timer_t *timer) {
 
 /* ---- Starting and cancelling ---- */
 
-static struct odyn_job *make_job(struct odyn_line *line, const struct odyn_job_cfg *cfg,
+static struct odyn_job *make_job(struct odyn_pool *line, const struct odyn_job_cfg *cfg,
                                  const struct odyn_ask *ask) {
     struct odyn_job *job = calloc(1, sizeof(*job));
     if (job != NULL) {
@@ -260,7 +260,7 @@ static struct odyn_job *make_job(struct odyn_line *line, const struct odyn_job_c
     return job;
 }
 
-static RC start(struct odyn_line *line, const struct odyn_job_cfg *cfg, const struct odyn_ask *ask,
+static RC start(struct odyn_pool *line, const struct odyn_job_cfg *cfg, const struct odyn_ask *ask,
                 struct odyn_job **out) {
     *out = NULL;
     struct odyn_job *job = make_job(line, cfg, ask);
@@ -283,17 +283,17 @@ static RC start(struct odyn_line *line, const struct odyn_job_cfg *cfg, const st
     return OK;
 }
 
-RC odyn_line_address(struct odyn_line *line, const struct odyn_job_cfg *cfg,
+RC odyn_pool_address(struct odyn_pool *line, const struct odyn_job_cfg *cfg,
                      struct odyn_job **out) {
     return start(line, cfg, &(struct odyn_ask){ .kind = ODYN_ASK_ADDRESS }, out);
 }
 
-RC odyn_line_key(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct odyn_job **out) {
+RC odyn_pool_key(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct odyn_job **out) {
     return start(line, cfg, &(struct odyn_ask){ .kind = ODYN_ASK_KEY }, out);
 }
 
-RC odyn_line_decrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg,
-                     const struct odyn_sealed *sealed, struct span sender_der,
+RC odyn_pool_decrypt(struct odyn_pool *line, const struct odyn_job_cfg *cfg,
+                     const struct odyn_ciphertext *sealed, struct span sender_der,
                      struct odyn_job **out) {
     *out = NULL;
     struct odyn_ask ask = { .kind = ODYN_ASK_DECRYPT, .sealed = *sealed, .der = sender_der };
@@ -305,21 +305,21 @@ RC odyn_line_decrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg,
     return start(line, cfg, &ask, out);
 }
 
-RC odyn_line_encrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct span plain,
+RC odyn_pool_encrypt(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct span plain,
                      struct span receiver_der, struct odyn_job **out) {
     *out = NULL;
     const struct odyn_ask ask = { .kind = ODYN_ASK_ENCRYPT, .text = plain, .der = receiver_der };
-    ENSURE(plain.len > 0 && plain.len <= ODYN_LINE_TEXT_BYTES_MAX, INVALID);
+    ENSURE(plain.len > 0 && plain.len <= ODYN_POOL_TEXT_BYTES_MAX, INVALID);
     ENSURE(receiver_der.len == ENVELOPE_DER_BYTES && span_is_utf8(plain), INVALID);
     /* With all that is escaped, and the rest of the request. */
     ENSURE(secret_json_string_bytes(plain) < ODYN_CONN_BODY_BYTES_MAX - 1024, INVALID);
     return start(line, cfg, &ask, out);
 }
 
-RC odyn_line_sign(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct span text,
+RC odyn_pool_sign(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct span text,
                   struct odyn_job **out) {
     *out = NULL;
-    ENSURE(text.len > 0 && text.len <= IDENTITY_ODYN_TEXT_BYTES_MAX, INVALID);
+    ENSURE(text.len > 0 && text.len <= ODYN_TEXT_BYTES_MAX, INVALID);
     ENSURE(span_is_utf8(text), INVALID);
     return start(line, cfg, &(struct odyn_ask){ .kind = ODYN_ASK_SIGN, .text = text }, out);
 }
@@ -333,7 +333,7 @@ void odyn_job_cancel(struct odyn_job **job) {
 
 /* ---- Life ---- */
 
-static void free_line(struct odyn_line *line) {
+static void free_line(struct odyn_pool *line) {
     odyn_queue_close(&line->queue);
     if (line->local != NULL) {
         uv_mutex_destroy(&line->local->lock);
@@ -343,7 +343,7 @@ static void free_line(struct odyn_line *line) {
 }
 
 static void part_closed_cb(void *ctx) {
-    struct odyn_line *line = ctx;
+    struct odyn_pool *line = ctx;
     line->open_count--;
     if (line->open_count > 0) {
         return;
@@ -360,16 +360,16 @@ static void timer_closed_cb(uv_handle_t *handle) {
     part_closed_cb(handle->data);
 }
 
-static void close_desks(struct odyn_line *line) {
+static void close_desks(struct odyn_pool *line) {
     for (uint32_t i = 0; i < line->seat_count; i++) {
         struct odyn_desk *desk = line->seats[i].desk;
         desk->ops->close(desk, line, part_closed_cb);
     }
 }
 
-void odyn_line_close(struct odyn_line **line, void *closed_ctx,
+void odyn_pool_close(struct odyn_pool **line, void *closed_ctx,
                      void (*closed_cb)(void *closed_ctx)) {
-    struct odyn_line *closing = *line;
+    struct odyn_pool *closing = *line;
     *line = NULL;
     if (closing == NULL) {
         if (closed_cb != NULL) {
@@ -390,7 +390,7 @@ void odyn_line_close(struct odyn_line **line, void *closed_ctx,
     close_desks(closing);
 }
 
-static RC make_local(struct odyn_line *line, const struct odyn_line_local *cfg) {
+static RC make_local(struct odyn_pool *line, const struct odyn_pool_local *cfg) {
     struct odyn_local *local = calloc(1, sizeof(*local));
     ENSURE(local != NULL, NOMEM);
     local->key = cfg->key;
@@ -403,7 +403,7 @@ static RC make_local(struct odyn_line *line, const struct odyn_line_local *cfg) 
     return odyn_nonces_init(&local->nonces);
 }
 
-static RC make_desk(struct odyn_line *line, struct seat *seat) {
+static RC make_desk(struct odyn_pool *line, struct seat *seat) {
     const struct odyn_desk_cfg cfg = { line->loop, answered_cb, seat };
     seat->line = line;
     if (line->local != NULL) {
@@ -413,7 +413,7 @@ static RC make_desk(struct odyn_line *line, struct seat *seat) {
 }
 
 /* line->seat_count says how many desks there are, also on error. */
-static RC furnish(struct odyn_line *line, const struct odyn_line_cfg *cfg) {
+static RC furnish(struct odyn_pool *line, const struct odyn_pool_cfg *cfg) {
     const uint32_t count_max = cfg->job_count_max == 0 ? JOB_COUNT_MAX : cfg->job_count_max;
     const size_t bytes_max = cfg->job_bytes_max == 0 ? JOB_BYTES_MAX : cfg->job_bytes_max;
     TRY(odyn_queue_init(&line->queue, count_max, bytes_max));
@@ -429,32 +429,32 @@ static RC furnish(struct odyn_line *line, const struct odyn_line_cfg *cfg) {
     return OK;
 }
 
-static RC check_cfg(const struct odyn_line_cfg *cfg, struct odyn_url *url, struct status *why) {
-    if (cfg->connection_count > ODYN_LINE_CONNECTION_COUNT_MAX) {
+static RC check_cfg(const struct odyn_pool_cfg *cfg, struct odyn_url *url, struct status *why) {
+    if (cfg->connection_count > ODYN_POOL_CONNECTION_COUNT_MAX) {
         status_set(why, STATUS_INVALID_ARGUMENT, "Odyn gets at most %d connections.",
-                   ODYN_LINE_CONNECTION_COUNT_MAX);
+                   ODYN_POOL_CONNECTION_COUNT_MAX);
         return ERR(BAD_CONFIG);
     }
-    struct rc rc = odyn_url_parse(cfg->base_url == NULL ? IDENTITY_ODYN_URL : cfg->base_url, url);
+    struct rc rc = odyn_url_parse(cfg->base_url == NULL ? ODYN_DEFAULT_URL : cfg->base_url, url);
     if (rc.err != E_OK) {
         status_set(why, STATUS_INVALID_ARGUMENT, ODYN_URL_RULE);
     }
     return rc;
 }
 
-RC odyn_line_init(struct odyn_line **out, const struct odyn_line_cfg *cfg, struct status *why) {
+RC odyn_pool_init(struct odyn_pool **out, const struct odyn_pool_cfg *cfg, struct status *why) {
     *out = NULL;
     struct odyn_url url;
     TRY(check_cfg(cfg, &url, why));
     status_set(why, STATUS_RESOURCE_EXHAUSTED,
                "There is no memory, or none that can be locked, for talking to Odyn.");
-    struct odyn_line *line = calloc(1, sizeof(*line));
+    struct odyn_pool *line = calloc(1, sizeof(*line));
     ENSURE(line != NULL, NOMEM);
     line->loop = cfg->loop;
     line->url = url;
     line->wake_at_ms = UINT64_MAX;
     line->plain_bytes_max =
-        cfg->plain_bytes_max == 0 ? ODYN_LINE_TEXT_BYTES_MAX : cfg->plain_bytes_max;
+        cfg->plain_bytes_max == 0 ? ODYN_POOL_TEXT_BYTES_MAX : cfg->plain_bytes_max;
     line->open_count = 1; /* The timer. */
     struct rc rc = furnish(line, cfg);
     if (rc.err != E_OK) {

@@ -20,13 +20,13 @@
 #include "identity/signer.h"
 
 /* A text to sign, to encrypt, or that was decrypted. */
-#define ODYN_LINE_TEXT_BYTES_MAX (2 * 1024 * 1024)
+#define ODYN_POOL_TEXT_BYTES_MAX (2 * 1024 * 1024)
 
-struct odyn_line; /* Opaque. */
+struct odyn_pool; /* Opaque. */
 struct odyn_job;  /* Opaque. */
 
 /* What a development node has in Odyn's place. Both are lent until closed_cb. */
-struct odyn_line_local {
+struct odyn_pool_local {
     const struct envelope_key *key;
     /* Called on libuv's pool, by one thread at a time, but maybe while others use the same signer:
      * it must allow that, as identity_keyfile_signer's does. */
@@ -34,29 +34,29 @@ struct odyn_line_local {
 };
 
 /* 0 and NULL choose the default. */
-struct odyn_line_cfg {
+struct odyn_pool_cfg {
     uv_loop_t *loop;                     /* Required. Lent until closed_cb. */
-    const struct odyn_line_local *local; /* Copied. NULL: Odyn at base_url. */
-    const char *base_url; /* Copied. http, a loopback host, no path. IDENTITY_ODYN_URL. */
+    const struct odyn_pool_local *local; /* Copied. NULL: Odyn at base_url. */
+    const char *base_url; /* Copied. http, a loopback host, no path. ODYN_DEFAULT_URL. */
     /* Jobs under way at once, each on a connection of its own: 4, at most
-     * ODYN_LINE_CONNECTION_COUNT_MAX. The node's own calls of Odyn use others. */
+     * ODYN_POOL_CONNECTION_COUNT_MAX. The node's own calls of Odyn use others. */
     uint32_t connection_count;
     uint32_t job_count_max; /* Waiting: 1024. */
     size_t job_bytes_max;   /* Of their texts: 32 MiB. */
     size_t
-        plain_bytes_max; /* Of one that is decrypted: ODYN_LINE_TEXT_BYTES_MAX. Odyn takes 5 MiB. */
+        plain_bytes_max; /* Of one that is decrypted: ODYN_POOL_TEXT_BYTES_MAX. Odyn takes 5 MiB. */
 };
-#define ODYN_LINE_CONNECTION_COUNT_MAX 32
+#define ODYN_POOL_CONNECTION_COUNT_MAX 32
 
 /* Gives *out, NULL on error. Calls nobody. BAD_CONFIG, NOMEM, and *why says what is wrong. */
-RC odyn_line_init(struct odyn_line **out, const struct odyn_line_cfg *cfg, struct status *why);
+RC odyn_pool_init(struct odyn_pool **out, const struct odyn_pool_cfg *cfg, struct status *why);
 /* Takes *line, sets NULL. No job's callback runs any more. closed_cb (may be NULL) runs on the loop
  * when the line's memory is wiped and gone. Accepts NULL in it, and then runs closed_cb at once. */
-void odyn_line_close(struct odyn_line **line, void *closed_ctx,
+void odyn_pool_close(struct odyn_pool **line, void *closed_ctx,
                      void (*closed_cb)(void *closed_ctx));
 
 /* An encrypted text, as it travels in JSON. */
-struct odyn_sealed {
+struct odyn_ciphertext {
     uint8_t nonce[ENVELOPE_NONCE_BYTES];
     struct span hex; /* Ciphertext and tag. Of either case, with or without 0x; Odyn's is lower case
                         without. */
@@ -71,13 +71,13 @@ struct odyn_plain {
 /* What a job came to: rc, why, and the one field of its kind. Lent for the callback, wiped after
  * it. */
 struct odyn_done {
-    struct rc rc;                   /* The errors of identity/odyn.h; QUOTA: the queue was full. */
-    const struct status *why;       /* OK, or one sentence: for the log, not for applications. */
-    struct wallet wallet;           /* odyn_line_address */
-    struct envelope_public key;     /* odyn_line_key */
-    struct odyn_plain plain;        /* odyn_line_decrypt: UTF-8, maybe empty. */
-    struct odyn_sealed sealed;      /* odyn_line_encrypt */
-    struct eth_signature signature; /* odyn_line_sign: low s, v 27 or 28. */
+    struct rc rc;               /* The errors of identity/odyn.h; QUOTA: the queue was full. */
+    const struct status *why;   /* OK, or one sentence: for the log, not for applications. */
+    struct wallet wallet;       /* odyn_pool_address */
+    struct envelope_public key; /* odyn_pool_key */
+    struct odyn_plain plain;    /* odyn_pool_decrypt: UTF-8, maybe empty. */
+    struct odyn_ciphertext ciphertext; /* odyn_pool_encrypt */
+    struct eth_signature signature;    /* odyn_pool_sign: low s, v 27 or 28. */
 };
 
 struct odyn_job_cfg {
@@ -95,21 +95,21 @@ struct odyn_job_cfg {
  * NOMEM. */
 
 /* Odyn's wallet, and its P-384 key, the on-chain teePubkey. */
-RC odyn_line_address(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct odyn_job **out);
-RC odyn_line_key(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct odyn_job **out);
+RC odyn_pool_address(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct odyn_job **out);
+RC odyn_pool_key(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct odyn_job **out);
 /* Opens what sender (a DER SubjectPublicKeyInfo, as on chain) encrypted to Odyn's key. Never sent
  * twice when Odyn may have seen it, because it opens a nonce of a sender only once: then the job ends
  * with IO. INVALID: it does not open, was opened before, or is no UTF-8. */
-RC odyn_line_decrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg,
-                     const struct odyn_sealed *sealed, struct span sender_der,
+RC odyn_pool_decrypt(struct odyn_pool *line, const struct odyn_job_cfg *cfg,
+                     const struct odyn_ciphertext *sealed, struct span sender_der,
                      struct odyn_job **out);
-/* Encrypts plain, 1 to ODYN_LINE_TEXT_BYTES_MAX bytes of UTF-8, from Odyn's key to receiver. */
-RC odyn_line_encrypt(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct span plain,
+/* Encrypts plain, 1 to ODYN_POOL_TEXT_BYTES_MAX bytes of UTF-8, from Odyn's key to receiver. */
+RC odyn_pool_encrypt(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct span plain,
                      struct span receiver_der, struct odyn_job **out);
-/* Signs text (EIP-191), 1 to IDENTITY_ODYN_TEXT_BYTES_MAX bytes of UTF-8. Any text: whoever calls
+/* Signs text (EIP-191), 1 to ODYN_TEXT_BYTES_MAX bytes of UTF-8. Any text: whoever calls
  * this with what a stranger chose checks it as identity_sign does. For those who check the signature
  * themselves: only the first and one in 64 is checked here. */
-RC odyn_line_sign(struct odyn_line *line, const struct odyn_job_cfg *cfg, struct span text,
+RC odyn_pool_sign(struct odyn_pool *line, const struct odyn_job_cfg *cfg, struct span text,
                   struct odyn_job **out);
 
 /* Takes *job, sets NULL: its callback does not run, and what it was lent is free. In any state, and

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who is next at Odyn: a queue that serves apps in rounds, one entry for each. For
- * identity/odyn_line.c, whose header says the rules. Knows nothing of what it queues. One owner. */
+ * odyn/pool.c, whose header says the rules. Knows nothing of what it queues. One owner. */
 #pragma once
 
 #include <stdbool.h>

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "base/secret_json.h"
-#include "odyn/odyn_conn.h"
-#include "odyn/odyn_desk.h"
-#include "odyn/odyn_request.h"
+#include "odyn/conn.h"
+#include "odyn/request.h"
+#include "odyn/worker.h"
 
 /* More than everything in a request or an answer but its longest text. */
 #define REST_BYTES 4096
@@ -17,7 +17,7 @@ struct remote {
     struct odyn_known *known;
     struct odyn_conn *conn;
     struct odyn_ask ask; /* Its spans may be gone by the time of the answer: only lengths count. */
-    uint8_t signed_text[IDENTITY_ODYN_TEXT_BYTES_MAX]; /* A copy, for the check. */
+    uint8_t signed_text[ODYN_TEXT_BYTES_MAX]; /* A copy, for the check. */
     void (*closed_cb)(void *);
     void *closed_ctx;
 };
@@ -103,8 +103,8 @@ static RC take_sealed(const struct remote *remote, const struct odyn_answer *ans
     if (sealed.hex.len / 2 != remote->ask.text.len + ENVELOPE_TAG_BYTES) {
         return refuse_length(answer, "encrypted_data", sealed.hex.len / 2, why);
     }
-    memcpy(done->sealed.nonce, sealed.nonce, sizeof(done->sealed.nonce));
-    done->sealed.hex = sealed.hex;
+    memcpy(done->ciphertext.nonce, sealed.nonce, sizeof(done->ciphertext.nonce));
+    done->ciphertext.hex = sealed.hex;
     return OK;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_request.h"
+#include "odyn/request.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_answer.h"
+#include "odyn/response.h"
 
 #include "base/hex.h"
 #include "base/secret_json.h"
@@ -118,7 +118,7 @@ RC odyn_answer_sign(const struct odyn_answer *answer, struct odyn_signature *out
 }
 
 /* The field "signature" is not read: the transaction holds it, and there it is checked. */
-RC odyn_answer_sign_tx(const struct odyn_answer *answer, struct identity_odyn_raw *out,
+RC odyn_answer_sign_tx(const struct odyn_answer *answer, struct odyn_raw_tx *out,
                        struct wallet *wallet, struct status *why) {
     struct secret_json_member taken[] = { { .name = "address" },
                                           { .name = "transaction_hash" },
@@ -154,7 +154,7 @@ RC odyn_answer_sealed(const struct odyn_answer *answer, struct odyn_answer_seale
     return OK;
 }
 
-RC odyn_answer_encrypt(const struct odyn_answer *answer, struct identity_odyn_sealed *out,
+RC odyn_answer_encrypt(const struct odyn_answer *answer, struct odyn_encrypted *out,
                        struct envelope_public *sender, struct status *why) {
     struct odyn_answer_sealed sealed;
     TRY(odyn_answer_sealed(answer, &sealed, why));

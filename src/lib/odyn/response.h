@@ -23,7 +23,7 @@ RC odyn_answer_address(const struct odyn_answer *answer, struct wallet *out, str
 RC odyn_answer_sign(const struct odyn_answer *answer, struct odyn_signature *out,
                     struct status *why);
 /* The transaction as Odyn sent it, with its hash and wallet; not compared with each other yet. */
-RC odyn_answer_sign_tx(const struct odyn_answer *answer, struct identity_odyn_raw *out,
+RC odyn_answer_sign_tx(const struct odyn_answer *answer, struct odyn_raw_tx *out,
                        struct wallet *wallet, struct status *why);
 RC odyn_answer_encryption_key(const struct odyn_answer *answer, struct envelope_public *out,
                               struct status *why);
@@ -35,7 +35,7 @@ struct odyn_answer_sealed {
 RC odyn_answer_sealed(const struct odyn_answer *answer, struct odyn_answer_sealed *out,
                       struct status *why);
 /* The same with the text's bytes. */
-RC odyn_answer_encrypt(const struct odyn_answer *answer, struct identity_odyn_sealed *out,
+RC odyn_answer_encrypt(const struct odyn_answer *answer, struct odyn_encrypted *out,
                        struct envelope_public *sender, struct status *why);
 /* Lends the one field of a secret answer, unescaped in place: the answer's text is changed. */
 RC odyn_answer_secret(const struct odyn_answer *answer, const char *field, struct span *out,

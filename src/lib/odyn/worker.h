@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who does the jobs of identity/odyn_line.c, one at a time: Odyn over a kept connection, or a local
+/* Who does the jobs of odyn/pool.c, one at a time: Odyn over a kept connection, or a local
  * key on libuv's pool. On one loop. */
 #pragma once
 
+#include "odyn/nonces.h"
 #include "odyn/odyn_known.h"
-#include "odyn/odyn_line.h"
-#include "odyn/odyn_nonces.h"
 #include "odyn/odyn_url.h"
+#include "odyn/pool.h"
 
 enum odyn_ask_kind {
     ODYN_ASK_ADDRESS,
@@ -19,9 +19,9 @@ enum odyn_ask_kind {
 /* Arguments have been checked. */
 struct odyn_ask {
     enum odyn_ask_kind kind;
-    struct odyn_sealed sealed; /* DECRYPT. Without 0x. */
-    struct span text;          /* ENCRYPT, SIGN. */
-    struct span der;           /* DECRYPT, ENCRYPT: the other's key. */
+    struct odyn_ciphertext sealed; /* DECRYPT. Without 0x. */
+    struct span text;              /* ENCRYPT, SIGN. */
+    struct span der;               /* DECRYPT, ENCRYPT: the other's key. */
 };
 
 const char *odyn_ask_path(enum odyn_ask_kind kind);

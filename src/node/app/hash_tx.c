@@ -89,8 +89,8 @@ static RC check_funds(const struct eip1559_tx *tx, const struct chain_tx_state *
 
 static RC sign(struct hash_tx *tx, const struct hash_tx_world *world, const struct eip1559_tx *next,
                struct status *why) {
-    struct identity_odyn_raw raw;
-    TRY(identity_odyn_sign_tx(world->odyn, next, &raw, why));
+    struct odyn_raw_tx raw;
+    TRY(odyn_sign_tx(world->odyn, next, &raw, why));
     tx->raw = raw;
     tx->tx = *next;
     tx->tx.data = SPAN_EMPTY;

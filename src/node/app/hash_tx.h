@@ -23,7 +23,7 @@ struct hash_tx {
     struct wallet sender;
     struct bootstrap_hash secret_hash;
     struct eip1559_tx tx; /* data is not set. */
-    struct identity_odyn_raw raw;
+    struct odyn_raw_tx raw;
     uint64_t signed_at_ms;
     bool is_underpriced; /* The server has another one of this nonce, which pays no less. */
     uint8_t versions[HASH_TX_VERSION_COUNT_MAX][CHAIN_TX_HASH_BYTES];
@@ -33,7 +33,7 @@ struct hash_tx {
 /* What it is done with. Lent for the call. */
 struct hash_tx_world {
     struct chain *chain;
-    struct identity_odyn *odyn;
+    struct odyn *odyn;
     struct wallet sender; /* Odyn's. */
     struct wallet kms_registry;
     uint64_t chain_id;

@@ -14,7 +14,7 @@
 #include "cluster/share.h"
 #include "http/stream.h"
 #include "http_api/nova.h"
-#include "odyn/odyn_lease.h"
+#include "odyn/lease.h"
 #include "pages/pages.h"
 #include "recovery/service.h"
 #include "rpc/server.h"
@@ -35,7 +35,7 @@ struct node_worker {
 struct node_web {
     uv_loop_t *loop;         /* The plain port's worker's. */
     struct envelope_key key; /* Of a development node, in Odyn's place. */
-    struct odyn_line *line;
+    struct odyn_pool *line;
     struct nova *nova;
     bool is_running; /* Its worker has been started. */
     uv_sem_t closed;
@@ -112,7 +112,7 @@ struct node {
     struct cluster *cluster;
     struct share *share;
     struct takeover *takeover;
-    struct identity_odyn_lease signer_odyn; /* Open while a credential is being made. */
+    struct odyn_lease signer_odyn; /* Open while a credential is being made. */
     uv_async_t named;
     pthread_mutex_t chain_mutex; /* Of the rest. */
     pthread_cond_t chain_changed;

@@ -196,8 +196,8 @@ static void named_cb(uv_async_t *async) {
 void node_on_chain_init(struct node *node) {
     (void)snprintf(node->host, sizeof(node->host), "%s", node->cfg->host);
     memcpy(node->renewed_host, node->host, sizeof(node->renewed_host));
-    const struct identity_odyn_cfg odyn = { .base_url = node->cfg->config->odyn_url };
-    identity_odyn_lease_init(&node->signer_odyn, &odyn);
+    const struct odyn_cfg odyn = { .base_url = node->cfg->config->odyn_url };
+    odyn_lease_init(&node->signer_odyn, &odyn);
     ASSERT(pthread_mutex_init(&node->chain_mutex, NULL) == 0);
     ASSERT(pthread_cond_init(&node->chain_changed, NULL) == 0);
     if (node->cfg->is_on_chain) {
@@ -275,7 +275,7 @@ RC node_on_chain_start(struct node *node) {
 }
 
 void node_on_chain_stop(struct node *node) {
-    identity_odyn_lease_cancel(&node->signer_odyn);
+    odyn_lease_cancel(&node->signer_odyn);
     if (node->cfg->is_on_chain) {
         atomic_store(node->cfg->chain_stop, true);
     }
@@ -298,7 +298,7 @@ void node_on_chain_free(struct node *node) {
 }
 
 void node_on_chain_close(struct node *node) {
-    identity_odyn_lease_close(&node->signer_odyn);
+    odyn_lease_close(&node->signer_odyn);
     (void)pthread_cond_destroy(&node->chain_changed);
     (void)pthread_mutex_destroy(&node->chain_mutex);
 }

@@ -10,13 +10,13 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/url.h"
-#include "odyn/odyn_lease.h"
+#include "odyn/lease.h"
 #include "registry/chain.h"
 
 struct tasks {
     struct tasks_cfg cfg;
     struct chain *chain;
-    struct identity_odyn_lease odyn;
+    struct odyn_lease odyn;
     atomic_bool is_cancelled; /* Lent to chain. */
     struct hash_tx tx;
     struct registry_members *others; /* As of the last MEMBERSHIP. */
@@ -43,14 +43,14 @@ RC tasks_init(struct tasks **out, const struct tasks_cfg *cfg, struct status *wh
     *out = NULL;
     struct tasks *made = calloc(1, sizeof(*made));
     ENSURE(made != NULL, NOMEM);
-    const struct identity_odyn_cfg odyn = { .base_url = cfg->config->odyn_url };
-    identity_odyn_lease_init(&made->odyn, &odyn);
+    const struct odyn_cfg odyn = { .base_url = cfg->config->odyn_url };
+    odyn_lease_init(&made->odyn, &odyn);
     AUTO(tasks_close) struct tasks *tasks = made;
     tasks->cfg = *cfg;
     tasks->others = calloc(1, sizeof(*tasks->others));
     tasks->probed = calloc(1, sizeof(*tasks->probed));
     ENSURE(tasks->others != NULL && tasks->probed != NULL, NOMEM);
-    TRY(identity_odyn_lease_open(&tasks->odyn, why));
+    TRY(odyn_lease_open(&tasks->odyn, why));
     TRY(open_chain(tasks, why));
     *out = tasks;
     tasks = NULL;
@@ -63,7 +63,7 @@ void tasks_close(struct tasks **tasks) {
         return;
     }
     chain_close(&self->chain);
-    identity_odyn_lease_close(&self->odyn);
+    odyn_lease_close(&self->odyn);
     free(self->others);
     free(self->probed);
     free(self);
@@ -72,15 +72,15 @@ void tasks_close(struct tasks **tasks) {
 
 void tasks_cancel(struct tasks *tasks) {
     atomic_store(&tasks->is_cancelled, true);
-    identity_odyn_lease_cancel(&tasks->odyn);
+    odyn_lease_cancel(&tasks->odyn);
 }
 
 /* ---- Identity ---- */
 
 static RC ask_identity(struct tasks *tasks, struct wallet *wallet, struct envelope_public *key) {
     tasks->why = (struct status){ 0 };
-    TRY(identity_odyn_address(tasks->odyn.client, wallet, &tasks->why));
-    return identity_odyn_encryption_key(tasks->odyn.client, key, &tasks->why);
+    TRY(odyn_address(tasks->odyn.client, wallet, &tasks->why));
+    return odyn_encryption_key(tasks->odyn.client, key, &tasks->why);
 }
 
 /* An Odyn that has restarted names another wallet or key. The client holds on to the first ones, so
@@ -90,7 +90,7 @@ static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
     struct rc rc = ask_identity(tasks, &out->wallet, &key);
     if (rc.err == E_BAD_AUTH) {
         LOG(WARN, "identity.changed", "reason=\"%s\"", tasks->why.text);
-        TRY(identity_odyn_lease_open(&tasks->odyn, &tasks->why));
+        TRY(odyn_lease_open(&tasks->odyn, &tasks->why));
         rc = ask_identity(tasks, &out->wallet, &key);
     }
     TRY(rc);
@@ -102,7 +102,7 @@ static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
 
 static RC do_generate(struct tasks *tasks, struct bootstrap_hash *out) {
     AUTO(secret_close) struct secret bytes = { 0 };
-    TRY(identity_odyn_random(tasks->odyn.client, &bytes, &tasks->why));
+    TRY(odyn_random(tasks->odyn.client, &bytes, &tasks->why));
     ASSERT(bytes.len == KDF_MASTER_BYTES);
     keys_ring_add(tasks->cfg.keys, bytes.ptr, out->bytes);
     return OK;

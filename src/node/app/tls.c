@@ -77,13 +77,13 @@ static RC make_client(struct node *node, struct tls_config *server, struct tls_c
     return tls_config_client(out, &client);
 }
 
-static RC make_by_odyn(struct node *node, struct identity_odyn *odyn, struct tls_config **out,
+static RC make_by_odyn(struct node *node, struct odyn *odyn, struct tls_config **out,
                        struct status *why) {
     struct identity_signer signer;
-    TRY(identity_odyn_signer(odyn, &signer, why));
+    TRY(odyn_signer(odyn, &signer, why));
     struct rc rc = make_with(node, &signer, out, why);
-    if (rc.err != E_OK && identity_odyn_signer_why(odyn)->text[0] != '\0') {
-        *why = *identity_odyn_signer_why(odyn);
+    if (rc.err != E_OK && odyn_signer_why(odyn)->text[0] != '\0') {
+        *why = *odyn_signer_why(odyn);
     }
     return rc;
 }
@@ -94,9 +94,9 @@ RC node_tls_make(struct node *node, struct tls_config **out, struct status *why)
     if (!node->cfg->is_on_chain) {
         return make_with(node, &node->cfg->signer, out, why);
     }
-    TRY(identity_odyn_lease_open(&node->signer_odyn, why));
+    TRY(odyn_lease_open(&node->signer_odyn, why));
     struct rc rc = make_by_odyn(node, node->signer_odyn.client, out, why);
-    identity_odyn_lease_end(&node->signer_odyn);
+    odyn_lease_end(&node->signer_odyn);
     return rc;
 }
 

@@ -4,14 +4,14 @@
 #include "base/log.h"
 
 /* A development node has no enclave: its keys are here. */
-static RC make_line(struct node *node, struct odyn_line **out, struct status *why) {
-    const struct odyn_line_local local = { &node->web.key, &node->cfg->signer };
-    const struct odyn_line_cfg cfg = {
+static RC make_line(struct node *node, struct odyn_pool **out, struct status *why) {
+    const struct odyn_pool_local local = { &node->web.key, &node->cfg->signer };
+    const struct odyn_pool_cfg cfg = {
         .loop = node->web.loop,
         .base_url = node->cfg->config->odyn_url,
         .local = node->cfg->is_on_chain ? NULL : &local,
     };
-    return odyn_line_init(out, &cfg, why);
+    return odyn_pool_init(out, &cfg, why);
 }
 
 RC node_web_init(struct node *node) {
@@ -37,14 +37,14 @@ RC node_web_init(struct node *node) {
 /* A line speaks for one wallet only. */
 static void renew(void *arg) {
     struct node *node = arg;
-    struct odyn_line *line = NULL;
+    struct odyn_pool *line = NULL;
     struct status why = { 0 };
     if (make_line(node, &line, &why).err != E_OK) {
         LOG(ERROR, "web.renew", "reason=\"%s\"", why.text);
         return;
     }
     nova_set_line(node->web.nova, line);
-    odyn_line_close(&node->web.line, NULL, NULL);
+    odyn_pool_close(&node->web.line, NULL, NULL);
     node->web.line = line;
 }
 
@@ -62,7 +62,7 @@ static void stop(void *arg) {
     if (node->web.nova != NULL) {
         nova_stop(node->web.nova);
     }
-    odyn_line_close(&node->web.line, node, node->web.is_running ? closed_cb : NULL);
+    odyn_pool_close(&node->web.line, node, node->web.is_running ? closed_cb : NULL);
 }
 
 /* Waits until the line has closed: it uses local keys on other threads. */

@@ -422,7 +422,7 @@ void cluster_cancel(struct cluster *c) {
     (void)pthread_mutex_lock(&c->mutex);
     c->is_cancelled = true;
     (void)pthread_mutex_unlock(&c->mutex);
-    identity_odyn_lease_cancel(&c->odyn);
+    odyn_lease_cancel(&c->odyn);
     (void)uv_async_send(&c->woken);
 }
 
@@ -494,7 +494,7 @@ static void free_cluster(struct cluster *c) {
         free(c->scratch);
     }
     free(c->new_members);
-    identity_odyn_lease_close(&c->odyn);
+    odyn_lease_close(&c->odyn);
     (void)pthread_cond_destroy(&c->changed);
     (void)pthread_mutex_destroy(&c->mutex);
     (void)pthread_mutex_destroy(&c->keys_mutex);
@@ -531,8 +531,8 @@ RC cluster_init(struct cluster **out, const struct cluster_cfg *cfg) {
         .fetch = cluster_fetch,
         .snapshot = snapshot,
     };
-    const struct identity_odyn_cfg odyn = { .base_url = cfg->odyn_url };
-    identity_odyn_lease_init(&c->odyn, &odyn);
+    const struct odyn_cfg odyn = { .base_url = cfg->odyn_url };
+    odyn_lease_init(&c->odyn, &odyn);
     c->limits = peer_limits_of(service_kv_cfg(cfg->shared->kv), PEER_PAGE_BYTES_MAX);
     c->budget.bytes_max = BUFFER_BYTES_MAX;
     arena_init(&c->in, MESSAGE_BYTES_MAX);

@@ -29,7 +29,7 @@ struct fetching {
     struct status why;
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t sender_len;
-    struct identity_odyn_sealed sealed;
+    struct odyn_encrypted sealed;
     uint8_t hold[REPLICA_HOLD_BYTES]; /* Of the giver, about this secret. */
 };
 
@@ -156,7 +156,7 @@ static RC check_text(struct fetching *f, struct span text) {
     return OK;
 }
 
-static RC decrypt(struct fetching *f, struct identity_odyn *odyn) {
+static RC decrypt(struct fetching *f, struct odyn *odyn) {
     AUTO(secret_close) struct secret text = { 0 };
     struct envelope_public sender;
     const struct span said = { f->sender, f->sender_len };
@@ -164,16 +164,16 @@ static RC decrypt(struct fetching *f, struct identity_odyn *odyn) {
     if (!span_equal(said, registered) || envelope_public_parse(registered, &sender).err != E_OK) {
         return refuse(f, "its key is not the one in the registry");
     }
-    TRY(identity_odyn_address(odyn, &f->self, &f->why));
-    TRY(identity_odyn_decrypt(odyn, &f->sealed, &sender, &text, &f->why));
+    TRY(odyn_address(odyn, &f->self, &f->why));
+    TRY(odyn_decrypt(odyn, &f->sealed, &sender, &text, &f->why));
     return check_text(f, (struct span){ text.ptr, text.len });
 }
 
 static RC open_answer(struct fetching *f) {
-    struct identity_odyn_lease *odyn = &f->cluster->odyn;
-    TRY(identity_odyn_lease_open(odyn, &f->why));
+    struct odyn_lease *odyn = &f->cluster->odyn;
+    TRY(odyn_lease_open(odyn, &f->why));
     struct rc rc = decrypt(f, odyn->client);
-    identity_odyn_lease_end(odyn);
+    odyn_lease_end(odyn);
     return rc;
 }
 

@@ -11,7 +11,7 @@
 #include "cluster/message.h"
 #include "cluster/shelf.h"
 #include "keys/apps.h"
-#include "odyn/odyn_lease.h"
+#include "odyn/lease.h"
 #include "rpc/channel.h"
 
 /* One member, as it was listed. A change of wallet or URL makes another one. */
@@ -83,7 +83,7 @@ struct cluster {
     struct replica_stats logged;
     uint64_t durability_reset_count; /* As logged. */
     bool is_ending;
-    struct identity_odyn_lease odyn; /* Of the thread that fetches: open while it opens a secret. */
+    struct odyn_lease odyn; /* Of the thread that fetches: open while it opens a secret. */
 
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;

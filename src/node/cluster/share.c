@@ -7,13 +7,13 @@
 #include "base/auth_rules.h"
 #include "base/log.h"
 #include "cluster/secret_text.h"
-#include "odyn/odyn_lease.h"
+#include "odyn/lease.h"
 #include "registry/chain.h"
 
 struct share {
     struct share_cfg cfg;
-    struct chain *chain;             /* The thread's alone. */
-    struct identity_odyn_lease odyn; /* Likewise, but for the cancel. */
+    struct chain *chain;    /* The thread's alone. */
+    struct odyn_lease odyn; /* Likewise, but for the cancel. */
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
@@ -72,10 +72,10 @@ static bool judge(struct share *share, const struct share_question *ask,
 
 static RC seal_text(struct share *share, struct span text, const struct envelope_public *receiver,
                     struct share_answer *answer) {
-    struct identity_odyn_sealed sealed;
+    struct odyn_encrypted sealed;
     struct envelope_public own;
-    TRY(identity_odyn_encryption_key(share->odyn.client, &own, &answer->why));
-    TRY(identity_odyn_encrypt(share->odyn.client, text, receiver, &sealed, &answer->why));
+    TRY(odyn_encryption_key(share->odyn.client, &own, &answer->why));
+    TRY(odyn_encrypt(share->odyn.client, text, receiver, &sealed, &answer->why));
     ENSURE(sealed.len <= sizeof(answer->sealed), TOO_BIG);
     envelope_public_write(&own, answer->sender_public_key);
     memcpy(answer->seal_nonce, sealed.nonce, sizeof(answer->seal_nonce));
@@ -95,7 +95,7 @@ static RC seal(struct share *share, const struct share_question *ask,
                "this node does not hold the master secret with that hash");
         return ERR(NOT_FOUND);
     }
-    TRY(identity_odyn_address(share->odyn.client, &said.from, &answer->why));
+    TRY(odyn_address(share->odyn.client, &said.from, &answer->why));
     memcpy(said.hash, ask->wanted_hash, sizeof(said.hash));
     memcpy(said.nonce, ask->nonce, sizeof(said.nonce));
     secret_text_write(memory.ptr, &said, text);
@@ -111,7 +111,7 @@ static void settle(struct share *share, const struct share_question *ask,
     }
     struct rc rc = seal(share, ask, &receiver, answer);
     /* An Odyn that has restarted names another wallet or key. */
-    if (rc.err == E_BAD_AUTH && identity_odyn_lease_open(&share->odyn, &answer->why).err == E_OK) {
+    if (rc.err == E_BAD_AUTH && odyn_lease_open(&share->odyn, &answer->why).err == E_OK) {
         answer->why.code = STATUS_OK;
         rc = seal(share, ask, &receiver, answer);
     }
@@ -194,7 +194,7 @@ static RC open_chain(struct share *share, struct status *why) {
 
 static void free_share(struct share *share) {
     chain_close(&share->chain);
-    identity_odyn_lease_close(&share->odyn);
+    odyn_lease_close(&share->odyn);
     (void)pthread_cond_destroy(&share->changed);
     (void)pthread_mutex_destroy(&share->mutex);
     free(share);
@@ -205,13 +205,13 @@ RC share_init(struct share **out, const struct share_cfg *cfg, struct status *wh
     struct share *share = calloc(1, sizeof(*share));
     ENSURE(share != NULL, NOMEM);
     share->cfg = *cfg;
-    const struct identity_odyn_cfg odyn = { .base_url = cfg->odyn_url };
-    identity_odyn_lease_init(&share->odyn, &odyn);
+    const struct odyn_cfg odyn = { .base_url = cfg->odyn_url };
+    odyn_lease_init(&share->odyn, &odyn);
     ASSERT(pthread_mutex_init(&share->mutex, NULL) == 0);
     ASSERT(pthread_cond_init(&share->changed, NULL) == 0);
     struct rc rc = open_chain(share, why);
     if (rc.err == E_OK) {
-        rc = identity_odyn_lease_open(&share->odyn, why);
+        rc = odyn_lease_open(&share->odyn, why);
     }
     if (rc.err == E_OK && pthread_create(&share->thread, NULL, thread_main, share) != 0) {
         rc = ERR(NOMEM);
@@ -233,7 +233,7 @@ void share_close(struct share **share) {
     self->is_stopping = true;
     (void)pthread_cond_broadcast(&self->changed);
     (void)pthread_mutex_unlock(&self->mutex);
-    identity_odyn_lease_cancel(&self->odyn);
+    odyn_lease_cancel(&self->odyn);
     (void)pthread_join(self->thread, NULL);
     free_share(self);
     *share = NULL;

@@ -95,8 +95,8 @@ static void sealed_cb(void *ctx, const struct odyn_done *done) {
     call->sealing = NULL;
     struct rc rc = done->rc;
     if (rc.err == E_OK) {
-        rc = nova_callers_reserve(call, done->sealed.hex.len)
-                 ? nova_envelope_write(&done->sealed, &call->nova->key, &call->arena,
+        rc = nova_callers_reserve(call, done->ciphertext.hex.len)
+                 ? nova_envelope_write(&done->ciphertext, &call->nova->key, &call->arena,
                                        &call->envelope)
                  : ERR(NOMEM);
     }
@@ -120,14 +120,14 @@ static void signed_cb(void *ctx, const struct odyn_done *done) {
 }
 
 static void seal(struct nova_call *call) {
-    struct odyn_line *line = call->nova->cfg.line;
+    struct odyn_pool *line = call->nova->cfg.line;
     struct odyn_job_cfg sealing = job_of(call, sealed_cb);
     struct odyn_job_cfg signing = job_of(call, signed_cb);
     struct span receiver = { call->who.tee_pubkey, call->who.tee_pubkey_len };
     struct span said = nova_proof_answer_text(call->signature, &call->nova->wallet, call->said);
-    struct rc rc = odyn_line_encrypt(line, &sealing, call->plain, receiver, &call->sealing);
+    struct rc rc = odyn_pool_encrypt(line, &sealing, call->plain, receiver, &call->sealing);
     if (rc.err == E_OK) {
-        rc = odyn_line_sign(line, &signing, said, &call->signing);
+        rc = odyn_pool_sign(line, &signing, said, &call->signing);
     }
     if (rc.err != E_OK) {
         fail_at_odyn(call, rc, NULL, NOVA_FAULT_FAILED);
@@ -135,7 +135,7 @@ static void seal(struct nova_call *call) {
 }
 
 void nova_call_answer(struct nova_call *call, struct span plain) {
-    if (plain.len > ODYN_LINE_TEXT_BYTES_MAX) {
+    if (plain.len > ODYN_POOL_TEXT_BYTES_MAX) {
         nova_call_fail(call, NOVA_FAULT_TOO_LARGE, NULL);
         return;
     }
@@ -220,7 +220,7 @@ static void open_envelope(struct nova_call *call) {
     const struct odyn_job_cfg job = job_of(call, opened_cb);
     const struct span sender = { call->who.tee_pubkey, call->who.tee_pubkey_len };
     struct rc rc =
-        odyn_line_decrypt(call->nova->cfg.line, &job, &call->sealed, sender, &call->opening);
+        odyn_pool_decrypt(call->nova->cfg.line, &job, &call->sealed, sender, &call->opening);
     if (rc.err != E_OK) {
         fail_at_odyn(call, rc, NULL, NOVA_FAULT_SEALED);
     }

@@ -29,7 +29,7 @@ static bool is_hex(const struct secret_json_member *member, uint8_t *out, size_t
 }
 
 enum nova_fault nova_envelope_open(const struct nova_body *body, struct span registered_der,
-                                   struct odyn_sealed *out) {
+                                   struct odyn_ciphertext *out) {
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
     if (body->data.kind == SECRET_JSON_ABSENT || body->nonce.kind == SECRET_JSON_ABSENT ||
         body->sender.kind == SECRET_JSON_ABSENT) {
@@ -56,7 +56,7 @@ enum nova_fault nova_envelope_open(const struct nova_body *body, struct span reg
     return NOVA_FINE;
 }
 
-RC nova_envelope_write(const struct odyn_sealed *sealed, const struct envelope_public *own,
+RC nova_envelope_write(const struct odyn_ciphertext *sealed, const struct envelope_public *own,
                        struct arena *arena, struct span *out) {
     size_t bytes = FRAME_BYTES + sealed->hex.len + HEX_TEXT_BYTES(ENVELOPE_NONCE_BYTES) +
                    HEX_TEXT_BYTES(ENVELOPE_DER_BYTES);

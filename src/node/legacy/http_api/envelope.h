@@ -7,7 +7,7 @@
 #include "base/secret_json.h"
 #include "crypto/envelope.h"
 #include "http_api/fault.h"
-#include "odyn/odyn_line.h"
+#include "odyn/pool.h"
 
 /* What the body's JSON has in it. */
 struct nova_body {
@@ -23,8 +23,8 @@ RC nova_body_read(struct span text, struct nova_body *out, size_t *at);
 /* Checks it against the key that the registry has for the caller. FINE: gives *out, lent from the
  * body. */
 enum nova_fault nova_envelope_open(const struct nova_body *body, struct span registered_der,
-                                   struct odyn_sealed *out);
+                                   struct odyn_ciphertext *out);
 
 /* Gives the answer's text in the arena. NOMEM. */
-RC nova_envelope_write(const struct odyn_sealed *sealed, const struct envelope_public *own,
+RC nova_envelope_write(const struct odyn_ciphertext *sealed, const struct envelope_public *own,
                        struct arena *arena, struct span *out);

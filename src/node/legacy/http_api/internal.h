@@ -84,10 +84,10 @@ struct nova_call {
     uint32_t doubt_us;   /* What was spent on it before its caller was known. */
     uint64_t nonce_id;
     uint64_t envelope_id;
-    struct span signature;     /* The request's, as it came. Lent from the exchange, */
-    struct nova_body body;     /* as this is. */
-    struct odyn_sealed sealed; /* And this. */
-    struct service_caller who; /* As the registry had it when the call began. */
+    struct span signature;         /* The request's, as it came. Lent from the exchange, */
+    struct nova_body body;         /* as this is. */
+    struct odyn_ciphertext sealed; /* And this. */
+    struct service_caller who;     /* As the registry had it when the call began. */
     size_t held_bytes;
     struct arena arena;
     struct nova_fields fields;

@@ -141,7 +141,7 @@ static enum nova_fault add_page(struct nova_call *call, const Novakms__V1__ListR
     }
     list->pages = page;
     list->count += page->count;
-    if (list->count > KEY_COUNT_MAX || list->answer_bytes > ODYN_LINE_TEXT_BYTES_MAX) {
+    if (list->count > KEY_COUNT_MAX || list->answer_bytes > ODYN_POOL_TEXT_BYTES_MAX) {
         return NOVA_FAULT_TOO_LARGE;
     }
     bytes += page->count * (sizeof(struct listed) + sizeof(struct span)); /* For sorting. */

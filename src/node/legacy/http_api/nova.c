@@ -313,8 +313,8 @@ static void ask_names(struct nova *nova) {
         .done_cb = named_cb,
         .ctx = nova,
     };
-    struct rc rc = nova->has_wallet ? odyn_line_key(nova->cfg.line, &job, &nova->asking)
-                                    : odyn_line_address(nova->cfg.line, &job, &nova->asking);
+    struct rc rc = nova->has_wallet ? odyn_pool_key(nova->cfg.line, &job, &nova->asking)
+                                    : odyn_pool_address(nova->cfg.line, &job, &nova->asking);
     if (rc.err != E_OK) {
         LOG_LIMITED(WARN, "nova.odyn", "err=%s", err_name(rc.err));
     }
@@ -356,7 +356,7 @@ static void close_handle(uv_handle_t *handle) {
     }
 }
 
-void nova_set_line(struct nova *nova, struct odyn_line *line) {
+void nova_set_line(struct nova *nova, struct odyn_pool *line) {
     odyn_job_cancel(&nova->asking);
     nova_callers_refuse(nova);
     nova->cfg.line = line;

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "http/exchange.h"
-#include "odyn/odyn_line.h"
+#include "odyn/pool.h"
 #include "rpc/server.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
@@ -20,7 +20,7 @@ struct nova; /* Opaque. */
 struct nova_cfg {
     uv_loop_t *loop; /* The plain worker's. */
     struct rpc_server *server;
-    struct odyn_line *line;
+    struct odyn_pool *line;
     const struct service_shared *shared;
     struct service_readiness *readiness;
     struct service_status *status; /* The members, for /nodes. */
@@ -33,7 +33,7 @@ RC nova_init(struct nova **out, const struct nova_cfg *cfg);
 void nova_routes(struct nova *nova, struct http_site *site);
 /* On the loop: another line (lent as in init), because Odyn has another wallet or key. Calls under way
  * end with an error that passes, and the former line is not used any more. */
-void nova_set_line(struct nova *nova, struct odyn_line *line);
+void nova_set_line(struct nova *nova, struct odyn_pool *line);
 /* On the loop, or when it does not run any more; before the line and the server close: ends its calls,
  * without answers. */
 void nova_stop(struct nova *nova);

@@ -201,7 +201,7 @@ static RC check_proof(const struct talk *talk, const char *said) {
 static RC open_answer(const struct talk *talk, struct span answer, struct span *plain) {
     const struct span registered = { talk->member->tee_pubkey, talk->member->tee_pubkey_len };
     struct nova_body body;
-    struct odyn_sealed sealed;
+    struct odyn_ciphertext sealed;
     size_t at = 0;
     if (nova_body_read(answer, &body, &at).err != E_OK ||
         nova_envelope_open(&body, registered, &sealed) != NOVA_FINE) {
@@ -216,7 +216,7 @@ static RC post(struct talk *talk, const char *plain, const uint8_t *hash, struct
     const struct span receiver = { talk->member->tee_pubkey, talk->member->tee_pubkey_len };
     char fields[5][FIELD_BYTES];
     char hmac[TAKEOVER_HMAC_TEXT_BYTES];
-    struct odyn_sealed sealed;
+    struct odyn_ciphertext sealed;
     struct takeover_request r = {
         .path = "/sync",
         .fields = (const char *const[]){ fields[0], fields[1], fields[2], fields[3],

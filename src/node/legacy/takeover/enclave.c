@@ -10,7 +10,7 @@ struct takeover_enclave {
     struct takeover_enclave_cfg cfg;
     uv_loop_t loop;
     uv_timer_t wake;
-    struct odyn_line *line;
+    struct odyn_pool *line;
     struct wallet wallet;
     struct envelope_public key;
     bool is_done; /* Of the job under way; and what it came to: */
@@ -40,8 +40,8 @@ static void done_cb(void *ctx, const struct odyn_done *done) {
         e->rc = keep(e, &plain);
         e->done.plain = (struct odyn_plain){ (uint8_t *)(uintptr_t)plain.ptr, plain.len };
     }
-    if (e->rc.err == E_OK && done->sealed.hex.len > 0) {
-        e->rc = keep(e, &e->done.sealed.hex);
+    if (e->rc.err == E_OK && done->ciphertext.hex.len > 0) {
+        e->rc = keep(e, &e->done.ciphertext.hex);
     }
 }
 
@@ -71,25 +71,25 @@ RC takeover_enclave_sign(struct takeover_enclave *e, struct span text, struct et
                          struct status *why) {
     struct odyn_job *job = NULL;
     const struct odyn_job_cfg cfg = begin(e);
-    TRY(finish(e, odyn_line_sign(e->line, &cfg, text, &job), &job, why));
+    TRY(finish(e, odyn_pool_sign(e->line, &cfg, text, &job), &job, why));
     *out = e->done.signature;
     return OK;
 }
 
 RC takeover_enclave_seal(struct takeover_enclave *e, struct span plain, struct span receiver_der,
-                         struct odyn_sealed *out, struct status *why) {
+                         struct odyn_ciphertext *out, struct status *why) {
     struct odyn_job *job = NULL;
     const struct odyn_job_cfg cfg = begin(e);
-    TRY(finish(e, odyn_line_encrypt(e->line, &cfg, plain, receiver_der, &job), &job, why));
-    *out = e->done.sealed;
+    TRY(finish(e, odyn_pool_encrypt(e->line, &cfg, plain, receiver_der, &job), &job, why));
+    *out = e->done.ciphertext;
     return OK;
 }
 
-RC takeover_enclave_unseal(struct takeover_enclave *e, const struct odyn_sealed *sealed,
+RC takeover_enclave_unseal(struct takeover_enclave *e, const struct odyn_ciphertext *sealed,
                            struct span sender_der, struct span *plain, struct status *why) {
     struct odyn_job *job = NULL;
     const struct odyn_job_cfg cfg = begin(e);
-    TRY(finish(e, odyn_line_decrypt(e->line, &cfg, sealed, sender_der, &job), &job, why));
+    TRY(finish(e, odyn_pool_decrypt(e->line, &cfg, sealed, sender_der, &job), &job, why));
     *plain = (struct span){ e->done.plain.ptr, e->done.plain.len };
     return OK;
 }
@@ -111,10 +111,10 @@ static void wake_cb(uv_timer_t *timer) {
 static RC ask_names(struct takeover_enclave *e, struct status *why) {
     struct odyn_job *job = NULL;
     struct odyn_job_cfg cfg = begin(e);
-    TRY(finish(e, odyn_line_address(e->line, &cfg, &job), &job, why));
+    TRY(finish(e, odyn_pool_address(e->line, &cfg, &job), &job, why));
     e->wallet = e->done.wallet;
     cfg = begin(e);
-    TRY(finish(e, odyn_line_key(e->line, &cfg, &job), &job, why));
+    TRY(finish(e, odyn_pool_key(e->line, &cfg, &job), &job, why));
     e->key = e->done.key;
     return OK;
 }
@@ -132,11 +132,11 @@ RC takeover_enclave_open(struct takeover_enclave **out, const struct takeover_en
     ASSERT(uv_timer_start(&made->wake, wake_cb, WAKE_MS, WAKE_MS) == 0);
     AUTO(takeover_enclave_close) struct takeover_enclave *e = made;
     e->cfg = *cfg;
-    const struct odyn_line_cfg line = { .loop = &e->loop,
+    const struct odyn_pool_cfg line = { .loop = &e->loop,
                                         .base_url = cfg->odyn_url,
                                         .connection_count = 1,
                                         .plain_bytes_max = cfg->plain_bytes_max };
-    TRY(odyn_line_init(&e->line, &line, why));
+    TRY(odyn_pool_init(&e->line, &line, why));
     TRY(ask_names(e, why));
     *out = e;
     e = NULL;
@@ -148,7 +148,7 @@ void takeover_enclave_close(struct takeover_enclave **enclave) {
     if (e == NULL) {
         return;
     }
-    odyn_line_close(&e->line, NULL, NULL);
+    odyn_pool_close(&e->line, NULL, NULL);
     uv_close((uv_handle_t *)&e->wake, NULL);
     (void)uv_run(&e->loop, UV_RUN_DEFAULT);
     ASSERT(uv_loop_close(&e->loop) == 0);

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the enclave's keys do for one conversation: identity/odyn_line.h, for a thread that waits. Opened
+/* What the enclave's keys do for one conversation: odyn/pool.h, for a thread that waits. Opened
  * anew for each, because its wallet and key may be others then. One owner thread. */
 #pragma once
 
 #include <stdatomic.h>
 
 #include "base/arena.h"
-#include "odyn/odyn_line.h"
+#include "odyn/pool.h"
 
 struct takeover_enclave; /* Opaque. */
 
 /* Gives *out, NULL on error; it knows the wallet and the key then. stop and arena are lent until close; what
- * is made lies in the arena. CLOSED: stop is set; what odyn_line.h has. */
+ * is made lies in the arena. CLOSED: stop is set; what odyn_pool.h has. */
 struct takeover_enclave_cfg {
     const char *odyn_url;
     const atomic_bool *stop;
@@ -30,6 +30,6 @@ const struct envelope_public *takeover_enclave_key(const struct takeover_enclave
 RC takeover_enclave_sign(struct takeover_enclave *enclave, struct span text,
                          struct eth_signature *out, struct status *why);
 RC takeover_enclave_seal(struct takeover_enclave *enclave, struct span plain,
-                         struct span receiver_der, struct odyn_sealed *out, struct status *why);
-RC takeover_enclave_unseal(struct takeover_enclave *enclave, const struct odyn_sealed *sealed,
+                         struct span receiver_der, struct odyn_ciphertext *out, struct status *why);
+RC takeover_enclave_unseal(struct takeover_enclave *enclave, const struct odyn_ciphertext *sealed,
                            struct span sender_der, struct span *plain, struct status *why);

@@ -3,7 +3,7 @@
 #define _GNU_SOURCE /* strcasestr */
 #include "base/hex.h"
 #include "held_port.h"
-#include "odyn/odyn_lease.h"
+#include "odyn/lease.h"
 #include "odyn_server.h"
 
 /* ---- One row for each failure ---- */
@@ -143,24 +143,24 @@ static void test_unreachable(void **state) {
     (void)state;
     memset(&f, 0, sizeof(f));
     server_bind(&f.server);
-    open_with(&(struct identity_odyn_cfg){ .attempt_count_max = 2 });
+    open_with(&(struct odyn_cfg){ .attempt_count_max = 2 });
     for (enum what what = ADDRESS; what <= DECRYPT; what++) {
         assert_err(run_call(what), UNAVAILABLE);
         check_why("cannot be reached for /v1/");
         assert_int_equal(f.why.code, STATUS_UNAVAILABLE);
     }
-    identity_odyn_close(&f.odyn);
+    odyn_close(&f.odyn);
     (void)close(f.server.fd);
 }
 
-static void reopen(const struct identity_odyn_cfg *cfg) {
-    identity_odyn_close(&f.odyn);
+static void reopen(const struct odyn_cfg *cfg) {
+    odyn_close(&f.odyn);
     open_with(cfg);
 }
 
 static void test_hang_then_answer(void **state) {
     (void)state;
-    reopen(&(struct identity_odyn_cfg){ .attempt_timeout_ms = 200, .attempt_count_max = 10 });
+    reopen(&(struct odyn_cfg){ .attempt_timeout_ms = 200, .attempt_count_max = 10 });
     reply_raw(SPAN_EMPTY, REPLY_HANG);
     for (size_t i = 0; i < 9; i++) {
         reply(200, "{\"address\":\"" WALLET_5 "\"}");
@@ -172,7 +172,7 @@ static void test_hang_then_answer(void **state) {
 
 static void test_hang(void **state) {
     (void)state;
-    reopen(&(struct identity_odyn_cfg){ .attempt_timeout_ms = 500, .attempt_count_max = 1 });
+    reopen(&(struct odyn_cfg){ .attempt_timeout_ms = 500, .attempt_count_max = 1 });
     reply_raw(SPAN_LIT("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{\"ad"), REPLY_HANG);
     assert_err(run_call(ADDRESS), TIMEOUT);
     check_why("did not answer /v1/eth/address within 500 ms");
@@ -182,11 +182,11 @@ static void test_hang(void **state) {
 /* Odyn may have opened it, and would refuse to do so again. */
 static void test_decrypt_is_sent_once(void **state) {
     (void)state;
-    reopen(&(struct identity_odyn_cfg){ .attempt_timeout_ms = 200 });
+    reopen(&(struct odyn_cfg){ .attempt_timeout_ms = 200 });
     reply_raw(SPAN_EMPTY, REPLY_HANG);
     assert_err(run_call(DECRYPT), TIMEOUT);
     server_wait(&f.server, 1);
-    reopen(&(struct identity_odyn_cfg){ 0 });
+    reopen(&(struct odyn_cfg){ 0 });
     reply(503, "busy");
     assert_err(run_call(DECRYPT), UNAVAILABLE);
     assert_int_equal(server_served(&f.server), 2);
@@ -214,7 +214,7 @@ static void test_503_is_tried_again(void **state) {
 
 static void test_answer_ends_early(void **state) {
     (void)state;
-    reopen(&(struct identity_odyn_cfg){ .attempt_count_max = 1 });
+    reopen(&(struct odyn_cfg){ .attempt_count_max = 1 });
     reply_raw(SPAN_LIT("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{\"address\""), REPLY_CLOSE);
     assert_err(run_call(ADDRESS), IO);
     check_why("Odyn's answer to /v1/eth/address ends early");
@@ -256,7 +256,7 @@ static void test_answer_limit(void **state) {
 
 static void test_cancel(void **state) {
     (void)state;
-    reopen(&(struct identity_odyn_cfg){ .attempt_timeout_ms = 600000, .backoff_ms = 600000 });
+    reopen(&(struct odyn_cfg){ .attempt_timeout_ms = 600000, .backoff_ms = 600000 });
     reply_raw(SPAN_EMPTY, REPLY_CANCEL);
     assert_err(run_call(ADDRESS), CLOSED);
     check_why("was cancelled");
@@ -304,25 +304,25 @@ static struct url_row url_rows[] = {
 
 static void test_url(void **state) {
     const struct url_row *row = *state;
-    struct identity_odyn *odyn = NULL;
+    struct odyn *odyn = NULL;
     struct status why;
-    const struct identity_odyn_cfg cfg = { .base_url = row->url };
-    assert_err_equal(identity_odyn_init(&odyn, &cfg, &why), row->want);
+    const struct odyn_cfg cfg = { .base_url = row->url };
+    assert_err_equal(odyn_init(&odyn, &cfg, &why), row->want);
     assert_true((odyn != NULL) == (row->want == E_OK));
     assert_true((why.text[0] == '\0') == (row->want == E_OK));
-    identity_odyn_close(&odyn);
+    odyn_close(&odyn);
 }
 
 static void test_cfg_limits(void **state) {
     (void)state;
-    struct identity_odyn *odyn = NULL;
+    struct odyn *odyn = NULL;
     struct status why;
-    struct identity_odyn_cfg cfg = { .attempt_count_max = IDENTITY_ODYN_ATTEMPT_COUNT_MAX };
-    assert_ok(identity_odyn_init(&odyn, &cfg, &why));
-    identity_odyn_close(&odyn);
+    struct odyn_cfg cfg = { .attempt_count_max = ODYN_ATTEMPT_COUNT_MAX };
+    assert_ok(odyn_init(&odyn, &cfg, &why));
+    odyn_close(&odyn);
     cfg.attempt_count_max++;
-    assert_err(identity_odyn_init(&odyn, &cfg, &why), BAD_CONFIG);
-    identity_odyn_close(&odyn);
+    assert_err(odyn_init(&odyn, &cfg, &why), BAD_CONFIG);
+    odyn_close(&odyn);
 }
 
 /* Another client takes the place of one that holds on to its first wallet; a cancel ends the open
@@ -332,29 +332,29 @@ static void test_lease(void **state) {
     char url[64];
     struct wallet wallet;
     (void)snprintf(url, sizeof(url), "http://127.0.0.1:%u", f.server.port);
-    struct identity_odyn_lease lease;
-    identity_odyn_lease_init(&lease, &(struct identity_odyn_cfg){ .base_url = url });
+    struct odyn_lease lease;
+    odyn_lease_init(&lease, &(struct odyn_cfg){ .base_url = url });
     assert_null(lease.client);
     reply(200, "{\"address\":\"" WALLET_5 "\"}");
     reply(200, "{\"address\":\"" WALLET_6 "\"}");
     reply(200, "{\"address\":\"" WALLET_6 "\"}");
-    assert_ok(identity_odyn_lease_open(&lease, &f.why));
-    assert_ok(identity_odyn_address(lease.client, &wallet, &f.why));
-    assert_err(identity_odyn_address(lease.client, &wallet, &f.why), BAD_AUTH);
-    assert_ok(identity_odyn_lease_open(&lease, &f.why));
-    assert_ok(identity_odyn_address(lease.client, &wallet, &f.why));
-    identity_odyn_lease_end(&lease);
+    assert_ok(odyn_lease_open(&lease, &f.why));
+    assert_ok(odyn_address(lease.client, &wallet, &f.why));
+    assert_err(odyn_address(lease.client, &wallet, &f.why), BAD_AUTH);
+    assert_ok(odyn_lease_open(&lease, &f.why));
+    assert_ok(odyn_address(lease.client, &wallet, &f.why));
+    odyn_lease_end(&lease);
     assert_null(lease.client);
-    assert_ok(identity_odyn_lease_open(&lease, &f.why));
-    identity_odyn_lease_cancel(&lease);
-    assert_err(identity_odyn_address(lease.client, &wallet, &f.why), CLOSED);
-    assert_err(identity_odyn_lease_open(&lease, &f.why), CLOSED);
+    assert_ok(odyn_lease_open(&lease, &f.why));
+    odyn_lease_cancel(&lease);
+    assert_err(odyn_address(lease.client, &wallet, &f.why), CLOSED);
+    assert_err(odyn_lease_open(&lease, &f.why), CLOSED);
     check_why("were cancelled");
-    identity_odyn_lease_end(&lease);
-    identity_odyn_lease_cancel(&lease);
-    assert_err(identity_odyn_lease_open(&lease, &f.why), CLOSED);
+    odyn_lease_end(&lease);
+    odyn_lease_cancel(&lease);
+    assert_err(odyn_lease_open(&lease, &f.why), CLOSED);
     assert_null(lease.client);
-    identity_odyn_lease_close(&lease);
+    odyn_lease_close(&lease);
     assert_int_equal(server_served(&f.server), 3);
 }
 

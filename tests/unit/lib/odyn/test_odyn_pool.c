@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn_line_world.h"
+#include "odyn_pool_world.h"
 
 static void test_each(void **state) {
     (void)state;
@@ -15,7 +15,7 @@ static void test_each(void **state) {
         assert_int_equal(out.first, 'p');
         assert_int_equal(run_one(ENCRYPT, &out), E_OK);
         assert_int_equal(out.len, 42);
-        assert_int_equal(out.done.sealed.nonce[11], 11);
+        assert_int_equal(out.done.ciphertext.nonce[11], 11);
         assert_int_equal(run_one(SIGN, &out), E_OK);
         struct wallet signer;
         assert_ok(eth_recover_message(SPAN_LIT("hello"), &out.done.signature, &signer));
@@ -78,7 +78,7 @@ static void test_argument(void **state) {
 
 static void test_long_texts(void **state) {
     (void)state;
-    const size_t max = ODYN_LINE_TEXT_BYTES_MAX;
+    const size_t max = ODYN_POOL_TEXT_BYTES_MAX;
     char *text = malloc(2 * (max + ENVELOPE_TAG_BYTES) + 3);
     assert_non_null(text);
     struct outcome out = { 0 };
@@ -161,7 +161,7 @@ static void test_unreachable(void **state) {
         assert_int_equal(more[i].err, E_UNAVAILABLE);
     }
     assert_int_equal(mock.port, port);
-    odyn_line_close(&line, NULL, NULL);
+    odyn_pool_close(&line, NULL, NULL);
     assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&loop), 0);
 }
@@ -207,7 +207,7 @@ static void begin_for(struct outcome *out, uint64_t app_id, enum what what, cons
  * and what finishes a call goes first. */
 static void test_order(void **state) {
     (void)state;
-    reopen(&(struct odyn_line_cfg){ .connection_count = 1 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 1 });
     static struct outcome out[1000];
     struct outcome other[3] = { 0 };
     for (size_t i = 0; i < TEST_ROWS(out); i++) {
@@ -228,7 +228,7 @@ static void test_order(void **state) {
 
 static void test_flood(void **state) {
     (void)state;
-    reopen(&(struct odyn_line_cfg){ .connection_count = 3, .job_count_max = 100 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 3, .job_count_max = 100 });
     static struct outcome out[103];
     struct outcome other = { 0 };
     for (size_t i = 0; i < TEST_ROWS(out); i++) {
@@ -251,7 +251,7 @@ static void test_flood(void **state) {
 
 static void test_bytes_are_bounded(void **state) {
     (void)state;
-    reopen(&(struct odyn_line_cfg){ .connection_count = 1, .job_bytes_max = 10000 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 1, .job_bytes_max = 10000 });
     static char text[4000];
     memset(text, 'x', sizeof(text) - 1);
     struct outcome out[4] = { 0 };
@@ -270,7 +270,7 @@ static void test_bytes_are_bounded(void **state) {
 
 /* One job under way, which Odyn hangs on, and one that waits. */
 static void begin_two(struct outcome *running, struct outcome *waiting) {
-    reopen(&(struct odyn_line_cfg){ .connection_count = 1 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 1 });
     mock.answer = hang;
     begin(running, DECRYPT);
     begin(waiting, SIGN);
@@ -286,7 +286,7 @@ static void test_cancel_running(void **state) {
     char *text = malloc(10);
     assert_non_null(text);
     (void)snprintf(text, 10, "gone");
-    reopen(&(struct odyn_line_cfg){ .connection_count = 1 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 1 });
     begin_for(&out, 1, SIGN, text);
     odyn_job_cancel(&out.job);
     memset(text, 0, 10); /* No longer lent. */
@@ -315,7 +315,7 @@ static void test_cancelled_hangs(void **state) {
     (void)state;
     struct outcome out = { 0 };
     struct outcome next = { 0 };
-    reopen(&(struct odyn_line_cfg){ .connection_count = 1 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 1 });
     mock.answer = hang;
     const struct odyn_job_cfg cfg = job_cfg(&out, 1, 50);
     assert_ok(begin_as(&out, SIGN, "hello", &cfg));
@@ -341,7 +341,7 @@ static void cancel_victim(struct outcome *outcome) {
 static void test_cancel_over(void **state) {
     (void)state;
     struct outcome out[2] = { { .then = cancel_victim }, { .then = cancel_victim } };
-    reopen(&(struct odyn_line_cfg){ .connection_count = 1 });
+    reopen(&(struct odyn_pool_cfg){ .connection_count = 1 });
     mock.answer = hang;
     struct outcome running = { 0 };
     begin(&running, SIGN);
@@ -377,7 +377,7 @@ static void test_start_in_callback(void **state) {
 
 static void close_line(struct outcome *outcome) {
     assert_int_equal(outcome->count, 1);
-    odyn_line_close(&line, NULL, NULL);
+    odyn_pool_close(&line, NULL, NULL);
 }
 
 /* In the callback of an answer, of a deadline, and with jobs in every state. */
@@ -395,7 +395,7 @@ static void test_close_in_callback(void **state) {
     wait_for(&out);
     assert_null(line);
     struct outcome late = { .then = close_line };
-    line_start(&(struct odyn_line_cfg){ 0 });
+    line_start(&(struct odyn_pool_cfg){ 0 });
     mock.answer = hang;
     begin(&others[0], DECRYPT);
     const struct odyn_job_cfg cfg = job_cfg(&late, 1, 10);
@@ -410,7 +410,7 @@ static void test_close_while_connecting(void **state) {
     for (size_t i = 0; i < TEST_ROWS(out); i++) {
         begin(&out[i], SIGN);
     }
-    odyn_line_close(&line, NULL, NULL);
+    odyn_pool_close(&line, NULL, NULL);
     for (size_t i = 0; i < TEST_ROWS(out); i++) {
         assert_int_equal(out[i].count, 0);
     }
@@ -418,20 +418,20 @@ static void test_close_while_connecting(void **state) {
 
 static void test_cfg(void **state) {
     (void)state;
-    struct odyn_line *other = NULL;
+    struct odyn_pool *other = NULL;
     struct status why;
-    struct odyn_line_cfg cfg = { .loop = &loop, .base_url = "http://10.0.0.1:18000" };
-    assert_err(odyn_line_init(&other, &cfg, &why), BAD_CONFIG);
+    struct odyn_pool_cfg cfg = { .loop = &loop, .base_url = "http://10.0.0.1:18000" };
+    assert_err(odyn_pool_init(&other, &cfg, &why), BAD_CONFIG);
     assert_non_null(strstr(why.text, "127.0.0.1"));
     cfg.base_url = "http://[::1]:1";
-    cfg.connection_count = ODYN_LINE_CONNECTION_COUNT_MAX + 1;
-    assert_err(odyn_line_init(&other, &cfg, &why), BAD_CONFIG);
+    cfg.connection_count = ODYN_POOL_CONNECTION_COUNT_MAX + 1;
+    assert_err(odyn_pool_init(&other, &cfg, &why), BAD_CONFIG);
     cfg.connection_count--;
-    assert_ok(odyn_line_init(&other, &cfg, &why));
-    odyn_line_close(&other, NULL, NULL);
-    odyn_line_close(&other, NULL, NULL);
+    assert_ok(odyn_pool_init(&other, &cfg, &why));
+    odyn_pool_close(&other, NULL, NULL);
+    odyn_pool_close(&other, NULL, NULL);
     unsigned closed = 0;
-    odyn_line_close(&other, &closed, closed_cb);
+    odyn_pool_close(&other, &closed, closed_cb);
     assert_int_equal(closed, 1);
 }
 
@@ -458,5 +458,5 @@ int main(void) {
     };
     size_t count = 18;
     TEST_ADD_ROWS(tests, count, test_argument, argument_rows);
-    return cmocka_run_group_tests_name("odyn_line", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("odyn_pool", tests, NULL, NULL);
 }

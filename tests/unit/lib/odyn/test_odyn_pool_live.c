@@ -6,11 +6,11 @@
 #include "base/hex.h"
 #include "crypto/random.h"
 #include "identity/keyfile.h"
-#include "odyn/odyn_line.h"
+#include "odyn/pool.h"
 #include "odyn_sim.h"
 
 #define TIMEOUT_MS 60000
-#define TEXT_BYTES_MAX ODYN_LINE_TEXT_BYTES_MAX
+#define TEXT_BYTES_MAX ODYN_POOL_TEXT_BYTES_MAX
 
 struct world {
     struct odyn_sim sim;
@@ -20,7 +20,7 @@ struct world {
     struct envelope_key own; /* An application's. */
     uint8_t own_der[ENVELOPE_DER_BYTES];
     uv_loop_t loop;
-    struct odyn_line *line;
+    struct odyn_pool *line;
     struct wallet wallet; /* At the line's end. */
     struct envelope_public enclave;
 };
@@ -43,10 +43,11 @@ static void done_cb(void *ctx, const struct odyn_done *done) {
     answer->job = NULL;
     answer->err = done->rc.err;
     answer->done = *done;
-    answer->text_len = done->sealed.hex.ptr != NULL ? done->sealed.hex.len : done->plain.len;
+    answer->text_len =
+        done->ciphertext.hex.ptr != NULL ? done->ciphertext.hex.len : done->plain.len;
     if (answer->is_copied && answer->text_len > 0) {
         answer->text =
-            test_dup(done->sealed.hex.ptr != NULL ? done->sealed.hex.ptr : done->plain.ptr,
+            test_dup(done->ciphertext.hex.ptr != NULL ? done->ciphertext.hex.ptr : done->plain.ptr,
                      answer->text_len);
     }
 }
@@ -64,20 +65,20 @@ static void wait_for(const struct answer *answer) {
 
 /* ---- The two ends ---- */
 
-static void open_line(const struct odyn_line_local *local) {
+static void open_line(const struct odyn_pool_local *local) {
     struct status why;
-    const struct odyn_line_cfg cfg = { .loop = &world.loop,
+    const struct odyn_pool_cfg cfg = { .loop = &world.loop,
                                        .base_url = local == NULL ? world.sim.url : NULL,
                                        .local = local };
-    assert_ok(odyn_line_init(&world.line, &cfg, &why));
+    assert_ok(odyn_pool_init(&world.line, &cfg, &why));
     struct answer answer;
     struct odyn_job_cfg job = cfg_of(&answer);
-    assert_ok(odyn_line_address(world.line, &job, &answer.job));
+    assert_ok(odyn_pool_address(world.line, &job, &answer.job));
     wait_for(&answer);
     assert_int_equal(answer.err, E_OK);
     world.wallet = answer.done.wallet;
     job = cfg_of(&answer);
-    assert_ok(odyn_line_key(world.line, &job, &answer.job));
+    assert_ok(odyn_pool_key(world.line, &job, &answer.job));
     wait_for(&answer);
     assert_int_equal(answer.err, E_OK);
     world.enclave = answer.done.key;
@@ -105,7 +106,7 @@ static int setup_local(void **state) {
     assert_ok(identity_keyfile_from_key(&world.keyfile, key));
     assert_ok(envelope_key_init(&world.key));
     world.signer = identity_keyfile_signer(&world.keyfile);
-    open_line(&(struct odyn_line_local){ &world.key, &world.signer });
+    open_line(&(struct odyn_pool_local){ &world.key, &world.signer });
     assert_true(wallet_equal(&world.wallet, &world.keyfile.wallet));
     assert_true(envelope_public_equal(&world.enclave, &world.key.public_key));
     return 0;
@@ -113,7 +114,7 @@ static int setup_local(void **state) {
 
 static int teardown(void **state) {
     (void)state;
-    odyn_line_close(&world.line, NULL, NULL);
+    odyn_pool_close(&world.line, NULL, NULL);
     assert_int_equal(uv_run(&world.loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&world.loop), 0);
     envelope_key_close(&world.own);
@@ -140,7 +141,7 @@ static void test_sign(void **state) {
     const struct span text = SPAN_LIT("NovaKMS:Response:\x01\"\\\xc3\xbc");
     struct answer answer;
     const struct odyn_job_cfg job = cfg_of(&answer);
-    assert_ok(odyn_line_sign(world.line, &job, text, &answer.job));
+    assert_ok(odyn_pool_sign(world.line, &job, text, &answer.job));
     wait_for(&answer);
     assert_int_equal(answer.err, E_OK);
     struct wallet signer;
@@ -167,7 +168,7 @@ static void test_encrypt(void **state) {
     for (size_t i = 0; i < TEST_ROWS(lens); i++) {
         struct answer answer;
         const struct odyn_job_cfg job = cfg_of(&answer);
-        assert_ok(odyn_line_encrypt(world.line, &job, (struct span){ text, lens[i] },
+        assert_ok(odyn_pool_encrypt(world.line, &job, (struct span){ text, lens[i] },
                                     (struct span){ world.own_der, ENVELOPE_DER_BYTES },
                                     &answer.job));
         wait_for(&answer);
@@ -177,7 +178,8 @@ static void test_encrypt(void **state) {
         uint8_t *sealed = malloc(sealed_len);
         assert_non_null(sealed);
         assert_ok(hex_decode((struct span){ answer.text, answer.text_len }, sealed, sealed_len));
-        const struct envelope envelope = { &world.own, &world.enclave, answer.done.sealed.nonce };
+        const struct envelope envelope = { &world.own, &world.enclave,
+                                           answer.done.ciphertext.nonce };
         assert_ok(envelope_open(&envelope, (struct span){ sealed, sealed_len }, opened));
         assert_memory_equal(opened, text, lens[i]);
         free(sealed);
@@ -188,8 +190,8 @@ static void test_encrypt(void **state) {
 }
 
 /* Seals text to the enclave; gives the hex, to be freed. */
-static struct odyn_sealed seal(struct span text, uint8_t nonce) {
-    struct odyn_sealed out = { .nonce = { nonce } };
+static struct odyn_ciphertext seal(struct span text, uint8_t nonce) {
+    struct odyn_ciphertext out = { .nonce = { nonce } };
     const size_t len = text.len + ENVELOPE_TAG_BYTES;
     uint8_t *sealed = malloc(len);
     char *hex = malloc(HEX_TEXT_BYTES(len));
@@ -203,11 +205,11 @@ static struct odyn_sealed seal(struct span text, uint8_t nonce) {
     return out;
 }
 
-static void run_decrypt(const struct odyn_sealed *sealed, struct answer *answer) {
+static void run_decrypt(const struct odyn_ciphertext *sealed, struct answer *answer) {
     const bool is_copied = answer->is_copied;
     const struct odyn_job_cfg job = cfg_of(answer);
     answer->is_copied = is_copied;
-    assert_ok(odyn_line_decrypt(world.line, &job, sealed,
+    assert_ok(odyn_pool_decrypt(world.line, &job, sealed,
                                 (struct span){ world.own_der, ENVELOPE_DER_BYTES }, &answer->job));
     wait_for(answer);
 }
@@ -220,7 +222,7 @@ static void test_decrypt(void **state) {
     const size_t lens[] = { 0, 1, 1000, TEXT_BYTES_MAX };
     for (size_t i = 0; i < TEST_ROWS(lens); i++) {
         const struct span plain = { text, lens[i] };
-        const struct odyn_sealed sealed = seal(plain, (uint8_t)(10 + i));
+        const struct odyn_ciphertext sealed = seal(plain, (uint8_t)(10 + i));
         struct answer answer = { .is_copied = true };
         run_decrypt(&sealed, &answer);
         assert_int_equal(answer.err, E_OK);
@@ -235,7 +237,7 @@ static void test_decrypt(void **state) {
 
 static void test_refused(void **state) {
     (void)state;
-    struct odyn_sealed sealed = seal(SPAN_LIT("text"), 20);
+    struct odyn_ciphertext sealed = seal(SPAN_LIT("text"), 20);
     sealed.nonce[1]++;
     struct answer answer = { 0 };
     run_decrypt(&sealed, &answer);
@@ -247,12 +249,12 @@ static void test_refused(void **state) {
     free((void *)(uintptr_t)sealed.hex.ptr);
     uint8_t der[ENVELOPE_DER_BYTES] = { 0 };
     struct odyn_job_cfg job = cfg_of(&answer);
-    assert_ok(odyn_line_encrypt(world.line, &job, SPAN_LIT("text"),
+    assert_ok(odyn_pool_encrypt(world.line, &job, SPAN_LIT("text"),
                                 (struct span){ der, sizeof(der) }, &answer.job));
     wait_for(&answer);
     assert_int_equal(answer.err, E_INVALID);
     job = cfg_of(&answer);
-    assert_err(odyn_line_encrypt(world.line, &job, SPAN_LIT("text"),
+    assert_err(odyn_pool_encrypt(world.line, &job, SPAN_LIT("text"),
                                  (struct span){ der, sizeof(der) - 1 }, &answer.job),
                INVALID);
 }
@@ -263,7 +265,7 @@ static void test_close_at_work(void **state) {
     struct answer answers[10];
     for (size_t i = 0; i < TEST_ROWS(answers); i++) {
         const struct odyn_job_cfg job = cfg_of(&answers[i]);
-        assert_ok(odyn_line_sign(world.line, &job, SPAN_LIT("text"), &answers[i].job));
+        assert_ok(odyn_pool_sign(world.line, &job, SPAN_LIT("text"), &answers[i].job));
     }
     odyn_job_cancel(&answers[0].job);
     odyn_job_cancel(&answers[9].job);
@@ -334,11 +336,12 @@ static void test_wiped(void **state) {
         assert_non_null(text);
         make_text(text, lens[i], masked);
         assert_int_equal(count_marks(masked), 1); /* It is found where it is. */
-        const struct odyn_sealed sealed = seal((struct span){ text, lens[i] }, (uint8_t)(30 + i));
+        const struct odyn_ciphertext sealed =
+            seal((struct span){ text, lens[i] }, (uint8_t)(30 + i));
         struct answer answer;
         const struct odyn_job_cfg job = cfg_of(&answer);
         answer.is_copied = false;
-        assert_ok(odyn_line_encrypt(world.line, &job, (struct span){ text, lens[i] },
+        assert_ok(odyn_pool_encrypt(world.line, &job, (struct span){ text, lens[i] },
                                     (struct span){ world.own_der, ENVELOPE_DER_BYTES },
                                     &answer.job));
         wait_for(&answer);
@@ -363,5 +366,5 @@ static void test_wiped(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = { CASES(remote), CASES(local) };
-    return cmocka_run_group_tests_name("odyn_line_live", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("odyn_pool_live", tests, NULL, NULL);
 }

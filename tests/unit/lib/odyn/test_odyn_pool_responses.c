@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What Odyn may answer to a line's jobs, wrong answers most of all, and in which pieces. */
-#include "odyn_line_world.h"
+#include "odyn_pool_world.h"
 
 static const char *answer_text;
 static unsigned answer_status;
@@ -228,5 +228,5 @@ int main(void) {
     TEST_ADD_ROWS(tests, count, test_answer, answer_rows);
     TEST_ADD_ROWS(tests, count, test_wire, wire_rows);
     TEST_ADD_ROWS(tests, count, test_form, form_rows);
-    return cmocka_run_group_tests_name("odyn_line_answers", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("odyn_pool_responses", tests, NULL, NULL);
 }

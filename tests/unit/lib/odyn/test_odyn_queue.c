@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "odyn/odyn_queue.h"
+#include "odyn/queue.h"
 #include "seeded.h"
 #include "test.h"
 

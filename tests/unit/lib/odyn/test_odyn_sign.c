@@ -30,13 +30,13 @@ static void test_sign(void **state) {
     struct eth_signature second;
     const struct span text = SPAN_LIT("a \"quoted\\\" line\n\x1f");
     reply_signed(5, "a \"quoted\\\" line\n\x1f", 0, WALLET_5);
-    assert_ok(identity_odyn_sign(f.odyn, text, &first, &f.why));
+    assert_ok(odyn_sign(f.odyn, text, &first, &f.why));
     assert_non_null(strstr(f.server.request,
                            "\r\n\r\n{\"message\":\"a \\\"quoted\\\\\\\" line\\u000a\\u001f\","
                            "\"include_attestation\":false}"));
     assert_non_null(strstr(f.server.request, "POST /v1/eth/sign HTTP/1.1\r\n"));
     reply_signed(5, "a \"quoted\\\" line\n\x1f", 27, WALLET_5);
-    assert_ok(identity_odyn_sign(f.odyn, text, &second, &f.why));
+    assert_ok(odyn_sign(f.odyn, text, &second, &f.why));
     assert_memory_equal(first.bytes, second.bytes, sizeof(first.bytes));
     assert_in_range(first.bytes[64], 27, 28);
 }
@@ -46,12 +46,12 @@ static void test_sign_lies(void **state) {
     struct eth_signature signature;
     const struct span text = SPAN_LIT("hello");
     reply_signed(6, "hello", 0, WALLET_5);
-    assert_err(identity_odyn_sign(f.odyn, text, &signature, &f.why), BAD_AUTH);
+    assert_err(odyn_sign(f.odyn, text, &signature, &f.why), BAD_AUTH);
     check_why("holds a signature that its wallet " WALLET_5 " did not make");
     reply_signed(5, "hellp", 0, WALLET_5);
-    assert_err(identity_odyn_sign(f.odyn, text, &signature, &f.why), BAD_AUTH);
+    assert_err(odyn_sign(f.odyn, text, &signature, &f.why), BAD_AUTH);
     reply_signed(5, "hello", 0, WALLET_5);
-    assert_ok(identity_odyn_sign(f.odyn, text, &signature, &f.why));
+    assert_ok(odyn_sign(f.odyn, text, &signature, &f.why));
 }
 
 static void test_changed_wallet(void **state) {
@@ -60,7 +60,7 @@ static void test_changed_wallet(void **state) {
     reply(200, "{\"address\":\"" WALLET_5 "\"}");
     assert_ok(run_call(ADDRESS));
     reply_signed(6, "hello", 0, WALLET_6);
-    assert_err(identity_odyn_sign(f.odyn, SPAN_LIT("hello"), &signature, &f.why), BAD_AUTH);
+    assert_err(odyn_sign(f.odyn, SPAN_LIT("hello"), &signature, &f.why), BAD_AUTH);
     check_why("Odyn's wallet changed from " WALLET_5 " to " WALLET_6);
     assert_int_equal(f.why.code, STATUS_FAILED_PRECONDITION);
     reply(200, "{\"address\":\"" WALLET_6 "\"}");
@@ -94,7 +94,7 @@ static void test_signer(void **state) {
     (void)state;
     struct identity_signer signer;
     reply(200, "{\"address\":\"" WALLET_5 "\"}");
-    assert_ok(identity_odyn_signer(f.odyn, &signer, &f.why));
+    assert_ok(odyn_signer(f.odyn, &signer, &f.why));
     struct wallet want;
     assert_ok(wallet_parse(SPAN_LIT(WALLET_5), &want));
     assert_true(wallet_equal(&signer.wallet, &want));
@@ -102,38 +102,36 @@ static void test_signer(void **state) {
     reply_signed(5, "NovaKMS:x", 0, WALLET_5);
     assert_ok(signer.sign_text(signer.ctx, SPAN_LIT("NovaKMS:x"), &signature));
     assert_err(identity_sign(&signer, SPAN_LIT("NovaKMS:x"), &signature), DENIED);
-    assert_int_equal(identity_odyn_signer_why(f.odyn)->code, STATUS_OK);
+    assert_int_equal(odyn_signer_why(f.odyn)->code, STATUS_OK);
     reply(400, "empty");
     assert_err(signer.sign_text(signer.ctx, SPAN_LIT("x"), &signature), INVALID);
-    assert_string_equal(identity_odyn_signer_why(f.odyn)->text,
-                        "Odyn refused /v1/eth/sign (400): empty");
-    assert_ok(identity_odyn_signer(f.odyn, &signer, &f.why)); /* Known: nobody is asked. */
+    assert_string_equal(odyn_signer_why(f.odyn)->text, "Odyn refused /v1/eth/sign (400): empty");
+    assert_ok(odyn_signer(f.odyn, &signer, &f.why)); /* Known: nobody is asked. */
     assert_int_equal(server_served(&f.server), 3);
 }
 
 static void test_arguments(void **state) {
     (void)state;
-    static uint8_t text[IDENTITY_ODYN_TEXT_BYTES_MAX + 1];
+    static uint8_t text[ODYN_TEXT_BYTES_MAX + 1];
     memset(text, 'a', sizeof(text));
     struct eth_signature signature;
-    struct identity_odyn_sealed sealed = { .len = ENVELOPE_TAG_BYTES };
+    struct odyn_encrypted sealed = { .len = ENVELOPE_TAG_BYTES };
     struct envelope_key key;
     assert_ok(envelope_key_init(&key));
     struct secret plain;
     const struct span bad[] = { SPAN_EMPTY, { text, sizeof(text) }, SPAN_LIT("\xff") };
     for (size_t i = 0; i < 3; i++) {
-        assert_err(identity_odyn_sign(f.odyn, bad[i], &signature, &f.why), INVALID);
+        assert_err(odyn_sign(f.odyn, bad[i], &signature, &f.why), INVALID);
         check_why("1 to 4096 bytes of UTF-8");
-        assert_err(identity_odyn_encrypt(f.odyn, bad[i], &key.public_key, &sealed, &f.why),
-                   INVALID);
+        assert_err(odyn_encrypt(f.odyn, bad[i], &key.public_key, &sealed, &f.why), INVALID);
     }
     sealed.len = ENVELOPE_TAG_BYTES;
-    assert_err(identity_odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), INVALID);
-    sealed.len = IDENTITY_ODYN_SEALED_BYTES_MAX + 1;
-    assert_err(identity_odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), INVALID);
-    struct identity_odyn_raw raw;
-    const struct eip1559_tx tx = { .data = { text, IDENTITY_ODYN_DATA_BYTES_MAX + 1 } };
-    assert_err(identity_odyn_sign_tx(f.odyn, &tx, &raw, &f.why), INVALID);
+    assert_err(odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), INVALID);
+    sealed.len = ODYN_CIPHERTEXT_BYTES_MAX + 1;
+    assert_err(odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), INVALID);
+    struct odyn_raw_tx raw;
+    const struct eip1559_tx tx = { .data = { text, ODYN_DATA_BYTES_MAX + 1 } };
+    assert_err(odyn_sign_tx(f.odyn, &tx, &raw, &f.why), INVALID);
     envelope_key_close(&key);
     assert_int_equal(server_served(&f.server), 0);
 }
@@ -141,29 +139,29 @@ static void test_arguments(void **state) {
 /* The longest of everything fits: control characters take six bytes each. */
 static void test_longest(void **state) {
     (void)state;
-    static char text[IDENTITY_ODYN_TEXT_BYTES_MAX + 1];
-    memset(text, 1, IDENTITY_ODYN_TEXT_BYTES_MAX);
+    static char text[ODYN_TEXT_BYTES_MAX + 1];
+    memset(text, 1, ODYN_TEXT_BYTES_MAX);
     struct eth_signature signature;
     reply_signed(5, text, 0, WALLET_5);
-    assert_ok(identity_odyn_sign(f.odyn, span_str(text), &signature, &f.why));
+    assert_ok(odyn_sign(f.odyn, span_str(text), &signature, &f.why));
     static char body[SERVER_BODY_BYTES];
     size_t len = (size_t)snprintf(body, sizeof(body), "{\"plaintext\":\"");
-    for (size_t i = 0; i < IDENTITY_ODYN_PLAIN_BYTES_MAX; i++) {
+    for (size_t i = 0; i < ODYN_PLAIN_BYTES_MAX; i++) {
         len += (size_t)snprintf(body + len, sizeof(body) - len, "\\u0001");
     }
     (void)snprintf(body + len, sizeof(body) - len, "\"}");
     reply(200, body);
-    struct identity_odyn_sealed sealed = { .len = IDENTITY_ODYN_SEALED_BYTES_MAX };
+    struct odyn_encrypted sealed = { .len = ODYN_CIPHERTEXT_BYTES_MAX };
     struct envelope_key key;
     assert_ok(envelope_key_init(&key));
     struct secret plain;
-    assert_ok(identity_odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why));
-    assert_int_equal(plain.len, IDENTITY_ODYN_PLAIN_BYTES_MAX);
+    assert_ok(odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why));
+    assert_int_equal(plain.len, ODYN_PLAIN_BYTES_MAX);
     assert_memory_equal(plain.ptr, text, plain.len);
     secret_close(&plain);
     (void)snprintf(body + len, sizeof(body) - len, "a\"}");
     reply(200, body);
-    assert_err(identity_odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), MALFORMED);
+    assert_err(odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), MALFORMED);
     check_why("has 4097 bytes, not 1 to 4096");
     assert_null(plain.ptr);
     envelope_key_close(&key);
@@ -224,8 +222,8 @@ static void test_sign_tx(void **state) {
     struct signed_answer answer;
     sign_answer(&tx, 5, &answer);
     reply_tx(&answer);
-    struct identity_odyn_raw raw;
-    assert_ok(identity_odyn_sign_tx(f.odyn, &tx, &raw, &f.why));
+    struct odyn_raw_tx raw;
+    assert_ok(odyn_sign_tx(f.odyn, &tx, &raw, &f.why));
     assert_int_equal(raw.len, answer.raw_len);
     assert_memory_equal(raw.bytes, answer.raw, raw.len);
     assert_memory_equal(raw.hash, answer.hash, sizeof(raw.hash));
@@ -237,20 +235,20 @@ static void test_sign_tx(void **state) {
                "\"value\":\"0x0\",\"to\":\"0x6a00000000000000000000000000000000000000\","
                "\"data\":\"0xe1655c6301000000000000000000000000"
                "00000000000000000000000000000000000000\",\"access_list\":[]}}"));
-    static uint8_t data[IDENTITY_ODYN_DATA_BYTES_MAX];
+    static uint8_t data[ODYN_DATA_BYTES_MAX];
     tx.data = (struct span){ data, sizeof(data) };
     tx.value_wei[30] = 0x01;
     sign_answer(&tx, 5, &answer);
     reply_tx(&answer);
-    assert_ok(identity_odyn_sign_tx(f.odyn, &tx, &raw, &f.why));
+    assert_ok(odyn_sign_tx(f.odyn, &tx, &raw, &f.why));
     assert_non_null(strstr(f.server.request, "\"value\":\"0x100\","));
 }
 
 static void refuse_tx(const struct signed_answer *answer, const char *why) {
     const struct eip1559_tx tx = good_tx();
     reply_tx(answer);
-    struct identity_odyn_raw raw;
-    assert_err(identity_odyn_sign_tx(f.odyn, &tx, &raw, &f.why), BAD_AUTH);
+    struct odyn_raw_tx raw;
+    assert_err(odyn_sign_tx(f.odyn, &tx, &raw, &f.why), BAD_AUTH);
     check_why(why);
     assert_int_equal(raw.len, 0);
 }
@@ -294,10 +292,10 @@ static void test_sign_tx_lies(void **state) {
     refuse_tx(&answer, "is not a signed transaction of type 2");
     answer.raw_len = 0;
     refuse_tx(&answer, "is not a signed transaction of type 2");
-    answer.raw_len = IDENTITY_ODYN_RAW_BYTES_MAX + 1;
+    answer.raw_len = ODYN_RAW_BYTES_MAX + 1;
     reply_tx(&answer);
-    struct identity_odyn_raw raw;
-    assert_err(identity_odyn_sign_tx(f.odyn, &tx, &raw, &f.why), MALFORMED);
+    struct odyn_raw_tx raw;
+    assert_err(odyn_sign_tx(f.odyn, &tx, &raw, &f.why), MALFORMED);
     check_why("raw_transaction is too long");
 }
 

@@ -46,8 +46,8 @@ RC chain_tx_try(struct chain *chain, const struct wallet *sender, const struct a
     status_set(why, STATUS_UNAVAILABLE, "%s", world_state.try_fails == E_OK ? "" : "what it said");
     return (struct rc){ .err = world_state.try_fails };
 }
-RC identity_odyn_sign_tx(struct identity_odyn *odyn, const struct eip1559_tx *tx,
-                         struct identity_odyn_raw *out, struct status *why) {
+RC odyn_sign_tx(struct odyn *odyn, const struct eip1559_tx *tx, struct odyn_raw_tx *out,
+                struct status *why) {
     (void)odyn;
     (void)why;
     world_state.signed_tx[world_state.signed_count] = *tx;

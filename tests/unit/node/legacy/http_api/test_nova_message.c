@@ -208,7 +208,7 @@ static void test_envelope_vectors(void **state) {
         struct bytes scalar =
             vectors_hex(json_object_get(at("keys", openers[i]), "tee"), "private_scalar");
         struct nova_body body = { 0 };
-        struct odyn_sealed sealed = { 0 };
+        struct odyn_ciphertext sealed = { 0 };
         size_t stopped = 0;
         assert_ok(nova_body_read(span_str(text), &body, &stopped));
         assert_int_equal(nova_envelope_open(&body, (struct span){ der.ptr, der.len }, &sealed),
@@ -274,7 +274,7 @@ static void test_body(void **state) {
     const struct body_row *row = *state;
     static const uint8_t der[] = { 0xab, 0xcd };
     struct nova_body body = { 0 };
-    struct odyn_sealed sealed = { 0 };
+    struct odyn_ciphertext sealed = { 0 };
     size_t stopped = 0;
     assert_ok(nova_body_read(span_str(row->text), &body, &stopped));
     assert_int_equal(nova_envelope_open(&body, (struct span){ der, sizeof(der) }, &sealed),
