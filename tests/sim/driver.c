@@ -330,6 +330,7 @@ static void adopt(struct world *w, struct machine *m, bool is_generated) {
         uint8_t writer[STORE_WRITER_BYTES];
         node_lose_state(w, m, writer);
         store_reset(m->store, writer);
+        m->is_serving = false; /* cluster_stop_serving */
     }
     TRACE(w, "n%u holds secret %u%s", m->idx, m->pending_secret,
           is_generated ? ", which it made" : "");

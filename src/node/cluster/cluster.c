@@ -75,6 +75,12 @@ static void tell_reason(struct cluster *c, bool is_ready, const struct status *w
     }
 }
 
+void cluster_stop_serving(struct cluster *c) {
+    struct status why;
+    status_set(&why, STATUS_UNAVAILABLE, "the data is being fetched again");
+    tell_reason(c, false, &why);
+}
+
 /* While data is held back, keys are served by whoever has the secret: that needs nothing of the others. The
  * reason is told before data is served. */
 static void tell_node(struct cluster *c) {
@@ -346,6 +352,9 @@ struct adoption {
 static void adopt(struct cluster *c, struct cluster_job *job) {
     const struct cluster_secret *secret = ((const struct adoption *)(const void *)job)->secret;
     const struct service_shared *shared = c->cfg.shared;
+    if (secret->is_replaced) {
+        cluster_stop_serving(c);
+    }
     (void)pthread_mutex_lock(&c->keys_mutex);
     keys_apps_use(c->keys, secret->hash);
     (void)pthread_mutex_unlock(&c->keys_mutex);

@@ -153,6 +153,8 @@ void cluster_take_page(struct peer *peer, uint32_t ticket, const Novakms__V1__Pu
 void cluster_empty_store(struct store *store);
 /* A store for the data of that secret, with what was set aside of it. NULL when memory is out. */
 struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KEYS_HASH_BYTES]);
+/* Takes the node out of service. Call it on the loop, before the store is emptied or replaced. */
+void cluster_stop_serving(struct cluster *c);
 
 /* ---- ask.c ---- */
 

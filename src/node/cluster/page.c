@@ -130,9 +130,7 @@ struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KE
 static void begin_again(struct cluster *c, const struct wallet *wallet, const char *why) {
     const struct service_shared *shared = c->cfg.shared;
     char text[WALLET_TEXT_BYTES];
-    c->is_ready = false;
-    status_set(&c->why, STATUS_UNAVAILABLE, "the data is being fetched again");
-    c->cfg.reason_cb(c->cfg.ctx, c->why.text);
+    cluster_stop_serving(c);
     struct replica_now now;
     uint8_t writer[STORE_WRITER_BYTES];
     make_writer(writer);

@@ -174,6 +174,7 @@ static void test_data_is_back_with_its_secret(void **state) {
     adopt(w, w->f.master.hash);
     assert_ok(service_kv_put(w->f.shared.kv, &write, &written));
     adopt(w, other);
+    assert_int_equal(w->stopped_key_count, 1); /* It left service before the data went. */
     assert_int_equal(key_count(w), 0);
     adopt(w, w->f.master.hash);
     assert_int_equal(key_count(w), 1);
