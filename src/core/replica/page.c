@@ -448,16 +448,23 @@ static uint64_t asked_unix_ms(const struct member *m, const struct replica_page 
     return ours_ms < page->state.unix_ms ? ours_ms : page->state.unix_ms;
 }
 
+/* Joins the horizon before the version vector: a horizon that is too low could resurrect a key. An empty
+ * node first makes sure that it can join the vector too. A horizon that no vector covers would spread to
+ * other empty nodes, and they would refuse each other's pages for ever. */
+static RC join_vectors(struct replica *r, struct store *s, const struct member *m,
+                       const struct replica_page *page, uint64_t now_unix_ms) {
+    ENSURE(may_join_floor(r, s, m, page), AGAIN); /* The next page is checked again. */
+    if (store_knows_nothing(s)) {
+        TRY(store_reserve_known(s, &page->known, now_unix_ms));
+    }
+    TRY(store_join_floor(s, &page->floor, now_unix_ms));
+    return store_join_known(s, &page->known, now_unix_ms);
+}
+
 /* The page was the last one: what its sender knew before it read it is here too. */
 static bool join(struct replica *r, struct store *s, struct member *m,
                  const struct replica_page *page, const struct replica_now *now) {
-    /* The floor first: a failure between the two leaves a floor that is too high, which only turns
-     * away more than it must. */
-    struct rc rc = may_join_floor(r, s, m, page) ? store_join_floor(s, &page->floor, now->unix_ms)
-                                                 : ERR(AGAIN); /* Judged anew with the next page. */
-    if (rc.err == E_OK) {
-        rc = store_join_known(s, &page->known, now->unix_ms);
-    }
+    struct rc rc = join_vectors(r, s, m, page, now->unix_ms);
     if (rc.err != E_OK) {
         char reason[REPLICA_ERROR_BYTES];
         (void)snprintf(reason, sizeof(reason), "its version vector cannot be joined: %s",

@@ -143,11 +143,16 @@ static RC make_room(struct store *s, const struct added *added, size_t listed_co
     return OK;
 }
 
-RC store_join_known(struct store *s, const struct store_known *peer, uint64_t now_unix_ms) {
-    struct writers *w = &s->writers;
+RC store_reserve_known(struct store *s, const struct store_known *peer, uint64_t now_unix_ms) {
+    const struct writers *w = &s->writers;
     struct added added = { 0 };
     TRY(check_vector(s, peer, now_unix_ms, false, &added));
-    TRY(make_room(s, &added, w->listed_count + (w->at[w->own_idx].known_hlc == 0 ? 1U : 0)));
+    return make_room(s, &added, w->listed_count + (w->at[w->own_idx].known_hlc == 0 ? 1U : 0));
+}
+
+RC store_join_known(struct store *s, const struct store_known *peer, uint64_t now_unix_ms) {
+    struct writers *w = &s->writers;
+    TRY(store_reserve_known(s, peer, now_unix_ms));
     for (size_t i = 0; i < peer->count; i++) {
         const struct store_known_entry *e = &peer->entries[i];
         if (e->hlc > w->rest_hlc) {

@@ -212,6 +212,8 @@ RC store_known_copy(const struct store *s, struct store_known_entry *entries,
  * above our own, or a writer is all zero. QUOTA: over writer_count_max; it is counted as a refusal for
  * WRITERS. */
 RC store_join_known(struct store *s, const struct store_known *peer, uint64_t now_unix_ms);
+/* Checks that store_join_known would accept peer, and reserves the memory. Returns the same errors. */
+RC store_reserve_known(struct store *s, const struct store_known *peer, uint64_t now_unix_ms);
 /* Sets rest_hlc and drops the entries it covers, so that the vector does not grow with every boot
  * of every node. The caller vouches that everything any writer stamped up to hlc is here: it has
  * pulled to the end from every member since that member's clock passed it. Never lowers. FUTURE

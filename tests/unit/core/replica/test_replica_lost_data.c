@@ -59,6 +59,24 @@ static void test_the_only_listed_node_awaits_the_owner(void **state) {
     cluster_close(&c);
 }
 
+/* The founder's vector is full, so the second node has no slot for it beside its own entry. */
+static void test_no_horizon_without_its_vector(void **state) {
+    (void)state;
+    open_founder(2, 0);
+    struct store *founder = c.nodes[0].store;
+    struct store_known_entry entry = { { 66 }, (world.unix_ms - 1000) << STORE_HLC_LOGICAL_BITS };
+    const struct store_known one = { &entry, 1, 0 };
+    assert_ok(store_join_floor(founder, &one, world.unix_ms));
+    while (store_join_known(founder, &one, world.unix_ms).err == E_OK) {
+        entry.writer[1]++;
+    }
+    live(~0U, 1000);
+    assert_value(c.nodes[1].store, "wallet", world.unix_ms, "real");
+    assert_true(store_knows_nothing(c.nodes[1].store));
+    assert_int_equal(store_floor_count(c.nodes[1].store), 0);
+    cluster_close(&c);
+}
+
 /* The third node is unlisted for longer than the retention, and returns as empty as it left. */
 static void test_an_empty_node_that_was_away_is_accepted(void **state) {
     (void)state;
@@ -283,6 +301,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_interrupted_transfer_awaits_a_member),
         cmocka_unit_test(test_the_only_listed_node_awaits_the_owner),
+        cmocka_unit_test(test_no_horizon_without_its_vector),
         cmocka_unit_test(test_an_empty_node_that_was_away_is_accepted),
         cmocka_unit_test(test_waiting_nodes_agree_on_one_id),
         cmocka_unit_test(test_one_complete_copy_is_enough),
