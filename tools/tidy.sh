@@ -45,9 +45,9 @@ ban "$word(f?open|socket|send|recv|getenv|abort|exit)\(" 'a pure module does no 
 ban "$word(sleep|usleep|nanosleep)\(" 'wait for the event, not for time' \
     src/{core,lib,node} src/client/{agent,libnovakms,options} tests
 ban "${word}(f?printf|puts|perror)\(" 'LOG in the node; only programs print' \
-    src/lib/{crypto,http,identity,net,odyn,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
+    src/lib/{crypto,formats,http,identity,net,odyn,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
 ban '#include <curl/' 'only base/http_client.c and base/url.c use libcurl' src/{core,node,client} \
-    src/lib/{accel,crypto,ethereum,http,identity,net,registry,rpc,wire}
+    src/lib/{accel,crypto,ethereum,formats,http,identity,net,registry,rpc,wire}
 ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "formats/share_text.h"
 #include "fuzz.h"
-#include "recovery/share_text.h"
 
 /* What is read can be written, and reads the same then. */
 static void travel(const struct share_text *text) {

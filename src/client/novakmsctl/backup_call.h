@@ -2,7 +2,7 @@
 /* What the commands about backups share: who signs, calls of BackupService, and what people see. */
 #pragma once
 
-#include "backup/pass.h"
+#include "formats/backup_claim.h"
 #include "novakms/v1/backup.pb-c.h"
 #include "novakmsctl/backup.h"
 #include "registry/registry.h"

@@ -2,7 +2,7 @@
 /* Has a node verify a backup file: only nodes have its key. One thread. */
 #pragma once
 
-#include "backup/file.h"
+#include "formats/backup_file.h"
 #include "novakmsctl/backup_call.h"
 
 /* The caller of backup, and its signatures. Must not move. */

@@ -5,7 +5,7 @@
 
 #include <limits.h>
 
-#include "backup/file.h"
+#include "formats/backup_file.h"
 
 /* Opens a backup for reading. "-" and pipes are first copied to a temporary file, because a backup is not
  * read in order. Borrows path. Returns the errors of backup_file_open. */

@@ -7,10 +7,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "backup/file.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "crypto/random.h"
+#include "formats/backup_file.h"
 #include "novakmsctl/backup_call.h"
 #include "novakmsctl/backup_path.h"
 #include "novakmsctl/output.h"

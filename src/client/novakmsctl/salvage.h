@@ -2,7 +2,7 @@
 /* Finds what may be chunks in a damaged backup file. Only a node can tell which of them are intact. */
 #pragma once
 
-#include "backup/format.h"
+#include "formats/backup.h"
 
 /* Embedded; zero is closed. */
 struct ctl_salvage {

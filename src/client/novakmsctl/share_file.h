@@ -2,8 +2,8 @@
 /* Reads the text file that belongs to a custodian's share, share-N.txt. One thread. */
 #pragma once
 
+#include "formats/share_text.h"
 #include "novakmsctl/options.h"
-#include "recovery/share_text.h"
 
 /* Embedded. Zero: there is no text. */
 struct ctl_share_file {

@@ -3,9 +3,9 @@
  * the node that gets it: so only what both say counts. One thread. */
 #pragma once
 
+#include "formats/share_text.h"
 #include "libnovakms/members.h"
 #include "novakmsctl/options.h"
-#include "recovery/share_text.h"
 #include "registry/chain.h"
 
 /* Zero is closed. Does not move. */

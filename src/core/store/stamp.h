@@ -8,27 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-
-#define STORE_WRITER_BYTES 16
-/* The clock's low 16 bits count writes within a millisecond; a full count carries into the next. */
-#define STORE_HLC_LOGICAL_BITS 16
-/* Greatest time that 48 bits of milliseconds hold: the year 10889. */
-#define STORE_UNIX_MS_MAX ((UINT64_C(1) << 48) - 1)
-
-/* hlc 0 is no stamp at all; no write ever gets it. */
-struct store_stamp {
-    uint64_t hlc;                       /* Unix milliseconds << 16 | count. */
-    uint8_t writer[STORE_WRITER_BYTES]; /* Random, new with each boot. */
-};
-
-#define STORE_STAMP_NONE ((struct store_stamp){ 0 })
-
-static inline bool store_stamp_is_none(const struct store_stamp *s) {
-    return s->hlc == 0;
-}
-static inline uint64_t store_stamp_unix_ms(const struct store_stamp *s) {
-    return s->hlc >> STORE_HLC_LOGICAL_BITS;
-}
+#include "base/store_types.h"
 
 /* Order by hlc, then by the writer's bytes: <0, 0, >0. No stamp is below every stamp. */
 int store_stamp_compare(const struct store_stamp *a, const struct store_stamp *b);

@@ -28,7 +28,6 @@
 
 struct store; /* Opaque. */
 
-#define STORE_KEY_BYTES_MAX 1024
 #define STORE_TTL_MS_MAX (UINT64_C(3653) * 24 * 3600 * 1000) /* 10 years. */
 /* What a record costs beside its key and its sealed bytes: its header, the queue entry of one that
  * dies by itself, its share of the hash table and of the indexes, and malloc's own rounding. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "backup/format.h"
+#include "formats/backup.h"
 
 #include "crypto/random.h"
 

@@ -20,8 +20,8 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "base/store_types.h"
 #include "crypto/xaes.h"
-#include "store/stamp.h"
 
 /* Version 1 holds live values only. Version 2 holds replicated records with their timestamps, and its
  * header names the history of the data. */

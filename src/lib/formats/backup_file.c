@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "backup/file.h"
+#include "formats/backup_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,8 +5,8 @@
 
 #include <limits.h>
 
-#include "backup/format.h"
 #include "base/arena.h"
+#include "formats/backup.h"
 
 /* Embedded; zero is closed. */
 struct backup_file {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "recovery/share_text.h"
+#include "formats/share_text.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

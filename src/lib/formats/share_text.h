@@ -6,8 +6,9 @@
 #include "base/status.h"
 #include "base/wallet.h"
 #include "crypto/sha256.h"
-#include "keys/custodians.h"
 
+#define CUSTODIAN_COUNT_MAX 16u
+#define CUSTODIAN_NAME_BYTES 64
 #define SHARE_TEXT_BYTES_MAX 8192
 
 struct share_text {

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "backup/file.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "crypto/random.h"
+#include "formats/backup_file.h"
 #include "keys/backup.h"
 #include "service/backup.h"
 

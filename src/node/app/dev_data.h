@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The data of a development node, in a backup's file (backup/format.h) in its directory: read before the
+/* The data of a development node, in a backup's file (formats/backup.h) in its directory: read before the
  * node serves, written every few seconds when something has changed, and at the end. Each is written
  * beside the last one and takes its place when it is whole. On the node's controlling thread, but for the
  * writing itself. */

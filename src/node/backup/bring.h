@@ -10,20 +10,12 @@
  * The staging store holds at most hard_bytes_max, and frees each value once it is applied. One owner. */
 #pragma once
 
-#include "backup/format.h"
 #include "base/arena.h"
+#include "formats/backup.h"
+#include "formats/backup_claim.h"
 #include "store/store.h"
 
 struct backup_bring; /* Opaque. */
-
-/* What to restore. It must be the same in every call for one restore. */
-struct backup_wanted {
-    bool is_all; /* Otherwise the following records of one application: */
-    uint64_t app_id;
-    const struct span *keys;
-    size_t key_count;
-    struct span prefix; /* Selects in addition to `keys`. With neither, all keys are selected. */
-};
 
 struct backup_bring_cfg {
     const struct store_cfg *limits; /* Of the real store. */

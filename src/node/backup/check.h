@@ -2,7 +2,7 @@
 /* Verifies a backup from its first chunk to its last, without storing anything. Pure; one owner. */
 #pragma once
 
-#include "backup/format.h"
+#include "formats/backup.h"
 
 /* Verifies the chunk that follows *position, and advances *position. It authenticates the head and the
  * body, parses the records, and checks that the head names its predecessor. scratch has room for the body,

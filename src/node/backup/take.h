@@ -3,7 +3,7 @@
  * for backup_take_begin and each backup_take_read. */
 #pragma once
 
-#include "backup/format.h"
+#include "formats/backup.h"
 #include "store/store.h"
 
 /* What one section under the lock reads at most, but for a single record that is larger. */

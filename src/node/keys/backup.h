@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The key of one backup's file (backup/format.h): HKDF-SHA256 of the master secret, with the salt
+/* The key of one backup's file (formats/backup.h): HKDF-SHA256 of the master secret, with the salt
  * "nova-kms:backup:1" and the file's random id as info. Any thread. */
 #pragma once
 

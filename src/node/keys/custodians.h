@@ -5,9 +5,7 @@
 
 #include "base/status.h"
 #include "crypto/age.h"
-
-#define CUSTODIAN_COUNT_MAX 16u
-#define CUSTODIAN_NAME_BYTES 64
+#include "formats/share_text.h"
 
 struct custodian {
     struct age_recipient recipient;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "recovery/service.h"
 
-#include "recovery/share_text.h"
+#include "formats/share_text.h"
 #include "rpc/server.h"
 
 static struct recovery *recovery_of(Novakms__V1__RecoveryService_Service *service) {

@@ -9,8 +9,8 @@
 #pragma once
 
 #include "base/secret.h"
+#include "formats/share_text.h"
 #include "keys/shares.h"
-#include "recovery/share_text.h"
 
 /* The submitter of all shares that come without proof of a listed custodian's key. */
 #define SHARE_SETS_UNLISTED 0u

@@ -7,7 +7,7 @@
  * earlier file. */
 #pragma once
 
-#include "backup/format.h"
+#include "formats/backup.h"
 #include "service/own_records.h"
 
 /* Reads the id of the current history; all zero if none is recorded. NOMEM. */

@@ -4,6 +4,7 @@
  * during them. Private to this module; the backup service's mutex guards a job. */
 #pragma once
 
+#include "backup/bring.h"
 #include "backup/pass.h"
 #include "service/backup_service.h"
 #include "service/internal.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The bytes of headers and records in both versions of the backup format. */
-#include "backup/take.h"
-#include "store_fixture.h"
+#include "formats/backup.h"
+#include "store/stamp.h"
+#include "test.h"
 
 static void test_headers(void **state) {
     (void)state;
@@ -98,40 +99,11 @@ static void test_records(void **state) {
                MALFORMED);
 }
 
-static void test_version_2_holds_dead_records(void **state) {
-    (void)state;
-    struct store *s = fixture_open(1);
-    const struct backup_cursor first = { .version = BACKUP_VERSION_2 };
-    const struct store_stamp expired = fixture_put(s, "expired", "value", 10, NOW).stamp;
-    const struct store_stamp replaced = fixture_put(s, "deleted", "value", 0, NOW).stamp;
-    const struct store_stamp deleted = fixture_delete(s, "deleted", NOW).stamp;
-    struct backup_take take;
-    struct backup_record got;
-    struct status why;
-    uint8_t body[1024];
-    assert_ok(backup_take_begin(&take, s, &first, NOW + 100, &why));
-    take.body = (struct writer){ body, 0, sizeof(body) };
-    assert_ok(backup_take_read(&take, s, NOW + 100));
-    assert_true(take.is_ended);
-    struct reader r = { body, take.body.len };
-    assert_ok(backup_record_read(&r, BACKUP_VERSION_2, &got));
-    assert_int_equal(store_stamp_compare(&got.stamp, &expired), 0);
-    assert_int_equal(got.expires_unix_ms, NOW + 10);
-    assert_false(got.tombstone);
-    assert_ok(backup_record_read(&r, BACKUP_VERSION_2, &got));
-    assert_int_equal(store_stamp_compare(&got.stamp, &deleted), 0);
-    assert_int_equal(store_stamp_compare(&got.replaced, &replaced), 0);
-    assert_true(got.tombstone);
-    assert_int_equal(r.len, 0);
-    store_close(&s);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_headers),
         cmocka_unit_test(test_heads_authenticate_the_header),
         cmocka_unit_test(test_records),
-        cmocka_unit_test(test_version_2_holds_dead_records),
     };
     return cmocka_run_group_tests_name("backup_format", tests, NULL, NULL);
 }

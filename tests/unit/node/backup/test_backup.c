@@ -484,10 +484,39 @@ static void test_salvage(void **state) {
     file_free(f);
 }
 
+static void test_version_2_holds_dead_records(void **state) {
+    (void)state;
+    struct store *s = fixture_open(1);
+    const struct backup_cursor first = { .version = BACKUP_VERSION_2 };
+    const struct store_stamp expired = fixture_put(s, "expired", "value", 10, NOW).stamp;
+    const struct store_stamp replaced = fixture_put(s, "deleted", "value", 0, NOW).stamp;
+    const struct store_stamp deleted = fixture_delete(s, "deleted", NOW).stamp;
+    struct backup_take take;
+    struct backup_record got;
+    struct status why;
+    uint8_t body[1024];
+    assert_ok(backup_take_begin(&take, s, &first, NOW + 100, &why));
+    take.body = (struct writer){ body, 0, sizeof(body) };
+    assert_ok(backup_take_read(&take, s, NOW + 100));
+    assert_true(take.is_ended);
+    struct reader r = { body, take.body.len };
+    assert_ok(backup_record_read(&r, BACKUP_VERSION_2, &got));
+    assert_int_equal(store_stamp_compare(&got.stamp, &expired), 0);
+    assert_int_equal(got.expires_unix_ms, NOW + 10);
+    assert_false(got.tombstone);
+    assert_ok(backup_record_read(&r, BACKUP_VERSION_2, &got));
+    assert_int_equal(store_stamp_compare(&got.stamp, &deleted), 0);
+    assert_int_equal(store_stamp_compare(&got.replaced, &replaced), 0);
+    assert_true(got.tombstone);
+    assert_int_equal(r.len, 0);
+    store_close(&s);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_there_and_back),
         cmocka_unit_test(test_an_empty_store),
+        cmocka_unit_test(test_version_2_holds_dead_records),
         cmocka_unit_test(test_a_record_larger_than_a_chunk),
         cmocka_unit_test(test_writes_meanwhile),
         cmocka_unit_test(test_what_cannot_go_on),

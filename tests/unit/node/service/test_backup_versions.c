@@ -2,7 +2,7 @@
 /* Files that earlier releases wrote are read for good: tests/vectors/backup-N is of version N, made with a
  * master secret of 32 bytes 0x42. */
 #include "backup/bring.h"
-#include "backup/file.h"
+#include "formats/backup_file.h"
 #include "keys/apps.h"
 #include "keys/backup.h"
 #include "service/seal.h"

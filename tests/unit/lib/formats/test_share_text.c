@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writing and parsing the text file that accompanies a custodian's share. */
+#include <string.h>
+
+#include "formats/share_text.h"
+#include "test.h"
+
+#define HASH "1111111111111111111111111111111111111111111111111111111111111111"
+#define START                                                                                 \
+    "chain: 84532\nKMSRegistry: 0x0000000000000000000000000000000000000033\nsecret-keccak256" \
+    ": " HASH "\n"
+#define APP "NovaAppRegistry: 0x0000000000000000000000000000000000000044\n"
+#define NUMBERS "number: 2\nneeded: 2\ncount: 2\n"
+#define DIGESTS "share-1-sha256: " HASH "\nshare-2-sha256: " HASH "\n"
+
+static struct text_row {
+    const char *name;
+    const char *text;
+    const char *want; /* Part of the error message, or NULL if the text is valid. */
+} text_rows[] = {
+    { "good", START NUMBERS DIGESTS, NULL },
+    { "of_a_mail",
+      "\xef\xbb\xbf> hello\r\n  " START "  Number :2\r\nneeded: 2\r\ncount: 2\r\n" DIGESTS, NULL },
+    { "with_the_app", START APP "app-id: 49\n" NUMBERS DIGESTS, NULL },
+    { "cr_line_ends", START "number: 2\rneeded: 2\rcount: 2\r" DIGESTS, NULL },
+    { "half_of_the_app", START APP NUMBERS DIGESTS, "no line \"app-id: ...\"" },
+    { "app_0", START APP "app-id: 0\n" NUMBERS DIGESTS, "\"app-id\" cannot be read" },
+    { "empty", "", "no line \"chain: ...\"" },
+    { "without_digest", START NUMBERS "share-1-sha256: " HASH, "do not fit together" },
+    { "one_digest_more", START NUMBERS DIGESTS "share-3-sha256: " HASH, "do not fit together" },
+    { "number_past_the_count", START "number: 3\nneeded: 2\ncount: 2\n" DIGESTS,
+      "do not fit together" },
+    { "more_needed_than_there_are", START "number: 1\nneeded: 3\ncount: 2\n" DIGESTS,
+      "do not fit together" },
+    { "count_17", START "number: 1\nneeded: 2\ncount: 17\n" DIGESTS, "\"count\" cannot be read" },
+    { "twice", START NUMBERS "number: 2\n" DIGESTS, "\"number\" stands there twice" },
+    { "short_hash", "secret-keccak256: 11\n", "\"secret-keccak256\" cannot be read" },
+};
+
+static void test_text_row(void **state) {
+    const struct text_row *row = *state;
+    struct share_text text;
+    struct status why = { 0 };
+    uint8_t *copy = test_dup(row->text, strlen(row->text));
+    struct rc rc = share_text_read((struct span){ copy, strlen(row->text) }, &text, &why);
+    free(copy);
+    if (row->want == NULL) {
+        assert_ok(rc);
+        assert_int_equal(text.number, 2);
+        assert_int_equal(text.kms_registry.bytes[19], 0x33);
+        assert_int_equal(text.digests[1][31], 0x11);
+    } else {
+        assert_err(rc, MALFORMED);
+        assert_non_null(strstr(why.text, row->want));
+    }
+}
+
+static void test_round_trip(void **state) {
+    (void)state;
+    struct share_text first = { .chain_id = UINT64_MAX,
+                                .app_registry = { { 4 } },
+                                .kms_app_id = UINT64_MAX,
+                                .number = 16,
+                                .needed = 16,
+                                .count = 16 };
+    struct share_text second;
+    struct status why = { 0 };
+    char name[CUSTODIAN_NAME_BYTES];
+    uint8_t bytes[SHARE_TEXT_BYTES_MAX];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    memset(name, ':', sizeof(name)); /* Nothing that a name holds is read as a field. */
+    name[sizeof(name) - 1] = '\0';
+    memset(first.digests, 0xab, sizeof(first.digests));
+    assert_ok(share_text_write(&first, name, &w));
+    assert_ok(share_text_read(writer_span(&w), &second, &why));
+    assert_memory_equal(&first, &second, sizeof(first));
+    struct writer little = { bytes, 0, w.len - 1 };
+    assert_err(share_text_write(&first, name, &little), TOO_BIG);
+    uint8_t *large = calloc(1, SHARE_TEXT_BYTES_MAX + 1);
+    assert_err(share_text_read((struct span){ large, SHARE_TEXT_BYTES_MAX + 1 }, &second, &why),
+               MALFORMED);
+    free(large);
+}
+
+int main(void) {
+    struct CMUnitTest tests[TEST_ROWS(text_rows) + 1];
+    size_t count = 0;
+    TEST_ADD_ROWS(tests, count, test_text_row, text_rows);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_round_trip);
+    return cmocka_run_group_tests_name("share_text", tests, NULL, NULL);
+}
