@@ -91,15 +91,13 @@ void service_explain_refusal(const struct service_worker *worker, const struct s
 
 RC service_seal_value(struct service_worker *worker, struct service_call *call, struct span key,
                       struct span value, struct span *out) {
-    UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
-    struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     const struct keys_app *keys = NULL;
     TRY(service_app_keys_of(worker, call, &keys));
-    TRY(service_seal_aad(call->caller->app_id, key, &aad));
+    const struct service_seal seal = { &keys->seal, call->caller->app_id, key };
     uint8_t *ciphertext = arena_take(call->arena, SERVICE_SEAL_BYTES + value.len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_nonce(&worker->nonces, ciphertext, XAES_NONCE_BYTES));
-    xaes_seal(&keys->seal, ciphertext, writer_span(&aad), value, ciphertext + XAES_NONCE_BYTES);
+    TRY(service_seal_encrypt(&seal, value, ciphertext));
     *out = (struct span){ ciphertext, SERVICE_SEAL_BYTES + value.len };
     return OK;
 }
@@ -354,15 +352,12 @@ enum service_outcome service_delete(struct service_worker *worker, struct servic
 /* Opens in place. */
 static RC open_value(struct service_worker *worker, struct service_call *call, struct span key,
                      const struct service_kv_value *value) {
-    UNFILLED uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
-    struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     const struct keys_app *keys = NULL;
     TRY(service_app_keys_of(worker, call, &keys));
-    TRY(service_seal_aad(call->caller->app_id, key, &aad));
+    const struct service_seal seal = { &keys->seal, call->caller->app_id, key };
     ENSURE(value->ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
-    uint8_t *body = value->ciphertext + XAES_NONCE_BYTES;
-    struct span ciphertext = { body, value->ciphertext_len - XAES_NONCE_BYTES };
-    return xaes_open(&keys->seal, value->ciphertext, writer_span(&aad), ciphertext, body);
+    const struct span stored = { value->ciphertext, value->ciphertext_len };
+    return service_seal_decrypt(&seal, stored, value->ciphertext + XAES_NONCE_BYTES);
 }
 
 bool service_open_value(struct service_worker *worker, struct service_call *call, struct span key,

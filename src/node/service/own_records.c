@@ -19,16 +19,15 @@ static RC derive_key(const struct service_own *own, struct xaes_key *out) {
 
 RC service_own_put(const struct service_own *own, struct span key, struct span value) {
     uint8_t ciphertext[SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX];
-    uint8_t aad_bytes[SERVICE_AAD_BYTES_MAX];
-    struct writer aad = { aad_bytes, 0, sizeof(aad_bytes) };
     struct xaes_key data_key;
+    const struct service_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, key };
     struct store_written written;
     ASSERT(value.len <= SERVICE_OWN_VALUE_BYTES_MAX);
-    TRY(service_seal_aad(AUTH_APP_ID_CLUSTER, key, &aad));
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     TRY(derive_key(own, &data_key));
-    xaes_seal(&data_key, ciphertext, writer_span(&aad), value, ciphertext + XAES_NONCE_BYTES);
+    struct rc rc = service_seal_encrypt(&seal, value, ciphertext);
     xaes_key_close(&data_key);
+    TRY(rc);
     const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                        .key = key,
                                        .ciphertext = { ciphertext, SERVICE_SEAL_BYTES + value.len },
@@ -37,25 +36,27 @@ RC service_own_put(const struct service_own *own, struct span key, struct span v
     return service_kv_put(own->shared->kv, &write, &written);
 }
 
-RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,
-                   struct span *value) {
-    const struct service_kv_query query = { .app_id = AUTH_APP_ID_CLUSTER,
-                                            .key = key,
-                                            .now_unix_ms = own->now_unix_ms,
+RC service_own_read(struct service_kv *kv, const struct service_seal *seal, uint64_t now_unix_ms,
+                    struct arena *arena, struct span *value) {
+    const struct service_kv_query query = { .app_id = seal->app_id,
+                                            .key = seal->key,
+                                            .now_unix_ms = now_unix_ms,
                                             .ciphertext_bytes_max = SIZE_MAX };
     struct service_kv_value found;
-    struct xaes_key data_key;
-    TRY(service_kv_get(own->shared->kv, &query, arena, &found));
+    TRY(service_kv_get(kv, &query, arena, &found));
     ENSURE(found.ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
-    const struct store_remote record = { .app_id = AUTH_APP_ID_CLUSTER,
-                                         .key = key,
-                                         .ciphertext = { found.ciphertext, found.ciphertext_len } };
-    uint8_t *plain = arena_take(arena, found.ciphertext_len);
-    ENSURE(plain != NULL, NOMEM);
-    TRY(derive_key(own, &data_key));
-    bool is_good = service_seal_is_good(&data_key, &record, plain);
-    xaes_key_close(&data_key);
-    ENSURE(is_good, BAD_AUTH);
+    uint8_t *plain = found.ciphertext + XAES_NONCE_BYTES;
+    TRY(service_seal_decrypt(seal, (struct span){ found.ciphertext, found.ciphertext_len }, plain));
     *value = (struct span){ plain, found.ciphertext_len - SERVICE_SEAL_BYTES };
     return OK;
+}
+
+RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,
+                   struct span *value) {
+    struct xaes_key data_key;
+    const struct service_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, key };
+    TRY(derive_key(own, &data_key));
+    struct rc rc = service_own_read(own->shared->kv, &seal, own->now_unix_ms, arena, value);
+    xaes_key_close(&data_key);
+    return rc;
 }

@@ -20,3 +20,6 @@ RC service_own_put(const struct service_own *own, struct span key, struct span v
 /* Reads a value; *value lives in the arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
 RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,
                    struct span *value);
+/* Like service_own_get, for a record of any namespace whose data key the caller has. */
+RC service_own_read(struct service_kv *kv, const struct service_seal *seal, uint64_t now_unix_ms,
+                    struct arena *arena, struct span *value);

@@ -5,37 +5,20 @@
 
 #include "base/auth_rules.h"
 #include "crypto/random.h"
+#include "service/own_records.h"
 
-/* ---- Sealing ---- */
-
-/* What seals and names a record's place. */
-struct place {
-    const struct keys_app *keys;
-    uint8_t bytes[SERVICE_AAD_BYTES_MAX];
-    struct writer aad;
-};
-
-static RC find_place(struct takeover_kept *kept, uint64_t app_id, struct span key,
-                     struct place *out) {
-    out->aad = (struct writer){ out->bytes, 0, sizeof(out->bytes) };
-    TRY(keys_apps_get(kept->keys, app_id, &out->keys));
-    return service_seal_aad(app_id, key, &out->aad);
-}
-
-static RC seal(struct takeover_kept *kept, const struct takeover_write *write, struct span *out) {
-    struct place place;
+static RC encrypt_value(struct takeover_kept *kept, const struct takeover_write *write,
+                        struct span *out) {
+    const struct keys_app *keys = NULL;
+    TRY(keys_apps_get(kept->keys, write->app_id, &keys));
+    const struct service_seal seal = { &keys->seal, write->app_id, write->key };
     size_t len = SERVICE_SEAL_BYTES + write->value.len;
-    TRY(find_place(kept, write->app_id, write->key, &place));
     uint8_t *ciphertext = arena_take(&kept->arena, len);
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
-    xaes_seal(&place.keys->seal, ciphertext, writer_span(&place.aad), write->value,
-              ciphertext + XAES_NONCE_BYTES);
     *out = (struct span){ ciphertext, len };
-    return OK;
+    return service_seal_encrypt(&seal, write->value, ciphertext);
 }
-
-/* ---- Writing ---- */
 
 static RC put(struct store *store, const struct store_write *write, bool is_first,
               struct store_written *written) {
@@ -55,7 +38,7 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
                               .now_unix_ms = kept->now_unix_ms,
                               .was_here = true };
     struct store_written written;
-    TRY(seal(kept, write, &to.ciphertext));
+    TRY(encrypt_value(kept, write, &to.ciphertext));
     struct store *store = service_kv_lock(kv);
     struct rc rc = put(store, &to, write->is_first, &written);
     service_kv_unlock(kv, rc.err == E_OK);
@@ -81,22 +64,10 @@ RC takeover_kept_delete(struct takeover_kept *kept, uint64_t app_id, struct span
     return OK;
 }
 
-/* ---- Reading ---- */
-
 RC takeover_kept_get(struct takeover_kept *kept, uint64_t app_id, struct span key,
                      struct span *value) {
-    struct place place;
-    struct service_kv_value found;
-    const struct service_kv_query query = { .app_id = app_id,
-                                            .key = key,
-                                            .now_unix_ms = kept->now_unix_ms,
-                                            .ciphertext_bytes_max = SIZE_MAX };
-    TRY(service_kv_get(kept->shared->kv, &query, &kept->arena, &found));
-    ENSURE(found.ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
-    TRY(find_place(kept, app_id, key, &place));
-    uint8_t *body = found.ciphertext + XAES_NONCE_BYTES;
-    const struct span ciphertext = { body, found.ciphertext_len - XAES_NONCE_BYTES };
-    TRY(xaes_open(&place.keys->seal, found.ciphertext, writer_span(&place.aad), ciphertext, body));
-    *value = (struct span){ body, found.ciphertext_len - SERVICE_SEAL_BYTES };
-    return OK;
+    const struct keys_app *keys = NULL;
+    TRY(keys_apps_get(kept->keys, app_id, &keys));
+    const struct service_seal seal = { &keys->seal, app_id, key };
+    return service_own_read(kept->shared->kv, &seal, kept->now_unix_ms, &kept->arena, value);
 }
