@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <jansson.h>
 
+#include "ethereum/jsonrpc_batch.h"
 #include "fault.h"
 #include "registry/chain.h"
-#include "registry/jsonrpc_batch.h"
 #include "test.h"
 
 static struct status why;

@@ -36,7 +36,7 @@ endfunction()
 
 nova_fuzz(abi MODULES registry)
 nova_fuzz(json MODULES base)
-nova_fuzz(rpc MODULES registry)
+nova_fuzz(rpc MODULES ethereum)
 nova_fuzz(frame MODULES wire)
 nova_fuzz(http MODULES http)
 nova_fuzz(binding MODULES identity)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "ethereum/abi_many.h"
 #include "fuzz.h"
-#include "registry/abi.h"
-#include "registry/abi_many.h"
+#include "registry/contracts.h"
 
 static void check_why(struct rc rc, const struct status *why) {
     ASSERT((rc.err == E_OK) == (why->text[0] == '\0'));
@@ -63,6 +63,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     check_structs(in);
     check_single(in);
     check_many(in);
-    ASSERT(abi_revert_text(in, text)[0] != '\0');
+    ASSERT(abi_revert_text(in, abi_contract_errors, text)[0] != '\0');
     return 0;
 }

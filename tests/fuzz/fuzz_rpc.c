@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "ethereum/jsonrpc_batch.h"
 #include "fuzz.h"
-#include "registry/jsonrpc_batch.h"
 
 #define ANSWER_BYTES_MAX 65536
 

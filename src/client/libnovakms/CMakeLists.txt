@@ -36,7 +36,7 @@ set_target_properties(novakms PROPERTIES
 
 # The static library is one object, so that its insides cannot meet the program's symbols.
 set(archive ${CMAKE_CURRENT_BINARY_DIR}/libnovakms.a)
-set(modules rpc net registry odyn identity wire crypto base gen_nanopb)
+set(modules rpc net registry ethereum odyn identity wire crypto base gen_nanopb)
 set(module_files ${modules})
 list(TRANSFORM module_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
 add_custom_command(OUTPUT ${archive}

@@ -1,33 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "registry/abi.h"
+/* Encodes calls and decodes return data in the Solidity ABI. */
+#include "ethereum/abi.h"
 
 #include <stdio.h>
 
 #include "base/hex.h"
 #include "base/text.h"
 #include "crypto/keccak.h"
-#include "registry/abi_words.h"
+#include "ethereum/abi_words.h"
 
 /* ---- Calls ---- */
-
-struct function {
-    const char *name;
-    const char *signature;
-    size_t arg_count;
-};
-
-#define FUNCTION_ROW(id, name, args, arg_count) [ABI_##id] = { name, name args, arg_count },
-static const struct function functions[ABI_FUNCTION_COUNT] = { ABI_FUNCTION_MAP(FUNCTION_ROW) };
-
-const char *abi_function_signature(enum abi_function function) {
-    ASSERT(function < ABI_FUNCTION_COUNT);
-    return functions[function].signature;
-}
-
-const char *abi_function_name(enum abi_function function) {
-    ASSERT(function < ABI_FUNCTION_COUNT);
-    return functions[function].name;
-}
 
 static void select(const char *signature, uint8_t selector[static ABI_SELECTOR_BYTES]) {
     uint8_t hash[KECCAK256_BYTES];
@@ -49,14 +31,12 @@ struct abi_word abi_word_of_wallet(const struct wallet *wallet) {
     return word;
 }
 
-void abi_encode_call(enum abi_function function, const struct abi_word *args,
-                     struct abi_call *out) {
-    ASSERT(function < ABI_FUNCTION_COUNT);
-    const struct function *f = &functions[function];
-    ASSERT(f->arg_count <= ABI_ARG_COUNT_MAX);
-    select(f->signature, out->bytes);
+void abi_encode(const char *signature, const struct abi_word *args, size_t arg_count,
+                struct abi_call *out) {
+    ASSERT(arg_count <= ABI_ARG_COUNT_MAX);
+    select(signature, out->bytes);
     out->len = ABI_SELECTOR_BYTES;
-    for (size_t i = 0; i < f->arg_count; i++) {
+    for (size_t i = 0; i < arg_count; i++) {
         memcpy(out->bytes + out->len, args[i].bytes, ABI_WORD_BYTES);
         out->len += ABI_WORD_BYTES;
     }
@@ -84,7 +64,7 @@ static bool is_zero(struct span s) {
     return any == 0;
 }
 
-/* The last `width` bytes of a word, when those before are zero. */
+/* Returns the last `width` bytes of a word, if all bytes before them are zero. */
 static bool word_tail(struct span word, size_t width, struct span *tail) {
     size_t at = ABI_WORD_BYTES - width;
     *tail = (struct span){ word.ptr + at, width };
@@ -122,27 +102,10 @@ RC abi_read_end(const struct reader *r, struct status *why) {
 
 /* ---- Structs, by table ---- */
 
-enum type { NUMBER, WALLET, WORD, BOOL, ENUM, STRING, BYTES };
-
-struct field {
-    const char *name;
-    enum type type;
-    /* ENUM: the number of values. STRING, BYTES: the most bytes; 0 when it is not kept, so that
-     * only the size of the answer limits it. */
-    uint32_t limit;
-};
-
-#define FIELD_COUNT_MAX 10
-
-struct value {
-    uint64_t number;   /* NUMBER, BOOL, ENUM. */
-    struct span bytes; /* Lent: WALLET (20 bytes), WORD, STRING, BYTES. */
-};
-
 struct decoder {
     struct reader head;
     struct reader tail;
-    uint64_t tail_offset; /* Where the tail goes on, from the struct's beginning. */
+    uint64_t tail_offset; /* Of the next tail, from the start of the struct. */
     struct status *why;
     struct rc value_rc; /* The first value that was refused. */
 };
@@ -154,7 +117,7 @@ static void refuse_value(struct decoder *d, struct rc rc, const char *field, con
     }
 }
 
-static void refuse_long(struct decoder *d, const struct field *field) {
+static void refuse_long(struct decoder *d, const struct abi_field *field) {
     char text[48];
     (void)snprintf(text, sizeof(text), "must have at most %u bytes", field->limit);
     refuse_value(d, ERR(TOO_BIG), field->name, text);
@@ -176,8 +139,8 @@ RC abi_read_bytes(struct reader *r, const char *field, struct status *why, struc
     return OK;
 }
 
-/* Where the tail goes on. */
-static RC decode_dynamic(struct decoder *d, const struct field *field, struct span *out) {
+/* Reads a string or bytes, whose data must start at the current position in the tail. */
+static RC decode_dynamic(struct decoder *d, const struct abi_field *field, struct span *out) {
     struct span bytes = SPAN_EMPTY;
     TRY(abi_read_offset(&d->head, d->tail_offset, field->name, d->why));
     size_t left_len = d->tail.len;
@@ -191,7 +154,7 @@ static RC decode_dynamic(struct decoder *d, const struct field *field, struct sp
     return OK;
 }
 
-static RC decode_number(struct decoder *d, const struct field *field, struct span word,
+static RC decode_number(struct decoder *d, const struct abi_field *field, struct span word,
                         uint64_t *out) {
     if (!abi_word_number(word, out)) {
         refuse_value(d, ERR(TOO_BIG), field->name, "must be at most 2^64-1");
@@ -199,7 +162,7 @@ static RC decode_number(struct decoder *d, const struct field *field, struct spa
     return OK;
 }
 
-static RC decode_bool(struct decoder *d, const struct field *field, struct span word,
+static RC decode_bool(struct decoder *d, const struct abi_field *field, struct span word,
                       uint64_t *out) {
     if (!abi_word_number(word, out) || *out > 1) {
         return abi_refuse(d->why, field->name, "must be 0 or 1");
@@ -207,7 +170,7 @@ static RC decode_bool(struct decoder *d, const struct field *field, struct span 
     return OK;
 }
 
-static RC decode_enum(struct decoder *d, const struct field *field, struct span word,
+static RC decode_enum(struct decoder *d, const struct abi_field *field, struct span word,
                       uint64_t *out) {
     if (!abi_word_number(word, out) || *out > UINT8_MAX) {
         return abi_refuse(d->why, field->name, "must be a number of one byte");
@@ -219,7 +182,7 @@ static RC decode_enum(struct decoder *d, const struct field *field, struct span 
     return OK;
 }
 
-static RC decode_wallet(struct decoder *d, const struct field *field, struct span word,
+static RC decode_wallet(struct decoder *d, const struct abi_field *field, struct span word,
                         struct span *out) {
     if (!word_tail(word, WALLET_BYTES, out)) {
         return abi_refuse(d->why, field->name, "must be an address of 20 bytes");
@@ -227,47 +190,28 @@ static RC decode_wallet(struct decoder *d, const struct field *field, struct spa
     return OK;
 }
 
-static RC decode_field(struct decoder *d, const struct field *field, struct value *out) {
+static RC decode_field(struct decoder *d, const struct abi_field *field, struct abi_value *out) {
     struct span word = SPAN_EMPTY;
-    if (field->type == STRING || field->type == BYTES) {
+    if (field->type == ABI_STRING || field->type == ABI_BYTES) {
         return decode_dynamic(d, field, &out->bytes);
     }
     TRY(abi_read_word(&d->head, field->name, d->why, &word));
     switch (field->type) {
-    case NUMBER:
+    case ABI_NUMBER:
         return decode_number(d, field, word, &out->number);
-    case WALLET:
+    case ABI_WALLET:
         return decode_wallet(d, field, word, &out->bytes);
-    case BOOL:
+    case ABI_BOOL:
         return decode_bool(d, field, word, &out->number);
-    case ENUM:
+    case ABI_ENUM:
         return decode_enum(d, field, word, &out->number);
-    case WORD:
-    case STRING:
-    case BYTES:
+    case ABI_WORD:
+    case ABI_STRING:
+    case ABI_BYTES:
         break;
     }
     out->bytes = word;
     return OK;
-}
-
-/* A struct with at least one dynamic field: its offset, its fields' words, their tails. */
-static RC decode_struct(struct decoder *d, struct span data, const struct field *fields,
-                        size_t field_count, struct value *values) {
-    ASSERT(field_count <= FIELD_COUNT_MAX);
-    struct reader all = { data.ptr, data.len };
-    struct span head = SPAN_EMPTY;
-    TRY(abi_read_offset(&all, ABI_WORD_BYTES, "data", d->why));
-    d->tail_offset = field_count * ABI_WORD_BYTES;
-    if (read_span(&all, field_count * ABI_WORD_BYTES, &head).err != E_OK) {
-        return abi_refuse(d->why, "data", "is shorter than the struct that the function returns");
-    }
-    d->head = (struct reader){ head.ptr, head.len };
-    d->tail = all;
-    for (size_t i = 0; i < field_count; i++) {
-        TRY(decode_field(d, &fields[i], &values[i]));
-    }
-    return abi_read_end(&d->tail, d->why);
 }
 
 static struct decoder decoder_of(struct status *why) {
@@ -275,100 +219,26 @@ static struct decoder decoder_of(struct status *why) {
     return (struct decoder){ .why = why, .value_rc = OK };
 }
 
-static void take_wallet(struct span bytes, struct wallet *out) {
-    ASSERT(bytes.len == WALLET_BYTES);
-    memcpy(out->bytes, bytes.ptr, WALLET_BYTES);
-}
-
-RC abi_decode_app(struct span data, struct abi_app *out, struct status *why) {
-    enum { ID, OWNER, TEE_ARCH, DAPP, METADATA, LATEST, CREATED, STATUS, APP_WALLET, COUNT };
-    static const struct field fields[COUNT] = {
-        [ID] = { "id", NUMBER, 0 },
-        [OWNER] = { "owner", WALLET, 0 },
-        [TEE_ARCH] = { "teeArch", WORD, 0 },
-        [DAPP] = { "dappContract", WALLET, 0 },
-        [METADATA] = { "metadataUri", STRING, 0 },
-        [LATEST] = { "latestVersionId", NUMBER, 0 },
-        [CREATED] = { "createdAt", NUMBER, 0 },
-        [STATUS] = { "status", ENUM, AUTH_APP_STATUS_COUNT },
-        [APP_WALLET] = { "appWallet", WALLET, 0 },
-    };
-    struct value v[COUNT] = { 0 };
+/* The encoding is the struct's offset, one word for each field, and the dynamic fields' tails. */
+RC abi_decode_struct(struct span data, const struct abi_field *fields, size_t field_count,
+                     struct abi_struct *out, struct status *why) {
     struct decoder d = decoder_of(why);
-    *out = (struct abi_app){ 0 };
-    TRY(decode_struct(&d, data, fields, COUNT, v));
-    *out = (struct abi_app){ .id = v[ID].number,
-                             .latest_version_id = v[LATEST].number,
-                             .status = (enum auth_app_status)v[STATUS].number };
-    return d.value_rc;
-}
-
-RC abi_decode_version(struct span data, struct abi_version *out, struct status *why) {
-    enum { ID, NAME, MEASUREMENT, IMAGE, AUDIT, AUDIT_HASH, RUN, STATUS, AT, BY, COUNT };
-    static const struct field fields[COUNT] = {
-        [ID] = { "id", NUMBER, 0 },
-        [NAME] = { "versionName", STRING, 0 },
-        [MEASUREMENT] = { "codeMeasurement", WORD, 0 },
-        [IMAGE] = { "imageUri", STRING, 0 },
-        [AUDIT] = { "auditUrl", STRING, 0 },
-        [AUDIT_HASH] = { "auditHash", STRING, 0 },
-        [RUN] = { "githubRunId", STRING, 0 },
-        [STATUS] = { "status", ENUM, AUTH_VERSION_STATUS_COUNT },
-        [AT] = { "enrolledAt", NUMBER, 0 },
-        [BY] = { "enrolledBy", WALLET, 0 },
-    };
-    struct value v[COUNT] = { 0 };
-    struct decoder d = decoder_of(why);
-    *out = (struct abi_version){ 0 };
-    TRY(decode_struct(&d, data, fields, COUNT, v));
-    *out = (struct abi_version){ .id = v[ID].number,
-                                 .status = (enum auth_version_status)v[STATUS].number };
-    memcpy(out->code_measurement.bytes, v[MEASUREMENT].bytes.ptr, ABI_WORD_BYTES);
-    return d.value_rc;
-}
-
-static void take_url(struct decoder *d, struct span url, struct auth_instance *out) {
-    if (!span_is_utf8(url) || (url.len > 0 && memchr(url.ptr, '\0', url.len) != NULL)) {
-        refuse_value(d, ERR(MALFORMED), "instanceUrl", "must be UTF-8 without NUL");
-        return;
+    struct reader all = { data.ptr, data.len };
+    struct span head = SPAN_EMPTY;
+    ASSERT(field_count <= ABI_FIELD_COUNT_MAX);
+    *out = (struct abi_struct){ 0 };
+    TRY(abi_read_offset(&all, ABI_WORD_BYTES, "data", why));
+    d.tail_offset = field_count * ABI_WORD_BYTES;
+    if (read_span(&all, field_count * ABI_WORD_BYTES, &head).err != E_OK) {
+        return abi_refuse(why, "data", "is shorter than the struct that the function returns");
     }
-    ASSERT(url.len <= AUTH_URL_BYTES_MAX);
-    if (url.len > 0) {
-        memcpy(out->url, url.ptr, url.len);
+    d.head = (struct reader){ head.ptr, head.len };
+    d.tail = all;
+    for (size_t i = 0; i < field_count; i++) {
+        TRY(decode_field(&d, &fields[i], &out->at[i]));
     }
-    out->url[url.len] = '\0';
-}
-
-RC abi_decode_instance(struct span data, struct auth_instance *out, struct status *why) {
-    enum { ID, APP, VERSION, OPERATOR, URL, PUBKEY, TEE_WALLET, ZK, STATUS, AT, COUNT };
-    static const struct field fields[COUNT] = {
-        [ID] = { "id", NUMBER, 0 },
-        [APP] = { "appId", NUMBER, 0 },
-        [VERSION] = { "versionId", NUMBER, 0 },
-        [OPERATOR] = { "operator", WALLET, 0 },
-        [URL] = { "instanceUrl", STRING, AUTH_URL_BYTES_MAX },
-        [PUBKEY] = { "teePubkey", BYTES, AUTH_TEE_PUBKEY_BYTES_MAX },
-        [TEE_WALLET] = { "teeWalletAddress", WALLET, 0 },
-        [ZK] = { "zkVerified", BOOL, 0 },
-        [STATUS] = { "status", ENUM, AUTH_INSTANCE_STATUS_COUNT },
-        [AT] = { "registeredAt", NUMBER, 0 },
-    };
-    struct value v[COUNT] = { 0 };
-    struct decoder d = decoder_of(why);
-    *out = (struct auth_instance){ 0 };
-    TRY(decode_struct(&d, data, fields, COUNT, v));
-    *out = (struct auth_instance){ .id = v[ID].number,
-                                   .app_id = v[APP].number,
-                                   .version_id = v[VERSION].number,
-                                   .tee_pubkey_len = v[PUBKEY].bytes.len,
-                                   .zk_verified = v[ZK].number == 1,
-                                   .status = (enum auth_instance_status)v[STATUS].number,
-                                   .registered_unix_s = v[AT].number };
-    take_wallet(v[TEE_WALLET].bytes, &out->wallet);
-    take_wallet(v[OPERATOR].bytes, &out->operator_wallet);
-    take_url(&d, v[URL].bytes, out);
-    TRY(span_copy(v[PUBKEY].bytes, out->tee_pubkey, sizeof(out->tee_pubkey)));
-    return d.value_rc;
+    out->value_rc = d.value_rc;
+    return abi_read_end(&d.tail, why);
 }
 
 /* ---- Lists and single values ---- */
@@ -397,58 +267,40 @@ RC abi_decode_wallets(struct span data, struct wallet *wallets, size_t wallet_co
         if (!word_tail(word, WALLET_BYTES, &bytes)) {
             return abi_refuse(why, "list", "must hold addresses of 20 bytes");
         }
-        take_wallet(bytes, &wallets[i]);
+        memcpy(wallets[i].bytes, bytes.ptr, WALLET_BYTES);
     }
     *wallet_count = (size_t)count;
     return OK;
 }
 
-/* One static value, and nothing else. */
-static RC decode_single(struct span data, enum type type, struct value *out, struct status *why) {
-    const struct field field = { "value", type, 0 };
+/* Decodes return data that consists of one static value. */
+static RC decode_single(struct span data, enum abi_type type, struct abi_value *out,
+                        struct status *why) {
+    const struct abi_field field = { "value", type, 0 };
     struct decoder d = decoder_of(why);
     d.head = (struct reader){ data.ptr, data.len };
-    *out = (struct value){ 0 };
+    *out = (struct abi_value){ 0 };
     TRY(decode_field(&d, &field, out));
     TRY(abi_read_end(&d.head, why));
     return d.value_rc;
 }
 
 RC abi_decode_word(struct span data, struct abi_word *out, struct status *why) {
-    struct value v;
+    struct abi_value v;
     *out = (struct abi_word){ { 0 } };
-    TRY(decode_single(data, WORD, &v, why));
+    TRY(decode_single(data, ABI_WORD, &v, why));
     return span_copy(v.bytes, out->bytes, sizeof(out->bytes));
 }
 
 RC abi_decode_number(struct span data, uint64_t *out, struct status *why) {
-    struct value v;
+    struct abi_value v;
     *out = 0;
-    TRY(decode_single(data, NUMBER, &v, why));
+    TRY(decode_single(data, ABI_NUMBER, &v, why));
     *out = v.number;
     return OK;
 }
 
 /* ---- Reverts ---- */
-
-/* Those of KMSRegistry, of NovaAppRegistry's views, and of OpenZeppelin's Ownable. */
-static const char *const custom_errors[] = {
-    "ZeroAddress()",
-    "ZeroAppId()",
-    "KmsAppIdAlreadySet(uint256)",
-    "KmsAppIdNotSet()",
-    "NotNovaAppRegistry(address)",
-    "OtherApp(uint256,uint256)",
-    "ZeroHash()",
-    "MasterSecretHashAlreadySet(bytes32)",
-    "InstanceNotActive(address)",
-    "VersionNotEnrolled(address,uint256)",
-    "OwnerRequired()",
-    "UnknownApp(uint256)",
-    "UnknownVersion(uint256,uint256)",
-    "OwnableUnauthorizedAccount(address)",
-};
-#define CUSTOM_ERROR_COUNT (sizeof(custom_errors) / sizeof(custom_errors[0]))
 
 static bool has_selector(struct span data, const char *signature) {
     uint8_t selector[ABI_SELECTOR_BYTES];
@@ -456,8 +308,9 @@ static bool has_selector(struct span data, const char *signature) {
     return span_has_prefix(data, (struct span){ selector, sizeof(selector) });
 }
 
-static void name_custom(struct span data, char text[static ABI_REVERT_TEXT_BYTES]) {
-    for (size_t i = 0; i < CUSTOM_ERROR_COUNT; i++) {
+static void name_custom(struct span data, const char *const *custom_errors,
+                        char text[static ABI_REVERT_TEXT_BYTES]) {
+    for (size_t i = 0; custom_errors != NULL && custom_errors[i] != NULL; i++) {
         if (has_selector(data, custom_errors[i])) {
             (void)snprintf(text, ABI_REVERT_TEXT_BYTES, "%s", custom_errors[i]);
             text[strcspn(text, "(")] = '\0';
@@ -469,9 +322,9 @@ static void name_custom(struct span data, char text[static ABI_REVERT_TEXT_BYTES
     (void)snprintf(text, ABI_REVERT_TEXT_BYTES, "custom error 0x%s", selector);
 }
 
-/* Error(string)'s argument: the encoding of a struct with one string. */
+/* Quotes the argument of Error(string). Returns false if it is not a well-formed string. */
 static bool name_string(struct span args, char text[static ABI_REVERT_TEXT_BYTES]) {
-    const struct field field = { "reason", STRING, 0 };
+    const struct abi_field field = { "reason", ABI_STRING, 0 };
     struct status why;
     struct decoder d = decoder_of(&why);
     struct reader all = { args.ptr, args.len };
@@ -492,7 +345,8 @@ static bool name_string(struct span args, char text[static ABI_REVERT_TEXT_BYTES
     return true;
 }
 
-const char *abi_revert_text(struct span data, char text[static ABI_REVERT_TEXT_BYTES]) {
+const char *abi_revert_text(struct span data, const char *const *custom_errors,
+                            char text[static ABI_REVERT_TEXT_BYTES]) {
     if (data.len < ABI_SELECTOR_BYTES) {
         (void)snprintf(text, ABI_REVERT_TEXT_BYTES, "no reason given");
         return text;
@@ -507,6 +361,6 @@ const char *abi_revert_text(struct span data, char text[static ABI_REVERT_TEXT_B
         (void)snprintf(text, ABI_REVERT_TEXT_BYTES, "panic 0x%llx", (unsigned long long)code);
         return text;
     }
-    name_custom(data, text);
+    name_custom(data, custom_errors, text);
     return text;
 }

@@ -1,90 +1,82 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls of the contracts in the Solidity ABI's encoding, version 2 (contracts/src/):
- * arguments out, return data in. Return data is hostile. It is read in the specification's strict
- * mode: every part at the only place where an encoder puts it, nothing between the parts or after
- * the last, all padding zero. So no offset can wrap, overlap or point outside. Any thread. */
+/* The Solidity ABI, version 2: encodes a call's arguments and decodes its return data. Return data is
+ * untrusted, so it is read in the specification's strict mode: every part must be exactly where an
+ * encoder puts it, with no gaps, no trailing bytes and zero padding. An offset therefore cannot wrap,
+ * overlap or point outside the data. Any thread. */
 #pragma once
 
-#include "base/auth_facts.h"
 #include "base/bytes.h"
 #include "base/status.h"
+#include "base/wallet.h"
 
 #define ABI_WORD_BYTES 32
 #define ABI_SELECTOR_BYTES 4
 #define ABI_ARG_COUNT_MAX 2
 #define ABI_CALL_BYTES_MAX (ABI_SELECTOR_BYTES + ABI_ARG_COUNT_MAX * ABI_WORD_BYTES)
 
-/* enum, name, arguments and their number */
-#define ABI_FUNCTION_MAP(X)                                          \
-    X(GET_APP, "getApp", "(uint256)", 1)                             \
-    X(GET_VERSION, "getVersion", "(uint256,uint256)", 2)             \
-    X(GET_INSTANCE_BY_WALLET, "getInstanceByWallet", "(address)", 1) \
-    X(GET_ACTIVE_INSTANCES, "getActiveInstances", "(uint256)", 1)    \
-    X(MASTER_SECRET_HASH, "masterSecretHash", "()", 0)               \
-    X(SET_MASTER_SECRET_HASH, "setMasterSecretHash", "(bytes32)", 1) \
-    X(IS_OPERATOR, "isOperator", "(address)", 1)                     \
-    X(KMS_APP_ID, "kmsAppId", "()", 0)                               \
-    X(NOVA_APP_REGISTRY, "novaAppRegistry", "()", 0)                 \
-    X(OWNER, "OWNER", "()", 0)
+/* ---- Encoding ---- */
 
-#define ABI_FUNCTION_ENUM(id, name, args, arg_count) ABI_##id,
-enum abi_function { ABI_FUNCTION_MAP(ABI_FUNCTION_ENUM) ABI_FUNCTION_COUNT };
-#undef ABI_FUNCTION_ENUM
-
-/* "getApp(uint256)" */
-const char *abi_function_signature(enum abi_function function);
-/* "getApp" */
-const char *abi_function_name(enum abi_function function);
-
-/* A value's 32 bytes, as the encoding has them. */
+/* One encoded static value. */
 struct abi_word {
     uint8_t bytes[ABI_WORD_BYTES];
 };
 
-/* A uint256, and an address: both are padded with zeros in front. */
+/* Encode a uint256 and an address. Both are padded with leading zeros. */
 struct abi_word abi_word_of_number(uint64_t number);
 struct abi_word abi_word_of_wallet(const struct wallet *wallet);
 
-/* Calldata. Plain data. */
+/* Calldata. Owns no memory. */
 struct abi_call {
     uint8_t bytes[ABI_CALL_BYTES_MAX];
     size_t len;
 };
 
-/* Selector and arguments; args has as many as the signature. The selector is hashed anew each time:
- * a microsecond, beside a network round trip. */
-void abi_encode_call(enum abi_function function, const struct abi_word *args, struct abi_call *out);
+/* Writes the selector of signature ("name(type,...)") and at most ABI_ARG_COUNT_MAX static arguments.
+ * The selector is not cached: hashing takes a microsecond, and a network round trip follows. */
+void abi_encode(const char *signature, const struct abi_word *args, size_t arg_count,
+                struct abi_call *out);
 
-/* NovaAppRegistry's App and AppVersion, cut down to what is used. */
-struct abi_app {
-    uint64_t id;
-    uint64_t latest_version_id;
-    enum auth_app_status status; /* AUTH_APP_STATUS_COUNT when it is none of them. */
-};
-struct abi_version {
-    uint64_t id;
-    struct abi_word code_measurement;
-    enum auth_version_status status; /* AUTH_VERSION_STATUS_COUNT when it is none of them. */
+/* ---- Decoding. Errors are MALFORMED, TRUNCATED and TOO_BIG, and *why names the field. Its code is
+ * OUT_OF_RANGE if the encoding is valid but a value exceeds a limit. ---- */
+
+enum abi_type { ABI_NUMBER, ABI_WALLET, ABI_WORD, ABI_BOOL, ABI_ENUM, ABI_STRING, ABI_BYTES };
+
+struct abi_field {
+    const char *name;
+    enum abi_type type;
+    /* ENUM: the number of values. STRING, BYTES: the maximum length, or 0 for no limit. */
+    uint32_t limit;
 };
 
-/* The return values of the functions above. *out is complete on success, and zero with an unsound encoding.
- * MALFORMED, TRUNCATED, TOO_BIG, with *why: "appId: must be at most 2^64-1". Its code is OUT_OF_RANGE
- * when the encoding is sound, but a value is not one that this program takes (TOO_BIG: over a limit;
- * MALFORMED: the URL's bytes or a new status): it concerns this record alone, and *out is complete but
- * for that field. */
-RC abi_decode_app(struct span data, struct abi_app *out, struct status *why);
-RC abi_decode_version(struct span data, struct abi_version *out, struct status *why);
-RC abi_decode_instance(struct span data, struct auth_instance *out, struct status *why);
-/* An address[]. TOO_BIG for more than wallet_count_max. */
+struct abi_value {
+    uint64_t number;   /* NUMBER, BOOL, ENUM. An unknown ENUM value becomes the field's limit. */
+    struct span bytes; /* WALLET (20 bytes), WORD, STRING, BYTES. Borrowed from the data. */
+};
+
+#define ABI_FIELD_COUNT_MAX 10
+
+struct abi_struct {
+    struct abi_value at[ABI_FIELD_COUNT_MAX];
+    /* The first unsupported value: TOO_BIG for a number above 2^64-1 or a length above its limit,
+     * MALFORMED for an unknown ENUM value. All other values are usable. */
+    struct rc value_rc;
+};
+
+/* Decodes a struct with at least one dynamic field. Fails only if the encoding is invalid; the caller
+ * must also check out->value_rc, which *why then describes. */
+RC abi_decode_struct(struct span data, const struct abi_field *fields, size_t field_count,
+                     struct abi_struct *out, struct status *why);
+/* Decodes an address[]. TOO_BIG for more than wallet_count_max addresses. */
 RC abi_decode_wallets(struct span data, struct wallet *wallets, size_t wallet_count_max,
                       size_t *wallet_count, struct status *why);
-/* A bytes32. */
+/* Decodes a bytes32. *out is zero on error. */
 RC abi_decode_word(struct span data, struct abi_word *out, struct status *why);
-/* A uint256. TOO_BIG above 2^64-1, never cut. */
+/* Decodes a uint256. TOO_BIG above 2^64-1. *out is zero on error. */
 RC abi_decode_number(struct span data, uint64_t *out, struct status *why);
 
 #define ABI_REVERT_TEXT_BYTES 128
-/* Says in words why a call reverted: the reason string of Error(string) with everything but
- * printable ASCII escaped, the code of Panic(uint256), the name of a custom error of the contracts,
- * or the selector. Gives text, never empty. */
-const char *abi_revert_text(struct span data, char text[static ABI_REVERT_TEXT_BYTES]);
+/* Describes revert data: the escaped reason of Error(string), the code of Panic(uint256), the name of
+ * a custom error, or else the selector. custom_errors lists signatures and ends with NULL; it may be
+ * NULL. Returns text, which is never empty. */
+const char *abi_revert_text(struct span data, const char *const *custom_errors,
+                            char text[static ABI_REVERT_TEXT_BYTES]);

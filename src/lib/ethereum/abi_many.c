@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "registry/abi_many.h"
+#include "ethereum/abi_many.h"
 
 #include <stdlib.h>
 
 #include "crypto/keccak.h"
-#include "registry/abi_words.h"
+#include "ethereum/abi_words.h"
 
 #define SIGNATURE "aggregate3((address,bool,bytes)[])"
 /* Of a call in the list: contract, allowFailure, where its data is, and the data's length. */

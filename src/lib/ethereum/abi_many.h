@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Many calls in one: Multicall3's aggregate3((address,bool,bytes)[]), which gives for each whether it
- * succeeded, and its return data. In abi.h's encoding and strict mode. Any thread. */
+/* Combines many contract calls into one with Multicall3's aggregate3((address,bool,bytes)[]), which
+ * returns each call's success flag and return data. Decodes as strictly as abi.h. Any thread. */
 #pragma once
 
-#include "registry/abi.h"
+#include "ethereum/abi.h"
 
-/* The contract's address on every chain that has it. */
+/* Multicall3's address, which is the same on every chain that has it. */
 extern const struct wallet abi_many_contract;
 
 struct abi_inner_call {
     struct wallet contract;
     struct abi_call call;
 };
-/* Gives *out (free it): the calldata. Each of the calls may fail by itself. NOMEM. */
+/* Encodes calldata that allows each call to fail separately. The caller frees *out. NOMEM. */
 RC abi_encode_many(const struct abi_inner_call *calls, size_t count, uint8_t **out, size_t *len);
 
 struct abi_inner_answer {
     bool is_success;
-    struct span data; /* Lent by the return data. What the call returned, or why it reverted. */
+    struct span data; /* The call's return data or revert data. Borrowed from the input. */
 };
-/* Reads the return data of `count` calls: exactly so many answers. MALFORMED, TRUNCATED. */
+/* Decodes the results of exactly count calls. MALFORMED, TRUNCATED. */
 RC abi_decode_many(struct span data, struct abi_inner_answer *out, size_t count,
                    struct status *why);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "registry/head.h"
+#include "ethereum/head.h"
 
 /* The year 36812: beyond it sums of milliseconds need no more care. */
 #define TIMESTAMP_UNIX_S_MAX (1ULL << 40)

@@ -26,7 +26,8 @@
 
 #include <stdbool.h>
 
-#include "registry/registry.h"
+#include "base/bytes.h"
+#include "base/status.h"
 
 #define HEAD_HASH_BYTES 32
 

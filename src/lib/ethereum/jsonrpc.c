@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "registry/jsonrpc.h"
+#include "ethereum/jsonrpc.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -150,6 +150,7 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
     *why = (struct status){ 0 };
     struct rc rc = jsonrpc_batch_request(batch, rpc->next_id, &request);
     rpc->next_id += batch->count;
+    batch->custom_errors = rpc->cfg.custom_errors;
     if (rc.err == E_OK) {
         rc = exchange_again(rpc, request, &response, why);
     }

@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "registry/jsonrpc_batch.h"
+#include "ethereum/jsonrpc_batch.h"
 
 struct jsonrpc; /* Opaque. */
 
@@ -21,6 +21,7 @@ struct jsonrpc_cfg {
     uint32_t backoff_ms; /* Before the first retry; doubled for each more. Half of it random. */
     uint32_t answer_bytes_max; /* Past it receiving stops. */
     const atomic_bool *stop; /* Once true, requests end within about a second. Lent; NULL: never. */
+    const char *const *custom_errors; /* For abi_revert_text. Borrowed; may be NULL. */
 };
 
 #define JSONRPC_MS_MAX 3600000u

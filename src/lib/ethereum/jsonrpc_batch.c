@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "registry/jsonrpc_batch.h"
+#include "ethereum/jsonrpc_batch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "registry/abi.h"
+#include "ethereum/abi.h"
 
 #define MESSAGE_SHOWN_BYTES 96
 /* "error -32000 (MESSAGE)" */
@@ -245,7 +245,7 @@ bool jsonrpc_batch_error(const struct jsonrpc_batch *batch, size_t idx, struct j
     if (out->is_revert && revert_data(error, data, &len)) {
         char text[ABI_REVERT_TEXT_BYTES];
         (void)snprintf(out->message, sizeof(out->message), "%s",
-                       abi_revert_text((struct span){ data, len }, text));
+                       abi_revert_text((struct span){ data, len }, batch->custom_errors, text));
     } else {
         (void)text_escape(string_span(json_object_get(error, "message")), out->message,
                           sizeof(out->message));

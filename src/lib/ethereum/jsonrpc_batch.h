@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "base/bytes.h"
-#include "registry/registry.h"
+#include "base/status.h"
 
 #define JSONRPC_CALL_COUNT_MAX 64
 
@@ -22,7 +22,8 @@ struct jsonrpc_call {
 struct jsonrpc_batch {
     struct jsonrpc_call calls[JSONRPC_CALL_COUNT_MAX];
     size_t count;
-    json_t *answer; /* Owned. */
+    json_t *answer;                   /* Owned. */
+    const char *const *custom_errors; /* Set by jsonrpc_send, from its configuration. */
 };
 
 /* Frees. Accepts a zeroed or closed batch. */

@@ -1,8 +1,7 @@
 nova_module(registry
-  SOURCES abi.c abi_many.c chain.c chain_facts.c chain_members.c chain_reads.c chain_signer.c chain_tx.c choose.c
-          file.c file_create.c file_parse.c head.c jsonrpc.c jsonrpc_batch.c living.c mark.c
-          registry.c service.c signatures.c
-  MODULES base crypto
+  SOURCES chain.c chain_facts.c chain_members.c chain_reads.c chain_signer.c chain_tx.c choose.c
+    contracts.c file.c file_create.c file_parse.c living.c mark.c registry.c service.c signatures.c
+  MODULES ethereum base crypto
   LIBRARIES Jansson::Jansson Threads::Threads)
 if(NOVA_ANALYZE)
   # gcc 12 loses sight of a member that is stored through an index; LeakSanitizer does not.

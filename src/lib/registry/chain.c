@@ -351,7 +351,8 @@ static RC init_rpc(struct chain *chain, const char *url, struct status *why) {
                                      .attempt_count_max = chain->cfg.attempt_count_max,
                                      .backoff_ms = chain->cfg.backoff_ms,
                                      .answer_bytes_max = chain->cfg.answer_bytes_max,
-                                     .stop = chain->cfg.stop };
+                                     .stop = chain->cfg.stop,
+                                     .custom_errors = abi_contract_errors };
     return jsonrpc_init(&chain->rpc, &cfg, why);
 }
 

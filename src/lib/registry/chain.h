@@ -22,7 +22,7 @@
 
 #include <stdatomic.h>
 
-#include "registry/head.h"
+#include "ethereum/head.h"
 #include "registry/registry.h"
 
 #define CHAIN_RPC_CONNECT_TIMEOUT_MS 2000

@@ -2,9 +2,9 @@
 /* What the chain's files share. */
 #pragma once
 
-#include "registry/abi.h"
+#include "ethereum/jsonrpc.h"
 #include "registry/chain.h"
-#include "registry/jsonrpc.h"
+#include "registry/contracts.h"
 
 /* How many active instances an app had when they were listed last, by app id modulo the count. */
 #define CHAIN_SIZE_COUNT 1024

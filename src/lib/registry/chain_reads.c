@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "registry/abi_many.h"
+#include "ethereum/abi_many.h"
 #include "registry/chain_internal.h"
 
 /* Storage that one eth_call reads, and what its last read brings: the server proves it in one
@@ -238,7 +238,7 @@ static RC take_many(struct chain *chain, struct chain_reads *reads, const struct
             read->data = answers[i].data;
         } else {
             TRY(set_without(reads, read, CHAIN_READ_REVERTED,
-                            abi_revert_text(answers[i].data, text)));
+                            abi_revert_text(answers[i].data, abi_contract_errors, text)));
         }
     }
     return OK;

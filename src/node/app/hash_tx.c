@@ -27,14 +27,14 @@ static void remember_version(struct hash_tx *tx) {
                 (HASH_TX_VERSION_COUNT_MAX - 1) * sizeof(tx->versions[0]));
         tx->version_count--;
     }
-    memcpy(tx->versions[tx->version_count], tx->raw.hash, CHAIN_TX_HASH_BYTES);
+    memcpy(tx->versions[tx->version_count], tx->raw.hash, TX_HASH_BYTES);
     tx->version_count++;
 }
 
 /* The receipt of whichever version has one. */
 static RC find_receipt(const struct hash_tx *tx, const struct hash_tx_world *world,
-                       struct chain_tx_receipt *out, struct status *why) {
-    *out = (struct chain_tx_receipt){ 0 };
+                       struct tx_receipt *out, struct status *why) {
+    *out = (struct tx_receipt){ 0 };
     for (size_t i = tx->version_count; i > 0 && !out->is_mined; i--) {
         TRY(chain_tx_receipt(world->chain, tx->versions[i - 1], out, why));
     }
@@ -52,7 +52,7 @@ static uint64_t greater(uint64_t a, uint64_t b) {
 }
 
 /* Twice the base fee lasts for six full blocks. */
-static RC set_fees(struct eip1559_tx *tx, const struct chain_tx_state *state,
+static RC set_fees(struct eip1559_tx *tx, const struct tx_state *state,
                    const struct hash_tx *replaced, struct status *why) {
     bool fits = state->base_fee_wei <= HASH_TX_FEE_WEI_MAX / 4 &&
                 state->priority_fee_wei <= HASH_TX_FEE_WEI_MAX / 4;
@@ -74,7 +74,7 @@ static RC set_fees(struct eip1559_tx *tx, const struct chain_tx_state *state,
     return OK;
 }
 
-static RC check_funds(const struct eip1559_tx *tx, const struct chain_tx_state *state,
+static RC check_funds(const struct eip1559_tx *tx, const struct tx_state *state,
                       const struct wallet *sender, struct status *why) {
     char text[WALLET_TEXT_BYTES];
     uint64_t cost_wei = 0;
@@ -102,8 +102,8 @@ static RC sign(struct hash_tx *tx, const struct hash_tx_world *world, const stru
 }
 
 /* A transaction with state's nonce; with is_dearer one that takes the place of the last version. */
-static RC make(struct hash_tx *tx, const struct hash_tx_world *world,
-               const struct chain_tx_state *state, bool is_dearer, struct status *why) {
+static RC make(struct hash_tx *tx, const struct hash_tx_world *world, const struct tx_state *state,
+               bool is_dearer, struct status *why) {
     struct abi_call call;
     chain_tx_set_hash(tx->secret_hash.bytes, &call);
     struct rc rc = chain_tx_try(world->chain, &world->sender, &call, why);
@@ -126,21 +126,21 @@ static RC make(struct hash_tx *tx, const struct hash_tx_world *world,
 /* ---- Sending ---- */
 
 static RC deliver(struct hash_tx *tx, const struct hash_tx_world *world, struct status *why) {
-    uint8_t hash[CHAIN_TX_HASH_BYTES];
-    enum chain_tx_outcome outcome = CHAIN_TX_REFUSED;
+    uint8_t hash[TX_HASH_BYTES];
+    enum tx_outcome outcome = TX_REFUSED;
     const struct span raw = { tx->raw.bytes, tx->raw.len };
     TRY(chain_tx_send(world->chain, raw, hash, &outcome, why));
     switch (outcome) {
-    case CHAIN_TX_SENT:
+    case TX_SENT:
         return OK;
-    case CHAIN_TX_UNDERPRICED:
+    case TX_UNDERPRICED:
         tx->is_underpriced = true;
         return ERR(AGAIN);
-    case CHAIN_TX_NO_FUNDS:
+    case TX_NO_FUNDS:
         status_lead(why, "the wallet needs funds: ");
         return ERR(QUOTA);
-    case CHAIN_TX_NONCE_LOW: /* The next attempt reads which of ours, if any, was mined. */
-    case CHAIN_TX_REFUSED:
+    case TX_NONCE_LOW: /* The next attempt reads which of ours, if any, was mined. */
+    case TX_REFUSED:
         break;
     }
     return ERR(DENIED);
@@ -155,14 +155,14 @@ static void begin(struct hash_tx *tx, const struct hash_tx_world *world,
 
 RC hash_tx_send(struct hash_tx *tx, const struct hash_tx_world *world,
                 const struct bootstrap_action *action, struct status *why) {
-    struct chain_tx_state state;
+    struct tx_state state;
     *why = (struct status){ 0 };
     TRY(chain_tx_state(world->chain, &world->sender, &state, why));
     if (!is_of(tx, world, &action->hash)) {
         begin(tx, world, &action->hash);
     }
     if (tx->has_raw && tx->tx.nonce < state.nonce) {
-        struct chain_tx_receipt receipt = { 0 };
+        struct tx_receipt receipt = { 0 };
         if (action->is_resend || action->is_dearer) {
             TRY(find_receipt(tx, world, &receipt, why));
         }
@@ -181,8 +181,8 @@ RC hash_tx_send(struct hash_tx *tx, const struct hash_tx_world *world,
 
 RC hash_tx_check(struct hash_tx *tx, const struct hash_tx_world *world, enum bootstrap_tx *out,
                  struct status *why) {
-    struct chain_tx_receipt receipt;
-    struct chain_tx_state state;
+    struct tx_receipt receipt;
+    struct tx_state state;
     *out = BOOTSTRAP_TX_UNKNOWN;
     *why = (struct status){ 0 };
     if (!tx->has_raw) {

@@ -26,7 +26,7 @@ struct hash_tx {
     struct odyn_raw_tx raw;
     uint64_t signed_at_ms;
     bool is_underpriced; /* The server has another one of this nonce, which pays no less. */
-    uint8_t versions[HASH_TX_VERSION_COUNT_MAX][CHAIN_TX_HASH_BYTES];
+    uint8_t versions[HASH_TX_VERSION_COUNT_MAX][TX_HASH_BYTES];
     size_t version_count;
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* aggregate3: the calldata as Solidity's encoder writes it, and answers that no contract gives. */
-#include "registry/abi_many.h"
+#include "ethereum/abi_many.h"
 #include "test.h"
 
 #define WORD ABI_WORD_BYTES
@@ -26,8 +26,8 @@ static void test_calls(void **state) {
     const struct abi_word arg = abi_word_of_number(49);
     uint8_t *data = NULL;
     size_t len = 0;
-    abi_encode_call(ABI_GET_APP, &arg, &calls[0].call);
-    abi_encode_call(ABI_MASTER_SECRET_HASH, NULL, &calls[1].call);
+    abi_encode("getApp(uint256)", &arg, 1, &calls[0].call);
+    abi_encode("masterSecretHash()", NULL, 0, &calls[1].call);
     assert_ok(abi_encode_many(calls, 2, &data, &len));
     static const uint8_t selector[] = { 0x82, 0xad, 0x56, 0xcb };
     assert_memory_equal(data, selector, sizeof(selector));
@@ -125,5 +125,5 @@ int main(void) {
     };
     size_t count = 3;
     TEST_ADD_ROWS(tests, count, test_refused, rows);
-    return _cmocka_run_group_tests("registry_abi_many", tests, count, NULL, NULL);
+    return _cmocka_run_group_tests("ethereum_abi_many", tests, count, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "registry/head.h"
+#include "ethereum/head.h"
 #include "test.h"
 
 /* The true time is WALL + (mono - MONO): both clocks right. */

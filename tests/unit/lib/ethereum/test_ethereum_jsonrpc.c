@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
+#include "ethereum/jsonrpc.h"
 #include "held_port.h"
-#include "registry/jsonrpc.h"
 #include "script_server.h"
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/text.h"
 #include "crypto/keccak.h"
-#include "registry/abi.h"
+#include "registry/contracts.h"
 #include "test.h"
 #include "vectors.h"
 
@@ -413,7 +413,8 @@ static void test_revert(void **state) {
     assert_non_null(data);
     assert_ok(hex_decode(span_str(row->data), data, len));
     char text[ABI_REVERT_TEXT_BYTES];
-    assert_string_equal(abi_revert_text((struct span){ data, len }, text), row->text);
+    assert_string_equal(abi_revert_text((struct span){ data, len }, abi_contract_errors, text),
+                        row->text);
     free(data);
 }
 
@@ -422,10 +423,11 @@ static void test_revert_custom(void **state) {
     uint8_t hash[32];
     char text[ABI_REVERT_TEXT_BYTES];
     keccak256(SPAN_LIT("MasterSecretHashAlreadySet(bytes32)"), hash);
-    assert_string_equal(abi_revert_text((struct span){ hash, 4 }, text),
+    assert_string_equal(abi_revert_text((struct span){ hash, 4 }, abi_contract_errors, text),
                         "MasterSecretHashAlreadySet");
     keccak256(SPAN_LIT("UnknownApp(uint256)"), hash);
-    assert_string_equal(abi_revert_text((struct span){ hash, 4 }, text), "UnknownApp");
+    assert_string_equal(abi_revert_text((struct span){ hash, 4 }, abi_contract_errors, text),
+                        "UnknownApp");
 }
 
 static void test_escape(void **state) {

@@ -3,7 +3,7 @@
  * would cost, and fails if that exceeds the timeout. */
 #define _GNU_SOURCE
 #include "chain_fixture.h"
-#include "registry/jsonrpc.h"
+#include "ethereum/jsonrpc.h"
 
 #define CALLER_COUNT 100
 #define READ_COUNT_MAX 10

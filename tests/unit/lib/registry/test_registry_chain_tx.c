@@ -46,13 +46,12 @@ static void assert_says(const char *words) {
 
 static void test_state(void **state) {
     (void)state;
-    struct chain_tx_state tx;
+    struct tx_state tx;
     const struct wallet sender = fake_wallet(1);
     assert_ok(chain_tx_state(chain, &sender, &tx, &why));
     assert_true(tx.nonce == 7 && tx.pending_nonce == 7 && !tx.has_pending);
     assert_true(tx.balance_wei == 7 && tx.priority_fee_wei == 7);
     assert_true(tx.base_fee_wei == 1000000);
-    assert_true(tx.head.number == 1000);
     assert_string_equal(why.text, "");
     /* More than 18 ether. */
     fake_tell(fake, "eth_getBalance", "\"0x56bc75e2d63100000\"", NULL);
@@ -99,32 +98,32 @@ static void test_try(void **state) {
 static struct send_row {
     const char *name;
     const char *error;
-    enum chain_tx_outcome want;
+    enum tx_outcome want;
     const char *words;
 } send_rows[] = {
-    { "already_known", "{\"code\":-32000,\"message\":\"already known\"}", CHAIN_TX_SENT, "" },
-    { "already_imported", "{\"code\":-32003,\"message\":\"transaction Already Imported\"}",
-      CHAIN_TX_SENT, "" },
-    { "nonce_low", "{\"code\":-32000,\"message\":\"nonce too low: next 5\"}", CHAIN_TX_NONCE_LOW,
+    { "already_known", "{\"code\":-32000,\"message\":\"already known\"}", TX_SENT, "" },
+    { "already_imported", "{\"code\":-32003,\"message\":\"transaction Already Imported\"}", TX_SENT,
+      "" },
+    { "nonce_low", "{\"code\":-32000,\"message\":\"nonce too low: next 5\"}", TX_NONCE_LOW,
       "nonce too low" },
     { "underpriced", "{\"code\":-32000,\"message\":\"replacement transaction underpriced\"}",
-      CHAIN_TX_UNDERPRICED, "underpriced" },
+      TX_UNDERPRICED, "underpriced" },
     { "no_funds", "{\"code\":-32000,\"message\":\"insufficient funds for gas * price + value\"}",
-      CHAIN_TX_NO_FUNDS, "insufficient funds" },
-    { "other", "{\"code\":-32000,\"message\":\"unknown transaction type\\u0007\"}",
-      CHAIN_TX_REFUSED, "unknown transaction type\\x07" },
+      TX_NO_FUNDS, "insufficient funds" },
+    { "other", "{\"code\":-32000,\"message\":\"unknown transaction type\\u0007\"}", TX_REFUSED,
+      "unknown transaction type\\x07" },
 };
 
 static void test_send_refused(void **state) {
     const struct send_row *row = *state;
     (void)setup(NULL);
-    uint8_t hash[CHAIN_TX_HASH_BYTES];
-    enum chain_tx_outcome outcome = CHAIN_TX_REFUSED;
+    uint8_t hash[TX_HASH_BYTES];
+    enum tx_outcome outcome = TX_REFUSED;
     fake_tell(fake, "eth_sendRawTransaction", NULL, row->error);
     assert_ok(chain_tx_send(chain, SPAN_LIT("\002abc"), hash, &outcome, &why));
     assert_int_equal(outcome, row->want);
-    assert_int_equal(why.text[0] == '\0', outcome == CHAIN_TX_SENT);
-    if (outcome != CHAIN_TX_SENT) {
+    assert_int_equal(why.text[0] == '\0', outcome == TX_SENT);
+    if (outcome != TX_SENT) {
         assert_says(row->words);
     }
     (void)teardown(NULL);
@@ -132,13 +131,13 @@ static void test_send_refused(void **state) {
 
 static void test_send(void **state) {
     (void)state;
-    uint8_t hash[CHAIN_TX_HASH_BYTES];
+    uint8_t hash[TX_HASH_BYTES];
     uint8_t want[KECCAK256_BYTES];
-    static const uint8_t longest[CHAIN_TX_RAW_BYTES_MAX + 1] = { 2 };
-    enum chain_tx_outcome outcome = CHAIN_TX_REFUSED;
+    static const uint8_t longest[TX_RAW_BYTES_MAX + 1] = { 2 };
+    enum tx_outcome outcome = TX_REFUSED;
     keccak256(SPAN_LIT("\002abc"), want);
     assert_ok(chain_tx_send(chain, SPAN_LIT("\002abc"), hash, &outcome, &why));
-    assert_int_equal(outcome, CHAIN_TX_SENT);
+    assert_int_equal(outcome, TX_SENT);
     assert_memory_equal(hash, want, sizeof(want));
     fake_lock(fake);
     assert_string_equal(fake->sent, "0x02616263");
@@ -152,7 +151,7 @@ static void test_send(void **state) {
               "\"0x0000000000000000000000000000000000000000000000000000000000000001\"", NULL);
     assert_err(chain_tx_send(chain, raw, hash, &outcome, &why), MALFORMED);
     assert_says("eth_sendRawTransaction must give the transaction's hash");
-    assert_int_equal(outcome, CHAIN_TX_REFUSED);
+    assert_int_equal(outcome, TX_REFUSED);
     fake_tell(fake, "eth_sendRawTransaction", "null", NULL);
     assert_err(chain_tx_send(chain, raw, hash, &outcome, &why), MALFORMED);
 }
@@ -170,7 +169,7 @@ static struct receipt_row {
     const char *result; /* NULL: what Helios says by itself. */
     enum err want;
     const char *words;
-    struct chain_tx_receipt receipt;
+    struct tx_receipt receipt;
 } receipt_rows[] = {
     { "not_found", NULL, E_OK, "", { 0 } },
     { "not_mined", "null", E_OK, "", { 0 } },
@@ -215,8 +214,8 @@ static struct receipt_row {
 static void test_receipt(void **state) {
     const struct receipt_row *row = *state;
     (void)setup(NULL);
-    const uint8_t hash[CHAIN_TX_HASH_BYTES] = { 1 };
-    struct chain_tx_receipt got;
+    const uint8_t hash[TX_HASH_BYTES] = { 1 };
+    struct tx_receipt got;
     fake_tell(fake, row->result == NULL ? NULL : "eth_getTransactionReceipt", row->result, NULL);
     assert_err_equal(chain_tx_receipt(chain, hash, &got, &why), row->want);
     assert_int_equal(got.is_mined, row->receipt.is_mined);
@@ -231,8 +230,8 @@ static void test_receipt(void **state) {
 
 static void test_receipt_errors(void **state) {
     (void)state;
-    const uint8_t hash[CHAIN_TX_HASH_BYTES] = { 1 };
-    struct chain_tx_receipt got;
+    const uint8_t hash[TX_HASH_BYTES] = { 1 };
+    struct tx_receipt got;
     /* It is in a block that Helios has not seen. */
     fake_tell(fake, "eth_getTransactionReceipt", NULL,
               "{\"code\":1,\"message\":\"block not found: 1002\"}");

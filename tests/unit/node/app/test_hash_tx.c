@@ -10,9 +10,9 @@
 #define SENT_COUNT_MAX 40
 
 static struct {
-    struct chain_tx_state state;
+    struct tx_state state;
     enum err try_fails;
-    enum chain_tx_outcome outcome;
+    enum tx_outcome outcome;
     uint8_t signed_count;
     struct eip1559_tx signed_tx[SENT_COUNT_MAX];
     size_t sent_count;
@@ -22,7 +22,7 @@ static struct {
     enum err fails;
 } world_state;
 
-RC chain_tx_state(struct chain *chain, const struct wallet *sender, struct chain_tx_state *out,
+RC chain_tx_state(struct chain *chain, const struct wallet *sender, struct tx_state *out,
                   struct status *why) {
     (void)chain;
     (void)sender;
@@ -58,22 +58,21 @@ RC odyn_sign_tx(struct odyn *odyn, const struct eip1559_tx *tx, struct odyn_raw_
     out->hash[0] = world_state.signed_count;
     return OK;
 }
-RC chain_tx_send(struct chain *chain, struct span raw, uint8_t hash[static CHAIN_TX_HASH_BYTES],
-                 enum chain_tx_outcome *outcome, struct status *why) {
+RC chain_tx_send(struct chain *chain, struct span raw, uint8_t hash[static TX_HASH_BYTES],
+                 enum tx_outcome *outcome, struct status *why) {
     (void)chain;
-    memset(hash, 0, CHAIN_TX_HASH_BYTES);
+    memset(hash, 0, TX_HASH_BYTES);
     world_state.sent_raw[world_state.sent_count] = raw.ptr[0];
     world_state.sent_count++;
     *outcome = world_state.outcome;
-    status_set(why, STATUS_UNAVAILABLE, "%s",
-               *outcome == CHAIN_TX_SENT ? "" : "the server's words");
+    status_set(why, STATUS_UNAVAILABLE, "%s", *outcome == TX_SENT ? "" : "the server's words");
     return OK;
 }
-RC chain_tx_receipt(struct chain *chain, const uint8_t hash[static CHAIN_TX_HASH_BYTES],
-                    struct chain_tx_receipt *out, struct status *why) {
+RC chain_tx_receipt(struct chain *chain, const uint8_t hash[static TX_HASH_BYTES],
+                    struct tx_receipt *out, struct status *why) {
     (void)chain;
     (void)why;
-    *out = (struct chain_tx_receipt){ 0 };
+    *out = (struct tx_receipt){ 0 };
     out->is_mined = world_state.mined_raw != 0 && hash[0] == world_state.mined_raw;
     out->is_success = out->is_mined && world_state.is_success;
     return OK;
@@ -87,13 +86,13 @@ static struct bootstrap_action action;
 static int setup(void **state) {
     (void)state;
     memset(&world_state, 0, sizeof(world_state));
-    world_state.state = (struct chain_tx_state){ .nonce = 5,
-                                                 .pending_nonce = 5,
-                                                 .has_pending = true,
-                                                 .balance_wei = UINT64_MAX,
-                                                 .base_fee_wei = 1000,
-                                                 .priority_fee_wei = 100 };
-    world_state.outcome = CHAIN_TX_SENT;
+    world_state.state = (struct tx_state){ .nonce = 5,
+                                           .pending_nonce = 5,
+                                           .has_pending = true,
+                                           .balance_wei = UINT64_MAX,
+                                           .base_fee_wei = 1000,
+                                           .priority_fee_wei = 100 };
+    world_state.outcome = TX_SENT;
     tx = (struct hash_tx){ 0 };
     world = (struct hash_tx_world){ .sender = { { 1 } },
                                     .kms_registry = { { 2 } },
@@ -155,10 +154,10 @@ static void test_resend_is_the_same(void **state) {
 /* An answer that was lost: the next attempt sends the same. */
 static void test_after_an_error_the_same(void **state) {
     (void)state;
-    world_state.outcome = CHAIN_TX_REFUSED;
+    world_state.outcome = TX_REFUSED;
     assert_err(hash_tx_send(&tx, &world, &action, &why), DENIED);
     assert_string_equal(why.text, "the server's words");
-    world_state.outcome = CHAIN_TX_SENT;
+    world_state.outcome = TX_SENT;
     send_ok();
     assert_int_equal(world_state.signed_count, 1);
 }
@@ -186,9 +185,9 @@ static void test_dearer(void **state) {
 
 static void test_underpriced_pays_more(void **state) {
     (void)state;
-    world_state.outcome = CHAIN_TX_UNDERPRICED;
+    world_state.outcome = TX_UNDERPRICED;
     assert_err(hash_tx_send(&tx, &world, &action, &why), AGAIN);
-    world_state.outcome = CHAIN_TX_SENT;
+    world_state.outcome = TX_SENT;
     send_ok();
     assert_int_equal(world_state.signed_count, 2);
     assert_true(world_state.signed_tx[1].max_fee_per_gas_wei > 2100);
@@ -225,7 +224,7 @@ static void test_funds(void **state) {
     assert_string_equal(why.text, "the wallet needs funds: 1 wei are missing in "
                                   "0x0100000000000000000000000000000000000000");
     world_state.state.balance_wei++;
-    world_state.outcome = CHAIN_TX_NO_FUNDS;
+    world_state.outcome = TX_NO_FUNDS;
     assert_err(hash_tx_send(&tx, &world, &action, &why), QUOTA);
     assert_string_equal(why.text, "the wallet needs funds: the server's words");
 }
