@@ -103,8 +103,9 @@ def test_chain_and_odyn_hang(chain, make_live_node):
         with node.connect_app() as kms:
             key = derive(kms)
             gate.is_shut = odyn_gate.is_shut = True
-            # Two readers: the callers' and the node's own.
-            node.eventually("both of its readers hang", lambda: len(gate.swallowed) >= 2)
+            # One thread reads callers from the chain. The other checks the node's own state, and
+            # hangs on whichever of the chain and Odyn it asks first.
+            node.eventually("both threads hang", lambda: len(gate.swallowed | odyn_gate.swallowed) >= 2)
             took_s = []
             is_served = True
             while is_served and len(took_s) < 200:
