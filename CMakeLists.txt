@@ -11,6 +11,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 option(NOVA_KMS_PRODUCTION "Leave out all development code; what the Dockerfile builds" OFF)
+option(NOVA_KMS_LEGACY "Build the HTTP API and the takeover into the node" ON)
 option(NOVA_ACCELERATE "Faster libraries compute for the mbedTLS of the node" ON)
 option(NOVA_TESTS "Build the tests" ON)
 option(NOVA_FUZZ "Build the libFuzzer targets (clang)" OFF)

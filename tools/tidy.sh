@@ -29,7 +29,7 @@ ban "$word(localtime|gmtime|asctime|ctime|inet_ntoa|gethostbyname|getservbyname|
     'not safe with threads' src tools
 ban "$word(memcmp|bcmp)\(" 'secret_equal for secrets, span_equal for public bytes' \
     src/core src/lib/base/auth_* src/node/{app,cluster,keys,pages,recovery,service} src/client/{agent,libnovakms,options} \
-    src/lib/{crypto,ethereum,http,identity,net,odyn,registry,rpc,wire}
+    src/lib/{crypto,ethereum,http,identity,net,odyn,platform,registry,rpc,wire}
 ban '^ {16,}(if|for|while|switch|do) ' 'nesting: at most 3 levels in a function' src tools
 ban 'goto ' 'AUTO and early returns replace goto' src
 
@@ -45,9 +45,9 @@ ban "$word(f?open|socket|send|recv|getenv|abort|exit)\(" 'a pure module does no 
 ban "$word(sleep|usleep|nanosleep)\(" 'wait for the event, not for time' \
     src/{core,lib,node} src/client/{agent,libnovakms,options} tests
 ban "${word}(f?printf|puts|perror)\(" 'LOG in the node; only programs print' \
-    src/lib/{crypto,ethereum,formats,http,identity,net,odyn,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
+    src/lib/{crypto,ethereum,formats,http,identity,net,odyn,platform,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
 ban '#include <curl/' 'only base/http_client.c and base/url.c use libcurl' src/{core,node,client} \
-    src/lib/{accel,crypto,ethereum,formats,http,identity,net,registry,rpc,wire}
+    src/lib/{accel,crypto,ethereum,formats,http,identity,net,platform,registry,rpc,wire}
 ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The HTTP API without memory: every request is answered, none with "not found". */
 #include "fault.h"
-#include "nova_world.h"
+#include "http_api_world.h"
 
 /* What KmsService answers. */
 static void end_work(void) {
@@ -54,7 +54,8 @@ static void check(enum http_verb verb, const char *path, const char *plain) {
         bool is_hit = fault_disarm();
         if (x.code != 200) {
             assert_true(is_hit);
-            assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_PASSING);
+            assert_int_equal(platform_fault_reading(x.code, span_str(x.body)),
+                             PLATFORM_READS_TRANSIENT);
             refused_count++;
         }
         world_close(&w);
@@ -75,16 +76,16 @@ static void test_init(void **state) {
     uv_loop_t loop;
     assert_int_equal(uv_loop_init(&loop), 0);
     FAULT_EACH(nth) {
-        struct nova *nova = NULL;
-        const struct nova_cfg cfg = { .loop = &loop };
+        struct http_api *api = NULL;
+        const struct http_api_cfg cfg = { .loop = &loop };
         fault_arm(nth);
-        struct rc rc = nova_init(&nova, &cfg);
+        struct rc rc = http_api_init(&api, &cfg);
         assert_int_equal(rc.err, fault_disarm() ? E_NOMEM : E_OK);
-        assert_int_equal(nova == NULL, fault_was_hit());
-        if (nova != NULL) {
-            nova_stop(nova);
+        assert_int_equal(api == NULL, fault_was_hit());
+        if (api != NULL) {
+            http_api_stop(api);
             (void)uv_run(&loop, UV_RUN_DEFAULT);
-            nova_close(&nova);
+            http_api_close(&api);
         }
     }
     assert_int_equal(uv_loop_close(&loop), 0);
@@ -95,5 +96,5 @@ int main(void) {
         cmocka_unit_test(test_init),
         cmocka_unit_test(test_calls),
     };
-    return cmocka_run_group_tests_name("fault/nova", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("fault/http_api", tests, NULL, NULL);
 }

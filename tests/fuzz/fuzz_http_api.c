@@ -5,9 +5,9 @@
 #include "base/err.h"
 #include "fuzz.h"
 #include "http_api/envelope.h"
-#include "http_api/fields.h"
 #include "http_api/form.h"
 #include "http_api/proof.h"
+#include "http_api/result.h"
 
 /* What a string stands for is UTF-8, and read again, written as JSON, the same. */
 static void check_string(const struct secret_json_member *member) {
@@ -21,10 +21,10 @@ static void check_string(const struct secret_json_member *member) {
 
 static void fuzz_body(struct span in) {
     static const uint8_t der[] = { 0xab, 0xcd };
-    struct nova_body body = { 0 };
+    struct http_api_body body = { 0 };
     struct odyn_ciphertext sealed = { 0 };
     size_t at = 0;
-    struct rc rc = nova_body_read(in, &body, &at);
+    struct rc rc = http_api_body_read(in, &body, &at);
     ASSERT(at <= in.len);
     if (rc.err != E_OK) {
         return;
@@ -32,20 +32,21 @@ static void fuzz_body(struct span in) {
     if (body.nonce.kind == SECRET_JSON_STRING) {
         check_string(&body.nonce);
     }
-    (void)nova_envelope_open(&body, (struct span){ der, sizeof(der) }, &sealed);
+    (void)http_api_envelope_open(&body, (struct span){ der, sizeof(der) }, &sealed);
 }
 
 /* Whatever is taken is written into an answer that is read again. */
-static void fuzz_fields(enum nova_call_kind kind, struct span in) {
+static void fuzz_fields(enum platform_call_kind kind, struct span in) {
     struct arena arena;
-    struct nova_fields fields = { 0 };
+    struct platform_fields fields = { 0 };
     struct span text = SPAN_EMPTY;
     arena_init(&arena, 1 << 20);
-    if (nova_fields_read(kind, in, &arena, &fields) == NOVA_FINE) {
-        const struct nova_result result = { .app_id = 1,
-                                            .name = kind == NOVA_DERIVE ? fields.path : fields.key,
-                                            .bytes = fields.value };
-        struct rc rc = nova_result_write(kind, &result, &arena, &text);
+    if (platform_fields_read(kind, in, &arena, &fields) == PLATFORM_FINE) {
+        const struct http_api_result result = { .app_id = 1,
+                                                .name = kind == PLATFORM_DERIVE ? fields.path
+                                                                                : fields.key,
+                                                .bytes = fields.value };
+        struct rc rc = http_api_result_write(kind, &result, &arena, &text);
         ASSERT(rc.err == E_OK);
         struct secret_json_object object = { 0 };
         struct reader r = { text.ptr, text.len };
@@ -57,13 +58,13 @@ static void fuzz_fields(enum nova_call_kind kind, struct span in) {
 
 static void fuzz_url(struct span in) {
     struct span raw = in;
-    (void)nova_form_field(in, "key", &raw);
+    (void)http_api_form_field(in, "key", &raw);
     uint8_t *plain = malloc(raw.len + 1);
-    uint8_t *repaired = malloc(NOVA_FORM_REPAIRED_BYTES(raw.len) + 1);
+    uint8_t *repaired = malloc(HTTP_API_FORM_REPAIRED_BYTES(raw.len) + 1);
     ASSERT(plain != NULL && repaired != NULL);
-    size_t len = nova_form_decode(raw, plain);
+    size_t len = http_api_form_decode(raw, plain);
     ASSERT(len <= raw.len);
-    len = nova_form_repair((struct span){ plain, len }, repaired);
+    len = http_api_form_repair((struct span){ plain, len }, repaired);
     ASSERT(span_is_utf8((struct span){ repaired, len }));
     free(plain);
     free(repaired);
@@ -71,10 +72,10 @@ static void fuzz_url(struct span in) {
 
 /* Lines: signature, nonce, timestamp, wallet. Nobody can guess a nonce that counts. */
 static void fuzz_proof(struct span in) {
-    static uint8_t key[NOVA_NONCE_KEY_BYTES] = { 1 };
+    static uint8_t key[HTTP_API_NONCE_KEY_BYTES] = { 1 };
     const struct secret secret = { key, sizeof(key) };
     const struct wallet node = { { 1 } };
-    const struct nova_proof_cfg cfg = { { &secret, 0 }, &node, 0 };
+    const struct http_api_proof_cfg cfg = { { &secret, 0 }, &node, 0 };
     struct span lines[4] = { SPAN_EMPTY, SPAN_EMPTY, SPAN_EMPTY, SPAN_EMPTY };
     for (size_t i = 0; i < 4 && in.len > 0; i++) {
         const uint8_t *end = memchr(in.ptr, '\n', in.len);
@@ -85,8 +86,8 @@ static void fuzz_proof(struct span in) {
     }
     struct wallet wallet = { 0 };
     uint64_t id = 0;
-    const struct nova_proof proof = { lines[0], lines[1], lines[2], lines[3] };
-    ASSERT(nova_proof_check(&cfg, &proof, &wallet, &id) != NOVA_FINE);
+    const struct http_api_proof proof = { lines[0], lines[1], lines[2], lines[3] };
+    ASSERT(http_api_proof_check(&cfg, &proof, &wallet, &id) != PLATFORM_FINE);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -99,13 +100,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         fuzz_body(in);
         break;
     case 'd':
-        fuzz_fields(NOVA_DERIVE, in);
+        fuzz_fields(PLATFORM_DERIVE, in);
         break;
     case 'p':
-        fuzz_fields(NOVA_PUT, in);
+        fuzz_fields(PLATFORM_PUT, in);
         break;
     case 'x':
-        fuzz_fields(NOVA_DELETE, in);
+        fuzz_fields(PLATFORM_DELETE, in);
         break;
     case 'u':
         fuzz_url(in);

@@ -555,13 +555,13 @@ class Node:
             wallet.app_id = self.enrol(wallet)
             self.apps.append(wallet)
 
-    def start(self):
+    def start(self, name="nova-kms"):
         info = self.dir / "node.json"
         info.unlink(missing_ok=True)
         log = tempfile.mkdtemp(prefix="nova-log-")
         weakref.finalize(self, shutil.rmtree, log, ignore_errors=True)  # It is read after the end.
         self.out, self.err = pathlib.Path(log, "out"), pathlib.Path(log, "err")
-        command = self.prefix + [program("nova-kms"), "--dev", "--dir", str(self.dir), "--rpc",
+        command = self.prefix + [program(name), "--dev", "--dir", str(self.dir), "--rpc",
                                  "127.0.0.1:0", "--http", "127.0.0.1:0"] + self.args
         with self.out.open("wb") as out, self.err.open("wb") as err:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out,

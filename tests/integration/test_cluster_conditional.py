@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Conditional writes on three real nodes behind the platform's proxy. The tests share the cluster.
-Wallets are in test_nova_cluster.py, and histories under faults in test_linearizability.py."""
+Wallets are in test_http_api_cluster.py, and histories under faults in test_linearizability.py."""
 import concurrent.futures
 import contextlib
 import time

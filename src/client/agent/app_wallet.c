@@ -14,13 +14,13 @@
 #include "agent/platform_http.h"
 #include "agent/sign_request.h"
 #include "base/hex.h"
+#include "base/record.h"
 #include "base/text.h"
 #include "crypto/random.h"
-#include "http_api/request.h"
-#include "service/kms_methods.h"
+#include "platform/request.h"
 
-#define KEY_RECORD SERVICE_WALLET_PREFIX "main/private_key"
-#define ADDRESS_RECORD SERVICE_WALLET_PREFIX "main/address"
+#define KEY_RECORD RECORD_WALLET_PREFIX "main/private_key"
+#define ADDRESS_RECORD RECORD_WALLET_PREFIX "main/address"
 #define BODY_BYTES_MAX ((size_t)1024 * 1024)
 /* Of a response, without its raw transaction. */
 #define RESPONSE_BYTES_MAX 512u
@@ -34,7 +34,7 @@ struct job {
     enum route route;
     struct span message;  /* Of ROUTE_SIGN. */
     struct eip1559_tx tx; /* Of ROUTE_SIGN_TX. */
-    union nova_request request;
+    union platform_request request;
     Novakms__V1__WhoAmIRequest who;
     bool has_stored_address;
     bool has_tried_create;
@@ -72,15 +72,17 @@ static void call(struct job *job, const char *method, const ProtobufCMessage *re
 
 static void get(struct job *job, const char *record,
                 void (*ended_cb)(void *ctx, const struct agent_outcome *outcome)) {
-    const struct nova_fields fields = { .key = span_str(record) };
-    call(job, nova_request_make(NOVA_GET, &fields, &job->request), &job->request.base, ended_cb);
+    const struct platform_fields fields = { .key = span_str(record) };
+    call(job, platform_request_make(PLATFORM_GET, &fields, &job->request), &job->request.base,
+         ended_cb);
 }
 
 /* Borrows value until ended_cb. */
 static void create(struct job *job, const char *record, struct span value,
                    void (*ended_cb)(void *ctx, const struct agent_outcome *outcome)) {
-    const struct nova_fields fields = { .key = span_str(record), .value = value };
-    call(job, nova_request_make(NOVA_PUT, &fields, &job->request), &job->request.base, ended_cb);
+    const struct platform_fields fields = { .key = span_str(record), .value = value };
+    call(job, platform_request_make(PLATFORM_PUT, &fields, &job->request), &job->request.base,
+         ended_cb);
 }
 
 static struct span value_of(const struct agent_outcome *outcome) {

@@ -3,9 +3,9 @@
 
 #include "agent/platform_http.h"
 #include "base/hex.h"
+#include "base/record.h"
 #include "base/text.h"
-#include "http_api/request.h"
-#include "service/checks.h"
+#include "platform/request.h"
 
 /* The largest value that a node can be set to take, in base64. */
 #define BODY_BYTES_MAX ((size_t)6 * 1024 * 1024)
@@ -14,22 +14,22 @@ static const struct route {
     const char *path;
     const char *form; /* What is said of a body that is something else. */
 } routes[] = {
-    [NOVA_DERIVE] = { "/v1/kms/derive",
-                      "the body must be a JSON object of path, and perhaps context and length" },
-    [NOVA_PUT] = { "/v1/kms/kv/put",
-                   "the body must be a JSON object of key, value, and perhaps ttl_ms" },
-    [NOVA_GET] = { "/v1/kms/kv/get", "the body must be a JSON object with key" },
-    [NOVA_DELETE] = { "/v1/kms/kv/delete", "the body must be a JSON object with key" },
+    [PLATFORM_DERIVE] = { "/v1/kms/derive", "the body must be a JSON object of path, and perhaps "
+                                            "context and length" },
+    [PLATFORM_PUT] = { "/v1/kms/kv/put",
+                       "the body must be a JSON object of key, value, and perhaps ttl_ms" },
+    [PLATFORM_GET] = { "/v1/kms/kv/get", "the body must be a JSON object with key" },
+    [PLATFORM_DELETE] = { "/v1/kms/kv/delete", "the body must be a JSON object with key" },
 };
 #define ROUTE_COUNT (sizeof(routes) / sizeof(routes[0]))
 
-static enum nova_call_kind kind_of(const struct http_exchange *x) {
+static enum platform_call_kind kind_of(const struct http_exchange *x) {
     size_t i = 0;
     while (i + 1 < ROUTE_COUNT &&
            !span_equal(http_exchange_request(x)->path, span_str(routes[i].path))) {
         i++;
     }
-    return (enum nova_call_kind)i;
+    return (enum platform_call_kind)i;
 }
 
 /* ---- Answers ---- */
@@ -53,34 +53,36 @@ static unsigned code_of(const struct agent_outcome *failure) {
     if (failure->maybe_executed) {
         return 500;
     }
-    const enum nova_fault fault =
-        nova_fault_of(&failure->why, failure->details.retry_after_ms != 0);
+    const enum platform_fault fault =
+        platform_fault_of(&failure->why, failure->details.retry_after_ms != 0);
     /* The runtime checks these in the registry itself, and tells the application to wait. */
-    if (fault == NOVA_FAULT_INSTANCE_UNKNOWN || fault == NOVA_FAULT_INSTANCE ||
-        fault == NOVA_FAULT_ZK || fault == NOVA_FAULT_APP) {
+    if (fault == PLATFORM_FAULT_INSTANCE_UNKNOWN || fault == PLATFORM_FAULT_INSTANCE ||
+        fault == PLATFORM_FAULT_ZK || fault == PLATFORM_FAULT_APP) {
         return 503;
     }
     /* As the runtime reads what a node's own HTTP API says of it. */
-    const struct nova_fault_text *said = nova_fault_text(fault);
-    return nova_fault_reading(said->status, span_str(said->text)) == NOVA_READS_PASSING ? 503 : 400;
+    const struct platform_fault_text *said = platform_fault_text(fault);
+    return platform_fault_reading(said->status, span_str(said->text)) == PLATFORM_READS_TRANSIENT
+               ? 503
+               : 400;
 }
 
 static void on_ended(void *ctx, const struct agent_outcome *outcome) {
     struct http_exchange *x = ctx;
-    const enum nova_call_kind kind = kind_of(x);
+    const enum platform_call_kind kind = kind_of(x);
     const void *answer = outcome->answer;
-    if (kind == NOVA_GET && outcome->why.code == STATUS_NOT_FOUND) {
+    if (kind == PLATFORM_GET && outcome->why.code == STATUS_NOT_FOUND) {
         agent_platform_respond(x, 404, SPAN_LIT("{\"found\":false,\"value\":null}"));
     } else if (answer == NULL) {
         agent_platform_refuse(x, code_of(outcome), outcome->why.text);
-    } else if (kind == NOVA_DERIVE) {
+    } else if (kind == PLATFORM_DERIVE) {
         answer_bytes(x, SPAN_LIT("{\"key\":\""),
                      ((const Novakms__V1__DeriveResponse *)answer)->key);
-    } else if (kind == NOVA_GET) {
+    } else if (kind == PLATFORM_GET) {
         answer_bytes(x, SPAN_LIT("{\"found\":true,\"value\":\""),
                      ((const Novakms__V1__GetResponse *)answer)->value);
-    } else if (kind == NOVA_DELETE && !((const Novakms__V1__DeleteResponse *)answer)->existed) {
-        agent_platform_refuse(x, 400, nova_fault_text(NOVA_FAULT_NOT_FOUND)->text);
+    } else if (kind == PLATFORM_DELETE && !((const Novakms__V1__DeleteResponse *)answer)->existed) {
+        agent_platform_refuse(x, 400, platform_fault_text(PLATFORM_FAULT_NOT_FOUND)->text);
     } else {
         agent_platform_respond(x, 200, SPAN_LIT("{\"success\":true}"));
     }
@@ -89,47 +91,48 @@ static void on_ended(void *ctx, const struct agent_outcome *outcome) {
 /* ---- Requests ---- */
 
 /* NULL, or what is wrong. */
-static const char *read_fields(struct http_exchange *x, enum nova_call_kind kind,
-                               struct nova_fields *out) {
-    const enum nova_call_kind form = kind == NOVA_GET ? NOVA_DELETE : kind; /* Only a key. */
-    enum nova_fault fault = nova_fields_read_as_runtime(form, http_exchange_request(x)->body,
-                                                        http_exchange_arena(x), out);
-    if (fault == NOVA_FAULT_CONTENT) {
+static const char *read_fields(struct http_exchange *x, enum platform_call_kind kind,
+                               struct platform_fields *out) {
+    const enum platform_call_kind form =
+        kind == PLATFORM_GET ? PLATFORM_DELETE : kind; /* Only a key. */
+    enum platform_fault fault = platform_fields_read_as_runtime(
+        form, http_exchange_request(x)->body, http_exchange_arena(x), out);
+    if (fault == PLATFORM_FAULT_CONTENT) {
         return routes[kind].form;
     }
-    if (fault != NOVA_FINE) {
-        return nova_fault_text(fault)->text;
+    if (fault != PLATFORM_FINE) {
+        return platform_fault_text(fault)->text;
     }
-    if (kind == NOVA_DERIVE) {
-        bool is_reserved = span_has_prefix(text_trim(out->path), SPAN_LIT(SERVICE_WALLET_PREFIX));
-        return is_reserved ? "paths under " SERVICE_WALLET_PREFIX " are reserved by the platform"
+    if (kind == PLATFORM_DERIVE) {
+        bool is_reserved = span_has_prefix(text_trim(out->path), SPAN_LIT(RECORD_WALLET_PREFIX));
+        return is_reserved ? "paths under " RECORD_WALLET_PREFIX " are reserved by the platform"
                            : NULL;
     }
-    if (service_is_blank(out->key)) {
+    if (text_is_blank(out->key)) {
         return "key must not be blank";
     }
-    return kind == NOVA_PUT && out->value.len == 0 ? "value must not be empty" : NULL;
+    return kind == PLATFORM_PUT && out->value.len == 0 ? "value must not be empty" : NULL;
 }
 
 static void handle(void *ctx, struct http_exchange *x) {
     if (!agent_platform_admit(x)) {
         return;
     }
-    const enum nova_call_kind kind = kind_of(x);
-    struct nova_fields fields;
+    const enum platform_call_kind kind = kind_of(x);
+    struct platform_fields fields;
     const char *wrong = read_fields(x, kind, &fields);
     if (wrong != NULL) {
         agent_platform_refuse(x, 400, wrong);
         return;
     }
-    union nova_request *request = arena_take(http_exchange_arena(x), sizeof(*request));
+    union platform_request *request = arena_take(http_exchange_arena(x), sizeof(*request));
     if (request == NULL) {
         agent_platform_refuse(x, 503, "the agent has no memory for the call");
         return;
     }
     const struct agent_ask ask = {
         .raw = { .service = &novakms__v1__kms_service__descriptor,
-                 .method = nova_request_make(kind, &fields, request),
+                 .method = platform_request_make(kind, &fields, request),
                  .request = &request->base },
         .held_bytes = http_exchange_arena(x)->held_bytes,
         .ctx = x,

@@ -23,12 +23,13 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "base/record.h"
 #include "base/siphash.h"
 #include "store/stamp.h"
 
 struct store; /* Opaque. */
 
-#define STORE_TTL_MS_MAX (UINT64_C(3653) * 24 * 3600 * 1000) /* 10 years. */
+#define STORE_TTL_MS_MAX RECORD_TTL_MS_MAX
 /* What a record costs beside its key and its sealed bytes: its header, the queue entry of one that
  * dies by itself, its share of the hash table and of the indexes, and malloc's own rounding. */
 #define STORE_RECORD_BYTES 256

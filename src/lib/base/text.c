@@ -308,3 +308,34 @@ RC text_read_base64(struct span text, struct writer *out, const char **why) {
     secret_wipe(bytes, sizeof(bytes));
     return rc;
 }
+
+/* ---- Unicode white space ---- */
+
+/* Consumes and returns the next code point of well-formed UTF-8. */
+static uint32_t next_code_point(struct span *text) {
+    uint8_t lead = text->ptr[0];
+    size_t len = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+    uint32_t code = len == 1 ? lead : lead & (0xffU >> (len + 1));
+    for (size_t i = 1; i < len; i++) {
+        code = (code << 6) | (text->ptr[i] & 0x3fU);
+    }
+    *text = (struct span){ text->ptr + len, text->len - len };
+    return code;
+}
+
+static bool is_white_space(uint32_t code) {
+    if (code <= 0x20) {
+        return code == 0x20 || (code >= 0x09 && code <= 0x0d) || code >= 0x1c;
+    }
+    return code == 0x85 || code == 0xa0 || code == 0x1680 || (code >= 0x2000 && code <= 0x200a) ||
+           code == 0x2028 || code == 0x2029 || code == 0x202f || code == 0x205f || code == 0x3000;
+}
+
+bool text_is_blank(struct span text) {
+    while (text.len > 0) {
+        if (!is_white_space(next_code_point(&text))) {
+            return false;
+        }
+    }
+    return true;
+}

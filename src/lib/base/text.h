@@ -37,6 +37,9 @@ struct span text_path(const char *text);
 struct span text_trim(struct span text);
 /* Whether text is this word, in whatever letter case. */
 bool text_is(struct span text, const char *word);
+/* Returns true if text, which must be well-formed UTF-8, is empty or only white space: Unicode's
+ * White_Space and, as on the Python and Rust nodes, the separators U+001C to U+001F. */
+bool text_is_blank(struct span text);
 /* Cuts the next item off a list whose items stand between commas, blanks or line ends. False when none is
  * left: "a, b," has two. */
 bool text_next(struct span *list, struct span *item);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "http_api/fault.h"
+#include "platform/fault.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -7,12 +7,12 @@
 #include "base/auth_rules.h"
 #include "base/secret_json.h"
 
-const struct nova_fault_text *nova_fault_text(enum nova_fault fault) {
+const struct platform_fault_text *platform_fault_text(enum platform_fault fault) {
 #define FAULT_TEXT(name, status, code, text) { status, code, text },
-    static const struct nova_fault_text texts[] = { NOVA_FAULT_MAP(FAULT_TEXT) };
+    static const struct platform_fault_text texts[] = { PLATFORM_FAULT_MAP(FAULT_TEXT) };
 #undef FAULT_TEXT
-    ASSERT(fault > NOVA_FINE && fault < NOVA_FAULT_COUNT);
-    return &texts[fault - NOVA_FINE - 1];
+    ASSERT(fault > PLATFORM_FINE && fault < PLATFORM_FAULT_COUNT);
+    return &texts[fault - PLATFORM_FINE - 1];
 }
 
 /* ---- How the runtime reads an answer ---- */
@@ -27,7 +27,7 @@ static bool holds(struct span text, const char *word) {
     return false;
 }
 
-enum nova_reading nova_fault_reading(unsigned status, struct span body) {
+enum platform_reading platform_fault_reading(unsigned status, struct span body) {
     static const char *const avoid[] = { "error sending request for url",
                                          "connection refused",
                                          "connection reset",
@@ -40,19 +40,20 @@ enum nova_reading nova_fault_reading(unsigned status, struct span body) {
                                          "network is unreachable" };
     for (size_t i = 0; i < sizeof(avoid) / sizeof(avoid[0]); i++) {
         if (holds(body, avoid[i])) {
-            return NOVA_READS_AVOID;
+            return PLATFORM_READS_AVOID;
         }
     }
     if (status == 404 || holds(body, "key not found") || holds(body, "kms http 404")) {
-        return NOVA_READS_NOT_FOUND;
+        return PLATFORM_READS_NOT_FOUND;
     }
-    return holds(body, NOVA_PASSING) ? NOVA_READS_PASSING : NOVA_READS_FAILED;
+    return holds(body, PLATFORM_TRANSIENT) ? PLATFORM_READS_TRANSIENT : PLATFORM_READS_FAILED;
 }
 
 /* ---- Bodies ---- */
 
-static struct span write_body(const struct nova_fault_text *fault, const char *text, char *body) {
-    struct writer w = { (uint8_t *)body, 0, NOVA_FAULT_BODY_BYTES };
+static struct span write_body(const struct platform_fault_text *fault, const char *text,
+                              char *body) {
+    struct writer w = { (uint8_t *)body, 0, PLATFORM_FAULT_BODY_BYTES };
     struct rc rc = write_span(&w, SPAN_LIT("{\"code\":"));
     rc = rc.err == E_OK ? secret_json_write_string(&w, span_str(fault->code)) : rc;
     rc = rc.err == E_OK ? write_span(&w, SPAN_LIT(",\"message\":")) : rc;
@@ -61,19 +62,29 @@ static struct span write_body(const struct nova_fault_text *fault, const char *t
     return rc.err == E_OK ? writer_span(&w) : SPAN_EMPTY;
 }
 
-struct span nova_fault_body(enum nova_fault fault, const char *detail,
-                            char body[static NOVA_FAULT_BODY_BYTES]) {
-    const struct nova_fault_text *own = nova_fault_text(fault);
+struct span platform_fault_body(enum platform_fault fault, const char *detail,
+                                char body[static PLATFORM_FAULT_BODY_BYTES]) {
+    const struct platform_fault_text *own = platform_fault_text(fault);
     struct span said = SPAN_EMPTY;
     if (detail != NULL && detail[0] != '\0') {
         said = write_body(own, detail, body);
     }
-    if (said.len == 0 || nova_fault_reading(own->status, said) !=
-                             nova_fault_reading(own->status, span_str(own->text))) {
+    if (said.len == 0 || platform_fault_reading(own->status, said) !=
+                             platform_fault_reading(own->status, span_str(own->text))) {
         said = write_body(own, own->text, body);
         ASSERT(said.len > 0);
     }
     return said;
+}
+
+void platform_fault_answer(struct http_exchange *x, enum platform_fault fault, const char *detail) {
+    char body[PLATFORM_FAULT_BODY_BYTES];
+    const struct http_answer answer = {
+        .code = platform_fault_text(fault)->status,
+        .content_type = "application/json",
+        .body = platform_fault_body(fault, detail, body),
+    };
+    http_exchange_answer(x, &answer);
 }
 
 /* ---- Which fault it is ---- */
@@ -86,42 +97,42 @@ static bool ends_in(const char *text, enum auth_verdict verdict) {
     return text_len >= end_len && strcmp(text + text_len - end_len, end) == 0;
 }
 
-static enum nova_fault fault_of_verdict(const char *text) {
+static enum platform_fault fault_of_verdict(const char *text) {
     static const struct {
         enum auth_verdict verdict;
-        enum nova_fault fault;
+        enum platform_fault fault;
     } rows[] = {
-        { AUTH_VERDICT_NOT_REGISTERED, NOVA_FAULT_INSTANCE_UNKNOWN },
-        { AUTH_VERDICT_INSTANCE_STOPPED, NOVA_FAULT_INSTANCE },
-        { AUTH_VERDICT_INSTANCE_FAILED, NOVA_FAULT_INSTANCE },
-        { AUTH_VERDICT_INSTANCE_STATUS_UNKNOWN, NOVA_FAULT_INSTANCE },
-        { AUTH_VERDICT_NOT_ZK_VERIFIED, NOVA_FAULT_ZK },
-        { AUTH_VERDICT_APP_INACTIVE, NOVA_FAULT_APP },
-        { AUTH_VERDICT_APP_REVOKED, NOVA_FAULT_APP },
-        { AUTH_VERDICT_APP_STATUS_UNKNOWN, NOVA_FAULT_APP },
-        { AUTH_VERDICT_VERSION_REVOKED, NOVA_FAULT_VERSION },
-        { AUTH_VERDICT_VERSION_STATUS_UNKNOWN, NOVA_FAULT_VERSION },
+        { AUTH_VERDICT_NOT_REGISTERED, PLATFORM_FAULT_INSTANCE_UNKNOWN },
+        { AUTH_VERDICT_INSTANCE_STOPPED, PLATFORM_FAULT_INSTANCE },
+        { AUTH_VERDICT_INSTANCE_FAILED, PLATFORM_FAULT_INSTANCE },
+        { AUTH_VERDICT_INSTANCE_STATUS_UNKNOWN, PLATFORM_FAULT_INSTANCE },
+        { AUTH_VERDICT_NOT_ZK_VERIFIED, PLATFORM_FAULT_ZK },
+        { AUTH_VERDICT_APP_INACTIVE, PLATFORM_FAULT_APP },
+        { AUTH_VERDICT_APP_REVOKED, PLATFORM_FAULT_APP },
+        { AUTH_VERDICT_APP_STATUS_UNKNOWN, PLATFORM_FAULT_APP },
+        { AUTH_VERDICT_VERSION_REVOKED, PLATFORM_FAULT_VERSION },
+        { AUTH_VERDICT_VERSION_STATUS_UNKNOWN, PLATFORM_FAULT_VERSION },
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (ends_in(text, rows[i].verdict)) {
             return rows[i].fault;
         }
     }
-    return NOVA_FAULT_DENIED;
+    return PLATFORM_FAULT_DENIED;
 }
 
-enum nova_fault nova_fault_of(const struct status *why, bool has_rate) {
+enum platform_fault platform_fault_of(const struct status *why, bool has_rate) {
     switch (why->code) {
     case STATUS_NOT_FOUND:
-        return NOVA_FAULT_NOT_FOUND;
+        return PLATFORM_FAULT_NOT_FOUND;
     case STATUS_ALREADY_EXISTS:
-        return NOVA_FAULT_WALLET_EXISTS;
+        return PLATFORM_FAULT_WALLET_EXISTS;
     case STATUS_RESOURCE_EXHAUSTED:
-        return has_rate ? NOVA_FAULT_RATE : NOVA_FAULT_REFUSED;
+        return has_rate ? PLATFORM_FAULT_RATE : PLATFORM_FAULT_REFUSED;
     case STATUS_INVALID_ARGUMENT:
     case STATUS_FAILED_PRECONDITION:
     case STATUS_OUT_OF_RANGE:
-        return NOVA_FAULT_REFUSED;
+        return PLATFORM_FAULT_REFUSED;
     case STATUS_PERMISSION_DENIED:
     case STATUS_UNAUTHENTICATED:
         return fault_of_verdict(why->text);
@@ -130,12 +141,12 @@ enum nova_fault nova_fault_of(const struct status *why, bool has_rate) {
     case STATUS_DEADLINE_EXCEEDED:
     case STATUS_CANCELLED:
     case STATUS_UNKNOWN:
-        return NOVA_FAULT_NOT_READY;
+        return PLATFORM_FAULT_NOT_READY;
     case STATUS_OK:
     case STATUS_UNIMPLEMENTED:
     case STATUS_INTERNAL:
     case STATUS_DATA_LOSS:
         break;
     }
-    return NOVA_FAULT_FAILED;
+    return PLATFORM_FAULT_FAILED;
 }

@@ -6,94 +6,99 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "http/exchange.h"
 
 /* In these words the runtime sees a fault that passes: the application is told to try again. */
-#define NOVA_PASSING "out of sync"
+#define PLATFORM_TRANSIENT "out of sync"
 
 /* name, status, code, text */
-#define NOVA_FAULT_MAP(X)                                                                         \
-    X(NOT_READY, 503, "service_unavailable", "this node is " NOVA_PASSING " with the cluster")    \
-    X(TURNED_OFF, 503, "service_unavailable", "this API is turned off at this node")              \
-    X(BUSY, 503, "service_unavailable",                                                           \
-      "this node is " NOVA_PASSING " with its callers: there are too many; try again")            \
-    X(NO_MEMORY, 503, "service_unavailable",                                                      \
-      "this node is " NOVA_PASSING ": it has no memory for the call; try again")                  \
-    /* Who calls. */                                                                              \
-    X(NO_PROOF, 403, "unauthorized", "Missing PoP authentication headers")                        \
-    X(TIMESTAMP, 403, "unauthorized", "Invalid x-app-timestamp")                                  \
-    X(STALE, 403, "unauthorized", "Stale timestamp")                                              \
-    X(NONCE_ENCODING, 403, "unauthorized", "Invalid nonce encoding")                              \
-    X(BAD_NONCE, 403, "unauthorized", "Invalid or expired nonce")                                 \
-    X(SIGNATURE_FORMAT, 403, "unauthorized", "Invalid signature format")                          \
-    X(SIGNATURE, 403, "unauthorized", "Invalid signature")                                        \
-    X(WALLET_FORMAT, 403, "unauthorized", "Invalid wallet address")                               \
-    X(WALLET, 403, "unauthorized", "App wallet header does not match signature")                  \
-    X(INSTANCE_UNKNOWN, 403, "unauthorized", "Instance not found")                                \
-    X(INSTANCE, 403, "unauthorized", "Instance not active")                                       \
-    X(ZK, 403, "unauthorized", "Instance not zkVerified")                                         \
-    X(APP, 403, "unauthorized", "App not active")                                                 \
-    X(VERSION, 403, "unauthorized", "Version revoked")                                            \
-    X(DENIED, 403, "unauthorized", "The registry does not permit this instance")                  \
-    X(REGISTRY, 500, "internal_error", "this node is " NOVA_PASSING " with the registry")         \
-    X(RATE, 429, "rate_limited",                                                                  \
-      "Rate limit exceeded: this node is " NOVA_PASSING " with its caller; try again later")      \
-    /* The envelope. */                                                                           \
-    X(PLAINTEXT, 400, "bad_request",                                                              \
-      "Request must be E2E encrypted. Plaintext fallback is disabled.")                           \
-    X(NO_SENDER, 400, "bad_request", "Missing sender_tee_pubkey")                                 \
-    X(NO_NONCE, 400, "bad_request", "Missing nonce")                                              \
-    X(NO_DATA, 400, "bad_request", "Missing encrypted_data")                                      \
-    X(SENDER, 403, "forbidden", "sender_tee_pubkey does not match on-chain registration")         \
-    X(SEALED, 500, "internal_error", "The envelope does not open, or was used before")            \
-    X(ENCLAVE, 500, "internal_error", "this node is " NOVA_PASSING " with its enclave")           \
-    /* What is in it. */                                                                          \
-    X(CONTENT, 400, "bad_request", "The decrypted request is not the JSON of an object")          \
-    X(FIELDS, 400, "bad_request", "The decrypted request has fields that are not this call's")    \
-    X(NO_PATH, 400, "bad_request", "Missing 'path' field")                                        \
-    X(PATH_EMPTY, 400, "bad_request", "Derive path must not be empty")                            \
-    X(CONTEXT, 400, "bad_request", "'context' must be a string")                                  \
-    X(LENGTH, 400, "bad_request", "'length' must be an integer")                                  \
-    X(LENGTH_RANGE, 400, "bad_request", "'length' must be in range 1..1024")                      \
-    X(NO_KEY, 400, "bad_request", "Missing 'key' field")                                          \
-    X(NO_VALUE, 400, "bad_request", "Missing 'value' field")                                      \
-    X(BASE64, 400, "bad_request", "Invalid base64 value")                                         \
-    X(TTL, 400, "bad_request", "'ttl_ms' must be an unsigned integer")                            \
-    X(REFUSED, 400, "bad_request", "The request is not allowed")                                  \
-    /* The work. */                                                                               \
-    X(NOT_FOUND, 404, "not_found", "Key not found")                                               \
-    X(WALLET_EXISTS, 503, "service_unavailable",                                                  \
-      "this node is " NOVA_PASSING " with the application: this wallet was made before; read it") \
-    X(TOO_LARGE, 400, "bad_request", "The answer is too large for this API")                      \
+#define PLATFORM_FAULT_MAP(X)                                                                      \
+    X(NOT_READY, 503, "service_unavailable",                                                       \
+      "this node is " PLATFORM_TRANSIENT " with the cluster")                                      \
+    X(TURNED_OFF, 503, "service_unavailable", "this API is turned off at this node")               \
+    X(BUSY, 503, "service_unavailable",                                                            \
+      "this node is " PLATFORM_TRANSIENT " with its callers: there are too many; try again")       \
+    X(NO_MEMORY, 503, "service_unavailable",                                                       \
+      "this node is " PLATFORM_TRANSIENT ": it has no memory for the call; try again")             \
+    /* Who calls. */                                                                               \
+    X(NO_PROOF, 403, "unauthorized", "Missing PoP authentication headers")                         \
+    X(TIMESTAMP, 403, "unauthorized", "Invalid x-app-timestamp")                                   \
+    X(STALE, 403, "unauthorized", "Stale timestamp")                                               \
+    X(NONCE_ENCODING, 403, "unauthorized", "Invalid nonce encoding")                               \
+    X(BAD_NONCE, 403, "unauthorized", "Invalid or expired nonce")                                  \
+    X(SIGNATURE_FORMAT, 403, "unauthorized", "Invalid signature format")                           \
+    X(SIGNATURE, 403, "unauthorized", "Invalid signature")                                         \
+    X(WALLET_FORMAT, 403, "unauthorized", "Invalid wallet address")                                \
+    X(WALLET, 403, "unauthorized", "App wallet header does not match signature")                   \
+    X(INSTANCE_UNKNOWN, 403, "unauthorized", "Instance not found")                                 \
+    X(INSTANCE, 403, "unauthorized", "Instance not active")                                        \
+    X(ZK, 403, "unauthorized", "Instance not zkVerified")                                          \
+    X(APP, 403, "unauthorized", "App not active")                                                  \
+    X(VERSION, 403, "unauthorized", "Version revoked")                                             \
+    X(DENIED, 403, "unauthorized", "The registry does not permit this instance")                   \
+    X(REGISTRY, 500, "internal_error", "this node is " PLATFORM_TRANSIENT " with the registry")    \
+    X(RATE, 429, "rate_limited",                                                                   \
+      "Rate limit exceeded: this node is " PLATFORM_TRANSIENT " with its caller; try again later") \
+    /* The envelope. */                                                                            \
+    X(PLAINTEXT, 400, "bad_request",                                                               \
+      "Request must be E2E encrypted. Plaintext fallback is disabled.")                            \
+    X(NO_SENDER, 400, "bad_request", "Missing sender_tee_pubkey")                                  \
+    X(NO_NONCE, 400, "bad_request", "Missing nonce")                                               \
+    X(NO_DATA, 400, "bad_request", "Missing encrypted_data")                                       \
+    X(SENDER, 403, "forbidden", "sender_tee_pubkey does not match on-chain registration")          \
+    X(DECRYPT, 500, "internal_error", "The envelope does not open, or was used before")            \
+    X(ENCLAVE, 500, "internal_error", "this node is " PLATFORM_TRANSIENT " with its enclave")      \
+    /* What is in it. */                                                                           \
+    X(CONTENT, 400, "bad_request", "The decrypted request is not the JSON of an object")           \
+    X(FIELDS, 400, "bad_request", "The decrypted request has fields that are not this call's")     \
+    X(NO_PATH, 400, "bad_request", "Missing 'path' field")                                         \
+    X(PATH_EMPTY, 400, "bad_request", "Derive path must not be empty")                             \
+    X(CONTEXT, 400, "bad_request", "'context' must be a string")                                   \
+    X(LENGTH, 400, "bad_request", "'length' must be an integer")                                   \
+    X(LENGTH_RANGE, 400, "bad_request", "'length' must be in range 1..1024")                       \
+    X(NO_KEY, 400, "bad_request", "Missing 'key' field")                                           \
+    X(NO_VALUE, 400, "bad_request", "Missing 'value' field")                                       \
+    X(BASE64, 400, "bad_request", "Invalid base64 value")                                          \
+    X(TTL, 400, "bad_request", "'ttl_ms' must be an unsigned integer")                             \
+    X(REFUSED, 400, "bad_request", "The request is not allowed")                                   \
+    /* The work. */                                                                                \
+    X(NOT_FOUND, 404, "not_found", "Key not found")                                                \
+    X(WALLET_EXISTS, 503, "service_unavailable",                                                   \
+      "this node is " PLATFORM_TRANSIENT                                                           \
+      " with the application: this wallet was made before; read it")                               \
+    X(TOO_LARGE, 400, "bad_request", "The answer is too large for this API")                       \
     X(FAILED, 500, "internal_error", "The node failed")
 
-#define NOVA_FAULT_ENUM(name, status, code, text) NOVA_FAULT_##name,
-enum nova_fault { NOVA_FINE, NOVA_FAULT_MAP(NOVA_FAULT_ENUM) NOVA_FAULT_COUNT };
-#undef NOVA_FAULT_ENUM
+#define PLATFORM_FAULT_ENUM(name, status, code, text) PLATFORM_FAULT_##name,
+enum platform_fault { PLATFORM_FINE, PLATFORM_FAULT_MAP(PLATFORM_FAULT_ENUM) PLATFORM_FAULT_COUNT };
+#undef PLATFORM_FAULT_ENUM
 
-struct nova_fault_text {
+struct platform_fault_text {
     unsigned status;
     const char *code;
     const char *text;
 };
-/* Lends it for good. Not for NOVA_FINE. */
-const struct nova_fault_text *nova_fault_text(enum nova_fault fault);
+/* Lends it for good. Not for PLATFORM_FINE. */
+const struct platform_fault_text *platform_fault_text(enum platform_fault fault);
 
 /* {"code":CODE,"message":TEXT} and its NUL. */
-#define NOVA_FAULT_BODY_BYTES (STATUS_TEXT_BYTES * 2 + 64)
+#define PLATFORM_FAULT_BODY_BYTES (STATUS_TEXT_BYTES * 2 + 64)
 /* Writes the answer's body; detail is a sentence of the service that says more than the fault's own,
  * or NULL. It is left out when it would steer the client. Gives the body. */
-struct span nova_fault_body(enum nova_fault fault, const char *detail,
-                            char body[static NOVA_FAULT_BODY_BYTES]);
+struct span platform_fault_body(enum platform_fault fault, const char *detail,
+                                char body[static PLATFORM_FAULT_BODY_BYTES]);
+/* Responds with the fault's status and platform_fault_body. On the exchange's loop. */
+void platform_fault_answer(struct http_exchange *x, enum platform_fault fault, const char *detail);
 
 /* What the runtime of today's applications makes of a failed call. */
-enum nova_reading {
-    NOVA_READS_FAILED,    /* The application gets an error for good. */
-    NOVA_READS_NOT_FOUND, /* There is no such key. */
-    NOVA_READS_AVOID,     /* It may try again, and this node is avoided for a while. */
-    NOVA_READS_PASSING,   /* It may try again. */
+enum platform_reading {
+    PLATFORM_READS_FAILED,    /* The application gets an error for good. */
+    PLATFORM_READS_NOT_FOUND, /* There is no such key. */
+    PLATFORM_READS_AVOID,     /* It may try again, and this node is avoided for a while. */
+    PLATFORM_READS_TRANSIENT, /* It may try again. */
 };
-enum nova_reading nova_fault_reading(unsigned status, struct span body);
+enum platform_reading platform_fault_reading(unsigned status, struct span body);
 
 /* The fault that tells how a call of KmsService, or its authority's judgement, ended: why->code is
  * not OK. has_rate: it was refused for coming too fast. */
-enum nova_fault nova_fault_of(const struct status *why, bool has_rate);
+enum platform_fault platform_fault_of(const struct status *why, bool has_rate);

@@ -4,15 +4,23 @@
 #pragma once
 
 #include "base/arena.h"
-#include "http_api/fault.h"
+#include "platform/fault.h"
 
-#define NOVA_KEY_LENGTH_DEFAULT 32u
-#define NOVA_KEY_LENGTH_MAX 1024u
+/* The largest request body that a node accepts, as on the Python and Rust nodes. */
+#define PLATFORM_BODY_BYTES_MAX ((size_t)2 * 1024 * 1024)
+#define PLATFORM_KEY_LENGTH_DEFAULT 32u
+#define PLATFORM_KEY_LENGTH_MAX 1024u
 
-enum nova_call_kind { NOVA_DERIVE, NOVA_PUT, NOVA_GET, NOVA_DELETE, NOVA_LIST };
+enum platform_call_kind {
+    PLATFORM_DERIVE,
+    PLATFORM_PUT,
+    PLATFORM_GET,
+    PLATFORM_DELETE,
+    PLATFORM_LIST
+};
 
 /* A request's fields; only those of its kind are set. */
-struct nova_fields {
+struct platform_fields {
     struct span path;
     struct span context;
     uint32_t length;
@@ -21,24 +29,12 @@ struct nova_fields {
     uint64_t ttl_ms; /* 0: for ever. */
 };
 
-/* Reads the plaintext of a call that has a body: NOVA_DERIVE, NOVA_PUT or NOVA_DELETE. What it gives
+/* Reads the plaintext of a call that has a body: PLATFORM_DERIVE, PLATFORM_PUT or PLATFORM_DELETE. What it gives
  * is copied into the arena. */
-enum nova_fault nova_fields_read(enum nova_call_kind kind, struct span plain, struct arena *arena,
-                                 struct nova_fields *out);
+enum platform_fault platform_fields_read(enum platform_call_kind kind, struct span plain,
+                                         struct arena *arena, struct platform_fields *out);
 /* The same for a request to the platform's runtime, which ignores unknown fields and does not accept a
  * string as the length. */
-enum nova_fault nova_fields_read_as_runtime(enum nova_call_kind kind, struct span body,
-                                            struct arena *arena, struct nova_fields *out);
-
-/* An answer's fields; those that its kind has. */
-struct nova_result {
-    uint64_t app_id;
-    struct span name;  /* The path of a derived key; the key of a value. */
-    struct span bytes; /* The derived key; the value. */
-    uint64_t updated_unix_ms;
-    const struct span *keys; /* Of a list. Those that are no UTF-8 are left out. */
-    size_t key_count;
-};
-/* Gives the plaintext in the arena. NOMEM. */
-RC nova_result_write(enum nova_call_kind kind, const struct nova_result *result,
-                     struct arena *arena, struct span *out);
+enum platform_fault platform_fields_read_as_runtime(enum platform_call_kind kind, struct span body,
+                                                    struct arena *arena,
+                                                    struct platform_fields *out);

@@ -2,10 +2,10 @@
 /* What a call of the HTTP API asks of KmsService. Any thread. */
 #pragma once
 
-#include "http_api/fields.h"
 #include "novakms/v1/kms.pb-c.h"
+#include "platform/fields.h"
 
-union nova_request {
+union platform_request {
     ProtobufCMessage base;
     Novakms__V1__DeriveRequest derive;
     Novakms__V1__PutRequest put;
@@ -15,7 +15,8 @@ union nova_request {
 };
 
 /* Lends s as a field of a request. */
-ProtobufCBinaryData nova_request_data(struct span s);
-/* Fills *out, which lends from fields, and gives the name of its method. Not for NOVA_LIST. */
-const char *nova_request_make(enum nova_call_kind kind, const struct nova_fields *fields,
-                              union nova_request *out);
+ProtobufCBinaryData platform_request_data(struct span s);
+/* Fills *out, which lends from fields, and gives the name of its method. Not for PLATFORM_LIST. */
+const char *platform_request_make(enum platform_call_kind kind,
+                                  const struct platform_fields *fields,
+                                  union platform_request *out);

@@ -28,10 +28,16 @@ if(NOVA_KMS_PRODUCTION)
 else()
   set(build_sources config_development.c dev.c dev_data.c start_development.c)
 endif()
+if(NOVA_KMS_LEGACY)
+  list(APPEND build_sources legacy.c)
+  set(legacy_modules takeover http_api)
+else()
+  list(APPEND build_sources legacy_none.c)
+endif()
 nova_module(app
   SOURCES args.c authority.c config.c driver.c hash_tx.c node.c on_chain.c post.c signals.c tasks.c tls.c
-    watch.c web.c ${build_sources}
-  MODULES takeover http_api pages http recovery cluster service rpc net registry odyn identity backup keys auth bootstrap consensus replica store
+    watch.c ${build_sources}
+  MODULES ${legacy_modules} pages platform http recovery cluster service rpc net registry odyn identity backup keys auth bootstrap consensus replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 if(NOVA_KMS_PRODUCTION)

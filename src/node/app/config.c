@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "app/legacy.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -381,6 +382,18 @@ static void refuse_rows(config_get_fn get, void *ctx, char errors[static CONFIG_
     }
 }
 
+static void check_legacy(const struct node_config *c, bool has_takeover_setting,
+                         char errors[static CONFIG_ERRORS_BYTES]) {
+    if (c->http_api && !legacy_is_built()) {
+        add_error(errors, "NODE_HTTP_API=true: not allowed; this node was built without the HTTP "
+                          "API (NOVA_KMS_LEGACY=OFF): unset it\n");
+    }
+    if (has_takeover_setting && !legacy_is_built()) {
+        add_error(errors, "TAKEOVER_SETTLE_SECONDS: not allowed; this node was built without the "
+                          "takeover (NOVA_KMS_LEGACY=OFF): unset it\n");
+    }
+}
+
 static void check_chain(const struct node_config *c, char errors[static CONFIG_ERRORS_BYTES]) {
     char shown[URL_SHOWN_BYTES];
     if (!config_build_allows_rpc(c->helios_rpc_url)) {
@@ -455,10 +468,12 @@ RC config_load(struct node_config *out, config_get_fn get, void *ctx,
     default_rows(out, config_rows());
     default_rows(out, config_build_rows());
     default_rows(out, config_build_fixed());
+    out->http_api = out->http_api && legacy_is_built();
     load_rows(out, config_rows(), get, ctx, errors);
     load_rows(out, config_build_rows(), get, ctx, errors);
     refuse_rows(get, ctx, errors);
     out->is_store_bytes_set = !is_blank(get(ctx, "MAX_STORE_BYTES"));
+    check_legacy(out, !is_blank(get(ctx, "TAKEOVER_SETTLE_SECONDS")), errors);
     check_chain(out, errors);
     check_together(out, errors);
     return errors[0] == '\0' ? OK : ERR(BAD_CONFIG);

@@ -13,7 +13,6 @@
 #include "cluster/cluster.h"
 #include "cluster/share.h"
 #include "http/stream.h"
-#include "http_api/nova.h"
 #include "odyn/lease.h"
 #include "pages/pages.h"
 #include "recovery/service.h"
@@ -21,7 +20,6 @@
 #include "service/backup_service.h"
 #include "service/kms.h"
 #include "service/node_service.h"
-#include "takeover/takeover.h"
 
 /* What one worker serves. */
 struct node_worker {
@@ -29,16 +27,6 @@ struct node_worker {
     struct service_kms *kms;
     struct peer_service *peer;
     struct authority *authority;
-};
-
-/* The HTTP API of today's applications (web.c). */
-struct node_web {
-    uv_loop_t *loop;         /* The plain port's worker's. */
-    struct envelope_key key; /* Of a development node, in Odyn's place. */
-    struct odyn_pool *line;
-    struct nova *nova;
-    bool is_running; /* Its worker has been started. */
-    uv_sem_t closed;
 };
 
 enum node_phase { NODE_STARTING, NODE_SERVING, NODE_DRAINING, NODE_STOPPED };
@@ -76,6 +64,7 @@ struct node {
 
     struct node_post post;
     struct rpc_server *server;
+    bool has_running_workers;
     struct node_worker workers[RPC_WORKER_IDX_COUNT]; /* The plain port's too. */
     uint32_t worker_count;                            /* Those that were made. */
     uint32_t key_count;                               /* Apps whose keys each of them keeps. */
@@ -83,7 +72,7 @@ struct node {
     struct http_node http;
     struct http_site site;
 
-    struct node_web web;
+    struct legacy *legacy; /* app/legacy.h */
 
     uv_loop_t loop; /* The controlling thread's. */
     bool loop_is_open;
@@ -111,7 +100,6 @@ struct node {
     struct driver *driver;
     struct cluster *cluster;
     struct share *share;
-    struct takeover *takeover;
     struct odyn_lease signer_odyn; /* Open while a credential is being made. */
     uv_async_t named;
     pthread_mutex_t chain_mutex; /* Of the rest. */
@@ -139,14 +127,6 @@ void node_tls_watch(struct node *node, struct tls_config *in_use);
 void node_watch_start(struct node *node);
 /* Takes what expired out of the store, now and then. */
 void node_collect_start(struct node *node);
-
-/* The HTTP API: init between the server's init and its start, stop before it closes, close after
- * that. */
-RC node_web_init(struct node *node);
-/* Odyn has another wallet than before. */
-void node_web_renew(struct node *node);
-void node_web_stop(struct node *node);
-void node_web_close(struct node *node);
 
 /* A node on chain: what becomes ready while it runs. The gates are closed in init; prepare makes
  * what the workers use; start begins, and may be called once the workers run; stop ends it, before

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "app/internal.h"
+#include "app/legacy.h"
 #include "base/clock.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
@@ -163,27 +164,15 @@ static void heard_cb(void *ctx) {
     cluster_wake(node->cluster);
 }
 
-static bool takeover_loss_cb(void *ctx, struct recovery_loss *out) {
-    const struct node *node = ctx;
-    return node->cfg->is_on_chain &&
-           takeover_loss(node->takeover, out->id, out->text, sizeof(out->text));
-}
-
-static bool accept_loss_cb(void *ctx, struct span id) {
-    const struct node *node = ctx;
-    return node->cfg->is_on_chain && takeover_accept(node->takeover, id);
-}
-
 static RC make_recovery(struct node *node) {
-    const struct recovery_cfg cfg = {
+    struct recovery_cfg cfg = {
         .custodians = node->cfg->config->custodians,
         .shared = &node->shared,
         .status = node->status,
         .changed = node->cfg->is_on_chain ? heard_cb : NULL,
-        .takeover_loss = takeover_loss_cb,
-        .accept_loss = accept_loss_cb,
         .ctx = node,
     };
+    legacy_hook_recovery(&cfg);
     TRY(recovery_init(&node->recovery, &cfg));
     recovery_service_init(&node->recovery_service, node->recovery);
     return OK;
@@ -284,6 +273,7 @@ static RC make_parts(struct node *node, struct registry **source) {
     TRY(make_recovery(node));
     make_backup_service(node);
     TRY(node->cfg->is_on_chain ? node_on_chain_prepare(node) : be_alone(node));
+    TRY(legacy_init(node));
     return make_registry(node, source);
 }
 
@@ -408,14 +398,9 @@ static void secret_stats_cb(void *ctx, struct http_secret_stats *out) {
                                        .fetched_count = fetched.fetched_count,
                                        .fetch_failed_count = fetched.fetch_failed_count };
     memcpy(out->fetched_from, fetched.fetched_from, sizeof(out->fetched_from));
-    if (node->cfg->is_on_chain && out->fetched_from[0] == '\0') {
-        takeover_giver(node->takeover, out->fetched_from);
+    if (out->fetched_from[0] == '\0') {
+        legacy_secret_source(node, out->fetched_from);
     }
-}
-
-static json_t *takeover_cb(void *ctx) {
-    struct node *node = ctx;
-    return node->cfg->is_on_chain ? takeover_page(node->takeover) : json_null();
 }
 
 static RC make_server(struct node *node) {
@@ -453,14 +438,13 @@ static RC make_server(struct node *node) {
                                      .registry = node->registry,
                                      .recovery = node->recovery,
                                      .auth_stats = auth_stats_cb,
-                                     .takeover = takeover_cb,
                                      .ctx = node,
                                      .now_ms = clock_mono_ms };
     http_recent_init(&node->http.status_page);
     node_post_set(&node->post, node->server);
-    TRY(node_web_init(node));
+    TRY(legacy_serve(node));
     TRY(rpc_server_start(node->server));
-    node->web.is_running = true;
+    node->has_running_workers = true;
     TRY(rpc_server_listen_plain(node->server, node->why));
     if (node->cfg->is_on_chain) {
         return OK; /* It listens once the wallet has signed for its TLS key. */
@@ -621,13 +605,11 @@ static void close_server(struct node *node) {
     for (uint32_t i = 0; i < node->worker_count && node->server != NULL; i++) {
         (void)node_post_run(&node->post, i, stop_worker, &node->workers[i]);
     }
-    if (node->server != NULL) {
-        node_web_stop(node);
-    }
+    legacy_stop_serving(node);
     node_post_set(&node->post, NULL);
     rpc_server_close(&node->server);
-    node_web_close(node);
     registry_service_close(&node->registry);
+    legacy_close(node);
     /* Requests used its threads, and its threads tell the services of changes: so it goes
      * between. */
     node_on_chain_free(node);

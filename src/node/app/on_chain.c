@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "app/internal.h"
+#include "app/legacy.h"
 #include "app/start.h"
 #include "base/log.h"
 #include "base/url.h"
@@ -24,7 +25,7 @@ static void reason_cb(void *ctx, const char *reason) {
 static void wallet_cb(void *ctx, const struct wallet *wallet) {
     struct node *node = ctx;
     service_status_set_wallet(node->status, wallet);
-    takeover_set_wallet(node->takeover, wallet);
+    legacy_set_wallet(node, wallet);
     (void)pthread_mutex_lock(&node->chain_mutex);
     node->named_wallet = *wallet;
     (void)pthread_mutex_unlock(&node->chain_mutex);
@@ -81,7 +82,7 @@ static void change_workers(struct node *node, const uint8_t *hash) {
 static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct node *node = ctx;
     struct cluster_secret adopted = *secret;
-    takeover_adopt(node->takeover, &adopted);
+    legacy_adopt(node, &adopted);
     change_workers(node, secret->hash);
     cluster_adopt(node->cluster, &adopted);
     service_status_set_master_hash(node->status, secret->hash);
@@ -136,13 +137,6 @@ static void cluster_reason_cb(void *ctx, const char *reason) {
     node_set_gate(ctx, SERVICE_GATE_REPLICA, reason);
 }
 
-/* ---- On the takeover's thread ---- */
-
-static void takeover_changed_cb(void *ctx) {
-    const struct node *node = ctx;
-    cluster_wake(node->cluster);
-}
-
 /* ---- On the controlling thread ---- */
 
 static bool take_wallet(struct node *node, const struct wallet *wallet) {
@@ -189,7 +183,7 @@ static void named_cb(uv_async_t *async) {
         node_tls_renew(node);
     }
     if (is_other_wallet && is_renamed) {
-        node_web_renew(node);
+        legacy_reconnect(node);
     }
 }
 
@@ -229,27 +223,14 @@ RC node_on_chain_prepare(struct node *node) {
         .ctx = node,
     };
     TRY(cluster_init(&node->cluster, &cluster));
-    const struct takeover_cfg takeover = {
-        .shared = &node->shared,
-        .peers = cluster_peers(node->cluster),
-        .proxy = &config->proxy,
-        .odyn_url = config->odyn_url,
-        .patience_ms = (uint32_t)config->start_wait_s * 1000,
-        .settle_ms = (uint32_t)config->takeover_settle_s * 1000,
-        .requires_tee_key = config->requires_tee_key,
-        .changed = takeover_changed_cb,
-        .ctx = node,
-    };
-    TRY(takeover_init(&node->takeover, &takeover));
     return share_init(&node->share, &share, node->why);
 }
 
 RC node_on_chain_start(struct node *node) {
     ENSURE(uv_async_init(&node->loop, &node->named, named_cb) == 0, NOMEM);
     node->named.data = node;
-    const struct driver_cfg cfg = {
+    struct driver_cfg cfg = {
         .config = node->cfg->config,
-        .peers = takeover_questions(node->takeover),
         .registry = node->registry,
         .keys = node->keys,
         .recovery = node->recovery,
@@ -270,7 +251,7 @@ RC node_on_chain_start(struct node *node) {
             "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
             "backup can be restored; see docs/operators/deployment.md\"");
     }
-    TRY(takeover_start(node->takeover, node->registry));
+    TRY(legacy_start(node, &cfg.peers));
     return driver_init(&node->driver, &cfg, node->why);
 }
 
@@ -282,18 +263,13 @@ void node_on_chain_stop(struct node *node) {
     if (node->cluster != NULL) {
         cluster_cancel(node->cluster);
     }
-    if (node->takeover != NULL) {
-        takeover_cancel(node->takeover);
-    }
+    legacy_cancel(node);
     driver_close(&node->driver);
-    if (node->takeover != NULL) {
-        takeover_stop(node->takeover);
-    }
+    legacy_join(node);
 }
 
 void node_on_chain_free(struct node *node) {
     share_close(&node->share);
-    takeover_close(&node->takeover);
     cluster_close(&node->cluster);
 }
 

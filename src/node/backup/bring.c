@@ -131,7 +131,7 @@ static bool is_live(const struct store_record *record, uint64_t now_unix_ms) {
 }
 
 static bool is_wallet(struct span key) {
-    return span_has_prefix(key, SPAN_LIT(KEYS_WALLET_PREFIX));
+    return span_has_prefix(key, SPAN_LIT(RECORD_WALLET_PREFIX));
 }
 
 static bool has_prefix_selection(const struct backup_wanted *wanted) {

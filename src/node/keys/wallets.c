@@ -7,7 +7,7 @@
 #define HASH_BYTES 8
 
 RC keys_wallet_conflict_name(struct span key, struct span private_key, struct writer *out) {
-    const struct span prefix = SPAN_LIT(KEYS_WALLET_PREFIX);
+    const struct span prefix = SPAN_LIT(RECORD_WALLET_PREFIX);
     uint8_t hash[SHA256_BYTES];
     char hex[HEX_TEXT_BYTES(HASH_BYTES)];
     struct writer name = *out;

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/record.h"
 
-#define KEYS_WALLET_PREFIX "wallet/eth/app/"
 #define KEYS_WALLET_CONFLICT_PREFIX "wallet/eth/conflict/"
 
 /* Appends wallet/eth/conflict/HASH/REST to out. HASH is the first 8 bytes of the SHA-256 of private_key, the

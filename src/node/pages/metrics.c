@@ -10,7 +10,6 @@
 #include "pages/custody.h"
 #include "pages/replication.h"
 #include "pages/samples.h"
-#include "pages/takeover.h"
 #include "pages/tee_key.h"
 
 static void write_node(const struct http_node *node, const struct service_snapshot *now,
@@ -214,7 +213,9 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     write_net(&net, body);
     write_auth(node, body);
     http_write_tee_key(&now->tee_key, body);
-    http_write_takeover(node, body);
+    if (node->legacy_metrics != NULL) {
+        node->legacy_metrics(node->ctx, body);
+    }
     http_write_replication(node, body);
     http_write_recovery(&recovery, body);
     const struct service_last_backup backup = http_last_backup(node->shared, now);

@@ -6,6 +6,7 @@
 
 #include "auth/view.h"
 #include "http/exchange.h"
+#include "http/text.h"
 #include "pages/recent.h"
 #include "recovery/recovery.h"
 #include "registry/service.h"
@@ -34,8 +35,10 @@ struct http_node {
     /* Sums up the workers' views. */
     void (*auth_stats)(void *ctx, struct auth_view_stats *out);
     void (*secret_stats)(void *ctx, struct http_secret_stats *out);
-    /* "takeover" in /status: a new object; NULL when memory is out. */
-    json_t *(*takeover)(void *ctx);
+    /* Hooks of the legacy modules; either may be NULL. legacy_status returns a new reference to the
+     * value of "takeover" in /status, or NULL if out of memory. legacy_metrics appends to /metrics. */
+    json_t *(*legacy_status)(void *ctx);
+    void (*legacy_metrics)(void *ctx, struct http_text *body);
     void *ctx;
     uint64_t (*now_ms)(void);       /* Monotonic. */
     struct http_recent status_page; /* The caller's to init and to close. */

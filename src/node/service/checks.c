@@ -3,37 +3,10 @@
 
 #include <inttypes.h>
 
+#include "base/text.h"
+
 /* Reserved for the key that values are sealed with. */
 #define RESERVED_PATH "data_key"
-
-/* The next code point of well-formed UTF-8. */
-static uint32_t next_code_point(struct span *text) {
-    uint8_t lead = text->ptr[0];
-    size_t len = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-    uint32_t code = len == 1 ? lead : lead & (0xffU >> (len + 1));
-    for (size_t i = 1; i < len; i++) {
-        code = (code << 6) | (text->ptr[i] & 0x3fU);
-    }
-    *text = (struct span){ text->ptr + len, text->len - len };
-    return code;
-}
-
-static bool is_space(uint32_t code) {
-    if (code <= 0x20) {
-        return code == 0x20 || (code >= 0x09 && code <= 0x0d) || code >= 0x1c;
-    }
-    return code == 0x85 || code == 0xa0 || code == 0x1680 || (code >= 0x2000 && code <= 0x200a) ||
-           code == 0x2028 || code == 0x2029 || code == 0x202f || code == 0x205f || code == 0x3000;
-}
-
-bool service_is_blank(struct span text) {
-    while (text.len > 0) {
-        if (!is_space(next_code_point(&text))) {
-            return false;
-        }
-    }
-    return true;
-}
 
 static bool check_path(const struct service_worker *worker, struct span path, struct status *why) {
     uint32_t bytes_max =
@@ -43,7 +16,7 @@ static bool check_path(const struct service_worker *worker, struct span path, st
                    path.len, bytes_max);
     } else if (!span_is_utf8(path)) {
         status_set(why, STATUS_INVALID_ARGUMENT, "path: must be well-formed UTF-8");
-    } else if (service_is_blank(path)) {
+    } else if (text_is_blank(path)) {
         status_set(why, STATUS_INVALID_ARGUMENT, "path: must not be only white space");
     } else if (!worker->takes_old_paths && span_equal(path, SPAN_LIT(RESERVED_PATH))) {
         status_set(why, STATUS_INVALID_ARGUMENT, "path: \"" RESERVED_PATH "\" is reserved");

@@ -13,10 +13,6 @@ static inline ProtobufCBinaryData service_bytes(struct span bytes) {
     return (ProtobufCBinaryData){ bytes.len, (uint8_t *)(uintptr_t)bytes.ptr };
 }
 
-/* Whether UTF-8 text is empty or only white space (Unicode's White_Space, and the separators U+001C
- * to U+001F, which the existing nodes count as such). */
-bool service_is_blank(struct span text);
-
 /* Path, context, length and kdf, as the worker takes them. */
 bool service_check_derive(const struct service_worker *worker, const Novakms__V1__DeriveRequest *in,
                           struct status *why);

@@ -140,7 +140,7 @@ enum service_outcome service_settle_absence(struct service_worker *worker,
 /* ---- wallet.c ---- */
 
 static inline bool service_is_wallet(struct span key) {
-    return span_has_prefix(key, SPAN_LIT(SERVICE_WALLET_PREFIX));
+    return span_has_prefix(key, SPAN_LIT(RECORD_WALLET_PREFIX));
 }
 /* How current a read must be. */
 enum service_freshness {

@@ -8,6 +8,7 @@
 
 #include "base/arena.h"
 #include "base/auth_facts.h"
+#include "base/record.h"
 #include "base/status.h"
 #include "base/wallet.h"
 #include "consensus/consensus.h"
@@ -30,8 +31,6 @@
 #define SERVICE_BATCH_COUNT_MAX 256u
 /* Of all keys of a batch together: the longest take a worker some milliseconds. */
 #define SERVICE_BATCH_KEY_BYTES_MAX 32768u
-/* Keys of the wallets that applications generate. Nobody can generate them again. */
-#define SERVICE_WALLET_PREFIX "wallet/eth/app/"
 
 /* Set up before the workers start, unchanged while they run. */
 struct service_shared {

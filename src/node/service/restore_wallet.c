@@ -72,7 +72,7 @@ static RC make_name(const struct service_put *put, const struct service_put *pri
     TRY(keys_wallet_conflict_name(put->key, private_key->value, &name));
     size_t growth = name.len - put->key.len;
     size_t cut = private_key->key.len + growth > STORE_KEY_BYTES_MAX ? growth : 0;
-    size_t kept = strlen(KEYS_WALLET_PREFIX) + growth;
+    size_t kept = strlen(RECORD_WALLET_PREFIX) + growth;
     memcpy(out->key, bytes, kept);
     memcpy(out->key + kept, bytes + kept + cut, name.len - kept - cut);
     out->key_len = name.len - cut;

@@ -9,43 +9,43 @@
 /* A caller asks every few seconds, or was idle for a night. */
 #define PROVEN_MS (24u * 3600 * 1000)
 
-static void forgive(struct nova_doubt *doubt, uint32_t us_per_s, uint64_t now_ms) {
+static void forgive(struct http_api_doubt *doubt, uint32_t us_per_s, uint64_t now_ms) {
     uint64_t forgiven_us = (now_ms - doubt->at_ms) * us_per_s / 1000;
     doubt->spent_us = forgiven_us < doubt->spent_us ? doubt->spent_us - (uint32_t)forgiven_us : 0;
     doubt->at_ms = now_ms;
 }
 
-static void add(struct nova_doubt *doubt, uint32_t spent_us) {
+static void add(struct http_api_doubt *doubt, uint32_t spent_us) {
     doubt->spent_us =
         spent_us < UINT32_MAX - doubt->spent_us ? doubt->spent_us + spent_us : UINT32_MAX;
 }
 
-static void take_back(struct nova_doubt *doubt, uint32_t spent_us) {
+static void take_back(struct http_api_doubt *doubt, uint32_t spent_us) {
     doubt->spent_us -= spent_us < doubt->spent_us ? spent_us : doubt->spent_us;
 }
 
-uint32_t nova_doubts_slot(const struct siphash_key *key, struct span address) {
-    return (uint32_t)(siphash(key, address) % NOVA_DOUBTS_SLOT_COUNT);
+uint32_t http_api_doubts_slot(const struct siphash_key *key, struct span address) {
+    return (uint32_t)(siphash(key, address) % HTTP_API_DOUBTS_SLOT_COUNT);
 }
 
-bool nova_doubts_has(struct nova_doubts *doubts, uint32_t slot, uint64_t now_ms) {
-    struct nova_doubt *doubt = &doubts->slots[slot];
+bool http_api_doubts_has(struct http_api_doubts *doubts, uint32_t slot, uint64_t now_ms) {
+    struct http_api_doubt *doubt = &doubts->slots[slot];
     forgive(doubt, ADDRESS_US_PER_S, now_ms);
     forgive(&doubts->all, ALL_US_PER_S, now_ms);
     bool is_proven = doubt->proven_at_ms != 0 && now_ms - doubt->proven_at_ms < PROVEN_MS;
     return doubt->spent_us > ADDRESS_US_MAX || (doubts->all.spent_us > ALL_US_MAX && !is_proven);
 }
 
-void nova_doubts_add(struct nova_doubts *doubts, uint32_t slot, uint32_t spent_us,
-                     uint64_t now_ms) {
+void http_api_doubts_add(struct http_api_doubts *doubts, uint32_t slot, uint32_t spent_us,
+                         uint64_t now_ms) {
     forgive(&doubts->slots[slot], ADDRESS_US_PER_S, now_ms);
     forgive(&doubts->all, ALL_US_PER_S, now_ms);
     add(&doubts->slots[slot], spent_us);
     add(&doubts->all, spent_us);
 }
 
-void nova_doubts_take_back(struct nova_doubts *doubts, uint32_t slot, uint32_t spent_us,
-                           uint64_t now_ms) {
+void http_api_doubts_take_back(struct http_api_doubts *doubts, uint32_t slot, uint32_t spent_us,
+                               uint64_t now_ms) {
     take_back(&doubts->slots[slot], spent_us);
     take_back(&doubts->all, spent_us);
     doubts->slots[slot].proven_at_ms = now_ms;

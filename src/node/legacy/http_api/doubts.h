@@ -8,27 +8,28 @@
 
 #include "base/siphash.h"
 
-#define NOVA_DOUBTS_SLOT_COUNT 4096u
+#define HTTP_API_DOUBTS_SLOT_COUNT 4096u
 
 /* Time that was spent for nothing, less what was forgiven since. */
-struct nova_doubt {
+struct http_api_doubt {
     uint64_t at_ms;
     uint64_t proven_at_ms; /* 0: never. */
     uint32_t spent_us;
 };
 
 /* Embedded; zero is empty. */
-struct nova_doubts {
-    struct nova_doubt all;
-    struct nova_doubt slots[NOVA_DOUBTS_SLOT_COUNT];
+struct http_api_doubts {
+    struct http_api_doubt all;
+    struct http_api_doubt slots[HTTP_API_DOUBTS_SLOT_COUNT];
 };
 
 /* Where an address has its slot. */
-uint32_t nova_doubts_slot(const struct siphash_key *key, struct span address);
+uint32_t http_api_doubts_slot(const struct siphash_key *key, struct span address);
 /* Whether a request from there has to wait for its turn. */
-bool nova_doubts_has(struct nova_doubts *doubts, uint32_t slot, uint64_t now_ms);
+bool http_api_doubts_has(struct http_api_doubts *doubts, uint32_t slot, uint64_t now_ms);
 /* A request has taken that long, and has not proved yet who sends it. */
-void nova_doubts_add(struct nova_doubts *doubts, uint32_t slot, uint32_t spent_us, uint64_t now_ms);
+void http_api_doubts_add(struct http_api_doubts *doubts, uint32_t slot, uint32_t spent_us,
+                         uint64_t now_ms);
 /* Now it has: the time is given back. */
-void nova_doubts_take_back(struct nova_doubts *doubts, uint32_t slot, uint32_t spent_us,
-                           uint64_t now_ms);
+void http_api_doubts_take_back(struct http_api_doubts *doubts, uint32_t slot, uint32_t spent_us,
+                               uint64_t now_ms);

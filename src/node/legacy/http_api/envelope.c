@@ -6,7 +6,7 @@
 
 #define FRAME_BYTES 128 /* Names, quotes and braces. */
 
-RC nova_body_read(struct span text, struct nova_body *out, size_t *at) {
+RC http_api_body_read(struct span text, struct http_api_body *out, size_t *at) {
     struct secret_json_member members[] = {
         { .name = "encrypted_data" },
         { .name = "nonce" },
@@ -19,7 +19,7 @@ RC nova_body_read(struct span text, struct nova_body *out, size_t *at) {
     struct rc rc = secret_json_read(&r, &object);
     *at = text.len - r.len;
     TRY(rc);
-    *out = (struct nova_body){ object.is_object, members[0], members[1], members[2] };
+    *out = (struct http_api_body){ object.is_object, members[0], members[1], members[2] };
     return OK;
 }
 
@@ -28,37 +28,39 @@ static bool is_hex(const struct secret_json_member *member, uint8_t *out, size_t
     return !member->is_escaped && hex_decode(member->text, out, len).err == E_OK;
 }
 
-enum nova_fault nova_envelope_open(const struct nova_body *body, struct span registered_der,
-                                   struct odyn_ciphertext *out) {
+enum platform_fault http_api_envelope_open(const struct http_api_body *body,
+                                           struct span registered_der,
+                                           struct odyn_ciphertext *out) {
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
     if (body->data.kind == SECRET_JSON_ABSENT || body->nonce.kind == SECRET_JSON_ABSENT ||
         body->sender.kind == SECRET_JSON_ABSENT) {
-        return NOVA_FAULT_PLAINTEXT;
+        return PLATFORM_FAULT_PLAINTEXT;
     }
     if (body->sender.kind != SECRET_JSON_STRING) {
-        return NOVA_FAULT_NO_SENDER;
+        return PLATFORM_FAULT_NO_SENDER;
     }
     if (body->nonce.kind != SECRET_JSON_STRING) {
-        return NOVA_FAULT_NO_NONCE;
+        return PLATFORM_FAULT_NO_NONCE;
     }
     if (body->data.kind != SECRET_JSON_STRING) {
-        return NOVA_FAULT_NO_DATA;
+        return PLATFORM_FAULT_NO_DATA;
     }
     if (registered_der.len == 0 || registered_der.len > sizeof(sender) ||
         !is_hex(&body->sender, sender, registered_der.len) ||
         !span_equal((struct span){ sender, registered_der.len }, registered_der)) {
-        return NOVA_FAULT_SENDER;
+        return PLATFORM_FAULT_SENDER;
     }
     if (!is_hex(&body->nonce, out->nonce, ENVELOPE_NONCE_BYTES) || body->data.is_escaped) {
-        return NOVA_FAULT_SEALED;
+        return PLATFORM_FAULT_DECRYPT;
     }
     out->hex = body->data.text;
-    return NOVA_FINE;
+    return PLATFORM_FINE;
 }
 
-RC nova_envelope_write(const struct odyn_ciphertext *sealed, const struct envelope_public *own,
-                       struct arena *arena, struct span *out) {
-    size_t bytes = FRAME_BYTES + sealed->hex.len + HEX_TEXT_BYTES(ENVELOPE_NONCE_BYTES) +
+RC http_api_envelope_write(const struct odyn_ciphertext *ciphertext,
+                           const struct envelope_public *own, struct arena *arena,
+                           struct span *out) {
+    size_t bytes = FRAME_BYTES + ciphertext->hex.len + HEX_TEXT_BYTES(ENVELOPE_NONCE_BYTES) +
                    HEX_TEXT_BYTES(ENVELOPE_DER_BYTES);
     struct writer w = { arena_take(arena, bytes), 0, bytes };
     char nonce[HEX_TEXT_BYTES(ENVELOPE_NONCE_BYTES)];
@@ -67,10 +69,10 @@ RC nova_envelope_write(const struct odyn_ciphertext *sealed, const struct envelo
     ENSURE(w.ptr != NULL, NOMEM);
     envelope_public_write(own, der);
     hex_encode((struct span){ der, sizeof(der) }, sender);
-    hex_encode((struct span){ sealed->nonce, sizeof(sealed->nonce) }, nonce);
+    hex_encode((struct span){ ciphertext->nonce, sizeof(ciphertext->nonce) }, nonce);
     const struct span parts[] = {
         SPAN_LIT("{\"encrypted_data\":\""),
-        sealed->hex,
+        ciphertext->hex,
         SPAN_LIT("\",\"nonce\":\""),
         span_str(nonce),
         SPAN_LIT("\",\"sender_tee_pubkey\":\""),

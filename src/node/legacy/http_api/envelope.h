@@ -6,11 +6,11 @@
 #include "base/arena.h"
 #include "base/secret_json.h"
 #include "crypto/envelope.h"
-#include "http_api/fault.h"
 #include "odyn/pool.h"
+#include "platform/fault.h"
 
 /* What the body's JSON has in it. */
-struct nova_body {
+struct http_api_body {
     bool is_object;
     struct secret_json_member data;
     struct secret_json_member nonce;
@@ -18,13 +18,14 @@ struct nova_body {
 };
 /* Reads a body, lent from text. What follows its JSON value is ignored, as are other members.
  * MALFORMED, TRUNCATED, TOO_BIG: *at says where it stopped. */
-RC nova_body_read(struct span text, struct nova_body *out, size_t *at);
+RC http_api_body_read(struct span text, struct http_api_body *out, size_t *at);
 
 /* Checks it against the key that the registry has for the caller. FINE: gives *out, lent from the
  * body. */
-enum nova_fault nova_envelope_open(const struct nova_body *body, struct span registered_der,
-                                   struct odyn_ciphertext *out);
+enum platform_fault http_api_envelope_open(const struct http_api_body *body,
+                                           struct span registered_der, struct odyn_ciphertext *out);
 
 /* Gives the answer's text in the arena. NOMEM. */
-RC nova_envelope_write(const struct odyn_ciphertext *sealed, const struct envelope_public *own,
-                       struct arena *arena, struct span *out);
+RC http_api_envelope_write(const struct odyn_ciphertext *ciphertext,
+                           const struct envelope_public *own, struct arena *arena,
+                           struct span *out);

@@ -5,7 +5,7 @@
 
 #define NAME_BYTES_MAX 64u
 
-size_t nova_form_decode(struct span text, uint8_t *out) {
+size_t http_api_form_decode(struct span text, uint8_t *out) {
     size_t len = 0;
     size_t at = 0;
     while (at < text.len) {
@@ -37,11 +37,11 @@ static bool is_named(struct span raw, const char *name) {
     if (raw.len > sizeof(text)) {
         return false;
     }
-    size_t len = nova_form_decode(raw, text);
+    size_t len = http_api_form_decode(raw, text);
     return span_equal((struct span){ text, len }, span_str(name));
 }
 
-bool nova_form_field(struct span query, const char *name, struct span *value) {
+bool http_api_form_field(struct span query, const char *name, struct span *value) {
     bool is_found = false;
     while (query.len > 0) {
         struct span field = { query.ptr, length_to(query, '&') };
@@ -65,7 +65,7 @@ static size_t character_len(struct span text) {
     return 0;
 }
 
-size_t nova_form_repair(struct span text, uint8_t *out) {
+size_t http_api_form_repair(struct span text, uint8_t *out) {
     static const uint8_t replacement[] = { 0xef, 0xbf, 0xbd };
     size_t at = 0;
     while (text.len > 0) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The paths, and what is checked before it is known who calls. */
-#include "http_api/nova.h"
+#include "http_api/http_api.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,16 +25,6 @@
 
 /* ---- Answers ---- */
 
-void nova_answer_fault(struct http_exchange *x, enum nova_fault fault, const char *detail) {
-    char body[NOVA_FAULT_BODY_BYTES];
-    const struct http_answer answer = {
-        .code = nova_fault_text(fault)->status,
-        .content_type = JSON_TYPE,
-        .body = nova_fault_body(fault, detail, body),
-    };
-    http_exchange_answer(x, &answer);
-}
-
 /* What is wrong before anybody looks at who asks is said in plain text. */
 static void answer_text(struct http_exchange *x, unsigned code, const char *text) {
     const struct http_answer answer = {
@@ -48,18 +38,18 @@ static void answer_text(struct http_exchange *x, unsigned code, const char *text
 /* ---- GET /nonce ---- */
 
 static void handle_nonce(void *ctx, struct http_exchange *x) {
-    struct nova *nova = ctx;
-    uint8_t random[NOVA_NONCE_RANDOM_BYTES];
-    char nonce[NOVA_NONCE_TEXT_BYTES];
-    char body[NOVA_NONCE_TEXT_BYTES + 16];
-    const struct nova_nonce_cfg cfg = { &nova->nonce_key, uv_now(nova->cfg.loop) };
-    if (nova->cfg.is_off) {
-        nova_answer_fault(x, NOVA_FAULT_TURNED_OFF, NULL);
+    struct http_api *api = ctx;
+    uint8_t random[HTTP_API_NONCE_RANDOM_BYTES];
+    char nonce[HTTP_API_NONCE_TEXT_BYTES];
+    char body[HTTP_API_NONCE_TEXT_BYTES + 16];
+    const struct http_api_nonce_cfg cfg = { &api->nonce_key, uv_now(api->cfg.loop) };
+    if (api->cfg.is_off) {
+        platform_fault_answer(x, PLATFORM_FAULT_TURNED_OFF, NULL);
         return;
     }
     if (random_bytes(random, sizeof(random)).err != E_OK ||
-        nova_nonce_make(&cfg, random, nonce).err != E_OK) {
-        nova_answer_fault(x, NOVA_FAULT_FAILED, NULL);
+        http_api_nonce_make(&cfg, random, nonce).err != E_OK) {
+        platform_fault_answer(x, PLATFORM_FAULT_FAILED, NULL);
         return;
     }
     (void)snprintf(body, sizeof(body), "{\"nonce\":\"%s\"}", nonce);
@@ -95,14 +85,14 @@ static bool is_json_type(const struct http_exchange *x) {
 }
 
 /* False: it was answered. */
-static bool take_body(struct nova_call *call) {
+static bool take_body(struct http_api_call *call) {
     size_t at = 0;
     char text[128];
     if (!is_json_type(call->x)) {
         answer_text(call->x, 415, "Expected request with `Content-Type: application/json`");
         return false;
     }
-    if (nova_body_read(http_exchange_request(call->x)->body, &call->body, &at).err != E_OK) {
+    if (http_api_body_read(http_exchange_request(call->x)->body, &call->body, &at).err != E_OK) {
         (void)snprintf(text, sizeof(text),
                        "Failed to parse the request body as JSON: not JSON at byte %zu", at);
         answer_text(call->x, 400, text);
@@ -112,7 +102,7 @@ static bool take_body(struct nova_call *call) {
 }
 
 /* The key of /kms/data/KEY or /kms/data?key=KEY. False: it was answered. */
-static bool take_key(struct nova_call *call) {
+static bool take_key(struct http_api_call *call) {
     const struct http_request *request = http_exchange_request(call->x);
     struct span raw = { request->path.ptr + strlen(DATA_PATH),
                         request->path.len - strlen(DATA_PATH) };
@@ -121,36 +111,36 @@ static bool take_key(struct nova_call *call) {
         answer_text(call->x, 404, "");
         return false;
     }
-    if (!is_in_path && !nova_form_field(request->query, "key", &raw)) {
-        call->kind = NOVA_LIST;
+    if (!is_in_path && !http_api_form_field(request->query, "key", &raw)) {
+        call->kind = PLATFORM_LIST;
         return true;
     }
     uint8_t *key = arena_take(&call->arena, raw.len);
-    uint8_t *repaired = arena_take(&call->arena, NOVA_FORM_REPAIRED_BYTES(raw.len));
+    uint8_t *repaired = arena_take(&call->arena, HTTP_API_FORM_REPAIRED_BYTES(raw.len));
     if (key == NULL || repaired == NULL) {
-        nova_answer_fault(call->x, NOVA_FAULT_NO_MEMORY, NULL);
+        platform_fault_answer(call->x, PLATFORM_FAULT_NO_MEMORY, NULL);
         return false;
     }
-    struct span plain = { key, nova_form_decode(raw, key) };
+    struct span plain = { key, http_api_form_decode(raw, key) };
     if (is_in_path && !span_is_utf8(plain)) {
         answer_text(call->x, 400, "Invalid URL: Invalid UTF-8 in `key`");
         return false;
     }
-    call->fields.key = (struct span){ repaired, nova_form_repair(plain, repaired) };
+    call->fields.key = (struct span){ repaired, http_api_form_repair(plain, repaired) };
     return true;
 }
 
 /* False: it was answered. */
-static bool is_ready(const struct nova *nova, struct http_exchange *x) {
-    if (!nova->is_stopped && service_readiness_admits(nova->cfg.readiness) && nova->has_key) {
+static bool is_ready(const struct http_api *api, struct http_exchange *x) {
+    if (!api->is_stopped && service_readiness_admits(api->cfg.readiness) && api->has_key) {
         return true;
     }
     struct status why;
-    if (service_readiness_reason(nova->cfg.readiness, &why)) {
+    if (service_readiness_reason(api->cfg.readiness, &why)) {
         status_set(&why, STATUS_UNAVAILABLE, "it waits for its enclave's keys");
     }
-    status_lead(&why, "%s: ", nova_fault_text(NOVA_FAULT_NOT_READY)->text);
-    nova_answer_fault(x, NOVA_FAULT_NOT_READY, why.text);
+    status_lead(&why, "%s: ", platform_fault_text(PLATFORM_FAULT_NOT_READY)->text);
+    platform_fault_answer(x, PLATFORM_FAULT_NOT_READY, why.text);
     return false;
 }
 
@@ -160,161 +150,162 @@ static struct span field_of(const struct http_exchange *x, const char *name) {
 }
 
 /* FINE: wallet has signed it. */
-static enum nova_fault check_proof(struct nova_call *call, struct wallet *wallet) {
-    const struct nova *nova = call->nova;
-    uint64_t now_ms = uv_now(nova->cfg.loop);
-    const struct nova_proof proof = {
+static enum platform_fault check_proof(struct http_api_call *call, struct wallet *wallet) {
+    const struct http_api *api = call->api;
+    uint64_t now_ms = uv_now(api->cfg.loop);
+    const struct http_api_proof proof = {
         .signature = field_of(call->x, "x-app-signature"),
         .nonce = field_of(call->x, "x-app-nonce"),
         .timestamp = field_of(call->x, "x-app-timestamp"),
         .wallet = field_of(call->x, "x-app-wallet"),
     };
-    const struct nova_proof_cfg cfg = {
-        .nonce = { &nova->nonce_key, now_ms },
-        .node = &nova->wallet,
-        .now_unix_s = service_clock_unix_ms(nova->cfg.shared->clock, now_ms) / 1000,
+    const struct http_api_proof_cfg cfg = {
+        .nonce = { &api->nonce_key, now_ms },
+        .node = &api->wallet,
+        .now_unix_s = service_clock_unix_ms(api->cfg.shared->clock, now_ms) / 1000,
     };
     call->signature = proof.signature;
-    return nova_proof_check(&cfg, &proof, wallet, &call->nonce_id);
+    return http_api_proof_check(&cfg, &proof, wallet, &call->nonce_id);
 }
 
 static void gone_cb(void *ctx) {
-    struct nova_call *call = ctx;
+    struct http_api_call *call = ctx;
     call->x = NULL;
-    nova_call_drop(call);
+    http_api_call_drop(call);
 }
 
 /* Until it is known who calls. */
-static void doubt(struct nova_call *call) {
-    struct nova *nova = call->nova;
+static void doubt(struct http_api_call *call) {
+    struct http_api *api = call->api;
     call->doubt_us = (uint32_t)(clock_mono_us() - call->began_us);
-    nova_doubts_add(&nova->doubts, call->doubt_slot, call->doubt_us, uv_now(nova->cfg.loop));
+    http_api_doubts_add(&api->doubts, call->doubt_slot, call->doubt_us, uv_now(api->cfg.loop));
 }
 
 /* In the order of the nodes before. */
-static void begin_call(struct nova_call *call) {
+static void begin_call(struct http_api_call *call) {
     struct wallet wallet = { 0 };
     struct http_exchange *x = call->x;
     call->began_us = clock_mono_us();
-    bool is_taken = call->kind == NOVA_GET ? take_key(call) : take_body(call);
+    bool is_taken = call->kind == PLATFORM_GET ? take_key(call) : take_body(call);
     if (!is_taken) {
         doubt(call);
     }
-    if (!is_taken || !is_ready(call->nova, x)) {
+    if (!is_taken || !is_ready(call->api, x)) {
         call->x = NULL;
-        nova_call_drop(call);
+        http_api_call_drop(call);
         return;
     }
-    enum nova_fault fault = check_proof(call, &wallet);
+    enum platform_fault fault = check_proof(call, &wallet);
     doubt(call);
-    if (fault != NOVA_FINE) {
-        nova_call_fail(call, fault, NULL);
+    if (fault != PLATFORM_FINE) {
+        http_api_call_fail(call, fault, NULL);
         return;
     }
-    nova_callers_join(call->nova, &wallet, call);
+    http_api_callers_join(call->api, &wallet, call);
 }
 
-static void handle_call(struct nova *nova, struct http_exchange *x, enum nova_call_kind kind) {
-    if (nova->cfg.is_off) {
-        nova_answer_fault(x, NOVA_FAULT_TURNED_OFF, NULL);
+static void handle_call(struct http_api *api, struct http_exchange *x,
+                        enum platform_call_kind kind) {
+    if (api->cfg.is_off) {
+        platform_fault_answer(x, PLATFORM_FAULT_TURNED_OFF, NULL);
         return;
     }
-    struct nova_call *call = calloc(1, sizeof(*call));
+    struct http_api_call *call = calloc(1, sizeof(*call));
     if (call == NULL) {
-        nova_answer_fault(x, NOVA_FAULT_NO_MEMORY, NULL);
+        platform_fault_answer(x, PLATFORM_FAULT_NO_MEMORY, NULL);
         return;
     }
-    call->nova = nova;
+    call->api = api;
     call->x = x;
     call->kind = kind;
-    call->until_ms = uv_now(nova->cfg.loop) + CALL_TIMEOUT_MS;
-    call->doubt_slot = nova_doubts_slot(&nova->hash_key, http_exchange_request(x)->address);
+    call->until_ms = uv_now(api->cfg.loop) + CALL_TIMEOUT_MS;
+    call->doubt_slot = http_api_doubts_slot(&api->hash_key, http_exchange_request(x)->address);
     arena_init(&call->arena, ARENA_BYTES_MAX);
     http_exchange_on_end(x, gone_cb, call);
-    nova_steps_run(call, http_exchange_request(x)->body.len, begin_call);
+    http_api_steps_run(call, http_exchange_request(x)->body.len, begin_call);
 }
 
 static void handle_derive(void *ctx, struct http_exchange *x) {
-    handle_call(ctx, x, NOVA_DERIVE);
+    handle_call(ctx, x, PLATFORM_DERIVE);
 }
 
 static void handle_data(void *ctx, struct http_exchange *x) {
     enum http_verb verb = http_exchange_request(x)->verb;
     handle_call(ctx, x,
-                verb == HTTP_VERB_PUT      ? NOVA_PUT
-                : verb == HTTP_VERB_DELETE ? NOVA_DELETE
-                                           : NOVA_GET);
+                verb == HTTP_VERB_PUT      ? PLATFORM_PUT
+                : verb == HTTP_VERB_DELETE ? PLATFORM_DELETE
+                                           : PLATFORM_GET);
 }
 
 static void handle_nodes(void *ctx, struct http_exchange *x) {
-    struct nova *nova = ctx;
-    if (nova->cfg.is_off) {
-        nova_answer_fault(x, NOVA_FAULT_TURNED_OFF, NULL);
+    struct http_api *api = ctx;
+    if (api->cfg.is_off) {
+        platform_fault_answer(x, PLATFORM_FAULT_TURNED_OFF, NULL);
     } else {
-        nova_nodes(nova, x);
+        http_api_nodes(api, x);
     }
 }
 
 /* Nonces are for all, and cost nothing worth waiting for. */
 static bool is_doubted(void *ctx, const struct http_request *request) {
-    struct nova *nova = ctx;
-    uint32_t slot = nova_doubts_slot(&nova->hash_key, request->address);
+    struct http_api *api = ctx;
+    uint32_t slot = http_api_doubts_slot(&api->hash_key, request->address);
     return span_has_prefix(request->path, SPAN_LIT("/kms/")) &&
-           nova_doubts_has(&nova->doubts, slot, uv_now(nova->cfg.loop));
+           http_api_doubts_has(&api->doubts, slot, uv_now(api->cfg.loop));
 }
 
-void nova_routes(struct nova *nova, struct http_site *site) {
+void http_api_routes(struct http_api *api, struct http_site *site) {
     const unsigned get = HTTP_VERB_BIT(GET);
     const unsigned write = HTTP_VERB_BIT(PUT) | HTTP_VERB_BIT(DELETE);
     const struct http_route routes[] = {
-        { "/nonce", get, 0, true, true, handle_nonce, nova },
-        { "/nodes", get, 0, true, false, handle_nodes, nova },
-        { "/kms/derive", HTTP_VERB_BIT(POST), NOVA_BODY_BYTES_MAX, true, true, handle_derive,
-          nova },
-        { "/kms/data", write, NOVA_BODY_BYTES_MAX, true, true, handle_data, nova },
-        { "/kms/data", get, 0, true, true, handle_data, nova },
-        { DATA_PATH, get, 0, true, true, handle_data, nova },
+        { "/nonce", get, 0, true, true, handle_nonce, api },
+        { "/nodes", get, 0, true, false, handle_nodes, api },
+        { "/kms/derive", HTTP_VERB_BIT(POST), PLATFORM_BODY_BYTES_MAX, true, true, handle_derive,
+          api },
+        { "/kms/data", write, PLATFORM_BODY_BYTES_MAX, true, true, handle_data, api },
+        { "/kms/data", get, 0, true, true, handle_data, api },
+        { DATA_PATH, get, 0, true, true, handle_data, api },
     };
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
         http_site_add(site, &routes[i]);
     }
     site->is_doubted = is_doubted;
-    site->doubt_ctx = nova;
+    site->doubt_ctx = api;
 }
 
 /* ---- What Odyn names ---- */
 
 static void named_cb(void *ctx, const struct odyn_done *done) {
-    struct nova *nova = ctx;
-    nova->asking = NULL;
+    struct http_api *api = ctx;
+    api->asking = NULL;
     if (done->rc.err != E_OK) {
         LOG_LIMITED(WARN, "nova.odyn", "err=%s reason=\"%s\"", err_name(done->rc.err),
                     done->why->text);
         return; /* The next tick asks again. */
     }
-    if (!nova->has_wallet) {
-        nova->wallet = done->wallet;
-        nova->has_wallet = true;
+    if (!api->has_wallet) {
+        api->wallet = done->wallet;
+        api->has_wallet = true;
     } else {
         uint8_t der[ENVELOPE_DER_BYTES];
-        nova->key = done->key;
-        nova->has_key = true;
-        envelope_public_write(&nova->key, der);
-        service_status_set_tee_pubkey(nova->cfg.status, (struct span){ der, sizeof(der) });
+        api->key = done->key;
+        api->has_key = true;
+        envelope_public_write(&api->key, der);
+        service_status_set_tee_pubkey(api->cfg.status, (struct span){ der, sizeof(der) });
     }
 }
 
-static void ask_names(struct nova *nova) {
-    if (nova->asking != NULL || nova->has_key) {
+static void ask_names(struct http_api *api) {
+    if (api->asking != NULL || api->has_key) {
         return;
     }
     const struct odyn_job_cfg job = {
         .timeout_ms = ASK_TIMEOUT_MS,
         .done_cb = named_cb,
-        .ctx = nova,
+        .ctx = api,
     };
-    struct rc rc = nova->has_wallet ? odyn_pool_key(nova->cfg.line, &job, &nova->asking)
-                                    : odyn_pool_address(nova->cfg.line, &job, &nova->asking);
+    struct rc rc = api->has_wallet ? odyn_pool_key(api->cfg.pool, &job, &api->asking)
+                                   : odyn_pool_address(api->cfg.pool, &job, &api->asking);
     if (rc.err != E_OK) {
         LOG_LIMITED(WARN, "nova.odyn", "err=%s", err_name(rc.err));
     }
@@ -323,30 +314,30 @@ static void ask_names(struct nova *nova) {
 /* ---- Life ---- */
 
 static void tick_cb(uv_timer_t *timer) {
-    struct nova *nova = timer->data;
-    ask_names(nova);
-    nova_callers_tick(nova);
+    struct http_api *api = timer->data;
+    ask_names(api);
+    http_api_callers_tick(api);
 }
 
-static void init_timer(struct nova *nova, uv_timer_t *timer) {
-    ASSERT(uv_timer_init(nova->cfg.loop, timer) == 0);
-    timer->data = nova;
+static void init_timer(struct http_api *api, uv_timer_t *timer) {
+    ASSERT(uv_timer_init(api->cfg.loop, timer) == 0);
+    timer->data = api;
 }
 
-RC nova_init(struct nova **out, const struct nova_cfg *cfg) {
+RC http_api_init(struct http_api **out, const struct http_api_cfg *cfg) {
     *out = NULL;
-    AUTO(nova_close) struct nova *nova = calloc(1, sizeof(*nova));
-    ENSURE(nova != NULL, NOMEM);
-    nova->cfg = *cfg;
-    TRY(secret_init(&nova->nonce_key, NOVA_NONCE_KEY_BYTES));
-    TRY(random_bytes(nova->nonce_key.ptr, nova->nonce_key.len));
-    TRY(nova_callers_init(nova));
-    init_timer(nova, &nova->timer);
-    init_timer(nova, &nova->lists);
-    nova_steps_init(nova);
-    ASSERT(uv_timer_start(&nova->timer, tick_cb, 0, TICK_MS) == 0);
-    *out = nova;
-    nova = NULL;
+    AUTO(http_api_close) struct http_api *api = calloc(1, sizeof(*api));
+    ENSURE(api != NULL, NOMEM);
+    api->cfg = *cfg;
+    TRY(secret_init(&api->nonce_key, HTTP_API_NONCE_KEY_BYTES));
+    TRY(random_bytes(api->nonce_key.ptr, api->nonce_key.len));
+    TRY(http_api_callers_init(api));
+    init_timer(api, &api->timer);
+    init_timer(api, &api->lists);
+    http_api_steps_init(api);
+    ASSERT(uv_timer_start(&api->timer, tick_cb, 0, TICK_MS) == 0);
+    *out = api;
+    api = NULL;
     return OK;
 }
 
@@ -356,33 +347,33 @@ static void close_handle(uv_handle_t *handle) {
     }
 }
 
-void nova_set_line(struct nova *nova, struct odyn_pool *line) {
-    odyn_job_cancel(&nova->asking);
-    nova_callers_refuse(nova);
-    nova->cfg.line = line;
-    nova->has_wallet = false;
-    nova->has_key = false;
-    ask_names(nova);
+void http_api_set_pool(struct http_api *api, struct odyn_pool *pool) {
+    odyn_job_cancel(&api->asking);
+    http_api_callers_refuse(api);
+    api->cfg.pool = pool;
+    api->has_wallet = false;
+    api->has_key = false;
+    ask_names(api);
 }
 
-void nova_stop(struct nova *nova) {
-    nova->is_stopped = true;
-    odyn_job_cancel(&nova->asking);
-    nova_callers_stop(nova);
-    while (nova->steps != NULL) { /* Those whose caller is not known yet. */
-        nova_call_drop(nova->steps);
+void http_api_stop(struct http_api *api) {
+    api->is_stopped = true;
+    odyn_job_cancel(&api->asking);
+    http_api_callers_stop(api);
+    while (api->steps != NULL) { /* Those whose caller is not known yet. */
+        http_api_call_drop(api->steps);
     }
-    close_handle((uv_handle_t *)&nova->timer);
-    close_handle((uv_handle_t *)&nova->lists);
-    close_handle((uv_handle_t *)&nova->idle);
+    close_handle((uv_handle_t *)&api->timer);
+    close_handle((uv_handle_t *)&api->lists);
+    close_handle((uv_handle_t *)&api->idle);
 }
 
-void nova_close(struct nova **nova) {
-    if (*nova == NULL) {
+void http_api_close(struct http_api **api) {
+    if (*api == NULL) {
         return;
     }
-    nova_callers_close(*nova);
-    secret_close(&(*nova)->nonce_key);
-    free(*nova);
-    *nova = NULL;
+    http_api_callers_close(*api);
+    secret_close(&(*api)->nonce_key);
+    free(*api);
+    *api = NULL;
 }

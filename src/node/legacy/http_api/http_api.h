@@ -11,16 +11,13 @@
 #include "service/kms_methods.h"
 #include "service/status.h"
 
-/* Of a request's body, as the nodes before had it. */
-#define NOVA_BODY_BYTES_MAX ((size_t)2 * 1024 * 1024)
+struct http_api; /* Opaque. */
 
-struct nova; /* Opaque. */
-
-/* Everything is lent until nova_close. */
-struct nova_cfg {
+/* Everything is lent until http_api_close. */
+struct http_api_cfg {
     uv_loop_t *loop; /* The plain worker's. */
     struct rpc_server *server;
-    struct odyn_pool *line;
+    struct odyn_pool *pool;
     const struct service_shared *shared;
     struct service_readiness *readiness;
     struct service_status *status; /* The members, for /nodes. */
@@ -28,14 +25,14 @@ struct nova_cfg {
 };
 
 /* Gives *out, NULL on error. Before the worker runs. NOMEM, IO. */
-RC nova_init(struct nova **out, const struct nova_cfg *cfg);
+RC http_api_init(struct http_api **out, const struct http_api_cfg *cfg);
 /* Adds its paths. */
-void nova_routes(struct nova *nova, struct http_site *site);
-/* On the loop: another line (lent as in init), because Odyn has another wallet or key. Calls under way
- * end with an error that passes, and the former line is not used any more. */
-void nova_set_line(struct nova *nova, struct odyn_pool *line);
-/* On the loop, or when it does not run any more; before the line and the server close: ends its calls,
+void http_api_routes(struct http_api *api, struct http_site *site);
+/* On the loop: another pool (lent as in init), because Odyn has another wallet or key. Calls under way
+ * end with an error that passes, and the former pool is not used any more. */
+void http_api_set_pool(struct http_api *api, struct odyn_pool *pool);
+/* On the loop, or when it does not run any more; before the pool and the server close: ends its calls,
  * without answers. */
-void nova_stop(struct nova *nova);
-/* Takes *nova once the loop has closed its handles: wipes, frees, sets NULL. Accepts a closed one. */
-void nova_close(struct nova **nova);
+void http_api_stop(struct http_api *api);
+/* Takes *api once the loop has closed its handles: wipes, frees, sets NULL. Accepts a closed one. */
+void http_api_close(struct http_api **api);

@@ -26,24 +26,24 @@ struct page {
 };
 
 /* In the call's arena, as the pages are. */
-struct nova_list {
+struct http_api_list {
     struct page *pages;
     size_t count;
     size_t answer_bytes; /* A lower bound: escapes are not counted. */
     struct span token;   /* Of the next page. */
     bool is_queued;
-    struct nova_call *next; /* In the queue. */
+    struct http_api_call *next; /* In the queue. */
 };
 
 /* ---- The queue ---- */
 
-static void take_page(struct nova_call *call, const ProtobufCMessage *answer);
+static void take_page(struct http_api_call *call, const ProtobufCMessage *answer);
 
-void nova_list_leave(struct nova_call *call) {
+void http_api_list_leave(struct http_api_call *call) {
     if (call->list == NULL || !call->list->is_queued) {
         return;
     }
-    struct nova_call **at = &call->nova->listing;
+    struct http_api_call **at = &call->api->listing;
     while (*at != call) {
         at = &(*at)->list->next;
     }
@@ -52,31 +52,31 @@ void nova_list_leave(struct nova_call *call) {
 }
 
 static void page_cb(uv_timer_t *timer) {
-    struct nova *nova = timer->data;
-    struct nova_call *call = nova->listing;
+    struct http_api *api = timer->data;
+    struct http_api_call *call = api->listing;
     if (call == NULL) {
         return;
     }
-    nova_list_leave(call);
-    if (nova->listing != NULL) {
+    http_api_list_leave(call);
+    if (api->listing != NULL) {
         (void)uv_timer_start(timer, page_cb, 0, 0);
     }
     Novakms__V1__ListRequest *request = &call->request.list;
     novakms__v1__list_request__init(request);
     request->limit = PAGE_COUNT;
-    request->page_token = nova_request_data(call->list->token);
-    nova_work_ask(call, "List", &request->base, take_page);
+    request->page_token = platform_request_data(call->list->token);
+    http_api_work_ask(call, "List", &request->base, take_page);
 }
 
-static void queue_up(struct nova_call *call) {
-    struct nova_call **end = &call->nova->listing;
+static void queue_up(struct http_api_call *call) {
+    struct http_api_call **end = &call->api->listing;
     while (*end != NULL) {
         end = &(*end)->list->next;
     }
     *end = call;
     call->list->next = NULL;
     call->list->is_queued = true;
-    (void)uv_timer_start(&call->nova->lists, page_cb, 0, 0);
+    (void)uv_timer_start(&call->api->lists, page_cb, 0, 0);
 }
 
 /* ---- The keys ---- */
@@ -88,12 +88,12 @@ static int compare_time(const void *a, const void *b) {
 }
 
 /* What was written last comes first. */
-static void answer_list(struct nova_call *call) {
-    const struct nova_list *list = call->list;
+static void answer_list(struct http_api_call *call) {
+    const struct http_api_list *list = call->list;
     struct listed *all = arena_take(&call->arena, (list->count + 1) * sizeof(*all));
     struct span *keys = arena_take(&call->arena, (list->count + 1) * sizeof(*keys));
     if (all == NULL || keys == NULL) {
-        nova_call_fail(call, NOVA_FAULT_NO_MEMORY, NULL);
+        http_api_call_fail(call, PLATFORM_FAULT_NO_MEMORY, NULL);
         return;
     }
     size_t count = 0;
@@ -105,12 +105,12 @@ static void answer_list(struct nova_call *call) {
     for (size_t i = 0; i < count; i++) {
         keys[i] = all[i].key;
     }
-    const struct nova_result result = {
+    const struct http_api_result result = {
         .app_id = call->who.app_id,
         .keys = keys,
         .key_count = count,
     };
-    nova_work_answer(call, &result);
+    http_api_work_answer(call, &result);
 }
 
 static bool copy(struct arena *arena, ProtobufCBinaryData from, struct span *out) {
@@ -122,12 +122,13 @@ static bool copy(struct arena *arena, ProtobufCBinaryData from, struct span *out
     return span_copy((struct span){ from.data, from.len }, bytes, from.len).err == E_OK;
 }
 
-static enum nova_fault add_page(struct nova_call *call, const Novakms__V1__ListResponse *response) {
-    struct nova_list *list = call->list;
+static enum platform_fault add_page(struct http_api_call *call,
+                                    const Novakms__V1__ListResponse *response) {
+    struct http_api_list *list = call->list;
     size_t bytes = sizeof(struct page) + response->n_entries * sizeof(struct listed);
     struct page *page = arena_take(&call->arena, bytes);
     if (page == NULL || !copy(&call->arena, response->next_page_token, &list->token)) {
-        return NOVA_FAULT_NO_MEMORY;
+        return PLATFORM_FAULT_NO_MEMORY;
     }
     *page = (struct page){ list->pages, response->n_entries };
     for (size_t i = 0; i < page->count; i++) {
@@ -136,22 +137,22 @@ static enum nova_fault add_page(struct nova_call *call, const Novakms__V1__ListR
         bytes += HELD_FACTOR * (entry->key.len + KEY_FRAME_BYTES);
         list->answer_bytes += entry->key.len + KEY_FRAME_BYTES;
         if (!copy(&call->arena, entry->key, &page->at[i].key)) {
-            return NOVA_FAULT_NO_MEMORY;
+            return PLATFORM_FAULT_NO_MEMORY;
         }
     }
     list->pages = page;
     list->count += page->count;
     if (list->count > KEY_COUNT_MAX || list->answer_bytes > ODYN_POOL_TEXT_BYTES_MAX) {
-        return NOVA_FAULT_TOO_LARGE;
+        return PLATFORM_FAULT_TOO_LARGE;
     }
     bytes += page->count * (sizeof(struct listed) + sizeof(struct span)); /* For sorting. */
-    return nova_callers_reserve(call, bytes) ? NOVA_FINE : NOVA_FAULT_BUSY;
+    return http_api_callers_reserve(call, bytes) ? PLATFORM_FINE : PLATFORM_FAULT_BUSY;
 }
 
-static void take_page(struct nova_call *call, const ProtobufCMessage *answer) {
-    enum nova_fault fault = add_page(call, (const void *)answer);
-    if (fault != NOVA_FINE) {
-        nova_call_fail(call, fault, NULL);
+static void take_page(struct http_api_call *call, const ProtobufCMessage *answer) {
+    enum platform_fault fault = add_page(call, (const void *)answer);
+    if (fault != PLATFORM_FINE) {
+        http_api_call_fail(call, fault, NULL);
     } else if (call->list->token.len > 0) {
         queue_up(call);
     } else {
@@ -159,21 +160,21 @@ static void take_page(struct nova_call *call, const ProtobufCMessage *answer) {
     }
 }
 
-static void take_proof(struct nova_call *call, const ProtobufCMessage *answer) {
+static void take_proof(struct http_api_call *call, const ProtobufCMessage *answer) {
     (void)answer; /* None; or a value that somebody has given the key all the same. */
     queue_up(call);
 }
 
-void nova_list(struct nova_call *call) {
+void http_api_list(struct http_api_call *call) {
     Novakms__V1__GetRequest *request = &call->request.get;
     call->list = arena_take(&call->arena, sizeof(*call->list));
     if (call->list == NULL) {
-        nova_call_fail(call, NOVA_FAULT_NO_MEMORY, NULL);
+        http_api_call_fail(call, PLATFORM_FAULT_NO_MEMORY, NULL);
         return;
     }
-    *call->list = (struct nova_list){ 0 };
+    *call->list = (struct http_api_list){ 0 };
     novakms__v1__get_request__init(request);
-    request->key = nova_request_data(SPAN_LIT(NOBODYS_KEY));
+    request->key = platform_request_data(SPAN_LIT(NOBODYS_KEY));
     request->proven_absence = true;
-    nova_work_ask(call, "Get", &request->base, take_proof);
+    http_api_work_ask(call, "Get", &request->base, take_proof);
 }

@@ -88,17 +88,17 @@ static char *write_nodes(const struct members *members) {
     return text;
 }
 
-void nova_nodes(struct nova *nova, struct http_exchange *x) {
+void http_api_nodes(struct http_api *api, struct http_exchange *x) {
     struct members *members = calloc(1, sizeof(*members));
     char *text = NULL;
     if (members != NULL) {
-        service_status_each_member(nova->cfg.status, copy_member, members);
-        read_heard(nova->cfg.shared, members);
+        service_status_each_member(api->cfg.status, copy_member, members);
+        read_heard(api->cfg.shared, members);
         text = write_nodes(members);
     }
     free(members);
     if (text == NULL) {
-        nova_answer_fault(x, NOVA_FAULT_NO_MEMORY, NULL);
+        platform_fault_answer(x, PLATFORM_FAULT_NO_MEMORY, NULL);
         return;
     }
     const struct http_answer answer = {

@@ -6,7 +6,7 @@
 #include "base/hex.h"
 
 #define TIME_BYTES 6
-#define SAID_BYTES (TIME_BYTES + NOVA_NONCE_RANDOM_BYTES)
+#define SAID_BYTES (TIME_BYTES + HTTP_API_NONCE_RANDOM_BYTES)
 #define MAC_BYTES 16
 #define NONCE_BYTES (SAID_BYTES + MAC_BYTES)
 /* Longer ones are not ours; whether they are base64 decides what is said of them. */
@@ -19,20 +19,20 @@ static RC mac(const struct secret *key, const uint8_t *said, uint8_t out[static 
     return OK;
 }
 
-RC nova_nonce_make(const struct nova_nonce_cfg *cfg,
-                   const uint8_t random[static NOVA_NONCE_RANDOM_BYTES],
-                   char text[static NOVA_NONCE_TEXT_BYTES]) {
+RC http_api_nonce_make(const struct http_api_nonce_cfg *cfg,
+                       const uint8_t random[static HTTP_API_NONCE_RANDOM_BYTES],
+                       char text[static HTTP_API_NONCE_TEXT_BYTES]) {
     uint8_t nonce[SAID_BYTES + SHA256_BYTES];
     for (size_t i = 0; i < TIME_BYTES; i++) {
         nonce[i] = (uint8_t)(cfg->now_ms >> 8 * (TIME_BYTES - 1 - i));
     }
-    memcpy(nonce + TIME_BYTES, random, NOVA_NONCE_RANDOM_BYTES);
+    memcpy(nonce + TIME_BYTES, random, HTTP_API_NONCE_RANDOM_BYTES);
     TRY(mac(cfg->key, nonce, nonce + SAID_BYTES));
     base64_encode((struct span){ nonce, NONCE_BYTES }, text);
     return OK;
 }
 
-RC nova_nonce_check(const struct nova_nonce_cfg *cfg, struct span text, uint64_t *id) {
+RC http_api_nonce_check(const struct http_api_nonce_cfg *cfg, struct span text, uint64_t *id) {
     uint8_t nonce[BASE64_BYTES_MAX(TEXT_BYTES_MAX)];
     uint8_t good[SHA256_BYTES];
     size_t len = 0;
@@ -45,7 +45,7 @@ RC nova_nonce_check(const struct nova_nonce_cfg *cfg, struct span text, uint64_t
     for (size_t i = 0; i < TIME_BYTES; i++) {
         made_ms = made_ms << 8 | nonce[i];
     }
-    ENSURE(cfg->now_ms - made_ms <= NOVA_NONCE_LIFE_MS, EXPIRED);
+    ENSURE(cfg->now_ms - made_ms <= HTTP_API_NONCE_LIFE_MS, EXPIRED);
     memcpy(id, nonce + TIME_BYTES, sizeof(*id));
     return OK;
 }

@@ -11,7 +11,7 @@ static uint64_t stored(uint64_t id) {
 }
 
 /* Where the number is, or the free slot where it belongs. The table has one. */
-static size_t find(const struct nova_seen_table *table, uint64_t id) {
+static size_t find(const struct http_api_seen_table *table, uint64_t id) {
     size_t mask = table->slot_count - 1;
     size_t at = (size_t)id & mask;
     while (table->slots[at] != 0 && table->slots[at] != id) {
@@ -20,21 +20,21 @@ static size_t find(const struct nova_seen_table *table, uint64_t id) {
     return at;
 }
 
-static bool has(const struct nova_seen_table *table, uint64_t id) {
+static bool has(const struct http_api_seen_table *table, uint64_t id) {
     return table->slot_count > 0 && table->slots[find(table, id)] != 0;
 }
 
 /* At most half of the slots are in use, so that they are found soon. */
-static size_t wanted_count(const struct nova_seen_table *table) {
+static size_t wanted_count(const struct http_api_seen_table *table) {
     if (table->slot_count == 0) {
         return SLOT_COUNT_MIN;
     }
     return table->count < table->slot_count / 2 ? table->slot_count : 2 * table->slot_count;
 }
 
-static RC grow(struct nova_seen_table *table, size_t slot_count) {
-    struct nova_seen_table larger = { calloc(slot_count, sizeof(uint64_t)), slot_count,
-                                      table->count };
+static RC grow(struct http_api_seen_table *table, size_t slot_count) {
+    struct http_api_seen_table larger = { calloc(slot_count, sizeof(uint64_t)), slot_count,
+                                          table->count };
     ENSURE(larger.slots != NULL, NOMEM);
     for (size_t i = 0; i < table->slot_count; i++) {
         if (table->slots[i] != 0) {
@@ -46,12 +46,12 @@ static RC grow(struct nova_seen_table *table, size_t slot_count) {
     return OK;
 }
 
-bool nova_seen_has(const struct nova_seen *seen, uint64_t id) {
+bool http_api_seen_has(const struct http_api_seen *seen, uint64_t id) {
     return has(&seen->now, stored(id)) || has(&seen->before, stored(id));
 }
 
-RC nova_seen_add(struct nova_seen *seen, uint64_t id) {
-    struct nova_seen_table *table = &seen->now;
+RC http_api_seen_add(struct http_api_seen *seen, uint64_t id) {
+    struct http_api_seen_table *table = &seen->now;
     size_t slot_count = wanted_count(table);
     if (slot_count != table->slot_count) {
         TRY(grow(table, slot_count));
@@ -62,22 +62,22 @@ RC nova_seen_add(struct nova_seen *seen, uint64_t id) {
     return OK;
 }
 
-void nova_seen_turn(struct nova_seen *seen) {
+void http_api_seen_turn(struct http_api_seen *seen) {
     free(seen->before.slots);
     seen->before = seen->now;
-    seen->now = (struct nova_seen_table){ 0 };
+    seen->now = (struct http_api_seen_table){ 0 };
 }
 
-size_t nova_seen_bytes(const struct nova_seen *seen) {
+size_t http_api_seen_bytes(const struct http_api_seen *seen) {
     return (seen->now.slot_count + seen->before.slot_count) * sizeof(uint64_t);
 }
 
-size_t nova_seen_growth(const struct nova_seen *seen) {
+size_t http_api_seen_growth(const struct http_api_seen *seen) {
     return (wanted_count(&seen->now) - seen->now.slot_count) * sizeof(uint64_t);
 }
 
-void nova_seen_close(struct nova_seen *seen) {
+void http_api_seen_close(struct http_api_seen *seen) {
     free(seen->now.slots);
     free(seen->before.slots);
-    *seen = (struct nova_seen){ 0 };
+    *seen = (struct http_api_seen){ 0 };
 }

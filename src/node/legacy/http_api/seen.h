@@ -5,26 +5,26 @@
 
 #include "base/bytes.h"
 
-struct nova_seen_table {
+struct http_api_seen_table {
     uint64_t *slots; /* 0: free. */
     size_t slot_count;
     size_t count;
 };
 
 /* Embedded; zero is empty and holds no memory. */
-struct nova_seen {
-    struct nova_seen_table now;
-    struct nova_seen_table before;
+struct http_api_seen {
+    struct http_api_seen_table now;
+    struct http_api_seen_table before;
 };
 
 /* Frees. Accepts an empty one. */
-void nova_seen_close(struct nova_seen *seen);
-bool nova_seen_has(const struct nova_seen *seen, uint64_t id);
+void http_api_seen_close(struct http_api_seen *seen);
+bool http_api_seen_has(const struct http_api_seen *seen, uint64_t id);
 /* Adds what it does not have yet. NOMEM, and then nothing changes. */
-RC nova_seen_add(struct nova_seen *seen, uint64_t id);
+RC http_api_seen_add(struct http_api_seen *seen, uint64_t id);
 /* The next turn: what was added before the last one is forgotten. */
-void nova_seen_turn(struct nova_seen *seen);
+void http_api_seen_turn(struct http_api_seen *seen);
 /* The memory it holds. */
-size_t nova_seen_bytes(const struct nova_seen *seen);
-/* By how much the next nova_seen_add makes that grow; 0 mostly. */
-size_t nova_seen_growth(const struct nova_seen *seen);
+size_t http_api_seen_bytes(const struct http_api_seen *seen);
+/* By how much the next http_api_seen_add makes that grow; 0 mostly. */
+size_t http_api_seen_growth(const struct http_api_seen *seen);

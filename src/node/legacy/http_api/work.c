@@ -13,13 +13,13 @@
 
 /* ---- Answers ---- */
 
-void nova_work_answer(struct nova_call *call, const struct nova_result *result) {
+void http_api_work_answer(struct http_api_call *call, const struct http_api_result *result) {
     struct span plain = SPAN_EMPTY;
-    if (nova_result_write(call->kind, result, &call->arena, &plain).err != E_OK) {
-        nova_call_fail(call, NOVA_FAULT_NO_MEMORY, NULL);
+    if (http_api_result_write(call->kind, result, &call->arena, &plain).err != E_OK) {
+        http_api_call_fail(call, PLATFORM_FAULT_NO_MEMORY, NULL);
         return;
     }
-    nova_call_answer(call, plain);
+    http_api_call_answer(call, plain);
 }
 
 static struct span span_of(ProtobufCBinaryData data) {
@@ -30,48 +30,48 @@ static uint64_t unix_ms_of(const Novakms__V1__Stamp *stamp) {
     return stamp == NULL ? 0 : stamp->hlc >> STORE_HLC_LOGICAL_BITS;
 }
 
-static void take_derive(struct nova_call *call, const ProtobufCMessage *answer) {
+static void take_derive(struct http_api_call *call, const ProtobufCMessage *answer) {
     const Novakms__V1__DeriveResponse *response = (const void *)answer;
-    const struct nova_result result = {
+    const struct http_api_result result = {
         .app_id = call->who.app_id,
         .name = call->fields.path,
         .bytes = span_of(response->key),
     };
-    nova_work_answer(call, &result);
+    http_api_work_answer(call, &result);
 }
 
-static void take_put(struct nova_call *call, const ProtobufCMessage *answer) {
+static void take_put(struct http_api_call *call, const ProtobufCMessage *answer) {
     const Novakms__V1__PutResponse *response = (const void *)answer;
-    const struct nova_result result = {
+    const struct http_api_result result = {
         .app_id = call->who.app_id,
         .name = call->fields.key,
         .updated_unix_ms = unix_ms_of(response->stamp),
     };
-    nova_work_answer(call, &result);
+    http_api_work_answer(call, &result);
 }
 
-static void take_get(struct nova_call *call, const ProtobufCMessage *answer) {
+static void take_get(struct http_api_call *call, const ProtobufCMessage *answer) {
     const Novakms__V1__GetResponse *response = (const void *)answer;
-    const struct nova_result result = {
+    const struct http_api_result result = {
         .app_id = call->who.app_id,
         .name = call->fields.key,
         .bytes = span_of(response->value),
         .updated_unix_ms = unix_ms_of(response->stamp),
     };
-    if (!nova_callers_reserve(call, VALUE_FACTOR * response->value.len)) {
-        nova_call_fail(call, NOVA_FAULT_BUSY, NULL);
+    if (!http_api_callers_reserve(call, VALUE_FACTOR * response->value.len)) {
+        http_api_call_fail(call, PLATFORM_FAULT_BUSY, NULL);
         return;
     }
-    nova_work_answer(call, &result);
+    http_api_work_answer(call, &result);
 }
 
-static void take_delete(struct nova_call *call, const ProtobufCMessage *answer) {
+static void take_delete(struct http_api_call *call, const ProtobufCMessage *answer) {
     const Novakms__V1__DeleteResponse *response = (const void *)answer;
-    const struct nova_result result = { .app_id = call->who.app_id, .name = call->fields.key };
+    const struct http_api_result result = { .app_id = call->who.app_id, .name = call->fields.key };
     if (response->existed) {
-        nova_work_answer(call, &result);
+        http_api_work_answer(call, &result);
     } else {
-        nova_call_fail(call, NOVA_FAULT_NOT_FOUND, NULL);
+        http_api_call_fail(call, PLATFORM_FAULT_NOT_FOUND, NULL);
     }
 }
 
@@ -79,21 +79,21 @@ static void take_delete(struct nova_call *call, const ProtobufCMessage *answer) 
 
 static void ended_cb(void *ctx, const ProtobufCMessage *answer, const struct status *why,
                      const struct rpc_error_details *details) {
-    struct nova_call *call = ctx;
+    struct http_api_call *call = ctx;
     call->is_working = false;
     if (call->x == NULL) { /* The client has gone meanwhile. */
-        nova_call_drop(call);
-    } else if (answer != NULL || (call->kind == NOVA_LIST && why->code == STATUS_NOT_FOUND)) {
+        http_api_call_drop(call);
+    } else if (answer != NULL || (call->kind == PLATFORM_LIST && why->code == STATUS_NOT_FOUND)) {
         call->take(call, answer);
     } else {
         bool has_rate = details != NULL && details->retry_after_ms != 0;
-        enum nova_fault fault = nova_fault_of(why, has_rate);
-        nova_call_fail(call, fault, fault == NOVA_FAULT_REFUSED ? why->text : NULL);
+        enum platform_fault fault = platform_fault_of(why, has_rate);
+        http_api_call_fail(call, fault, fault == PLATFORM_FAULT_REFUSED ? why->text : NULL);
     }
 }
 
-void nova_work_ask(struct nova_call *call, const char *method, const ProtobufCMessage *request,
-                   nova_take_fn take) {
+void http_api_work_ask(struct http_api_call *call, const char *method,
+                       const ProtobufCMessage *request, http_api_take_fn take) {
     const ProtobufCServiceDescriptor *service = &novakms__v1__kms_service__descriptor;
     const ProtobufCMethodDescriptor *found =
         protobuf_c_service_descriptor_get_method_by_name(service, method);
@@ -102,7 +102,7 @@ void nova_work_ask(struct nova_call *call, const char *method, const ProtobufCMe
         .service = service,
         .method_idx = (unsigned)(found - service->methods),
         .request = request,
-        .timeout_ms = nova_call_left_ms(call),
+        .timeout_ms = http_api_call_left_ms(call),
         .answer_bytes_max = ANSWER_BYTES_MAX,
         .ended = ended_cb,
         .ctx = call,
@@ -114,25 +114,25 @@ void nova_work_ask(struct nova_call *call, const char *method, const ProtobufCMe
 
 /* ---- Requests ---- */
 
-void nova_work(struct nova_call *call) {
-    static const nova_take_fn takes[] = {
-        [NOVA_DERIVE] = take_derive,
-        [NOVA_PUT] = take_put,
-        [NOVA_GET] = take_get,
-        [NOVA_DELETE] = take_delete,
+void http_api_work(struct http_api_call *call) {
+    static const http_api_take_fn takes[] = {
+        [PLATFORM_DERIVE] = take_derive,
+        [PLATFORM_PUT] = take_put,
+        [PLATFORM_GET] = take_get,
+        [PLATFORM_DELETE] = take_delete,
     };
-    if (call->kind == NOVA_LIST) {
-        nova_list(call);
+    if (call->kind == PLATFORM_LIST) {
+        http_api_list(call);
         return;
     }
-    uint64_t value_bytes_max = call->nova->cfg.shared->value_bytes_max;
+    uint64_t value_bytes_max = call->api->cfg.shared->value_bytes_max;
     if (call->fields.value.len > value_bytes_max) { /* KmsService has another sentence for it. */
         char detail[64];
         (void)snprintf(detail, sizeof(detail), "Value size exceeds limit %" PRIu64,
                        value_bytes_max);
-        nova_call_fail(call, NOVA_FAULT_REFUSED, detail);
+        http_api_call_fail(call, PLATFORM_FAULT_REFUSED, detail);
         return;
     }
-    const char *method = nova_request_make(call->kind, &call->fields, &call->request);
-    nova_work_ask(call, method, &call->request.base, takes[call->kind]);
+    const char *method = platform_request_make(call->kind, &call->fields, &call->request);
+    http_api_work_ask(call, method, &call->request.base, takes[call->kind]);
 }

@@ -56,7 +56,7 @@ static void take_status(struct span text, const struct wallet *wallet, struct ta
         !wallet_equal(&said, wallet)) {
         return;
     }
-    out->kind = node[2].kind == SECRET_JSON_ABSENT ? TAKEOVER_EARLIER : TAKEOVER_OURS;
+    out->kind = node[2].kind == SECRET_JSON_ABSENT ? TAKEOVER_OLD : TAKEOVER_NEW;
     out->serves = is_true(&node[1]);
     out->has_secret = is_true(&node[3]);
 }
@@ -67,7 +67,7 @@ static void judge(const struct auth_instance *member, const struct takeover_requ
     const struct span page = { answers[1].answer, answers[1].answer_len };
     *out = (struct takeover_about){ .kind = TAKEOVER_SILENT };
     if (answers[0].rc.err == E_OK && answers[0].code == 101) {
-        out->kind = TAKEOVER_OURS;
+        out->kind = TAKEOVER_NEW;
     } else if (answers[0].rc.err == E_OK && answers[0].code == 404 && answers[1].rc.err == E_OK &&
                answers[1].code == 200) {
         take_status(page, &member->wallet, out);
@@ -117,7 +117,7 @@ struct talk {
     struct takeover_enclave *enclave;
     struct status *why;
     char base[URL_TARGET_BYTES];
-    char proof[NOVA_PROOF_SIGNATURE_BYTES];
+    char proof[HTTP_API_PROOF_SIGNATURE_BYTES];
 };
 
 static void talk_close(struct talk *talk) {
@@ -175,7 +175,7 @@ static RC prove(struct talk *talk, char fields[4][FIELD_BYTES]) {
         talk->enclave, span_str(takeover_proof_text(nonce, &talk->member->wallet, now_s, text)),
         &signature, talk->why));
     (void)snprintf(fields[0], FIELD_BYTES, "x-kms-signature: %s",
-                   nova_proof_signature_text(&signature, talk->proof));
+                   http_api_proof_signature_text(&signature, talk->proof));
     (void)snprintf(fields[1], FIELD_BYTES, "x-kms-nonce: %s", nonce);
     (void)snprintf(fields[2], FIELD_BYTES, "x-kms-timestamp: %" PRIu64, now_s);
     (void)snprintf(fields[3], FIELD_BYTES, "x-kms-wallet: %s",
@@ -187,9 +187,9 @@ static RC prove(struct talk *talk, char fields[4][FIELD_BYTES]) {
 static RC check_proof(const struct talk *talk, const char *said) {
     struct eth_signature signature;
     struct wallet signer = { 0 };
-    char text[NOVA_PROOF_ANSWER_BYTES];
+    char text[HTTP_API_PROOF_ANSWER_BYTES];
     const struct span signed_text =
-        nova_proof_answer_text(span_str(talk->proof), &talk->member->wallet, text);
+        http_api_proof_answer_text(span_str(talk->proof), &talk->member->wallet, text);
     if (hex_decode(span_str(said), signature.bytes, sizeof(signature.bytes)).err != E_OK ||
         eth_recover_message(signed_text, &signature, &signer).err != E_OK ||
         !wallet_equal(&signer, &talk->member->wallet)) {
@@ -200,14 +200,14 @@ static RC check_proof(const struct talk *talk, const char *said) {
 
 static RC open_answer(const struct talk *talk, struct span answer, struct span *plain) {
     const struct span registered = { talk->member->tee_pubkey, talk->member->tee_pubkey_len };
-    struct nova_body body;
+    struct http_api_body body;
     struct odyn_ciphertext sealed;
     size_t at = 0;
-    if (nova_body_read(answer, &body, &at).err != E_OK ||
-        nova_envelope_open(&body, registered, &sealed) != NOVA_FINE) {
+    if (http_api_body_read(answer, &body, &at).err != E_OK ||
+        http_api_envelope_open(&body, registered, &sealed) != PLATFORM_FINE) {
         return FAIL(talk->why, BAD_AUTH, "its answer is not sealed by the registered key");
     }
-    return takeover_enclave_unseal(talk->enclave, &sealed, registered, plain, talk->why);
+    return takeover_enclave_decrypt(talk->enclave, &sealed, registered, plain, talk->why);
 }
 
 /* hash: of the secret that both hold; NULL: it is asked for. */
@@ -225,8 +225,9 @@ static RC post(struct talk *talk, const char *plain, const uint8_t *hash, struct
         .answer_bytes_max = 2 * TAKEOVER_SNAPSHOT_BYTES_MAX + ENVELOPE_BYTES,
     };
     struct span body = SPAN_EMPTY;
-    TRY(takeover_enclave_seal(talk->enclave, span_str(plain), receiver, &sealed, talk->why));
-    TRY(nova_envelope_write(&sealed, takeover_enclave_key(talk->enclave), &client->arena, &r.body));
+    TRY(takeover_enclave_encrypt(talk->enclave, span_str(plain), receiver, &sealed, talk->why));
+    TRY(http_api_envelope_write(&sealed, takeover_enclave_key(talk->enclave), &client->arena,
+                                &r.body));
     TRY(prove(talk, fields));
     if (hash != NULL) {
         TRY(takeover_sign_body(client->cfg.keys, hash, r.body, hmac));

@@ -32,9 +32,9 @@ RC takeover_client_init(struct takeover_client **out, const struct takeover_clie
 void takeover_client_close(struct takeover_client **client);
 
 enum takeover_kind {
-    TAKEOVER_SILENT,  /* It does not answer, or as neither. */
-    TAKEOVER_OURS,    /* It takes connections of members. */
-    TAKEOVER_EARLIER, /* It is an earlier node. */
+    TAKEOVER_SILENT, /* It does not answer, or as neither. */
+    TAKEOVER_NEW,    /* It takes connections of members. */
+    TAKEOVER_OLD,    /* It is an earlier node. */
 };
 /* What a member says of itself to anybody. None of it is authenticated: it may delay a takeover, but must
  * never help to finish it. */

@@ -76,8 +76,8 @@ RC takeover_enclave_sign(struct takeover_enclave *e, struct span text, struct et
     return OK;
 }
 
-RC takeover_enclave_seal(struct takeover_enclave *e, struct span plain, struct span receiver_der,
-                         struct odyn_ciphertext *out, struct status *why) {
+RC takeover_enclave_encrypt(struct takeover_enclave *e, struct span plain, struct span receiver_der,
+                            struct odyn_ciphertext *out, struct status *why) {
     struct odyn_job *job = NULL;
     const struct odyn_job_cfg cfg = begin(e);
     TRY(finish(e, odyn_pool_encrypt(e->line, &cfg, plain, receiver_der, &job), &job, why));
@@ -85,11 +85,11 @@ RC takeover_enclave_seal(struct takeover_enclave *e, struct span plain, struct s
     return OK;
 }
 
-RC takeover_enclave_unseal(struct takeover_enclave *e, const struct odyn_ciphertext *sealed,
-                           struct span sender_der, struct span *plain, struct status *why) {
+RC takeover_enclave_decrypt(struct takeover_enclave *e, const struct odyn_ciphertext *ciphertext,
+                            struct span sender_der, struct span *plain, struct status *why) {
     struct odyn_job *job = NULL;
     const struct odyn_job_cfg cfg = begin(e);
-    TRY(finish(e, odyn_pool_decrypt(e->line, &cfg, sealed, sender_der, &job), &job, why));
+    TRY(finish(e, odyn_pool_decrypt(e->line, &cfg, ciphertext, sender_der, &job), &job, why));
     *plain = (struct span){ e->done.plain.ptr, e->done.plain.len };
     return OK;
 }

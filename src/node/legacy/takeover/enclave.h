@@ -29,7 +29,9 @@ const struct envelope_public *takeover_enclave_key(const struct takeover_enclave
 
 RC takeover_enclave_sign(struct takeover_enclave *enclave, struct span text,
                          struct eth_signature *out, struct status *why);
-RC takeover_enclave_seal(struct takeover_enclave *enclave, struct span plain,
-                         struct span receiver_der, struct odyn_ciphertext *out, struct status *why);
-RC takeover_enclave_unseal(struct takeover_enclave *enclave, const struct odyn_ciphertext *sealed,
-                           struct span sender_der, struct span *plain, struct status *why);
+RC takeover_enclave_encrypt(struct takeover_enclave *enclave, struct span plain,
+                            struct span receiver_der, struct odyn_ciphertext *out,
+                            struct status *why);
+RC takeover_enclave_decrypt(struct takeover_enclave *enclave,
+                            const struct odyn_ciphertext *ciphertext, struct span sender_der,
+                            struct span *plain, struct status *why);

@@ -71,7 +71,7 @@ static const char *note_of(const struct takeover_watched *watched, const struct 
     if (watched->about.kind == TAKEOVER_SILENT) {
         return "it does not answer: if its enclave has ended, stop its instance on chain";
     }
-    if (watched->about.kind == TAKEOVER_EARLIER && !watched->about.has_secret) {
+    if (watched->about.kind == TAKEOVER_OLD && !watched->about.has_secret) {
         return "it reports that it has no master secret, and gives no snapshot";
     }
     return why->text;

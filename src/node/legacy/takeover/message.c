@@ -101,7 +101,7 @@ const char *takeover_ask_secret(const struct wallet *self, const struct envelope
 /* ---- The secret ---- */
 
 /* As it travels. */
-struct sealed_secret {
+struct encrypted_secret {
     struct envelope_public sender;
     uint8_t nonce[AES_GCM_NONCE_BYTES];
     uint8_t bytes[KDF_MASTER_BYTES + AES_GCM_TAG_BYTES];
@@ -112,7 +112,7 @@ static RC take_hex(const struct secret_json_member *member, uint8_t *out, size_t
     return hex_decode(member->text, out, len);
 }
 
-static RC read_sealed(struct span answer, struct sealed_secret *out) {
+static RC read_encrypted(struct span answer, struct encrypted_secret *out) {
     struct secret_json_member outer = { .name = "sealed" };
     struct secret_json_object object = { .members = &outer, .member_count = 1 };
     struct reader r = { answer.ptr, answer.len };
@@ -134,7 +134,7 @@ static RC read_sealed(struct span answer, struct sealed_secret *out) {
     return envelope_public_parse((struct span){ der, sizeof(der) }, &out->sender);
 }
 
-static RC derive_key(const struct sealed_secret *sealed, const struct envelope_key *own,
+static RC derive_key(const struct encrypted_secret *sealed, const struct envelope_key *own,
                      uint8_t key[static AES_GCM_KEY_BYTES]) {
     uint8_t shared[ENVELOPE_SCALAR_BYTES];
     TRY(envelope_agree(own, &sealed->sender, shared));
@@ -149,9 +149,9 @@ static RC derive_key(const struct sealed_secret *sealed, const struct envelope_k
 
 RC takeover_open_secret(struct span answer, const struct envelope_key *key,
                         uint8_t secret[static KDF_MASTER_BYTES]) {
-    struct sealed_secret sealed;
+    struct encrypted_secret sealed;
     uint8_t opener[AES_GCM_KEY_BYTES];
-    TRY(read_sealed(answer, &sealed));
+    TRY(read_encrypted(answer, &sealed));
     struct rc rc = derive_key(&sealed, key, opener);
     if (rc.err == E_OK) {
         const struct aes_gcm gcm = { opener, sealed.nonce };

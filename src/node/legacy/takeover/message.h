@@ -21,7 +21,7 @@ const char *takeover_proof_text(const char *nonce, const struct wallet *callee, 
 /* Reads {"nonce":"..."}. MALFORMED. */
 RC takeover_nonce_read(struct span body, char nonce[static TAKEOVER_NONCE_BYTES]);
 
-/* The HMAC of a body that nova_envelope_write has made, in hex, with the key of all who hold the master
+/* The HMAC of a body that http_api_envelope_write has made, in hex, with the key of all who hold the master
  * secret with that hash. NOT_FOUND: the ring has none; CRYPTO. */
 #define TAKEOVER_HMAC_TEXT_BYTES 65
 RC takeover_sign_body(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],

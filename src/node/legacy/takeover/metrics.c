@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "pages/takeover.h"
-
+/* The takeover's metrics. They are computed from its object in /status, so the two cannot disagree. */
 #include <inttypes.h>
 
 #include "pages/samples.h"
+#include "takeover/takeover.h"
 
 /* Jansson returns 0 or NULL for anything that is missing. */
 static uint64_t number_of(const json_t *object, const char *name) {
@@ -34,23 +34,23 @@ static void write_states(const json_t *old_nodes, struct http_text *body) {
     }
 }
 
-void http_write_takeover(const struct http_node *node, struct http_text *body) {
-    json_t *takeover = node->takeover(node->ctx);
-    const json_t *old_nodes = json_object_get(takeover, "earlier_nodes");
+void takeover_write_metrics(struct takeover *takeover, struct http_text *body) {
+    json_t *status = takeover_status(takeover);
+    const json_t *old_nodes = json_object_get(status, "earlier_nodes");
     const struct http_sample samples[] = {
         { "takeover_under_way", "gauge", "Whether data is withheld until a takeover finishes.",
-          number_of(takeover, "is_under_way") },
+          number_of(status, "is_under_way") },
         { "takeover_blocked", "gauge", "Whether the takeover needs the operator's attention.",
-          number_of(takeover, "is_blocked") },
+          number_of(status, "is_blocked") },
         { "takeover_records", "gauge", "Records in the old nodes' latest snapshots, summed.",
           sum_of(old_nodes, "records") },
         { "takeover_unmigratable_records", "gauge", "Of those, records that cannot be migrated.",
-          number_of(json_object_get(takeover, "loss"), "records") },
+          number_of(json_object_get(status, "loss"), "records") },
         { "takeover_wallet_conflicts", "gauge", "Wallets that are kept under a conflict name.",
-          sum_of(json_object_get(takeover, "wallet_conflicts"), "records") },
+          sum_of(json_object_get(status, "wallet_conflicts"), "records") },
     };
-    body->failed = body->failed || takeover == NULL;
+    body->failed = body->failed || status == NULL;
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
     write_states(old_nodes, body);
-    json_decref(takeover);
+    json_decref(status);
 }

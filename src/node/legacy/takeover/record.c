@@ -195,7 +195,7 @@ static RC take_value(const struct secret_json_member *member, struct arena *aren
     ENSURE(member->kind == SECRET_JSON_STRING && !member->is_escaped, MALFORMED);
     size_t prefix_len = span_has_prefix(member->text, SPAN_LIT("0x")) ? 2 : 0;
     size_t len = (member->text.len - prefix_len) / 2;
-    ENSURE(len >= TAKEOVER_SEAL_BYTES && len <= TAKEOVER_VALUE_BYTES_MAX, MALFORMED);
+    ENSURE(len >= TAKEOVER_OVERHEAD_BYTES && len <= TAKEOVER_VALUE_BYTES_MAX, MALFORMED);
     uint8_t *bytes = arena_take(arena, len);
     ENSURE(bytes != NULL, NOMEM);
     *out = (struct span){ bytes, len };

@@ -8,7 +8,7 @@
 #include "base/wallet.h"
 
 /* Nonce and tag around a value. */
-#define TAKEOVER_SEAL_BYTES 28u
+#define TAKEOVER_OVERHEAD_BYTES 28u
 #define TAKEOVER_VALUE_BYTES_MAX (1048576u + 128u)
 #define TAKEOVER_DELETED_KEEP_MS UINT64_C(86400000)
 /* An old node refuses a record whose timestamp is further ahead of its own clock. */

@@ -154,7 +154,7 @@ static void probe(struct takeover *t, const struct auth_instance *self, const st
         const struct auth_instance *instance = r->asked[i];
         bool may_be_old =
             !is_new_node(others, &instance->wallet, false) &&
-            (r->about[i].kind == TAKEOVER_EARLIER || instance->version_id != self->version_id);
+            (r->about[i].kind == TAKEOVER_OLD || instance->version_id != self->version_id);
         struct takeover_watched *watched =
             may_be_old ? watch(r, instance) : find_watched(r, &instance->wallet);
         if (watched == NULL) {

@@ -10,27 +10,27 @@
 /* Fills takeover->about for each of members. Gives whether one is an earlier node. */
 static bool probe(struct takeover *t, const struct registry_members *members) {
     const struct auth_instance *at[REGISTRY_MEMBER_COUNT_MAX];
-    bool has_earlier = false;
+    bool has_old = false;
     for (size_t i = 0; i < members->count; i++) {
         at[i] = &members->at[i];
     }
     takeover_client_probe(t->client, at, members->count, t->about);
     for (size_t i = 0; i < members->count; i++) {
-        has_earlier = has_earlier || t->about[i].kind == TAKEOVER_EARLIER;
+        has_old = has_old || t->about[i].kind == TAKEOVER_OLD;
     }
-    return has_earlier;
+    return has_old;
 }
 
 /* Adds earlier nodes to what the others have said. is_same: the one that is asked for is the cluster's. */
-static void add_earlier(struct takeover *t, const struct registry_members *members, bool is_same,
-                        struct bootstrap_peers *out) {
+static void add_old_nodes(struct takeover *t, const struct registry_members *members, bool is_same,
+                          struct bootstrap_peers *out) {
     if (!probe(t, members)) {
         return;
     }
     for (size_t i = 0; i < members->count; i++) {
-        bool is_earlier = t->about[i].kind == TAKEOVER_EARLIER;
-        bool is_holder = is_earlier && t->about[i].has_secret;
-        out->reached_count += is_earlier ? 1 : 0;
+        bool is_old = t->about[i].kind == TAKEOVER_OLD;
+        bool is_holder = is_old && t->about[i].has_secret;
+        out->reached_count += is_old ? 1 : 0;
         out->holder_count += is_holder ? 1 : 0;
         out->same_count += is_holder && is_same ? 1 : 0;
     }
@@ -44,7 +44,7 @@ static RC ask(void *ctx, const struct registry_members *members, const struct bo
     TRY(t->cfg.peers->ask(t->cfg.peers->ctx, members, held, out, why));
     if (bootstrap_hash_is_zero(held) && out->holder_count == 0 &&
         out->reached_count < members->count) {
-        add_earlier(t, members, false, out);
+        add_old_nodes(t, members, false, out);
     }
     return OK;
 }
@@ -55,7 +55,7 @@ static RC survey(void *ctx, const struct registry_members *members, struct clust
     struct takeover *t = ctx;
     TRY(t->cfg.peers->survey(t->cfg.peers->ctx, members, survey, why));
     if (survey->peers.same_count == 0 && survey->peers.reached_count < members->count) {
-        add_earlier(t, members, true, &survey->peers);
+        add_old_nodes(t, members, true, &survey->peers);
     }
     return OK;
 }
@@ -91,7 +91,7 @@ static bool waits_for_first(struct takeover *t, const struct registry_members *m
     char wallet[WALLET_TEXT_BYTES];
     for (size_t i = 0; i < members->count && first == NULL; i++) {
         bool is_before = members->at[i].id < self->id;
-        first = t->about[i].kind == TAKEOVER_OURS && is_before ? &members->at[i] : NULL;
+        first = t->about[i].kind == TAKEOVER_NEW && is_before ? &members->at[i] : NULL;
     }
     if (first == NULL) {
         return false;
@@ -111,9 +111,9 @@ static bool is_first(const struct takeover *t, const struct registry_members *me
     bool is_first = true;
     for (size_t i = 0; i < members->count && is_first; i++) {
         const struct auth_instance *member = &members->at[i];
-        is_first = t->about[i].kind == TAKEOVER_EARLIER ||
-                   (t->about[i].kind == TAKEOVER_OURS ? member->id > self->id
-                                                      : member->version_id != self->version_id);
+        is_first = t->about[i].kind == TAKEOVER_OLD ||
+                   (t->about[i].kind == TAKEOVER_NEW ? member->id > self->id
+                                                     : member->version_id != self->version_id);
     }
     return is_first;
 }
@@ -140,8 +140,8 @@ static void note_taken(struct takeover *t, const uint8_t *hash, const struct aut
 }
 
 /* Asks earlier nodes until one gives it. */
-static RC fetch_earlier(struct takeover *t, const struct registry_members *members,
-                        const struct bootstrap_hash *wanted, struct status *why) {
+static RC fetch_from_old_node(struct takeover *t, const struct registry_members *members,
+                              const struct bootstrap_hash *wanted, struct status *why) {
     char wallet[WALLET_TEXT_BYTES];
     const struct auth_instance *self = find_self(t, why);
     if (self == NULL || waits_for_first(t, members, self, why)) {
@@ -150,7 +150,7 @@ static RC fetch_earlier(struct takeover *t, const struct registry_members *membe
     struct rc rc = ERR(UNAVAILABLE);
     for (size_t i = 0; i < members->count && rc.err != E_OK; i++) {
         const struct auth_instance *member = &members->at[i];
-        if (t->about[i].kind != TAKEOVER_EARLIER) {
+        if (t->about[i].kind != TAKEOVER_OLD) {
             continue;
         }
         TRY(hold_data(t, wanted->bytes));
@@ -179,7 +179,7 @@ static RC fetch(void *ctx, const struct registry_members *members,
         return FAIL(why, UNAVAILABLE,
                     "a takeover from Python or Rust nodes needs NODE_REQUIRE_TEE_KEY=true");
     }
-    return fetch_earlier(t, members, wanted, why);
+    return fetch_from_old_node(t, members, wanted, why);
 }
 
 void takeover_make_questions(struct takeover *takeover) {

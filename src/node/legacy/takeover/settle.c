@@ -252,7 +252,7 @@ static RC settle_wallet(const struct settling *s, const struct takeover_versions
 static RC settle_cb(void *ctx, const struct takeover_versions *versions) {
     struct settling *s = ctx;
     s->app_id = versions->app_id;
-    return span_has_prefix(versions->at[0].key, SPAN_LIT(KEYS_WALLET_PREFIX))
+    return span_has_prefix(versions->at[0].key, SPAN_LIT(RECORD_WALLET_PREFIX))
                ? settle_wallet(s, versions)
                : settle_ordinary(s, versions);
 }

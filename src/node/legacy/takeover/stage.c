@@ -116,7 +116,7 @@ RC takeover_stage_open(struct takeover_kept *kept, uint64_t app_id,
     *reason = TAKEOVER_KEY_LENGTH;
     ENSURE(record->key.len > 0 && record->key.len <= STORE_KEY_BYTES_MAX, INVALID);
     *reason = TAKEOVER_UNDECRYPTABLE;
-    ENSURE(record->value.len >= TAKEOVER_SEAL_BYTES, INVALID);
+    ENSURE(record->value.len >= TAKEOVER_OVERHEAD_BYTES, INVALID);
     const struct span sealed = { record->value.ptr + AES_GCM_NONCE_BYTES,
                                  record->value.len - AES_GCM_NONCE_BYTES };
     uint8_t *plain = arena_take(&kept->arena, sealed.len);
@@ -180,7 +180,7 @@ static RC note_key(struct taking *t, struct key_id id) {
 }
 
 static bool is_wallet(const struct takeover_record *record) {
-    return span_has_prefix(record->key, SPAN_LIT(KEYS_WALLET_PREFIX));
+    return span_has_prefix(record->key, SPAN_LIT(RECORD_WALLET_PREFIX));
 }
 
 static struct takeover_record as_dropped(struct takeover_record record) {

@@ -78,7 +78,10 @@ static json_t *book_object(const struct takeover_book *book, bool is_under_way) 
                      loss_object(book), "wallet_conflicts", findings_array(&book->findings, true));
 }
 
-json_t *takeover_page(struct takeover *takeover) {
+json_t *takeover_status(struct takeover *takeover) {
+    if (takeover == NULL) {
+        return json_null();
+    }
     struct takeover_book *book = calloc(1, sizeof(*book));
     if (book == NULL) {
         return NULL;

@@ -9,6 +9,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/questions.h"
+#include "http/text.h"
 #include "registry/service.h"
 #include "takeover/book.h"
 
@@ -59,5 +60,8 @@ bool takeover_loss(struct takeover *takeover, uint8_t id[static TAKEOVER_LOSS_ID
 /* Records that the owner accepts the loss with that id; the caller has verified the signature. The next round
  * replicates it. Returns false if the current loss has another id. */
 bool takeover_accept(struct takeover *takeover, struct span id);
-/* takeover_view(), as "takeover" in /status: null where there was none. A new object; NULL when memory is out. */
-json_t *takeover_page(struct takeover *takeover);
+/* Returns a new reference to the value of "takeover" in /status, or NULL if out of memory. The value is
+ * JSON null if there has been no takeover, or if takeover is NULL. */
+json_t *takeover_status(struct takeover *takeover);
+/* Appends the takeover's metrics to body. They are all 0 if takeover_status is JSON null. */
+void takeover_write_metrics(struct takeover *takeover, struct http_text *body);

@@ -40,7 +40,7 @@ struct takeover_request {
     unsigned code; /* 101 has no body. */
     uint8_t *answer;
     size_t answer_len;
-    char proof[NOVA_PROOF_SIGNATURE_BYTES]; /* x-kms-peer-signature; empty: there is none. */
+    char proof[HTTP_API_PROOF_SIGNATURE_BYTES]; /* x-kms-peer-signature; empty: there is none. */
 };
 /* Frees the answer. Accepts one that was not made. */
 void takeover_request_close(struct takeover_request *request);

@@ -191,7 +191,7 @@ static void open_site(struct site *site) {
                                      .shared = &site->shared,
                                      .auth_stats = auth_stats,
                                      .secret_stats = secret_stats,
-                                     .takeover = takeover,
+                                     .legacy_status = takeover,
                                      .now_ms = now_ms };
     http_recent_init(&site->node.status_page);
     http_node_routes(&site->node, &site->routes);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The small parts of the service: clock, readiness, keys, checks, tokens. */
+#include "base/text.h"
 #include "service/checks.h"
 #include "service/clock.h"
 #include "service/readiness.h"
@@ -193,7 +194,7 @@ static struct blank_row {
 static void test_blank(void **state) {
     const struct blank_row *row = *state;
     uint8_t *text = test_dup(row->text, strlen(row->text));
-    assert_int_equal(service_is_blank((struct span){ text, strlen(row->text) }), row->want);
+    assert_int_equal(text_is_blank((struct span){ text, strlen(row->text) }), row->want);
     free(text);
 }
 

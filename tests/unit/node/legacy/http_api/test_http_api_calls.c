@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calls of the HTTP API, step by step, and everything that can go wrong between them. */
-#include "nova_world.h"
+#include "http_api_world.h"
 
 #define DERIVE "{\"path\":\"p\"}"
 #define PUT "{\"key\":\"k\",\"value\":\"aGk=\"}"
@@ -133,7 +133,7 @@ static void test_wallets_are_not_replaced(void **state) {
     assert_true(((const Novakms__V1__PutRequest *)world_request("Put"))->only_new);
     world_end(NULL, STATUS_ALREADY_EXISTS, 0);
     assert_int_equal(x.code, 503);
-    assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_PASSING);
+    assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), PLATFORM_READS_TRANSIENT);
 }
 
 static void test_list(void **state) {
@@ -171,7 +171,7 @@ static void test_list(void **state) {
     world_send(&w, &x);
     world_end(NULL, STATUS_NOT_FOUND, 0);
     x.end_cb(x.end_ctx);
-    assert_null(w.nova->listing);
+    assert_null(w.api->listing);
     assert_null(world_caller->ctx == NULL ? &w : NULL);
 }
 
@@ -181,17 +181,17 @@ struct wrong_row {
     enum status_code code;
     uint32_t retry_after_ms;
     unsigned want;
-    enum nova_reading reading;
+    enum platform_reading reading;
 };
 
 static struct wrong_row wrong_rows[] = {
-    { "get_absent", STATUS_NOT_FOUND, 0, 404, NOVA_READS_NOT_FOUND },
-    { "get_unproven", STATUS_UNAVAILABLE, 0, 503, NOVA_READS_PASSING },
-    { "get_deadline", STATUS_DEADLINE_EXCEEDED, 0, 503, NOVA_READS_PASSING },
-    { "get_rate", STATUS_RESOURCE_EXHAUSTED, 50, 429, NOVA_READS_PASSING },
-    { "get_quota", STATUS_RESOURCE_EXHAUSTED, 0, 400, NOVA_READS_FAILED },
-    { "get_revoked", STATUS_PERMISSION_DENIED, 0, 403, NOVA_READS_FAILED },
-    { "get_data_loss", STATUS_DATA_LOSS, 0, 500, NOVA_READS_FAILED },
+    { "get_absent", STATUS_NOT_FOUND, 0, 404, PLATFORM_READS_NOT_FOUND },
+    { "get_unproven", STATUS_UNAVAILABLE, 0, 503, PLATFORM_READS_TRANSIENT },
+    { "get_deadline", STATUS_DEADLINE_EXCEEDED, 0, 503, PLATFORM_READS_TRANSIENT },
+    { "get_rate", STATUS_RESOURCE_EXHAUSTED, 50, 429, PLATFORM_READS_TRANSIENT },
+    { "get_quota", STATUS_RESOURCE_EXHAUSTED, 0, 400, PLATFORM_READS_FAILED },
+    { "get_revoked", STATUS_PERMISSION_DENIED, 0, 403, PLATFORM_READS_FAILED },
+    { "get_data_loss", STATUS_DATA_LOSS, 0, 500, PLATFORM_READS_FAILED },
 };
 
 static void test_wrong(void **state) {
@@ -203,7 +203,7 @@ static void test_wrong(void **state) {
     world_judge(STATUS_OK, "");
     world_end(NULL, row->code, row->retry_after_ms);
     assert_int_equal(x.code, row->want);
-    assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), row->reading);
+    assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), row->reading);
     /* KmsService's sentence is shown for what the application can mend. */
     assert_int_equal(strstr(x.body, "a sentence") != NULL, row->want == 400);
     world_close(&w);
@@ -229,7 +229,8 @@ static void test_odyn_fails(void **state) {
             (void)world_odyn(E_IO);
         }
         assert_int_equal(x.code, 500);
-        assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_PASSING);
+        assert_int_equal(platform_fault_reading(x.code, span_str(x.body)),
+                         PLATFORM_READS_TRANSIENT);
         assert_int_equal(world_job_count, 0); /* What was left of it is cancelled. */
     }
     struct http_exchange x;
@@ -237,12 +238,12 @@ static void test_odyn_fails(void **state) {
     world_send(&w, &x);
     (void)world_odyn(E_INVALID); /* It does not open: no use in sending it again. */
     assert_int_equal(x.code, 500);
-    assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_FAILED);
+    assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), PLATFORM_READS_FAILED);
     world_job_err = E_QUOTA;
     world_ask(&w, &x, HTTP_VERB_POST, "/kms/derive", DERIVE);
     world_send(&w, &x);
     assert_int_equal(x.code, 503);
-    assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_PASSING);
+    assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), PLATFORM_READS_TRANSIENT);
 }
 
 /* ---- Who calls ---- */
@@ -280,7 +281,7 @@ static void test_judged(void **state) {
         assert_null(strstr(x[i].body, "timed out"));
     }
     assert_int_equal(world_open_count, 0);
-    assert_null(w.nova->caller_list.head); /* Nothing is kept of him. */
+    assert_null(w.api->caller_list.head); /* Nothing is kept of him. */
     world_close(&w);
 }
 
@@ -321,15 +322,16 @@ static void test_another_line(void **state) {
             (void)world_odyn(E_OK); /* At KmsService. */
         }
     }
-    nova_set_line(w.nova, NULL);
+    http_api_set_pool(w.api, NULL);
     for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(nova_fault_reading(x[i].code, span_str(x[i].body)), NOVA_READS_PASSING);
+        assert_int_equal(platform_fault_reading(x[i].code, span_str(x[i].body)),
+                         PLATFORM_READS_TRANSIENT);
     }
     world_ask(&w, &x[0], HTTP_VERB_POST, "/kms/derive", DERIVE);
     world_send(&w, &x[0]);
     assert_int_equal(x[0].code, 503);
     assert_int_equal(world_odyn(E_OK), WORLD_ADDRESS);
-    assert_true(w.nova->has_wallet);
+    assert_true(w.api->has_wallet);
 }
 
 /* ---- What counts once ---- */
@@ -383,25 +385,25 @@ static void test_replays(void **state) {
 
 static void test_many_envelopes(void **state) {
     (void)state;
-    struct nova_call call = { .nova = w.nova, .who = { .app_id = 7 } };
+    struct http_api_call call = { .api = w.api, .who = { .app_id = 7 } };
     for (uint64_t i = 0; i < 3 * 65536; i++) {
         call.envelope_id = i * UINT64_C(0x9e3779b97f4a7c15);
-        assert_false(nova_callers_know_envelope(&call));
-        assert_int_equal(nova_callers_use_envelope(&call), NOVA_FINE);
+        assert_false(http_api_callers_know_envelope(&call));
+        assert_int_equal(http_api_callers_use_envelope(&call), PLATFORM_FINE);
     }
     for (uint64_t i = 3 * 65536 - 65536; i < 3 * 65536; i++) {
         call.envelope_id = i * UINT64_C(0x9e3779b97f4a7c15);
-        assert_int_equal(nova_callers_use_envelope(&call), NOVA_FAULT_SEALED);
+        assert_int_equal(http_api_callers_use_envelope(&call), PLATFORM_FAULT_DECRYPT);
     }
-    assert_true(w.nova->envelope_bytes <= 2 << 20);
+    assert_true(w.api->envelope_bytes <= 2 << 20);
     /* More apps than it remembers: who wrote longest ago is forgotten. */
     for (uint64_t app_id = 8; app_id < 8 + 4096; app_id++) {
         call.who.app_id = app_id;
-        assert_int_equal(nova_callers_use_envelope(&call), NOVA_FINE);
+        assert_int_equal(http_api_callers_use_envelope(&call), PLATFORM_FINE);
     }
-    assert_true(nova_callers_know_envelope(&call));
+    assert_true(http_api_callers_know_envelope(&call));
     call.who.app_id = 7;
-    assert_false(nova_callers_know_envelope(&call));
+    assert_false(http_api_callers_know_envelope(&call));
 }
 
 /* ---- The client goes, the node stops ---- */
@@ -430,7 +432,7 @@ static void test_client_gone(void **state) {
             assert_int_equal(world_job_count, 0);
         }
         assert_int_equal(x.code, 0);
-        assert_int_equal(w.nova->held_bytes, 0);
+        assert_int_equal(w.api->held_bytes, 0);
     }
 }
 
@@ -448,12 +450,13 @@ static void test_stop_with_calls(void **state) {
     }
     struct http_exchange late;
     world_ask(&w, &late, HTTP_VERB_GET, "/kms/data/k", "");
-    nova_stop(w.nova);
+    http_api_stop(w.api);
     for (size_t i = 0; i < 3; i++) {
         assert_null(x[i].end_cb);
     }
     world_send(&w, &late);
-    assert_int_equal(nova_fault_reading(late.code, span_str(late.body)), NOVA_READS_PASSING);
+    assert_int_equal(platform_fault_reading(late.code, span_str(late.body)),
+                     PLATFORM_READS_TRANSIENT);
 }
 
 static void test_calls_of_one_caller(void **state) {
@@ -541,7 +544,7 @@ static void test_lost_data(void **state) {
     world_end(NULL, STATUS_UNAVAILABLE, 0); /* As KmsService does until there is data. */
     assert_int_equal(x.code, 503);
     assert_non_null(strstr(x.body, "out of sync with the cluster"));
-    assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_PASSING);
+    assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), PLATFORM_READS_TRANSIENT);
 }
 
 static void test_before_odyn_answers(void **state) {
@@ -550,10 +553,10 @@ static void test_before_odyn_answers(void **state) {
     struct http_exchange x = { .request = { .path = SPAN_LIT("/kms/data/k") } };
     world_send(&w, &x);
     assert_int_equal(x.code, 503);
-    assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_PASSING);
+    assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), PLATFORM_READS_TRANSIENT);
     (void)uv_run(&w.loop, UV_RUN_NOWAIT);
     (void)world_odyn(E_UNAVAILABLE);
-    assert_false(w.nova->has_wallet);
+    assert_false(w.api->has_wallet);
     world_close(&w);
 }
 
@@ -572,7 +575,7 @@ static void test_turned_off(void **state) {
                                                 .path = span_str(rows[i].path) } };
         world_send(&w, &x);
         assert_int_equal(x.code, 503);
-        assert_int_equal(nova_fault_reading(x.code, span_str(x.body)), NOVA_READS_FAILED);
+        assert_int_equal(platform_fault_reading(x.code, span_str(x.body)), PLATFORM_READS_FAILED);
     }
     world_close(&w);
 }
@@ -656,5 +659,5 @@ int main(void) {
         cmocka_unit_test(test_turned_off),
     };
     memcpy(tests + count, others, sizeof(others));
-    return cmocka_run_group_tests_name("nova_calls", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("http_api_calls", tests, NULL, NULL);
 }

@@ -5,49 +5,49 @@
 
 #define NOW_MS 1000000u
 
-static struct nova_doubts doubts;
+static struct http_api_doubts doubts;
 
 static int clear(void **state) {
     (void)state;
-    doubts = (struct nova_doubts){ 0 };
+    doubts = (struct http_api_doubts){ 0 };
     return 0;
 }
 
 static void test_an_address_has_its_time(void **state) {
     (void)state;
     for (int i = 0; i < 1000; i++) { /* As many mistakes as apps behind one address make. */
-        assert_false(nova_doubts_has(&doubts, 7, NOW_MS));
-        nova_doubts_add(&doubts, 7, 50, NOW_MS);
+        assert_false(http_api_doubts_has(&doubts, 7, NOW_MS));
+        http_api_doubts_add(&doubts, 7, 50, NOW_MS);
     }
-    nova_doubts_add(&doubts, 7, 50, NOW_MS);
-    assert_true(nova_doubts_has(&doubts, 7, NOW_MS));
-    assert_false(nova_doubts_has(&doubts, 8, NOW_MS));
-    assert_false(nova_doubts_has(&doubts, 7, NOW_MS + 1000));
-    nova_doubts_add(&doubts, 7, UINT32_MAX, NOW_MS + 1000);
-    nova_doubts_add(&doubts, 7, UINT32_MAX, NOW_MS + 1000);
-    assert_true(nova_doubts_has(&doubts, 7, NOW_MS + 60000));
+    http_api_doubts_add(&doubts, 7, 50, NOW_MS);
+    assert_true(http_api_doubts_has(&doubts, 7, NOW_MS));
+    assert_false(http_api_doubts_has(&doubts, 8, NOW_MS));
+    assert_false(http_api_doubts_has(&doubts, 7, NOW_MS + 1000));
+    http_api_doubts_add(&doubts, 7, UINT32_MAX, NOW_MS + 1000);
+    http_api_doubts_add(&doubts, 7, UINT32_MAX, NOW_MS + 1000);
+    assert_true(http_api_doubts_has(&doubts, 7, NOW_MS + 60000));
 }
 
 static void test_good_requests_cost_nothing(void **state) {
     (void)state;
     for (int i = 0; i < 10000; i++) {
-        nova_doubts_add(&doubts, 7, 50, NOW_MS);
-        nova_doubts_take_back(&doubts, 7, 50, NOW_MS);
+        http_api_doubts_add(&doubts, 7, 50, NOW_MS);
+        http_api_doubts_take_back(&doubts, 7, 50, NOW_MS);
     }
-    assert_false(nova_doubts_has(&doubts, 7, NOW_MS));
+    assert_false(http_api_doubts_has(&doubts, 7, NOW_MS));
 }
 
 /* Many addresses, or one that writes others into its requests. */
 static void test_a_known_caller_is_spared_what_others_do(void **state) {
     (void)state;
-    nova_doubts_add(&doubts, 7, 50, NOW_MS);
-    nova_doubts_take_back(&doubts, 7, 50, NOW_MS);
+    http_api_doubts_add(&doubts, 7, 50, NOW_MS);
+    http_api_doubts_take_back(&doubts, 7, 50, NOW_MS);
     for (uint32_t slot = 100; slot < 200; slot++) {
-        nova_doubts_add(&doubts, slot, 40000, NOW_MS);
+        http_api_doubts_add(&doubts, slot, 40000, NOW_MS);
     }
-    assert_true(nova_doubts_has(&doubts, 100, NOW_MS));
-    assert_true(nova_doubts_has(&doubts, 8, NOW_MS));
-    assert_false(nova_doubts_has(&doubts, 7, NOW_MS));
+    assert_true(http_api_doubts_has(&doubts, 100, NOW_MS));
+    assert_true(http_api_doubts_has(&doubts, 8, NOW_MS));
+    assert_false(http_api_doubts_has(&doubts, 7, NOW_MS));
 }
 
 int main(void) {
@@ -56,5 +56,5 @@ int main(void) {
         cmocka_unit_test_setup(test_good_requests_cost_nothing, clear),
         cmocka_unit_test_setup(test_a_known_caller_is_spared_what_others_do, clear),
     };
-    return cmocka_run_group_tests_name("nova_doubts", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("http_api_doubts", tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proofs, envelopes, fields and errors of the HTTP API, against vectors made with other libraries. */
 #include "http_api/envelope.h"
-#include "http_api/fields.h"
 #include "http_api/proof.h"
+#include "http_api/result.h"
 #include "vectors.h"
 
 #define FILE_NAME "nova-http-api.json"
@@ -48,8 +48,8 @@ static void test_vector_signatures(void **state) {
             assert_ok(eth_recover_message(vectors_text(at(names[i], NULL), "message"), &signature,
                                           &wallet));
             assert_string_equal(wallet_format(&wallet, text), wallets[i]);
-            char out[NOVA_PROOF_SIGNATURE_BYTES];
-            assert_true(span_equal(span_str(nova_proof_signature_text(&signature, out)),
+            char out[HTTP_API_PROOF_SIGNATURE_BYTES];
+            assert_true(span_equal(span_str(http_api_proof_signature_text(&signature, out)),
                                    vectors_text(at(names[i], NULL), "signature")));
             free(bytes.ptr);
         }
@@ -59,10 +59,10 @@ static void test_vector_signatures(void **state) {
 static void test_answer_text(void **state) {
     (void)state;
     struct wallet node = { 0 };
-    char text[NOVA_PROOF_ANSWER_BYTES];
+    char text[HTTP_API_PROOF_ANSWER_BYTES];
     assert_ok(wallet_parse(span_str(NODE), &node));
     struct span said =
-        nova_proof_answer_text(vectors_text(at("app_pop", NULL), "signature"), &node, text);
+        http_api_proof_answer_text(vectors_text(at("app_pop", NULL), "signature"), &node, text);
     assert_true(span_equal(said, vectors_text(at("response_signature", NULL), "message")));
 }
 
@@ -71,29 +71,30 @@ struct world {
     struct secret nonce_key;
     struct secret app_key;
     struct wallet node;
-    char nonce[NOVA_NONCE_TEXT_BYTES];
-    char signature[NOVA_PROOF_SIGNATURE_BYTES];
-    struct nova_proof_cfg cfg;
-    struct nova_proof proof;
+    char nonce[HTTP_API_NONCE_TEXT_BYTES];
+    char signature[HTTP_API_PROOF_SIGNATURE_BYTES];
+    struct http_api_proof_cfg cfg;
+    struct http_api_proof proof;
 };
 
 static void make_world(struct world *w) {
-    static const uint8_t random[NOVA_NONCE_RANDOM_BYTES] = { 9 };
+    static const uint8_t random[HTTP_API_NONCE_RANDOM_BYTES] = { 9 };
     char text[256];
     struct bytes key = vectors_hex(at("keys", "app"), "wallet_private_key");
     *w = (struct world){ 0 };
-    assert_ok(secret_init(&w->nonce_key, NOVA_NONCE_KEY_BYTES));
+    assert_ok(secret_init(&w->nonce_key, HTTP_API_NONCE_KEY_BYTES));
     assert_ok(secret_init(&w->app_key, ETH_KEY_BYTES));
     memcpy(w->app_key.ptr, key.ptr, key.len);
     free(key.ptr);
     assert_ok(wallet_parse(span_str(NODE), &w->node));
-    w->cfg = (struct nova_proof_cfg){ { &w->nonce_key, 1000000 }, &w->node, 1773000000 };
-    assert_ok(nova_nonce_make(&w->cfg.nonce, random, w->nonce));
+    w->cfg = (struct http_api_proof_cfg){ { &w->nonce_key, 1000000 }, &w->node, 1773000000 };
+    assert_ok(http_api_nonce_make(&w->cfg.nonce, random, w->nonce));
     (void)snprintf(text, sizeof(text), "NovaKMS:AppAuth:%s:" NODE ":1773000000", w->nonce);
     struct eth_signature signature = { 0 };
     assert_ok(eth_sign_message(&w->app_key, span_str(text), &signature));
-    w->proof = (struct nova_proof){ span_str(nova_proof_signature_text(&signature, w->signature)),
-                                    span_str(w->nonce), SPAN_LIT("1773000000"), SPAN_LIT(APP) };
+    w->proof =
+        (struct http_api_proof){ span_str(http_api_proof_signature_text(&signature, w->signature)),
+                                 span_str(w->nonce), SPAN_LIT("1773000000"), SPAN_LIT(APP) };
 }
 
 static void close_world(struct world *w) {
@@ -101,12 +102,12 @@ static void close_world(struct world *w) {
     secret_close(&w->app_key);
 }
 
-static enum nova_fault check(const struct world *w) {
+static enum platform_fault check(const struct world *w) {
     struct wallet wallet = { 0 };
     uint64_t id = 0;
     char text[WALLET_TEXT_BYTES];
-    enum nova_fault fault = nova_proof_check(&w->cfg, &w->proof, &wallet, &id);
-    if (fault == NOVA_FINE) {
+    enum platform_fault fault = http_api_proof_check(&w->cfg, &w->proof, &wallet, &id);
+    if (fault == PLATFORM_FINE) {
         assert_string_equal(wallet_format(&wallet, text), APP);
         assert_int_equal(id & 0xff, 9);
     }
@@ -117,44 +118,44 @@ static void test_proof(void **state) {
     (void)state;
     struct world w;
     make_world(&w);
-    assert_int_equal(check(&w), NOVA_FINE);
-    w.cfg.now_unix_s += NOVA_PROOF_SKEW_S;
-    assert_int_equal(check(&w), NOVA_FINE);
+    assert_int_equal(check(&w), PLATFORM_FINE);
+    w.cfg.now_unix_s += HTTP_API_PROOF_SKEW_S;
+    assert_int_equal(check(&w), PLATFORM_FINE);
     w.cfg.now_unix_s += 1;
-    assert_int_equal(check(&w), NOVA_FAULT_STALE);
-    w.cfg.now_unix_s -= 2 * NOVA_PROOF_SKEW_S + 1;
-    assert_int_equal(check(&w), NOVA_FINE);
+    assert_int_equal(check(&w), PLATFORM_FAULT_STALE);
+    w.cfg.now_unix_s -= 2 * HTTP_API_PROOF_SKEW_S + 1;
+    assert_int_equal(check(&w), PLATFORM_FINE);
     w.cfg.now_unix_s -= 1;
-    assert_int_equal(check(&w), NOVA_FAULT_STALE);
+    assert_int_equal(check(&w), PLATFORM_FAULT_STALE);
     close_world(&w);
 }
 
-#define FIELD(name) offsetof(struct nova_proof, name)
+#define FIELD(name) offsetof(struct http_api_proof, name)
 
 struct proof_row {
     const char *name;
     size_t field;
     const char *value; /* NULL: missing. */
-    enum nova_fault want;
+    enum platform_fault want;
 };
 
 static struct proof_row proof_rows[] = {
-    { "no_signature", FIELD(signature), NULL, NOVA_FAULT_NO_PROOF },
-    { "no_nonce", FIELD(nonce), NULL, NOVA_FAULT_NO_PROOF },
-    { "no_timestamp", FIELD(timestamp), NULL, NOVA_FAULT_NO_PROOF },
-    { "no_wallet", FIELD(wallet), NULL, NOVA_FINE },
-    { "timestamp_of_words", FIELD(timestamp), "now", NOVA_FAULT_TIMESTAMP },
-    { "timestamp_empty", FIELD(timestamp), "", NOVA_FAULT_TIMESTAMP },
-    { "timestamp_in_ms", FIELD(timestamp), "1773000000000", NOVA_FAULT_STALE },
-    { "timestamp_of_another_signature", FIELD(timestamp), "1773000001", NOVA_FAULT_WALLET },
-    { "nonce_not_base64", FIELD(nonce), "?", NOVA_FAULT_NONCE_ENCODING },
-    { "nonce_of_another_node", FIELD(nonce), "ctR2u58fxp39cU52vCOHTw==", NOVA_FAULT_BAD_NONCE },
-    { "signature_not_hex", FIELD(signature), "0xzz", NOVA_FAULT_SIGNATURE_FORMAT },
-    { "signature_short", FIELD(signature), "0x00", NOVA_FAULT_SIGNATURE_FORMAT },
-    { "wallet_not_hex", FIELD(wallet), "me", NOVA_FAULT_WALLET_FORMAT },
-    { "wallet_of_another", FIELD(wallet), NODE, NOVA_FAULT_WALLET },
+    { "no_signature", FIELD(signature), NULL, PLATFORM_FAULT_NO_PROOF },
+    { "no_nonce", FIELD(nonce), NULL, PLATFORM_FAULT_NO_PROOF },
+    { "no_timestamp", FIELD(timestamp), NULL, PLATFORM_FAULT_NO_PROOF },
+    { "no_wallet", FIELD(wallet), NULL, PLATFORM_FINE },
+    { "timestamp_of_words", FIELD(timestamp), "now", PLATFORM_FAULT_TIMESTAMP },
+    { "timestamp_empty", FIELD(timestamp), "", PLATFORM_FAULT_TIMESTAMP },
+    { "timestamp_in_ms", FIELD(timestamp), "1773000000000", PLATFORM_FAULT_STALE },
+    { "timestamp_of_another_signature", FIELD(timestamp), "1773000001", PLATFORM_FAULT_WALLET },
+    { "nonce_not_base64", FIELD(nonce), "?", PLATFORM_FAULT_NONCE_ENCODING },
+    { "nonce_of_another_node", FIELD(nonce), "ctR2u58fxp39cU52vCOHTw==", PLATFORM_FAULT_BAD_NONCE },
+    { "signature_not_hex", FIELD(signature), "0xzz", PLATFORM_FAULT_SIGNATURE_FORMAT },
+    { "signature_short", FIELD(signature), "0x00", PLATFORM_FAULT_SIGNATURE_FORMAT },
+    { "wallet_not_hex", FIELD(wallet), "me", PLATFORM_FAULT_WALLET_FORMAT },
+    { "wallet_of_another", FIELD(wallet), NODE, PLATFORM_FAULT_WALLET },
     { "wallet_in_capitals", FIELD(wallet), "0x7C40436665A633DD9F93BFF2760B926097AA084F",
-      NOVA_FINE },
+      PLATFORM_FINE },
 };
 
 static void test_proof_row(void **state) {
@@ -172,24 +173,24 @@ static void test_proof_spellings(void **state) {
     (void)state;
     struct world w;
     make_world(&w);
-    unsigned parity = (unsigned)w.signature[NOVA_PROOF_SIGNATURE_BYTES - 2] - '0';
+    unsigned parity = (unsigned)w.signature[HTTP_API_PROOF_SIGNATURE_BYTES - 2] - '0';
     static const unsigned bases[] = { 0, 27, 35, 37, 253 };
     for (size_t i = 0; i < sizeof(bases) / sizeof(bases[0]); i++) {
         uint8_t byte = (uint8_t)(bases[i] + parity);
         char v[HEX_TEXT_BYTES(1)];
         hex_encode((struct span){ &byte, 1 }, v);
-        memcpy(w.signature + NOVA_PROOF_SIGNATURE_BYTES - 3, v, 2);
-        assert_int_equal(check(&w), NOVA_FINE);
+        memcpy(w.signature + HTTP_API_PROOF_SIGNATURE_BYTES - 3, v, 2);
+        assert_int_equal(check(&w), PLATFORM_FINE);
     }
     struct span with_prefix = w.proof.signature;
     w.proof.signature = (struct span){ with_prefix.ptr + 2, with_prefix.len - 2 };
-    assert_int_equal(check(&w), NOVA_FINE);
+    assert_int_equal(check(&w), PLATFORM_FINE);
     w.proof.signature = with_prefix;
-    memcpy(w.signature + NOVA_PROOF_SIGNATURE_BYTES - 3, "02", 2);
-    assert_int_equal(check(&w), NOVA_FAULT_SIGNATURE);
-    memcpy(w.signature + NOVA_PROOF_SIGNATURE_BYTES - 3, "01", 2);
+    memcpy(w.signature + HTTP_API_PROOF_SIGNATURE_BYTES - 3, "02", 2);
+    assert_int_equal(check(&w), PLATFORM_FAULT_SIGNATURE);
+    memcpy(w.signature + HTTP_API_PROOF_SIGNATURE_BYTES - 3, "01", 2);
     memset(w.signature + 2 + 64, 'f', 4); /* A high s. */
-    assert_int_equal(check(&w), NOVA_FAULT_SIGNATURE);
+    assert_int_equal(check(&w), PLATFORM_FAULT_SIGNATURE);
     close_world(&w);
 }
 
@@ -207,12 +208,12 @@ static void test_envelope_vectors(void **state) {
         struct bytes der = vectors_hex(sender_keys, "public_der");
         struct bytes scalar =
             vectors_hex(json_object_get(at("keys", openers[i]), "tee"), "private_scalar");
-        struct nova_body body = { 0 };
+        struct http_api_body body = { 0 };
         struct odyn_ciphertext sealed = { 0 };
         size_t stopped = 0;
-        assert_ok(nova_body_read(span_str(text), &body, &stopped));
-        assert_int_equal(nova_envelope_open(&body, (struct span){ der.ptr, der.len }, &sealed),
-                         NOVA_FINE);
+        assert_ok(http_api_body_read(span_str(text), &body, &stopped));
+        assert_int_equal(http_api_envelope_open(&body, (struct span){ der.ptr, der.len }, &sealed),
+                         PLATFORM_FINE);
         struct envelope_key key = { 0 };
         struct envelope_public sender = { 0 };
         assert_ok(envelope_key_from_scalar(&key, scalar.ptr));
@@ -227,7 +228,7 @@ static void test_envelope_vectors(void **state) {
         struct arena arena;
         struct span again = SPAN_EMPTY;
         arena_init(&arena, 4096);
-        assert_ok(nova_envelope_write(&sealed, &sender, &arena, &again));
+        assert_ok(http_api_envelope_write(&sealed, &sender, &arena, &again));
         assert_true(span_equal(again, span_str(text)));
         arena_close(&arena);
         envelope_key_close(&key);
@@ -240,48 +241,49 @@ static void test_envelope_vectors(void **state) {
 struct body_row {
     const char *name;
     const char *text;
-    enum nova_fault want;
+    enum platform_fault want;
 };
 
 #define KEY_HEX "\"sender_tee_pubkey\":\"ABcd\""
 #define NONCE_HEX "\"nonce\":\"c8f7bedf71ad683d44a9a74d\""
 
 static struct body_row body_rows[] = {
-    { "body_good", "{" KEY_HEX "," NONCE_HEX ",\"encrypted_data\":\"00\"}", NOVA_FINE },
+    { "body_good", "{" KEY_HEX "," NONCE_HEX ",\"encrypted_data\":\"00\"}", PLATFORM_FINE },
     { "body_other_members", "{" KEY_HEX "," NONCE_HEX ",\"encrypted_data\":\"00\",\"x\":[{}]} x",
-      NOVA_FINE },
+      PLATFORM_FINE },
     { "body_prefixed", "{\"sender_tee_pubkey\":\"0xabCD\"," NONCE_HEX ",\"encrypted_data\":\"\"}",
-      NOVA_FINE },
-    { "body_plaintext", "{\"path\":\"a\"}", NOVA_FAULT_PLAINTEXT },
-    { "body_array", "[]", NOVA_FAULT_PLAINTEXT },
-    { "body_without_data", "{" KEY_HEX "," NONCE_HEX "}", NOVA_FAULT_PLAINTEXT },
+      PLATFORM_FINE },
+    { "body_plaintext", "{\"path\":\"a\"}", PLATFORM_FAULT_PLAINTEXT },
+    { "body_array", "[]", PLATFORM_FAULT_PLAINTEXT },
+    { "body_without_data", "{" KEY_HEX "," NONCE_HEX "}", PLATFORM_FAULT_PLAINTEXT },
     { "body_sender_number", "{\"sender_tee_pubkey\":1," NONCE_HEX ",\"encrypted_data\":\"00\"}",
-      NOVA_FAULT_NO_SENDER },
+      PLATFORM_FAULT_NO_SENDER },
     { "body_nonce_null", "{" KEY_HEX ",\"nonce\":null,\"encrypted_data\":\"00\"}",
-      NOVA_FAULT_NO_NONCE },
-    { "body_data_object", "{" KEY_HEX "," NONCE_HEX ",\"encrypted_data\":{}}", NOVA_FAULT_NO_DATA },
+      PLATFORM_FAULT_NO_NONCE },
+    { "body_data_object", "{" KEY_HEX "," NONCE_HEX ",\"encrypted_data\":{}}",
+      PLATFORM_FAULT_NO_DATA },
     { "body_other_sender",
       "{\"sender_tee_pubkey\":\"abce\"," NONCE_HEX ",\"encrypted_data\":\"00\"}",
-      NOVA_FAULT_SENDER },
+      PLATFORM_FAULT_SENDER },
     { "body_longer_sender",
       "{\"sender_tee_pubkey\":\"abcd00\"," NONCE_HEX ",\"encrypted_data\":\"00\"}",
-      NOVA_FAULT_SENDER },
+      PLATFORM_FAULT_SENDER },
     { "body_short_nonce", "{" KEY_HEX ",\"nonce\":\"c8\",\"encrypted_data\":\"00\"}",
-      NOVA_FAULT_SEALED },
+      PLATFORM_FAULT_DECRYPT },
 };
 
 static void test_body(void **state) {
     const struct body_row *row = *state;
     static const uint8_t der[] = { 0xab, 0xcd };
-    struct nova_body body = { 0 };
+    struct http_api_body body = { 0 };
     struct odyn_ciphertext sealed = { 0 };
     size_t stopped = 0;
-    assert_ok(nova_body_read(span_str(row->text), &body, &stopped));
-    assert_int_equal(nova_envelope_open(&body, (struct span){ der, sizeof(der) }, &sealed),
+    assert_ok(http_api_body_read(span_str(row->text), &body, &stopped));
+    assert_int_equal(http_api_envelope_open(&body, (struct span){ der, sizeof(der) }, &sealed),
                      row->want);
     /* An instance without a key in the registry has no envelope that fits. */
-    if (row->want == NOVA_FINE) {
-        assert_int_equal(nova_envelope_open(&body, SPAN_EMPTY, &sealed), NOVA_FAULT_SENDER);
+    if (row->want == PLATFORM_FINE) {
+        assert_int_equal(http_api_envelope_open(&body, SPAN_EMPTY, &sealed), PLATFORM_FAULT_SENDER);
     }
 }
 
@@ -289,9 +291,9 @@ static void test_body(void **state) {
 
 struct fields_row {
     const char *name;
-    enum nova_call_kind kind;
+    enum platform_call_kind kind;
     const char *text;
-    enum nova_fault want;
+    enum platform_fault want;
     const char *first;  /* path or key */
     const char *second; /* context or value */
     uint64_t number;    /* length or ttl_ms */
@@ -303,72 +305,79 @@ struct fields_row {
     { name, kind, text, want, NULL, NULL, 0 }
 
 static struct fields_row fields_rows[] = {
-    { "derive", NOVA_DERIVE, "{\"context\":\"c\",\"length\":16,\"path\":\"p\"}", NOVA_FINE, "p",
-      "c", 16 },
-    { "derive_defaults", NOVA_DERIVE, "{\"path\":\"p\"}", NOVA_FINE, "p", "", 32 },
-    { "derive_length_text", NOVA_DERIVE, "{\"path\":\"p\",\"length\":\"1024\"}", NOVA_FINE, "p", "",
-      1024 },
-    REFUSED("derive_length_0", NOVA_DERIVE, "{\"path\":\"p\",\"length\":0}",
-            NOVA_FAULT_LENGTH_RANGE),
-    REFUSED("derive_length_1025", NOVA_DERIVE, "{\"path\":\"p\",\"length\":1025}",
-            NOVA_FAULT_LENGTH_RANGE),
-    REFUSED("derive_length_negative", NOVA_DERIVE, "{\"path\":\"p\",\"length\":-1}",
-            NOVA_FAULT_LENGTH_RANGE),
-    REFUSED("derive_length_real", NOVA_DERIVE, "{\"path\":\"p\",\"length\":32.0}",
-            NOVA_FAULT_LENGTH),
-    REFUSED("derive_length_words", NOVA_DERIVE, "{\"path\":\"p\",\"length\":\"x\"}",
-            NOVA_FAULT_LENGTH),
-    REFUSED("derive_length_empty", NOVA_DERIVE, "{\"path\":\"p\",\"length\":\"\"}",
-            NOVA_FAULT_LENGTH),
-    REFUSED("derive_length_null", NOVA_DERIVE, "{\"path\":\"p\",\"length\":null}",
-            NOVA_FAULT_LENGTH),
-    REFUSED("derive_no_path", NOVA_DERIVE, "{\"context\":\"\"}", NOVA_FAULT_NO_PATH),
-    REFUSED("derive_path_number", NOVA_DERIVE, "{\"path\":1}", NOVA_FAULT_NO_PATH),
-    REFUSED("derive_path_blank", NOVA_DERIVE, "{\"path\":\" \\u2003\\n\"}", NOVA_FAULT_PATH_EMPTY),
-    REFUSED("derive_context_null", NOVA_DERIVE, "{\"path\":\"p\",\"context\":null}",
-            NOVA_FAULT_CONTEXT),
-    REFUSED("derive_of_a_put", NOVA_DERIVE, "{\"key\":\"k\",\"value\":\"\",\"path\":\"p\"}",
-            NOVA_FAULT_FIELDS),
-    REFUSED("derive_twice", NOVA_DERIVE, "{\"path\":\"p\",\"path\":\"p\"}", NOVA_FAULT_CONTENT),
-    REFUSED("derive_more_behind", NOVA_DERIVE, "{\"path\":\"p\"}x", NOVA_FAULT_CONTENT),
-    REFUSED("derive_not_utf8", NOVA_DERIVE, "{\"path\":\"\xff\"}", NOVA_FAULT_CONTENT),
-    REFUSED("derive_array", NOVA_DERIVE, "[]", NOVA_FAULT_CONTENT),
-    REFUSED("derive_nothing", NOVA_DERIVE, "", NOVA_FAULT_CONTENT),
-    { "put", NOVA_PUT, "{\"key\":\"k\",\"value\":\"aGk=\",\"ttl_ms\":5}", NOVA_FINE, "k", "hi", 5 },
-    { "put_escaped", NOVA_PUT, "{\"key\":\"\\u006b\",\"value\":\"09+\\/\"}", NOVA_FINE, "k",
+    { "derive", PLATFORM_DERIVE, "{\"context\":\"c\",\"length\":16,\"path\":\"p\"}", PLATFORM_FINE,
+      "p", "c", 16 },
+    { "derive_defaults", PLATFORM_DERIVE, "{\"path\":\"p\"}", PLATFORM_FINE, "p", "", 32 },
+    { "derive_length_text", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":\"1024\"}", PLATFORM_FINE,
+      "p", "", 1024 },
+    REFUSED("derive_length_0", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":0}",
+            PLATFORM_FAULT_LENGTH_RANGE),
+    REFUSED("derive_length_1025", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":1025}",
+            PLATFORM_FAULT_LENGTH_RANGE),
+    REFUSED("derive_length_negative", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":-1}",
+            PLATFORM_FAULT_LENGTH_RANGE),
+    REFUSED("derive_length_real", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":32.0}",
+            PLATFORM_FAULT_LENGTH),
+    REFUSED("derive_length_words", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":\"x\"}",
+            PLATFORM_FAULT_LENGTH),
+    REFUSED("derive_length_empty", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":\"\"}",
+            PLATFORM_FAULT_LENGTH),
+    REFUSED("derive_length_null", PLATFORM_DERIVE, "{\"path\":\"p\",\"length\":null}",
+            PLATFORM_FAULT_LENGTH),
+    REFUSED("derive_no_path", PLATFORM_DERIVE, "{\"context\":\"\"}", PLATFORM_FAULT_NO_PATH),
+    REFUSED("derive_path_number", PLATFORM_DERIVE, "{\"path\":1}", PLATFORM_FAULT_NO_PATH),
+    REFUSED("derive_path_blank", PLATFORM_DERIVE, "{\"path\":\" \\u2003\\n\"}",
+            PLATFORM_FAULT_PATH_EMPTY),
+    REFUSED("derive_context_null", PLATFORM_DERIVE, "{\"path\":\"p\",\"context\":null}",
+            PLATFORM_FAULT_CONTEXT),
+    REFUSED("derive_of_a_put", PLATFORM_DERIVE, "{\"key\":\"k\",\"value\":\"\",\"path\":\"p\"}",
+            PLATFORM_FAULT_FIELDS),
+    REFUSED("derive_twice", PLATFORM_DERIVE, "{\"path\":\"p\",\"path\":\"p\"}",
+            PLATFORM_FAULT_CONTENT),
+    REFUSED("derive_more_behind", PLATFORM_DERIVE, "{\"path\":\"p\"}x", PLATFORM_FAULT_CONTENT),
+    REFUSED("derive_not_utf8", PLATFORM_DERIVE, "{\"path\":\"\xff\"}", PLATFORM_FAULT_CONTENT),
+    REFUSED("derive_array", PLATFORM_DERIVE, "[]", PLATFORM_FAULT_CONTENT),
+    REFUSED("derive_nothing", PLATFORM_DERIVE, "", PLATFORM_FAULT_CONTENT),
+    { "put", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"aGk=\",\"ttl_ms\":5}", PLATFORM_FINE, "k",
+      "hi", 5 },
+    { "put_escaped", PLATFORM_PUT, "{\"key\":\"\\u006b\",\"value\":\"09+\\/\"}", PLATFORM_FINE, "k",
       "\xd3\xdf\xbf", 0 },
-    { "put_empty_value", NOVA_PUT, "{\"key\":\"k\",\"value\":\"\"}", NOVA_FINE, "k", "", 0 },
-    { "put_ttl_for_ever", NOVA_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":" MAX64 "}",
-      NOVA_FINE, "k", "", 0 },
-    REFUSED("put_ttl_too_long", NOVA_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":" MAX64 "0}",
-            NOVA_FAULT_TTL),
-    REFUSED("put_ttl_negative", NOVA_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":-1}",
-            NOVA_FAULT_TTL),
-    REFUSED("put_ttl_text", NOVA_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":\"1\"}",
-            NOVA_FAULT_TTL),
-    REFUSED("put_ttl_null", NOVA_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":null}",
-            NOVA_FAULT_TTL),
-    REFUSED("put_no_key", NOVA_PUT, "{\"value\":\"\"}", NOVA_FAULT_NO_KEY),
-    REFUSED("put_no_value", NOVA_PUT, "{\"key\":\"k\"}", NOVA_FAULT_NO_VALUE),
-    REFUSED("put_value_number", NOVA_PUT, "{\"key\":\"k\",\"value\":1}", NOVA_FAULT_NO_VALUE),
-    REFUSED("put_not_base64", NOVA_PUT, "{\"key\":\"k\",\"value\":\"aGk\"}", NOVA_FAULT_BASE64),
-    { "delete", NOVA_DELETE, "{\"key\":\"k\"}", NOVA_FINE, "k", "", 0 },
-    REFUSED("delete_of_a_put", NOVA_DELETE, "{\"key\":\"k\",\"value\":\"\"}", NOVA_FAULT_FIELDS),
-    REFUSED("delete_no_key", NOVA_DELETE, "{}", NOVA_FAULT_NO_KEY),
+    { "put_empty_value", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"\"}", PLATFORM_FINE, "k", "",
+      0 },
+    { "put_ttl_for_ever", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":" MAX64 "}",
+      PLATFORM_FINE, "k", "", 0 },
+    REFUSED("put_ttl_too_long", PLATFORM_PUT,
+            "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":" MAX64 "0}", PLATFORM_FAULT_TTL),
+    REFUSED("put_ttl_negative", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":-1}",
+            PLATFORM_FAULT_TTL),
+    REFUSED("put_ttl_text", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":\"1\"}",
+            PLATFORM_FAULT_TTL),
+    REFUSED("put_ttl_null", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"\",\"ttl_ms\":null}",
+            PLATFORM_FAULT_TTL),
+    REFUSED("put_no_key", PLATFORM_PUT, "{\"value\":\"\"}", PLATFORM_FAULT_NO_KEY),
+    REFUSED("put_no_value", PLATFORM_PUT, "{\"key\":\"k\"}", PLATFORM_FAULT_NO_VALUE),
+    REFUSED("put_value_number", PLATFORM_PUT, "{\"key\":\"k\",\"value\":1}",
+            PLATFORM_FAULT_NO_VALUE),
+    REFUSED("put_not_base64", PLATFORM_PUT, "{\"key\":\"k\",\"value\":\"aGk\"}",
+            PLATFORM_FAULT_BASE64),
+    { "delete", PLATFORM_DELETE, "{\"key\":\"k\"}", PLATFORM_FINE, "k", "", 0 },
+    REFUSED("delete_of_a_put", PLATFORM_DELETE, "{\"key\":\"k\",\"value\":\"\"}",
+            PLATFORM_FAULT_FIELDS),
+    REFUSED("delete_no_key", PLATFORM_DELETE, "{}", PLATFORM_FAULT_NO_KEY),
 };
 
 static void test_fields(void **state) {
     const struct fields_row *row = *state;
     struct arena arena;
-    struct nova_fields fields = { 0 };
+    struct platform_fields fields = { 0 };
     size_t len = strlen(row->text);
     uint8_t *text = test_dup(row->text, len);
     arena_init(&arena, 4096);
-    assert_int_equal(nova_fields_read(row->kind, (struct span){ text, len }, &arena, &fields),
+    assert_int_equal(platform_fields_read(row->kind, (struct span){ text, len }, &arena, &fields),
                      row->want);
     free(text); /* Nothing is lent from it. */
-    if (row->want == NOVA_FINE) {
-        bool is_derive = row->kind == NOVA_DERIVE;
+    if (row->want == PLATFORM_FINE) {
+        bool is_derive = row->kind == PLATFORM_DERIVE;
         assert_true(span_equal(is_derive ? fields.path : fields.key, span_str(row->first)));
         assert_true(span_equal(is_derive ? fields.context : fields.value, span_str(row->second)));
         assert_int_equal(is_derive ? fields.length : fields.ttl_ms, row->number);
@@ -379,7 +388,7 @@ static void test_fields(void **state) {
 static void test_result(void **state) {
     (void)state;
     const struct span keys[] = { SPAN_LIT("a\"\n"), SPAN_LIT("\xff"), SPAN_LIT("b") };
-    const struct nova_result result = {
+    const struct http_api_result result = {
         .app_id = UINT64_MAX,
         .name = SPAN_LIT("k/\\"),
         .bytes = SPAN_LIT("hi"),
@@ -388,18 +397,20 @@ static void test_result(void **state) {
         .key_count = 3,
     };
     static const char *const want[] = {
-        [NOVA_DERIVE] = "{\"app_id\":" MAX64 ",\"key\":\"aGk=\",\"length\":2,\"path\":\"k/\\\\\"}",
-        [NOVA_PUT] = "{\"app_id\":" MAX64 ",\"key\":\"k/\\\\\",\"updated_at_ms\":1773000000123}",
-        [NOVA_GET] = "{\"app_id\":" MAX64
-                     ",\"key\":\"k/\\\\\",\"updated_at_ms\":1773000000123,\"value\":\"aGk=\"}",
-        [NOVA_DELETE] = "{\"app_id\":" MAX64 ",\"deleted\":true,\"key\":\"k/\\\\\"}",
-        [NOVA_LIST] = "{\"app_id\":" MAX64 ",\"count\":2,\"keys\":[\"a\\\"\\u000a\",\"b\"]}",
+        [PLATFORM_DERIVE] =
+            "{\"app_id\":" MAX64 ",\"key\":\"aGk=\",\"length\":2,\"path\":\"k/\\\\\"}",
+        [PLATFORM_PUT] =
+            "{\"app_id\":" MAX64 ",\"key\":\"k/\\\\\",\"updated_at_ms\":1773000000123}",
+        [PLATFORM_GET] = "{\"app_id\":" MAX64
+                         ",\"key\":\"k/\\\\\",\"updated_at_ms\":1773000000123,\"value\":\"aGk=\"}",
+        [PLATFORM_DELETE] = "{\"app_id\":" MAX64 ",\"deleted\":true,\"key\":\"k/\\\\\"}",
+        [PLATFORM_LIST] = "{\"app_id\":" MAX64 ",\"count\":2,\"keys\":[\"a\\\"\\u000a\",\"b\"]}",
     };
-    for (enum nova_call_kind kind = NOVA_DERIVE; kind <= NOVA_LIST; kind++) {
+    for (enum platform_call_kind kind = PLATFORM_DERIVE; kind <= PLATFORM_LIST; kind++) {
         struct arena arena;
         struct span text = SPAN_EMPTY;
         arena_init(&arena, 4096);
-        assert_ok(nova_result_write(kind, &result, &arena, &text));
+        assert_ok(http_api_result_write(kind, &result, &arena, &text));
         assert_true(span_equal(text, span_str(want[kind])));
         arena_close(&arena);
     }
@@ -410,13 +421,13 @@ static void test_result_vector(void **state) {
     (void)state;
     const json_t *row = json_array_get(at("derive", NULL), 0);
     struct bytes key = vectors_hex(row, "key_hex");
-    const struct nova_result result = { .app_id = 4242,
-                                        .name = vectors_text(row, "path"),
-                                        .bytes = { key.ptr, key.len } };
+    const struct http_api_result result = { .app_id = 4242,
+                                            .name = vectors_text(row, "path"),
+                                            .bytes = { key.ptr, key.len } };
     struct arena arena;
     struct span text = SPAN_EMPTY;
     arena_init(&arena, 4096);
-    assert_ok(nova_result_write(NOVA_DERIVE, &result, &arena, &text));
+    assert_ok(http_api_result_write(PLATFORM_DERIVE, &result, &arena, &text));
     assert_true(span_equal(text, vectors_text(at("derive_answer", NULL), "plaintext")));
     arena_close(&arena);
     free(key.ptr);
@@ -427,34 +438,34 @@ static void test_result_vector(void **state) {
 /* What each error makes the runtime do. Only one may say that there is no such key. */
 static void test_readings(void **state) {
     (void)state;
-    for (enum nova_fault fault = NOVA_FINE + 1; fault < NOVA_FAULT_COUNT; fault++) {
-        const struct nova_fault_text *text = nova_fault_text(fault);
-        char body[NOVA_FAULT_BODY_BYTES];
-        enum nova_reading reading =
-            nova_fault_reading(text->status, nova_fault_body(fault, NULL, body));
-        bool is_passing = strstr(text->text, NOVA_PASSING) != NULL;
-        assert_int_equal(reading, fault == NOVA_FAULT_NOT_FOUND ? NOVA_READS_NOT_FOUND
-                                  : is_passing                  ? NOVA_READS_PASSING
-                                                                : NOVA_READS_FAILED);
+    for (enum platform_fault fault = PLATFORM_FINE + 1; fault < PLATFORM_FAULT_COUNT; fault++) {
+        const struct platform_fault_text *text = platform_fault_text(fault);
+        char body[PLATFORM_FAULT_BODY_BYTES];
+        enum platform_reading reading =
+            platform_fault_reading(text->status, platform_fault_body(fault, NULL, body));
+        bool is_passing = strstr(text->text, PLATFORM_TRANSIENT) != NULL;
+        assert_int_equal(reading, fault == PLATFORM_FAULT_NOT_FOUND ? PLATFORM_READS_NOT_FOUND
+                                  : is_passing                      ? PLATFORM_READS_TRANSIENT
+                                                                    : PLATFORM_READS_FAILED);
         assert_true(text->status != 401);
     }
 }
 
 static void test_fault_detail(void **state) {
     (void)state;
-    char body[NOVA_FAULT_BODY_BYTES];
-    struct span good = nova_fault_body(NOVA_FAULT_REFUSED, "key: has \"2\" bytes", body);
+    char body[PLATFORM_FAULT_BODY_BYTES];
+    struct span good = platform_fault_body(PLATFORM_FAULT_REFUSED, "key: has \"2\" bytes", body);
     assert_true(span_equal(
         good, SPAN_LIT("{\"code\":\"bad_request\",\"message\":\"key: has \\\"2\\\" bytes\"}")));
     /* After a recovery the application must try again, whatever the service says about data. */
-    struct span held = nova_fault_body(
-        NOVA_FAULT_NOT_READY,
+    struct span held = platform_fault_body(
+        PLATFORM_FAULT_NOT_READY,
         "the cluster's data was lost: restore a backup, or say that there is none", body);
-    assert_int_equal(nova_fault_reading(503, held), NOVA_READS_PASSING);
+    assert_int_equal(platform_fault_reading(503, held), PLATFORM_READS_TRANSIENT);
     static const char *const steering[] = { "a session_Timeout", "Key not found: x",
                                             "out of sync again", "connection refused" };
     for (size_t i = 0; i < 4; i++) {
-        struct span own = nova_fault_body(NOVA_FAULT_REFUSED, steering[i], body);
+        struct span own = platform_fault_body(PLATFORM_FAULT_REFUSED, steering[i], body);
         assert_true(span_equal(
             own,
             SPAN_LIT("{\"code\":\"bad_request\",\"message\":\"The request is not allowed\"}")));
@@ -465,38 +476,38 @@ struct code_row {
     const char *name;
     enum status_code code;
     const char *text;
-    enum nova_fault want;
+    enum platform_fault want;
 };
 
 static struct code_row code_rows[] = {
-    { "not_found", STATUS_NOT_FOUND, "", NOVA_FAULT_NOT_FOUND },
-    { "exists", STATUS_ALREADY_EXISTS, "", NOVA_FAULT_WALLET_EXISTS },
-    { "quota", STATUS_RESOURCE_EXHAUSTED, "", NOVA_FAULT_REFUSED },
-    { "invalid", STATUS_INVALID_ARGUMENT, "", NOVA_FAULT_REFUSED },
-    { "unavailable", STATUS_UNAVAILABLE, "", NOVA_FAULT_NOT_READY },
-    { "deadline", STATUS_DEADLINE_EXCEEDED, "", NOVA_FAULT_NOT_READY },
-    { "aborted", STATUS_ABORTED, "", NOVA_FAULT_NOT_READY },
-    { "cancelled", STATUS_CANCELLED, "", NOVA_FAULT_NOT_READY },
-    { "unknown", STATUS_UNKNOWN, "", NOVA_FAULT_NOT_READY },
-    { "internal", STATUS_INTERNAL, "", NOVA_FAULT_FAILED },
-    { "data_loss", STATUS_DATA_LOSS, "", NOVA_FAULT_FAILED },
-    { "unimplemented", STATUS_UNIMPLEMENTED, "", NOVA_FAULT_FAILED },
+    { "not_found", STATUS_NOT_FOUND, "", PLATFORM_FAULT_NOT_FOUND },
+    { "exists", STATUS_ALREADY_EXISTS, "", PLATFORM_FAULT_WALLET_EXISTS },
+    { "quota", STATUS_RESOURCE_EXHAUSTED, "", PLATFORM_FAULT_REFUSED },
+    { "invalid", STATUS_INVALID_ARGUMENT, "", PLATFORM_FAULT_REFUSED },
+    { "unavailable", STATUS_UNAVAILABLE, "", PLATFORM_FAULT_NOT_READY },
+    { "deadline", STATUS_DEADLINE_EXCEEDED, "", PLATFORM_FAULT_NOT_READY },
+    { "aborted", STATUS_ABORTED, "", PLATFORM_FAULT_NOT_READY },
+    { "cancelled", STATUS_CANCELLED, "", PLATFORM_FAULT_NOT_READY },
+    { "unknown", STATUS_UNKNOWN, "", PLATFORM_FAULT_NOT_READY },
+    { "internal", STATUS_INTERNAL, "", PLATFORM_FAULT_FAILED },
+    { "data_loss", STATUS_DATA_LOSS, "", PLATFORM_FAULT_FAILED },
+    { "unimplemented", STATUS_UNIMPLEMENTED, "", PLATFORM_FAULT_FAILED },
     { "unregistered", STATUS_PERMISSION_DENIED, "wallet " APP ": wallet is not registered",
-      NOVA_FAULT_INSTANCE_UNKNOWN },
-    { "stopped", STATUS_PERMISSION_DENIED, "instance is STOPPED", NOVA_FAULT_INSTANCE },
-    { "not_verified", STATUS_PERMISSION_DENIED, "instance is not zk-verified", NOVA_FAULT_ZK },
-    { "inactive_app", STATUS_PERMISSION_DENIED, "app is INACTIVE", NOVA_FAULT_APP },
-    { "revoked", STATUS_PERMISSION_DENIED, "version is REVOKED", NOVA_FAULT_VERSION },
-    { "denied", STATUS_PERMISSION_DENIED, "the app's id is reserved", NOVA_FAULT_DENIED },
+      PLATFORM_FAULT_INSTANCE_UNKNOWN },
+    { "stopped", STATUS_PERMISSION_DENIED, "instance is STOPPED", PLATFORM_FAULT_INSTANCE },
+    { "not_verified", STATUS_PERMISSION_DENIED, "instance is not zk-verified", PLATFORM_FAULT_ZK },
+    { "inactive_app", STATUS_PERMISSION_DENIED, "app is INACTIVE", PLATFORM_FAULT_APP },
+    { "revoked", STATUS_PERMISSION_DENIED, "version is REVOKED", PLATFORM_FAULT_VERSION },
+    { "denied", STATUS_PERMISSION_DENIED, "the app's id is reserved", PLATFORM_FAULT_DENIED },
 };
 
 static void test_code(void **state) {
     const struct code_row *row = *state;
     struct status why = { 0 };
     status_set(&why, row->code, "%s", row->text);
-    assert_int_equal(nova_fault_of(&why, false), row->want);
+    assert_int_equal(platform_fault_of(&why, false), row->want);
     if (row->code == STATUS_RESOURCE_EXHAUSTED) {
-        assert_int_equal(nova_fault_of(&why, true), NOVA_FAULT_RATE);
+        assert_int_equal(platform_fault_of(&why, true), PLATFORM_FAULT_RATE);
     }
 }
 
@@ -517,5 +528,5 @@ int main(void) {
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_result_vector);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_readings);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_fault_detail);
-    return cmocka_run_group_tests_name("nova_message", tests, load, unload);
+    return cmocka_run_group_tests_name("http_api_message", tests, load, unload);
 }

@@ -13,7 +13,7 @@ static void check_key_in_path(const json_t *row) {
     size_t prefix_len = strlen("/kms/data/");
     uint8_t out[64];
     size_t len =
-        nova_form_decode((struct span){ path.ptr + prefix_len, path.len - prefix_len }, out);
+        http_api_form_decode((struct span){ path.ptr + prefix_len, path.len - prefix_len }, out);
     assert_true(span_equal((struct span){ out, len }, key));
 }
 
@@ -60,14 +60,14 @@ static void test_query(void **state) {
     size_t len = strlen(row->query);
     uint8_t *query = test_dup(row->query, len);
     struct span raw = SPAN_EMPTY;
-    bool is_found = nova_form_field((struct span){ query, len }, "key", &raw);
+    bool is_found = http_api_form_field((struct span){ query, len }, "key", &raw);
     assert_int_equal(is_found, row->value != NULL);
     if (row->value != NULL) {
         uint8_t *plain = malloc(raw.len + 1);
-        uint8_t *repaired = malloc(NOVA_FORM_REPAIRED_BYTES(raw.len) + 1);
+        uint8_t *repaired = malloc(HTTP_API_FORM_REPAIRED_BYTES(raw.len) + 1);
         assert_true(plain != NULL && repaired != NULL);
-        size_t plain_len = nova_form_decode(raw, plain);
-        size_t out_len = nova_form_repair((struct span){ plain, plain_len }, repaired);
+        size_t plain_len = http_api_form_decode(raw, plain);
+        size_t out_len = http_api_form_repair((struct span){ plain, plain_len }, repaired);
         assert_int_equal(out_len, strlen(row->value));
         assert_memory_equal(repaired, row->value, out_len);
         free(plain);
@@ -78,39 +78,39 @@ static void test_query(void **state) {
 
 /* ---- Nonces ---- */
 
-static const uint8_t random_bytes_8[NOVA_NONCE_RANDOM_BYTES] = { 1, 2, 3, 4, 5, 6, 7, 8 };
+static const uint8_t random_bytes_8[HTTP_API_NONCE_RANDOM_BYTES] = { 1, 2, 3, 4, 5, 6, 7, 8 };
 
 static void test_nonce(void **state) {
     (void)state;
     struct secret key = { 0 };
     struct secret other = { 0 };
-    char text[NOVA_NONCE_TEXT_BYTES];
+    char text[HTTP_API_NONCE_TEXT_BYTES];
     uint64_t id = 0;
-    assert_ok(secret_init(&key, NOVA_NONCE_KEY_BYTES));
-    assert_ok(secret_init(&other, NOVA_NONCE_KEY_BYTES));
-    other.ptr[NOVA_NONCE_KEY_BYTES - 1] = 1;
-    struct nova_nonce_cfg cfg = { &key, UINT64_C(0x123456789a) };
-    const struct nova_nonce_cfg of_other = { &other, cfg.now_ms };
-    assert_ok(nova_nonce_make(&cfg, random_bytes_8, text));
-    assert_int_equal(strlen(text), NOVA_NONCE_TEXT_BYTES - 1);
-    assert_ok(nova_nonce_check(&cfg, span_str(text), &id));
+    assert_ok(secret_init(&key, HTTP_API_NONCE_KEY_BYTES));
+    assert_ok(secret_init(&other, HTTP_API_NONCE_KEY_BYTES));
+    other.ptr[HTTP_API_NONCE_KEY_BYTES - 1] = 1;
+    struct http_api_nonce_cfg cfg = { &key, UINT64_C(0x123456789a) };
+    const struct http_api_nonce_cfg of_other = { &other, cfg.now_ms };
+    assert_ok(http_api_nonce_make(&cfg, random_bytes_8, text));
+    assert_int_equal(strlen(text), HTTP_API_NONCE_TEXT_BYTES - 1);
+    assert_ok(http_api_nonce_check(&cfg, span_str(text), &id));
     assert_memory_equal(&id, random_bytes_8, sizeof(id));
-    assert_err(nova_nonce_check(&of_other, span_str(text), &id), BAD_AUTH);
-    cfg.now_ms += NOVA_NONCE_LIFE_MS;
-    assert_ok(nova_nonce_check(&cfg, span_str(text), &id));
+    assert_err(http_api_nonce_check(&of_other, span_str(text), &id), BAD_AUTH);
+    cfg.now_ms += HTTP_API_NONCE_LIFE_MS;
+    assert_ok(http_api_nonce_check(&cfg, span_str(text), &id));
     cfg.now_ms++;
-    assert_err(nova_nonce_check(&cfg, span_str(text), &id), EXPIRED);
+    assert_err(http_api_nonce_check(&cfg, span_str(text), &id), EXPIRED);
     cfg.now_ms = 0;
-    assert_err(nova_nonce_check(&cfg, span_str(text), &id), EXPIRED);
+    assert_err(http_api_nonce_check(&cfg, span_str(text), &id), EXPIRED);
     for (size_t i = 0; i < strlen(text); i++) {
-        char changed[NOVA_NONCE_TEXT_BYTES];
+        char changed[HTTP_API_NONCE_TEXT_BYTES];
         memcpy(changed, text, sizeof(changed));
         changed[i] = changed[i] == 'A' ? 'B' : 'A';
-        assert_err(nova_nonce_check(&cfg, span_str(changed), &id), BAD_AUTH);
+        assert_err(http_api_nonce_check(&cfg, span_str(changed), &id), BAD_AUTH);
     }
-    assert_err(nova_nonce_check(&cfg, SPAN_LIT("ctR2u58fxp39cU52vCOHTw=="), &id), BAD_AUTH);
-    assert_err(nova_nonce_check(&cfg, SPAN_LIT("not base64"), &id), MALFORMED);
-    assert_err(nova_nonce_check(&cfg, SPAN_EMPTY, &id), MALFORMED);
+    assert_err(http_api_nonce_check(&cfg, SPAN_LIT("ctR2u58fxp39cU52vCOHTw=="), &id), BAD_AUTH);
+    assert_err(http_api_nonce_check(&cfg, SPAN_LIT("not base64"), &id), MALFORMED);
+    assert_err(http_api_nonce_check(&cfg, SPAN_EMPTY, &id), MALFORMED);
     secret_close(&key);
     secret_close(&other);
 }
@@ -123,29 +123,29 @@ static uint64_t number(uint64_t i) {
 
 static void test_seen(void **state) {
     (void)state;
-    struct nova_seen seen = { 0 };
-    assert_false(nova_seen_has(&seen, 7));
+    struct http_api_seen seen = { 0 };
+    assert_false(http_api_seen_has(&seen, 7));
     for (uint64_t i = 0; i < 5000; i++) { /* 0 too. */
-        size_t bytes = nova_seen_bytes(&seen);
-        size_t growth = nova_seen_growth(&seen);
-        assert_false(nova_seen_has(&seen, number(i)));
-        assert_ok(nova_seen_add(&seen, number(i)));
-        assert_ok(nova_seen_add(&seen, number(i)));
-        assert_true(nova_seen_bytes(&seen) >= bytes + growth);
+        size_t bytes = http_api_seen_bytes(&seen);
+        size_t growth = http_api_seen_growth(&seen);
+        assert_false(http_api_seen_has(&seen, number(i)));
+        assert_ok(http_api_seen_add(&seen, number(i)));
+        assert_ok(http_api_seen_add(&seen, number(i)));
+        assert_true(http_api_seen_bytes(&seen) >= bytes + growth);
     }
     assert_int_equal(seen.now.count, 5000);
-    nova_seen_turn(&seen);
+    http_api_seen_turn(&seen);
     for (uint64_t i = 0; i < 5000; i++) {
-        assert_true(nova_seen_has(&seen, number(i)));
+        assert_true(http_api_seen_has(&seen, number(i)));
     }
-    assert_ok(nova_seen_add(&seen, number(5000)));
-    nova_seen_turn(&seen);
-    assert_false(nova_seen_has(&seen, number(4999)));
-    assert_true(nova_seen_has(&seen, number(5000)));
-    nova_seen_turn(&seen);
-    assert_int_equal(nova_seen_bytes(&seen), 0);
-    nova_seen_close(&seen);
-    nova_seen_close(&seen);
+    assert_ok(http_api_seen_add(&seen, number(5000)));
+    http_api_seen_turn(&seen);
+    assert_false(http_api_seen_has(&seen, number(4999)));
+    assert_true(http_api_seen_has(&seen, number(5000)));
+    http_api_seen_turn(&seen);
+    assert_int_equal(http_api_seen_bytes(&seen), 0);
+    http_api_seen_close(&seen);
+    http_api_seen_close(&seen);
 }
 
 int main(void) {
@@ -155,5 +155,5 @@ int main(void) {
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_form_vectors);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_nonce);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_seen);
-    return cmocka_run_group_tests_name("nova_text", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("http_api_text", tests, NULL, NULL);
 }
