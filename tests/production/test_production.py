@@ -36,7 +36,7 @@ def run(*arguments, prefix=(), **env):
 
 
 def test_it_says_what_it_is():
-    assert run("--version") == (0, "nova-kms 0.1.0 (production)\n", "")
+    assert run("--version") == (0, "nova-kms 0.2.0 (production)\n", "")
 
 
 @pytest.mark.parametrize("flag", [["--dev"], ["--dir", "/tmp"], ["--dev", "--dir", "/tmp"]])

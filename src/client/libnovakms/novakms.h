@@ -76,7 +76,7 @@ enum novakms_code {
 
 /* "NOT_FOUND"; "UNKNOWN" for a number that is no code. Any thread. */
 NOVAKMS_API const char *novakms_code_name(enum novakms_code code);
-/* "0.1.0". Any thread. */
+/* "0.2.0". Any thread. */
 NOVAKMS_API const char *novakms_version(void);
 
 /* Lent bytes; ptr may be NULL when len is 0. */
