@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE /* accept4, struct ucred */
-#include "agent/doors.h"
+#include "agent/listeners.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,33 +23,33 @@ static RC cannot_make(const char *path, struct status *why) {
 }
 
 /* An application gets a directory of its own, so that several can run, each with its identity. */
-static RC choose_path(struct agent_doors *doors, const struct agent_options *o,
+static RC choose_path(struct agent_listeners *listeners, const struct agent_options *o,
                       struct status *why) {
-    (void)snprintf(doors->dir, sizeof(doors->dir), "/tmp/novakms-%u%s", geteuid(),
+    (void)snprintf(listeners->dir, sizeof(listeners->dir), "/tmp/novakms-%u%s", geteuid(),
                    o->command == NULL ? "" : "-XXXXXX");
-    if (o->command != NULL && mkdtemp(doors->dir) == NULL) {
-        return cannot_make(doors->dir, why);
+    if (o->command != NULL && mkdtemp(listeners->dir) == NULL) {
+        return cannot_make(listeners->dir, why);
     }
-    doors->is_temporary = o->command != NULL;
-    (void)snprintf(doors->path, sizeof(doors->path), "%.64s/agent.sock", doors->dir);
+    listeners->is_temporary = o->command != NULL;
+    (void)snprintf(listeners->path, sizeof(listeners->path), "%.64s/agent.sock", listeners->dir);
     return OK;
 }
 
 /* Absolute, because the application may change its directory. */
-static RC take_path(struct agent_doors *doors, const char *path, struct status *why) {
+static RC take_path(struct agent_listeners *listeners, const char *path, struct status *why) {
     char cwd[PATH_MAX] = "";
     if (path[0] != '/' && getcwd(cwd, sizeof(cwd)) == NULL) {
         return cannot_make(path, why);
     }
-    int len =
-        snprintf(doors->path, sizeof(doors->path), "%s%s%s", cwd, path[0] == '/' ? "" : "/", path);
-    if (len < 0 || (size_t)len >= sizeof(doors->path)) {
+    int len = snprintf(listeners->path, sizeof(listeners->path), "%s%s%s", cwd,
+                       path[0] == '/' ? "" : "/", path);
+    if (len < 0 || (size_t)len >= sizeof(listeners->path)) {
         return FAIL(why, INVALID,
                     "the socket's whole path has %d bytes, and Linux allows %zu: " ELSEWHERE, len,
-                    sizeof(doors->path) - 1);
+                    sizeof(listeners->path) - 1);
     }
-    size_t dir_len = (size_t)(strrchr(doors->path, '/') - doors->path);
-    memcpy(doors->dir, doors->path, dir_len == 0 ? 1 : dir_len);
+    size_t dir_len = (size_t)(strrchr(listeners->path, '/') - listeners->path);
+    memcpy(listeners->dir, listeners->path, dir_len == 0 ? 1 : dir_len);
     return OK;
 }
 
@@ -86,84 +86,86 @@ static bool is_file_at(const char *path, const struct stat *file) {
     return lstat(path, &found) == 0 && found.st_dev == file->st_dev && found.st_ino == file->st_ino;
 }
 
-static struct sockaddr_un address_of(const struct agent_doors *doors) {
+static struct sockaddr_un address_of(const struct agent_listeners *listeners) {
     struct sockaddr_un address = { .sun_family = AF_UNIX };
-    memcpy(address.sun_path, doors->path, sizeof(address.sun_path));
+    memcpy(address.sun_path, listeners->path, sizeof(address.sun_path));
     return address;
 }
 
 /* Whether no process has the socket open. A datagram socket cannot disturb a stream socket that is in use:
  * connecting to it fails with EPROTOTYPE. */
-static bool is_abandoned(const struct agent_doors *doors) {
-    const struct sockaddr_un address = address_of(doors);
+static bool is_abandoned(const struct agent_listeners *listeners) {
+    const struct sockaddr_un address = address_of(listeners);
     AUTO(close_fd) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     return fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 &&
            errno == ECONNREFUSED;
 }
 
-static void release_path(struct agent_doors *doors) {
+static void release_path(struct agent_listeners *listeners) {
     struct stat lock;
-    if (doors->lock_fd >= 0 && fstat(doors->lock_fd, &lock) == 0 &&
-        is_file_at(doors->lock_path, &lock)) {
-        (void)unlink(doors->lock_path);
+    if (listeners->lock_fd >= 0 && fstat(listeners->lock_fd, &lock) == 0 &&
+        is_file_at(listeners->lock_path, &lock)) {
+        (void)unlink(listeners->lock_path);
     }
-    close_fd(&doors->lock_fd);
-    close_fd(&doors->dir_fd);
+    close_fd(&listeners->lock_fd);
+    close_fd(&listeners->dir_fd);
 }
 
 /* A lock file that nobody holds shows that the socket beside it is of an agent that was killed. The lock file
  * may have been cleaned away, so a socket that nobody has open is removed too. Nothing else ever is. */
-static RC claim_path(struct agent_doors *doors, struct status *why) {
+static RC claim_path(struct agent_listeners *listeners, struct status *why) {
     struct stat found;
-    (void)snprintf(doors->lock_path, sizeof(doors->lock_path), "%s.lock", doors->path);
-    bool was_agents = lstat(doors->lock_path, &found) == 0;
-    AUTO(close_fd) int fd = open(doors->lock_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    (void)snprintf(listeners->lock_path, sizeof(listeners->lock_path), "%s.lock", listeners->path);
+    bool was_agents = lstat(listeners->lock_path, &found) == 0;
+    AUTO(close_fd)
+    int fd = open(listeners->lock_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
-        return cannot_make(doors->lock_path, why);
+        return cannot_make(listeners->lock_path, why);
     }
     bool is_locked = flock(fd, LOCK_EX | LOCK_NB) == 0;
     if (!is_locked && errno != EWOULDBLOCK) {
-        return FAIL(why, IO, "%s cannot be locked (%s): " ELSEWHERE, doors->lock_path,
+        return FAIL(why, IO, "%s cannot be locked (%s): " ELSEWHERE, listeners->lock_path,
                     strerror(errno));
     }
     if (!is_locked || fstat(fd, &found) != 0 || found.st_nlink == 0) {
-        return FAIL(why, EXISTS, "another agent serves %s: stop it, or " ELSEWHERE, doors->path);
+        return FAIL(why, EXISTS, "another agent serves %s: stop it, or " ELSEWHERE,
+                    listeners->path);
     }
-    doors->lock_fd = take_fd(&fd);
-    doors->dir_fd = file_hold_directory(doors->dir);
-    if (lstat(doors->path, &found) == 0 && S_ISSOCK(found.st_mode) &&
-        (was_agents || is_abandoned(doors))) {
-        (void)unlink(doors->path);
+    listeners->lock_fd = take_fd(&fd);
+    listeners->dir_fd = file_hold_directory(listeners->dir);
+    if (lstat(listeners->path, &found) == 0 && S_ISSOCK(found.st_mode) &&
+        (was_agents || is_abandoned(listeners))) {
+        (void)unlink(listeners->path);
     }
     return OK;
 }
 
-static RC open_socket(struct agent_doors *doors, struct status *why) {
-    const struct sockaddr_un address = address_of(doors);
+static RC open_socket(struct agent_listeners *listeners, struct status *why) {
+    const struct sockaddr_un address = address_of(listeners);
     AUTO(close_fd) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0) {
-        return cannot_make(doors->path, why);
+        return cannot_make(listeners->path, why);
     }
-    if (listen(fd, SOMAXCONN) != 0 || chmod(doors->path, 0600) != 0 ||
-        lstat(doors->path, &doors->bound) != 0) {
-        struct rc rc = cannot_make(doors->path, why);
-        (void)unlink(doors->path);
+    if (listen(fd, SOMAXCONN) != 0 || chmod(listeners->path, 0600) != 0 ||
+        lstat(listeners->path, &listeners->bound) != 0) {
+        struct rc rc = cannot_make(listeners->path, why);
+        (void)unlink(listeners->path);
         return rc;
     }
-    close_fd(&doors->fds[AGENT_DOOR_SOCKET]);
-    doors->fds[AGENT_DOOR_SOCKET] = take_fd(&fd);
+    close_fd(&listeners->fds[AGENT_LISTENER_SOCKET]);
+    listeners->fds[AGENT_LISTENER_SOCKET] = take_fd(&fd);
     return OK;
 }
 
-bool agent_doors_are_lost(const struct agent_doors *doors) {
-    return !is_file_at(doors->path, &doors->bound);
+bool agent_listeners_are_lost(const struct agent_listeners *listeners) {
+    return !is_file_at(listeners->path, &listeners->bound);
 }
 
-RC agent_doors_restore(struct agent_doors *doors, struct status *why) {
-    release_path(doors);
-    TRY(make_dir(doors->dir, why));
-    TRY(claim_path(doors, why));
-    return open_socket(doors, why);
+RC agent_listeners_restore(struct agent_listeners *listeners, struct status *why) {
+    release_path(listeners);
+    TRY(make_dir(listeners->dir, why));
+    TRY(claim_path(listeners, why));
+    return open_socket(listeners, why);
 }
 
 static RC open_port(const struct agent_port *port, const char *name, int *fd, struct status *why) {
@@ -177,26 +179,28 @@ static RC open_port(const struct agent_port *port, const char *name, int *fd, st
     return OK;
 }
 
-RC agent_doors_init(struct agent_doors *doors, const struct agent_options *o, struct status *why) {
-    *doors = (struct agent_doors){ .fds = { -1, -1, -1 }, .lock_fd = -1, .dir_fd = -1 };
-    TRY(o->socket == NULL ? choose_path(doors, o, why) : take_path(doors, o->socket, why));
-    TRY(agent_doors_restore(doors, why));
-    TRY(open_port(&o->grpc_port, "grpc", &doors->fds[AGENT_DOOR_GRPC], why));
-    TRY(open_port(&o->platform_port, "platform", &doors->fds[AGENT_DOOR_PLATFORM], why));
-    LOG(INFO, "agent.listen", "socket=%s", doors->path);
+RC agent_listeners_init(struct agent_listeners *listeners, const struct agent_options *o,
+                        struct status *why) {
+    *listeners = (struct agent_listeners){ .fds = { -1, -1, -1 }, .lock_fd = -1, .dir_fd = -1 };
+    TRY(o->socket == NULL ? choose_path(listeners, o, why) : take_path(listeners, o->socket, why));
+    TRY(agent_listeners_restore(listeners, why));
+    TRY(open_port(&o->grpc_port, "grpc", &listeners->fds[AGENT_LISTENER_GRPC], why));
+    TRY(open_port(&o->platform_port, "platform", &listeners->fds[AGENT_LISTENER_PLATFORM], why));
+    LOG(INFO, "agent.listen", "socket=%s", listeners->path);
     return OK;
 }
 
-void agent_doors_close(struct agent_doors *doors) {
-    if (!agent_doors_are_lost(doors)) { /* Otherwise the path may be another agent's by now. */
-        (void)unlink(doors->path);
+void agent_listeners_close(struct agent_listeners *listeners) {
+    if (!agent_listeners_are_lost(
+            listeners)) { /* Otherwise the path may be another agent's by now. */
+        (void)unlink(listeners->path);
     }
-    for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
-        close_fd(&doors->fds[i]);
+    for (size_t i = 0; i < AGENT_LISTENER_COUNT; i++) {
+        close_fd(&listeners->fds[i]);
     }
-    release_path(doors);
-    if (doors->is_temporary) {
-        (void)rmdir(doors->dir);
+    release_path(listeners);
+    if (listeners->is_temporary) {
+        (void)rmdir(listeners->dir);
     }
 }
 
@@ -213,12 +217,13 @@ static bool is_our_user(int fd) {
     return false;
 }
 
-RC agent_doors_accept(const struct agent_doors *doors, enum agent_door door, int *fd) {
-    *fd = accept4(doors->fds[door], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+RC agent_listeners_accept(const struct agent_listeners *listeners, enum agent_listener listener,
+                          int *fd) {
+    *fd = accept4(listeners->fds[listener], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (*fd < 0) {
         return errno == EAGAIN || listen_goes_on(errno) ? ERR(AGAIN) : ERR(IO);
     }
-    if (door == AGENT_DOOR_SOCKET && !is_our_user(*fd)) {
+    if (listener == AGENT_LISTENER_SOCKET && !is_our_user(*fd)) {
         (void)close(*fd);
         return ERR(DENIED);
     }

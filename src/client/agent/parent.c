@@ -28,7 +28,7 @@
 
 struct parent {
     const struct agent_options *options;
-    struct agent_doors doors;
+    struct agent_listeners listeners;
     struct agent_memory *memory;
     sigset_t signals;    /* Blocked, and waited for. */
     sigset_t first_mask; /* The application's, */
@@ -80,8 +80,8 @@ static void start_agent(struct parent *p) {
     p->agent = fork_bound(SIGKILL);
     if (p->agent == 0) {
         drop_stdout(p);
-        (void)close(p->doors.lock_fd);
-        exit(agent_serve(p->options, &p->doors, p->memory));
+        (void)close(p->listeners.lock_fd);
+        exit(agent_serve(p->options, &p->listeners, p->memory));
     }
     if (p->agent < 0) {
         plan_agent(p);
@@ -97,7 +97,7 @@ static void start_application(struct parent *p) {
     if (child == 0) {
         (void)dup2(p->first_stdout, STDOUT_FILENO);
         (void)pthread_sigmask(SIG_SETMASK, &p->first_mask, NULL);
-        agent_application_exec(p->options->command, p->doors.path);
+        agent_application_exec(p->options->command, p->listeners.path);
     }
     if (child < 0) {
         p->application_at_ms = clock_mono_ms() + PAUSE_MS_MAX;
@@ -185,14 +185,15 @@ static void await_signal(struct parent *p, uint64_t until_ms) {
 /* The agent has the old descriptor: it finishes its calls, and the next agent gets the new one. */
 static void watch_socket(struct parent *p) {
     struct status why = { 0 };
-    if (!agent_doors_are_lost(&p->doors)) {
+    if (!agent_listeners_are_lost(&p->listeners)) {
         return;
     }
-    if (agent_doors_restore(&p->doors, &why).err != E_OK) {
+    if (agent_listeners_restore(&p->listeners, &why).err != E_OK) {
         LOG_LIMITED(ERROR, "agent.listen", "the socket was removed: %s", why.text);
         return;
     }
-    LOG(WARN, "agent.listen", "the socket was removed, and is created again: %s", p->doors.path);
+    LOG(WARN, "agent.listen", "the socket was removed, and is created again: %s",
+        p->listeners.path);
     if (p->agent != 0) {
         (void)kill(p->agent, AGENT_SIGNAL);
     }
@@ -246,13 +247,13 @@ static RC prepare(struct parent *p) {
 RC agent_parent_run(const struct agent_options *o, int *exit_code, struct status *why) {
     struct parent p = { .options = o, .pause_ms = PAUSE_MS_MIN };
     TRY(prepare(&p));
-    struct rc rc = agent_doors_init(&p.doors, o, why);
+    struct rc rc = agent_listeners_init(&p.listeners, o, why);
     if (rc.err == E_OK) {
         supervise(&p);
         stop_agent(&p, AGENT_SIGNAL);
         stop_agent(&p, SIGKILL);
         *exit_code = p.exit_code;
     }
-    agent_doors_close(&p.doors);
+    agent_listeners_close(&p.listeners);
     return rc;
 }

@@ -14,7 +14,7 @@
 #include "novakms/v1/node.pb-c.h"
 
 #define CONN_COUNT_MAX 1024u
-/* Without descriptors a door stays readable. */
+/* Without descriptors a listener stays readable. */
 #define ACCEPT_PAUSE_MS 100
 #define STACK_WIPE_BYTES ((size_t)15 * 1024) /* Nearly what a frame may have. */
 
@@ -49,7 +49,7 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
     struct agent *a = ctx;
     agent_relay_init(&a->kms, &novakms__v1__kms_service__descriptor, &a->upstream);
     agent_relay_init(&a->node, &novakms__v1__node_service__descriptor, &a->upstream);
-    /* Public: callers have no wallet, and were judged at the door. */
+    /* Public: callers have no wallet, and were judged at the listener. */
     *out = (struct rpc_worker_cfg){
         .services = { { .service = &a->kms.service, .is_public = true },
                       { .service = &a->node.service, .is_public = true } },
@@ -106,11 +106,12 @@ static RC have_done(struct agent *a, void (*work)(void *ctx)) {
     return OK;
 }
 
-static RC take_connection(struct agent *a, const struct agent_doors *doors, enum agent_door door) {
+static RC take_connection(struct agent *a, const struct agent_listeners *listeners,
+                          enum agent_listener listener) {
     int fd = -1;
-    TRY(agent_doors_accept(doors, door, &fd));
-    if (door != AGENT_DOOR_PLATFORM) {
-        return rpc_server_adopt(a->server, fd, door == AGENT_DOOR_GRPC);
+    TRY(agent_listeners_accept(listeners, listener, &fd));
+    if (listener != AGENT_LISTENER_PLATFORM) {
+        return rpc_server_adopt(a->server, fd, listener == AGENT_LISTENER_GRPC);
     }
     a->passed_fd = fd;
     struct rc rc = have_done(a, take_passed);
@@ -120,22 +121,22 @@ static RC take_connection(struct agent *a, const struct agent_doors *doors, enum
     return rc;
 }
 
-static RC accept_until_stopped(struct agent *a, const struct agent_doors *doors) {
+static RC accept_until_stopped(struct agent *a, const struct agent_listeners *listeners) {
     sigset_t signals;
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, AGENT_SIGNAL);
-    struct pollfd polled[AGENT_DOOR_COUNT + 1];
-    struct pollfd *stop = &polled[AGENT_DOOR_COUNT];
+    struct pollfd polled[AGENT_LISTENER_COUNT + 1];
+    struct pollfd *stop = &polled[AGENT_LISTENER_COUNT];
     *stop = (struct pollfd){ .fd = signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN };
     ENSURE(stop->fd >= 0, IO);
-    for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
-        polled[i] = (struct pollfd){ .fd = doors->fds[i], .events = POLLIN };
+    for (size_t i = 0; i < AGENT_LISTENER_COUNT; i++) {
+        polled[i] = (struct pollfd){ .fd = listeners->fds[i], .events = POLLIN };
     }
     while (stop->revents == 0) {
-        (void)poll(polled, AGENT_DOOR_COUNT + 1, -1);
-        for (size_t i = 0; i < AGENT_DOOR_COUNT; i++) {
+        (void)poll(polled, AGENT_LISTENER_COUNT + 1, -1);
+        for (size_t i = 0; i < AGENT_LISTENER_COUNT; i++) {
             struct rc rc =
-                polled[i].revents == 0 ? OK : take_connection(a, doors, (enum agent_door)i);
+                polled[i].revents == 0 ? OK : take_connection(a, listeners, (enum agent_listener)i);
             if (rc.err != E_OK && rc.err != E_AGAIN && rc.err != E_DENIED) {
                 LOG_LIMITED(WARN, "agent.accept", "err=%s", err_name(rc.err));
                 (void)poll(stop, 1, ACCEPT_PAUSE_MS);
@@ -146,7 +147,7 @@ static RC accept_until_stopped(struct agent *a, const struct agent_doors *doors)
     return OK;
 }
 
-static RC run(struct agent *a, const struct agent_doors *doors) {
+static RC run(struct agent *a, const struct agent_listeners *listeners) {
     const struct rpc_server_cfg cfg = {
         .host = "localhost", /* It never listens itself. */
         .worker_count = 1,
@@ -158,7 +159,7 @@ static RC run(struct agent *a, const struct agent_doors *doors) {
     TRY(rpc_server_init(&a->server, &cfg));
     TRY(rpc_server_start(a->server));
     TRY(have_done(a, start_upstream));
-    TRY(accept_until_stopped(a, doors));
+    TRY(accept_until_stopped(a, listeners));
     rpc_server_drain(a->server, AGENT_DRAIN_MS, tell_done, a);
     uv_sem_wait(&a->done);
     TRY(have_done(a, close_platform));
@@ -168,7 +169,7 @@ static RC run(struct agent *a, const struct agent_doors *doors) {
     return OK;
 }
 
-int agent_serve(const struct agent_options *o, const struct agent_doors *doors,
+int agent_serve(const struct agent_options *o, const struct agent_listeners *listeners,
                 struct agent_memory *memory) {
     LOG(INFO, "agent.start", "pid=%d version=%s", getpid(), novakms_version());
     /* A development node's secrets are in files anyway. */
@@ -177,7 +178,7 @@ int agent_serve(const struct agent_options *o, const struct agent_doors *doors,
             "keys on their way could reach the swap; raise the limit (ulimit -l unlimited)");
     }
     struct agent a = { .upstream = { .options = o, .memory = memory, .serving_cb = tell_parent } };
-    struct rc rc = run(&a, doors);
+    struct rc rc = run(&a, listeners);
     if (rc.err != E_OK) {
         LOG(ERROR, "agent.fail", "err=%s at=%s:%d", err_name(rc.err), rc.file, rc.line);
         _exit(EXIT_FAILURE); /* The worker may still run. */

@@ -5,7 +5,7 @@
 
 #include <signal.h>
 
-#include "agent/doors.h"
+#include "agent/listeners.h"
 #include "agent/upstream.h"
 
 /* To the parent: keys can be had. From it: stop. The agent heeds no other signal, because an application
@@ -15,5 +15,5 @@
 #define AGENT_DRAIN_MS 2000u
 
 /* In a child of the parent, with signals blocked: serves until it is told to stop. Gives an exit status. */
-int agent_serve(const struct agent_options *o, const struct agent_doors *doors,
+int agent_serve(const struct agent_options *o, const struct agent_listeners *listeners,
                 struct agent_memory *memory);

@@ -85,7 +85,7 @@ static bool send_next(struct running *r) {
     return false;
 }
 
-static bool has_room(const struct running *r) {
+static bool has_capacity(const struct running *r) {
     return r->in_flight_count == 0 || (r->in_flight_count < IN_FLIGHT_COUNT_MAX &&
                                        (r->in_flight_count + 1) * r->pace.bytes <= r->window_bytes);
 }
@@ -120,7 +120,7 @@ void ctl_pipeline_run(const struct ctl_pipeline *pipeline, struct ctl_pace first
                          .send_at_us = clock_mono_us() };
     while (!(r.is_stopped || r.is_exhausted) || r.in_flight_count > 0) {
         uint64_t now_us = clock_mono_us();
-        if (r.is_stopped || r.is_exhausted || !has_room(&r)) {
+        if (r.is_stopped || r.is_exhausted || !has_capacity(&r)) {
             (void)novakms_poll(pipeline->client, POLL_MS_MAX);
         } else if (now_us < r.send_at_us) {
             wait_us(&r, r.send_at_us - now_us);

@@ -67,11 +67,11 @@ static RC write_pem(const char *dir, const char *name, const struct pem_kind *ki
 }
 
 static RC write_key(const char *dir, mbedtls_pk_context *key, struct status *why) {
-    AUTO(secret_close) struct secret room = { 0 };
-    TRY(secret_init(&room, (size_t)3 * KEY_DER_BYTES));
-    struct writer fields = { room.ptr + KEY_DER_BYTES, 0, KEY_DER_BYTES };
+    AUTO(secret_close) struct secret buffer = { 0 };
+    TRY(secret_init(&buffer, (size_t)3 * KEY_DER_BYTES));
+    struct writer fields = { buffer.ptr + KEY_DER_BYTES, 0, KEY_DER_BYTES };
     struct writer whole = { fields.ptr + KEY_DER_BYTES, 0, KEY_DER_BYTES };
-    int len = mbedtls_pk_write_key_der(key, room.ptr, KEY_DER_BYTES); /* At the end of its room. */
+    int len = mbedtls_pk_write_key_der(key, buffer.ptr, KEY_DER_BYTES); /* Writes at the end. */
     ENSURE(len > 0, CRYPTO);
     TRY(write_span(&fields, PKCS8_HEAD));
     TRY(der_write(&fields, DER_OCTET_STRING, (struct span){ fields.ptr - len, (size_t)len }));

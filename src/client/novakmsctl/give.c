@@ -70,12 +70,12 @@ static enum ctl_exit read_text(struct share *share, const struct ctl_options *o,
 
 /* A file of fetch, or "-": the bare bytes of a share that was opened elsewhere. */
 static enum ctl_exit read_share(struct share *share, const char *path, const struct ctl_key *key) {
-    AUTO(secret_close) struct secret room = { 0 };
+    AUTO(secret_close) struct secret buffer = { 0 };
     struct span file = SPAN_EMPTY;
     if (!ctl_lock(&share->bytes, (size_t)2 * AGE_KEY_BYTES)) {
         return CTL_OTHER;
     }
-    enum ctl_exit code = ctl_read_secret(path, &room, &file);
+    enum ctl_exit code = ctl_read_secret(path, &buffer, &file);
     if (code != CTL_DONE) {
         return code;
     }
@@ -292,9 +292,9 @@ static enum ctl_exit answer_challenge(struct ctl_nodes *nodes, struct ctl_node *
     if (answer.message == NULL) {
         return ctl_answer_report(&answer);
     }
-    const Novakms__V1__GetChallengeResponse *sealed =
+    const Novakms__V1__GetChallengeResponse *response =
         (const Novakms__V1__GetChallengeResponse *)answer.message;
-    return ctl_key_answer(key, span_of(sealed->challenge), nonce) ? CTL_DONE : CTL_OTHER;
+    return ctl_key_answer(key, span_of(response->challenge), nonce) ? CTL_DONE : CTL_OTHER;
 }
 
 static enum ctl_exit tell(const struct ctl_options *o, uint32_t given, uint32_t needed,

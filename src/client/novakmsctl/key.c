@@ -31,10 +31,10 @@ bool ctl_lock(struct secret *out, size_t len) {
 }
 
 /* Reads fd to its end. False with errno, also when there is more than room. */
-static bool fill(int fd, const struct secret *room, struct span *out) {
-    *out = (struct span){ room->ptr, 0 };
-    while (out->len < room->len) {
-        ssize_t n = read(fd, room->ptr + out->len, room->len - out->len);
+static bool fill(int fd, const struct secret *buffer, struct span *out) {
+    *out = (struct span){ buffer->ptr, 0 };
+    while (out->len < buffer->len) {
+        ssize_t n = read(fd, buffer->ptr + out->len, buffer->len - out->len);
         if (n < 0 && errno == EINTR) {
             continue;
         }
@@ -55,13 +55,13 @@ static bool is_key_itself(const char *path) {
            strspn(path + at, "0123456789abcdefABCDEF") >= (size_t)2 * AGE_KEY_BYTES;
 }
 
-enum ctl_exit ctl_read_secret(const char *path, struct secret *room, struct span *out) {
+enum ctl_exit ctl_read_secret(const char *path, struct secret *buffer, struct span *out) {
     bool is_input = strcmp(path, "-") == 0;
-    if (!ctl_lock(room, FILE_BYTES_MAX)) {
+    if (!ctl_lock(buffer, FILE_BYTES_MAX)) {
         return CTL_OTHER;
     }
     int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-    bool ok = fd >= 0 && fill(fd, room, out);
+    bool ok = fd >= 0 && fill(fd, buffer, out);
     int cause = errno;
     if (!is_input && fd >= 0) {
         (void)close(fd);
@@ -184,7 +184,7 @@ static bool check_kind(const struct ctl_key *key, struct span text) {
 }
 
 enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
-    AUTO(secret_close) struct secret room = { 0 };
+    AUTO(secret_close) struct secret buffer = { 0 };
     struct span text = SPAN_EMPTY;
     *key = (struct ctl_key){ .path = o->where.identity };
     if (o->where.identity == NULL) {
@@ -192,7 +192,7 @@ enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
                      ctl_command_name(o->command));
         return CTL_USAGE;
     }
-    enum ctl_exit code = ctl_read_secret(key->path, &room, &text);
+    enum ctl_exit code = ctl_read_secret(key->path, &buffer, &text);
     if (code != CTL_DONE ||
         !ctl_lock(&key->identities, (size_t)CTL_KEY_COUNT_MAX * AGE_KEY_BYTES)) {
         return code == CTL_DONE ? CTL_OTHER : code;
@@ -230,14 +230,14 @@ bool ctl_key_is(const struct ctl_key *key, const char *recipient) {
 /* ---- Opening ---- */
 
 /* Returns false if the file is damaged, whichever key it is for. */
-static bool open_here(const struct ctl_key *key, struct span file, const struct secret *room,
+static bool open_here(const struct ctl_key *key, struct span file, const struct secret *buffer,
                       struct span *plain) {
     for (size_t i = 0; i < key->identity_count; i++) {
         const uint8_t *identity = key->identities.ptr + i * AGE_KEY_BYTES;
         size_t len = 0;
-        struct rc rc = age_open(identity, file, room->ptr, &len);
+        struct rc rc = age_open(identity, file, buffer->ptr, &len);
         if (rc.err != E_BAD_AUTH) {
-            *plain = (struct span){ room->ptr, len };
+            *plain = (struct span){ buffer->ptr, len };
             return len == AGE_KEY_BYTES;
         }
     }
@@ -277,7 +277,7 @@ static void close_pipe(int ends[static 2]) {
 
 /* Hands a file over that fits into a pipe, and takes what comes back. Gives why age was not run, as errno has
  * it; it says itself what it cannot open. */
-static int open_by_age(const struct ctl_key *key, struct span file, const struct secret *room,
+static int open_by_age(const struct ctl_key *key, struct span file, const struct secret *buffer,
                        struct span *plain) {
     int in[2] = { -1, -1 };
     int out[2] = { -1, -1 };
@@ -290,7 +290,7 @@ static int open_by_age(const struct ctl_key *key, struct span file, const struct
         int status = -1;
         (void)close(out[1]);
         out[1] = -1;
-        ok = fill(out[0], room, plain);
+        ok = fill(out[0], buffer, plain);
         ok = waitpid(pid, &status, 0) == pid && ok && status == 0;
         plain->len = ok ? plain->len : 0;
     }
@@ -300,19 +300,19 @@ static int open_by_age(const struct ctl_key *key, struct span file, const struct
 
 bool ctl_key_open(const struct ctl_key *key, struct span file, const char *what,
                   uint8_t out[static AGE_KEY_BYTES]) {
-    AUTO(secret_close) struct secret room = { 0 };
+    AUTO(secret_close) struct secret buffer = { 0 };
     struct span plain = SPAN_EMPTY;
     int error = 0;
-    if (!ctl_lock(&room, FILE_BYTES_MAX)) {
+    if (!ctl_lock(&buffer, FILE_BYTES_MAX)) {
         return false;
     }
     if (file.len > FILE_BYTES_MAX ||
-        (key->identity_count > 0 && !open_here(key, file, &room, &plain))) {
+        (key->identity_count > 0 && !open_here(key, file, &buffer, &plain))) {
         ctl_complain("%s is damaged, or is not an encrypted share. Try another copy.", what);
         return false;
     }
     if (key->identity_count == 0) {
-        error = open_by_age(key, file, &room, &plain);
+        error = open_by_age(key, file, &buffer, &plain);
     }
     if (error != 0) {
         ctl_complain("the program age, which the key in %s needs, could not be run: %s.", key->path,

@@ -35,4 +35,4 @@ bool ctl_key_answer(const struct ctl_key *key, struct span challenge,
 bool ctl_lock(struct secret *out, size_t len);
 /* Reads a small file, or for "-" standard input, into locked memory: room (secret_close), from which *out is
  * lent. */
-enum ctl_exit ctl_read_secret(const char *path, struct secret *room, struct span *out);
+enum ctl_exit ctl_read_secret(const char *path, struct secret *buffer, struct span *out);

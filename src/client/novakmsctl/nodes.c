@@ -219,15 +219,15 @@ enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_o
 /* Gives the wallets that --server may have (free): --server-wallet's, and the members'. */
 static char *list_wallets(const struct ctl_options *o, const struct registry_members *members) {
     const char *given = o->where.server_wallet == NULL ? "" : o->where.server_wallet;
-    size_t room = strlen(given) + members->count * WALLET_TEXT_BYTES + 1;
-    char *list = malloc(room);
+    size_t list_bytes = strlen(given) + members->count * WALLET_TEXT_BYTES + 1;
+    char *list = malloc(list_bytes);
     if (list == NULL) {
         return NULL;
     }
-    size_t len = (size_t)snprintf(list, room, "%s", given);
+    size_t len = (size_t)snprintf(list, list_bytes, "%s", given);
     for (size_t i = 0; i < members->count; i++) {
         char wallet[WALLET_TEXT_BYTES];
-        len += (size_t)snprintf(list + len, room - len, "%s%s", len == 0 ? "" : ",",
+        len += (size_t)snprintf(list + len, list_bytes - len, "%s%s", len == 0 ? "" : ",",
                                 wallet_format(&members->at[i].wallet, wallet));
     }
     return list;

@@ -64,7 +64,7 @@ static RC grow(struct net_buffer *b, size_t need, struct net_budget *budget) {
     return OK;
 }
 
-RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget, uint8_t **room) {
+RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget, uint8_t **space) {
     ENSURE(len <= SIZE_MAX - b->len, NOMEM);
     size_t need = b->len + len;
     if (need > b->bytes) {
@@ -74,17 +74,17 @@ RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget
         secret_wipe(b->ptr + b->len, b->start); /* Where the end was. */
         b->start = 0;
     }
-    *room = b->ptr + b->start + b->len;
+    *space = b->ptr + b->start + b->len;
     b->len += len;
     return OK;
 }
 
 RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *budget) {
     if (s.len > 0) {
-        uint8_t *room = NULL;
-        TRY(net_buffer_extend(b, s.len, budget, &room));
-        ASSERT(room != NULL);
-        memcpy(room, s.ptr, s.len);
+        uint8_t *space = NULL;
+        TRY(net_buffer_extend(b, s.len, budget, &space));
+        ASSERT(space != NULL);
+        memcpy(space, s.ptr, s.len);
     }
     return OK;
 }

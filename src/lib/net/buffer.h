@@ -20,7 +20,7 @@ static inline struct span net_buffer_span(const struct net_buffer *b) {
 /* Copies s to the end. QUOTA when the budget is spent, NOMEM; nothing is changed then. */
 RC net_buffer_append(struct net_buffer *b, struct span s, struct net_budget *budget);
 /* The same for len bytes, at least one, that the caller writes to *room before he touches b again. */
-RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget, uint8_t **room);
+RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget, uint8_t **space);
 /* Drops the first n bytes. */
 void net_buffer_consume(struct net_buffer *b, size_t n, struct net_budget *budget);
 /* Charges what it holds to another budget, whatever its maximum. */

@@ -187,9 +187,9 @@ void net_conn_commit(struct net_conn *conn, size_t len) {
 }
 
 void net_conn_write(struct net_conn *conn, struct span data) {
-    uint8_t *room = net_conn_reserve(conn, data.len);
-    if (room != NULL && data.len > 0) {
-        memcpy(room, data.ptr, data.len);
+    uint8_t *space = net_conn_reserve(conn, data.len);
+    if (space != NULL && data.len > 0) {
+        memcpy(space, data.ptr, data.len);
         net_conn_commit(conn, data.len);
     }
 }

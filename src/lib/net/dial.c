@@ -238,7 +238,7 @@ static void go_through(struct net_dial *d) {
 }
 
 /* Connects once more to whom it was connected to. */
-static void connect_anew(struct net_dial *d) {
+static void reconnect(struct net_dial *d) {
     drop_attempt(d);
     if (d->tunnel != NULL) {
         net_tunnel_restart(d->tunnel);
@@ -253,7 +253,7 @@ static void end_upgrade(struct net_dial *d) {
     if (d->wire.carrier != NULL) {
         end_connected(d);
     } else {
-        connect_anew(d);
+        reconnect(d);
     }
 }
 
@@ -268,7 +268,7 @@ static void on_answer(uv_poll_t *poll, int status, int events) {
     if (rc.err == E_AGAIN) {
         await_answer(d);
     } else if (rc.err == E_MALFORMED && d->is_through && net_upgrade_retry(d->upgrade)) {
-        connect_anew(d);
+        reconnect(d);
     } else if (rc.err != E_OK) {
         status_lead(&why, "%s ", d->is_through ? "the server" : "it");
         end_failed(d, why.text);

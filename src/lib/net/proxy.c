@@ -16,7 +16,7 @@
 
 _Static_assert(sizeof(BASIC) + BASE64_TEXT_BYTES(NET_PROXY_USER_BYTES_MAX) <=
                    NET_PROXY_AUTHORIZATION_BYTES,
-               "it has room for the longest credentials");
+               "it has space for the longest credentials");
 
 /* ---- The URL ---- */
 

@@ -52,11 +52,11 @@ static int receive(void *ctx, unsigned char *buf, size_t len) {
 
 static int send_out(void *ctx, const unsigned char *buf, size_t len) {
     struct writer *out = &((struct tls *)ctx)->io->out;
-    size_t room = out->bytes - out->len;
-    if (room == 0) {
+    size_t space = out->bytes - out->len;
+    if (space == 0) {
         return MBEDTLS_ERR_SSL_WANT_WRITE;
     }
-    size_t n = len < room ? len : room;
+    size_t n = len < space ? len : space;
     memcpy(out->ptr + out->len, buf, n);
     out->len += n;
     return (int)n;

@@ -217,7 +217,7 @@ static void connect_failed(struct rpc_channel *c, const struct rpc_outcome *outc
 
 static void flush(struct rpc_channel *c) {
     while (c->queue != NULL && c->current != NULL &&
-           channel_link_has_room(c->current, c->queue->packed_len)) {
+           channel_link_has_capacity(c->current, c->queue->packed_len)) {
         struct channel_call *call = c->queue;
         if (!channel_link_send(c->current, call, NULL)) {
             return; /* The connection is closing; its end starts the next one. */
@@ -258,7 +258,7 @@ static void start(struct rpc_channel *c, struct channel_call *call, const Protob
         channel_link_judge(c->current, uv_now(c->timer.loop));
     }
     if (c->queue == NULL && c->current != NULL &&
-        channel_link_has_room(c->current, call->packed_len) &&
+        channel_link_has_capacity(c->current, call->packed_len) &&
         channel_link_send(c->current, call, input)) {
         channel_arm(c, call->deadline_at_ms);
         return;

@@ -138,7 +138,7 @@ void channel_back_off(struct rpc_channel *c);
 
 /* Takes what wire has. Becomes c->current, not open yet. */
 RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire);
-bool channel_link_has_room(const struct channel_link *link, size_t packed_len);
+bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len);
 /* Before a call starts on it: drains a link whose server's binding has ended, closes one whose
  * server is not wanted any more, and asks a silent one whether it is still there. */
 void channel_link_judge(struct channel_link *link, uint64_t now_ms);

@@ -24,12 +24,12 @@ static void describe_failure(struct rpc_outcome *out, const struct rpc_channel *
 static void write_frame(struct channel_link *link, const novakms_v1_FrameHeader *header) {
     uint8_t bytes[FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX];
     struct writer w = { bytes, 0, sizeof(bytes) };
-    if (frame_write_header(&w, header, 0, FRAME_BYTES_MAX_STRANGER).err == E_OK) {
+    if (frame_write_header(&w, header, 0, FRAME_BYTES_MAX_UNAUTHENTICATED).err == E_OK) {
         net_conn_write(link->conn, writer_span(&w));
     }
 }
 
-bool channel_link_has_room(const struct channel_link *link, size_t packed_len) {
+bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len) {
     return link->is_open && !link->is_draining && link->doubted_at_ms == 0 &&
            !net_conn_is_closing(link->conn) && link->in_flight_count < RPC_CHANNEL_IN_FLIGHT_MAX &&
            (link->in_flight_count == 0 ||

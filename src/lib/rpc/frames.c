@@ -39,11 +39,11 @@ static struct frames *frames_of(const struct link *link) {
 
 static void write_header(struct net_conn *conn, const novakms_v1_FrameHeader *header) {
     size_t bytes = FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX;
-    uint8_t *room = net_conn_reserve(conn, bytes);
-    if (room == NULL) {
+    uint8_t *space = net_conn_reserve(conn, bytes);
+    if (space == NULL) {
         return;
     }
-    struct writer out = { room, 0, bytes };
+    struct writer out = { space, 0, bytes };
     struct rc rc = frame_write_header(&out, header, 0, SIZE_MAX);
     ASSERT(rc.err == E_OK);
     net_conn_commit(conn, out.len);
@@ -100,12 +100,12 @@ static void call_ended(struct link *link) {
 static void on_answer(struct rpc_session *s, struct rpc_call *call, const ProtobufCMessage *message,
                       size_t len) {
     size_t bytes = FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX + len;
-    uint8_t *room = net_conn_reserve(s->conn, bytes);
-    if (room != NULL) { /* Or the connection is closing: the answer has nowhere to go. */
-        struct writer out = { room, 0, bytes };
+    uint8_t *space = net_conn_reserve(s->conn, bytes);
+    if (space != NULL) { /* Or the connection is closing: the answer has nowhere to go. */
+        struct writer out = { space, 0, bytes };
         struct rc rc = frame_write_ok(&out, call->wire_id, len, SIZE_MAX);
         ASSERT(rc.err == E_OK);
-        out.len += protobuf_c_message_pack(message, room + out.len);
+        out.len += protobuf_c_message_pack(message, space + out.len);
         net_conn_commit(s->conn, out.len);
     }
     call_ended(link_of(s));
@@ -352,7 +352,7 @@ static void begin(struct link *link) {
     struct rpc_session *s = &link->session;
     s->wire = &wire;
     s->conn->ops = &ops;
-    activate(link, FRAME_BYTES_MAX_STRANGER);
+    activate(link, FRAME_BYTES_MAX_UNAUTHENTICATED);
     if (!s->has_wallet) {
         return;
     }

@@ -12,7 +12,7 @@
 #include "wire/fields.h"
 #include "wire/reflection.h"
 
-#define STREAM_COUNT_STRANGER 16u
+#define STREAM_COUNT_UNAUTHENTICATED 16u
 /* Stock clients show a reason only as a call's answer, so a refused connection stays for this long. Then it
  * ends, and the client is judged anew with its next call. */
 #define REFUSED_MS 1000u
@@ -71,14 +71,14 @@ static uint8_t *send_message(struct grpc *g, struct stream *stream, size_t len) 
     const nghttp2_nv head[] = { field(":status", "200"), field("content-type", "application/grpc"),
                                 accepted_encodings() };
     const struct h2_fields fields = { head, stream->request.has_encoding ? 3 : 2 };
-    uint8_t *room = h2_send_body(&g->h2, &stream->h2, fields, GRPC_PREFIX_BYTES + len);
-    if (room == NULL) {
+    uint8_t *space = h2_send_body(&g->h2, &stream->h2, fields, GRPC_PREFIX_BYTES + len);
+    if (space == NULL) {
         return NULL;
     }
-    struct writer prefix = { room, 0, GRPC_PREFIX_BYTES };
+    struct writer prefix = { space, 0, GRPC_PREFIX_BYTES };
     bool fits = write_u8(&prefix, 0).err == E_OK && write_u32(&prefix, (uint32_t)len).err == E_OK;
     ASSERT(fits);
-    return room + GRPC_PREFIX_BYTES;
+    return space + GRPC_PREFIX_BYTES;
 }
 
 static void send_failed_trailers(struct h2 *h2, const struct stream *stream) {
@@ -167,11 +167,11 @@ static void end_for_memory(struct grpc *g, struct stream *stream) {
 }
 
 static void send_bytes(struct grpc *g, struct stream *stream, struct span message) {
-    uint8_t *room = send_message(g, stream, message.len);
-    if (room == NULL) {
+    uint8_t *space = send_message(g, stream, message.len);
+    if (space == NULL) {
         end_for_memory(g, stream);
     } else {
-        memcpy(room, message.ptr, message.len);
+        memcpy(space, message.ptr, message.len);
     }
 }
 
@@ -212,8 +212,8 @@ static void answer_health(struct grpc *g, struct stream *stream, struct span req
 /* Not inlined: its room would be zeroed for every call. */
 __attribute__((noinline)) static void answer_reflection(struct grpc *g, struct stream *stream,
                                                         struct span request) {
-    uint8_t room[REFLECTION_ANSWER_BYTES_MAX];
-    struct writer answer = { room, 0, sizeof(room) };
+    uint8_t space[REFLECTION_ANSWER_BYTES_MAX];
+    struct writer answer = { space, 0, sizeof(space) };
     if (reflection_answer(request, &answer).err == E_OK) {
         send_bytes(g, stream, writer_span(&answer));
     } else {
@@ -270,7 +270,8 @@ static RC read_message(struct grpc *g, struct stream *stream, struct span *out,
     uint8_t is_compressed = 0;
     uint32_t len = 0;
     ENSURE(read_u8(&in, &is_compressed).err == E_OK && read_u32(&in, &len).err == E_OK, AGAIN);
-    size_t len_max = g->h2.guard.is_trusted ? g->h2.body_bytes_max : FRAME_BYTES_MAX_STRANGER;
+    size_t len_max =
+        g->h2.guard.is_trusted ? g->h2.body_bytes_max : FRAME_BYTES_MAX_UNAUTHENTICATED;
     len_max = stream->request.kind == GRPC_CALL ? len_max : REFLECTION_REQUEST_BYTES_MAX;
     if (is_compressed > (stream->request.has_encoding ? 1 : 0)) {
         status_set(why, STATUS_INTERNAL,
@@ -330,7 +331,7 @@ static RC judge(const struct grpc *g, const struct grpc_request *request, struct
     }
     if (g->state == GRPC_REFUSED) {
         *why = g->refusal;
-    } else if (g->link.door == LINK_LOOPBACK && request->is_foreign) {
+    } else if (g->link.origin == LINK_LOOPBACK && request->is_foreign) {
         status_set(why, STATUS_PERMISSION_DENIED,
                    "calls must name localhost, 127.0.0.1 or [::1], and have no Origin");
     } else if (request->kind == GRPC_UNKNOWN) {
@@ -395,11 +396,11 @@ static void call_ended(struct grpc *g, struct stream *stream) {
 static void on_answer(struct rpc_session *s, struct rpc_call *call, const ProtobufCMessage *message,
                       size_t len) {
     struct stream *stream = call->wire_stream;
-    uint8_t *room = send_message(grpc_of(s), stream, len);
-    if (room == NULL) {
+    uint8_t *space = send_message(grpc_of(s), stream, len);
+    if (space == NULL) {
         end_for_memory(grpc_of(s), stream);
     } else {
-        (void)protobuf_c_message_pack(message, room);
+        (void)protobuf_c_message_pack(message, space);
         h2_end_body(&grpc_of(s)->h2, &stream->h2);
     }
     call_ended(grpc_of(s), stream);
@@ -526,7 +527,7 @@ static void tick(struct link *link, uint64_t now_ms) {
 static void begin(struct link *link) {
     struct rpc_session *s = &link->session;
     struct grpc *g = grpc_of(s);
-    bool is_local = link->door != LINK_TLS;
+    bool is_local = link->origin != LINK_TLS;
     s->wire = &wire;
     if (link->is_surplus) {
         h2_decline(s->conn, RPC_TOO_MANY_CONNECTIONS);
@@ -542,7 +543,7 @@ static void begin(struct link *link) {
                          .body_bytes_max = s->worker->server->cfg.frame_bytes_max,
                          .guard = { .is_trusted = is_local, .is_unmetered = is_local } };
     struct rc rc = h2_init(&g->h2, s->has_wallet || is_local ? RPC_CALLS_IN_FLIGHT_MAX
-                                                             : STREAM_COUNT_STRANGER);
+                                                             : STREAM_COUNT_UNAUTHENTICATED);
     if (rc.err != E_OK) {
         net_conn_close(s->conn, rc, "no memory left for HTTP/2");
     } else if (s->has_wallet) {

@@ -12,7 +12,7 @@
 #define CONN_WINDOW_BYTES (8 * 1024 * 1024)
 /* Answers that wait for the peer's windows, at which no more requests are looked at. */
 #define UNSENT_BYTES_TRUSTED ((size_t)1024 * 1024)
-#define UNSENT_BYTES_STRANGER ((size_t)8 * 1024)
+#define UNSENT_BYTES_UNAUTHENTICATED ((size_t)8 * 1024)
 /* Frames are worked on when so many bytes of them are together. For strangers that is a turn. */
 #define BATCH_BYTES ((size_t)256)
 /* About what a few calls take. */
@@ -40,8 +40,8 @@ static RC write_head(struct writer *out, uint8_t type, size_t len) {
 
 /* By hand: there is no session yet, or one that takes nothing more. */
 static void write_goaway(struct net_conn *conn, int32_t last_id, uint32_t code, const char *why) {
-    uint8_t room[H2_HEAD_BYTES + 8];
-    struct writer out = { room, 0, sizeof(room) };
+    uint8_t space[H2_HEAD_BYTES + 8];
+    struct writer out = { space, 0, sizeof(space) };
     bool fits = write_head(&out, NGHTTP2_GOAWAY, 8 + strlen(why)).err == E_OK &&
                 write_u32(&out, (uint32_t)last_id).err == E_OK && write_u32(&out, code).err == E_OK;
     ASSERT(fits);
@@ -156,9 +156,9 @@ void h2_send_trailers(struct h2 *h2, const struct h2_stream *stream, struct h2_f
 
 /* NOLINTBEGIN(readability-function-size,readability-non-const-parameter): nghttp2's parameters. */
 
-static ssize_t measure_body_cb(nghttp2_session *session, int32_t id, uint8_t *room, size_t bytes,
+static ssize_t measure_body_cb(nghttp2_session *session, int32_t id, uint8_t *space, size_t bytes,
                                uint32_t *flags, nghttp2_data_source *source, void *user) {
-    (void)session, (void)id, (void)room;
+    (void)session, (void)id, (void)space;
     struct h2 *h2 = user;
     struct h2_stream *stream = source->ptr;
     size_t len = stream->out.len < bytes ? stream->out.len : bytes;
@@ -189,8 +189,8 @@ static int write_body_cb(nghttp2_session *session, nghttp2_frame *frame, const u
 /* NOLINTEND(readability-function-size,readability-non-const-parameter) */
 
 uint8_t *h2_send_body(struct h2 *h2, struct h2_stream *stream, struct h2_fields head, size_t len) {
-    uint8_t *room = NULL;
-    if (net_buffer_extend(&stream->out, len, h2->conn->budget, &room).err != E_OK) {
+    uint8_t *space = NULL;
+    if (net_buffer_extend(&stream->out, len, h2->conn->budget, &space).err != E_OK) {
         return NULL;
     }
     h2->sent_at_ms = h2->unsent_len == 0 ? now_of(h2) : h2->sent_at_ms;
@@ -202,7 +202,7 @@ uint8_t *h2_send_body(struct h2 *h2, struct h2_stream *stream, struct h2_fields 
     } else {
         check(h2, nghttp2_session_resume_data(h2->session, stream->id));
     }
-    return room;
+    return space;
 }
 
 void h2_end_body(struct h2 *h2, struct h2_stream *stream) {
@@ -387,7 +387,7 @@ static void send_frames(struct h2 *h2) {
 }
 
 static bool takes_news(const struct h2 *h2) {
-    size_t unsent_max = h2->guard.is_trusted ? UNSENT_BYTES_TRUSTED : UNSENT_BYTES_STRANGER;
+    size_t unsent_max = h2->guard.is_trusted ? UNSENT_BYTES_TRUSTED : UNSENT_BYTES_UNAUTHENTICATED;
     return h2->news != NULL && h2->unsent_len < unsent_max && goes_on(h2);
 }
 

@@ -21,7 +21,7 @@ void links_check_drained(struct rpc_worker *w) {
 }
 
 static void go_home(struct link *link) {
-    if (link->door != LINK_TLS) { /* No pool has made it. */
+    if (link->origin != LINK_TLS) { /* No pool has made it. */
         struct rpc_server *server = link->session.worker->server;
         atomic_fetch_sub(link->is_surplus ? &server->surplus_count : &server->conn_count, 1);
         free(link);
@@ -68,7 +68,7 @@ static void on_owner_tick(struct net_conn *conn, uint64_t now_ms) {
 
 static struct net_conn_limits limits_of(const struct link *link) {
     const struct rpc_server_cfg *cfg = &link->session.worker->server->cfg;
-    bool is_known = link->session.has_wallet || link->door != LINK_TLS;
+    bool is_known = link->session.has_wallet || link->origin != LINK_TLS;
     struct net_conn_limits limits = NET_CONN_LIMITS_DEFAULT;
     limits.idle_timeout_ms = is_known ? cfg->idle_timeout_ms : cfg->anonymous_idle_timeout_ms;
     limits.input_timeout_ms = cfg->frame_timeout_ms;

@@ -29,7 +29,7 @@ extern const struct protocol grpc_protocol;   /* h2: grpc.c. */
 extern const struct protocol stream_protocol; /* Whatever struct rpc_stream does. */
 
 /* How a connection has come: through the handshake pool, or by rpc_server_adopt. */
-enum link_door { LINK_TLS, LINK_SOCKET, LINK_LOOPBACK };
+enum link_origin { LINK_TLS, LINK_SOCKET, LINK_LOOPBACK };
 
 /* The pool's thread makes it and frees it, with the TLS session in it: a worker that gives memory
  * back to the pool's heap may wait for its lock, held by a thread of low priority that does not
@@ -37,7 +37,7 @@ enum link_door { LINK_TLS, LINK_SOCKET, LINK_LOOPBACK };
 struct link {
     struct rpc_session session; /* First. Its conn is the worker's; NULL before it arrives. */
     const struct protocol *protocol;
-    enum link_door door;
+    enum link_origin origin;
     bool is_surplus;        /* Adopted over the connection limit: it is only told so, and closed. */
     struct placed placed;   /* Known after the worker is gone. */
     struct mailbox *home;   /* Of the pool. */

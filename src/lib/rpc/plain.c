@@ -107,7 +107,7 @@ static bool is_full(const struct plain *plain) {
 }
 
 /* Those who hold connections for nothing cannot keep others out. */
-static void make_room(struct plain *plain) {
+static void evict_idle(struct plain *plain) {
     uint64_t now_ms = uv_now(&plain->worker->thread.loop);
     uint32_t closed_count = 0;
     for (struct net_conn *conn = plain->worker->io->conns; conn != NULL; conn = conn->next) {
@@ -124,7 +124,7 @@ static void on_retry(uv_timer_t *timer) {
     struct plain *plain = timer->data;
     struct pollfd waiting = { .fd = plain->fd, .events = POLLIN };
     if (is_full(plain) && poll(&waiting, 1, 0) > 0) {
-        make_room(plain);
+        evict_idle(plain);
     }
     update_listener(plain);
 }

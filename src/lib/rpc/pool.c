@@ -308,7 +308,7 @@ static bool is_readable(int fd) {
 
 /* Silent peers cannot keep others out: when the pool is full and somebody waits, they make room.
  * Not those whose bytes wait for us to have time: a crowd is slow without being at fault. */
-static void make_room(struct rpc_pool *pool) {
+static void evict_idle(struct rpc_pool *pool) {
     uint64_t now_ms = uv_now(&pool->thread.loop);
     uint32_t closed_count = 0;
     for (struct net_conn *conn = pool->io->conns; conn != NULL; conn = conn->next) {
@@ -325,7 +325,7 @@ static void on_retry(uv_timer_t *timer) {
     struct rpc_pool *pool = timer->data;
     if (pool->conn_count >= pool->conn_count_max &&
         (pool->first_visitor != NULL || is_readable(pool->server->listen_fd))) {
-        make_room(pool);
+        evict_idle(pool);
     }
     update_listener(pool);
 }

@@ -97,7 +97,7 @@ static RC fill_cfg(struct rpc_server *server, const struct rpc_server_cfg *in) {
     DEFAULT(cfg->buffer_bytes_max, BUFFER_BYTES_DEFAULT);
     ENSURE(cfg->worker_count <= RPC_WORKER_COUNT_MAX, BAD_CONFIG);
     ENSURE(cfg->handshake_threads <= RPC_WORKER_COUNT_MAX, BAD_CONFIG);
-    ENSURE(cfg->frame_bytes_max >= FRAME_BYTES_MAX_STRANGER, BAD_CONFIG);
+    ENSURE(cfg->frame_bytes_max >= FRAME_BYTES_MAX_UNAUTHENTICATED, BAD_CONFIG);
     ENSURE(cfg->frame_bytes_max <= UINT32_MAX, BAD_CONFIG);
     server->worker_count = cfg->worker_count;
     if (cfg->plain_host != NULL) {
@@ -228,12 +228,13 @@ void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls) {
     tls_config_close(&old);
 }
 
-static RC post_adopted(struct rpc_server *server, int fd, enum link_door door, bool is_surplus) {
+static RC post_adopted(struct rpc_server *server, int fd, enum link_origin origin,
+                       bool is_surplus) {
     struct link *link = calloc(1, grpc_protocol.link_bytes);
     ENSURE(link != NULL, NOMEM);
     link->session.worker = server->workers[0];
     link->protocol = &grpc_protocol;
-    link->door = door;
+    link->origin = origin;
     link->is_surplus = is_surplus;
     link->parts.fd = fd;
     link->mail = (struct mail){ .fn = link_arrive, .arg = link };
@@ -245,7 +246,7 @@ static RC post_adopted(struct rpc_server *server, int fd, enum link_door door, b
 }
 
 RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp) {
-    const enum link_door door = is_tcp ? LINK_LOOPBACK : LINK_SOCKET;
+    const enum link_origin origin = is_tcp ? LINK_LOOPBACK : LINK_SOCKET;
     atomic_uint *count = &server->conn_count;
     const bool is_surplus = atomic_fetch_add(count, 1) >= server->cfg.conn_count_max;
     if (is_surplus) {
@@ -253,7 +254,7 @@ RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp) {
         count = &server->surplus_count;
     }
     const bool has_place = !is_surplus || atomic_fetch_add(count, 1) < SURPLUS_COUNT_MAX;
-    struct rc rc = has_place ? post_adopted(server, fd, door, is_surplus) : ERR(QUOTA);
+    struct rc rc = has_place ? post_adopted(server, fd, origin, is_surplus) : ERR(QUOTA);
     if (rc.err != E_OK) {
         atomic_fetch_sub(count, 1);
         (void)close(fd);

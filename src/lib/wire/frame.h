@@ -18,7 +18,7 @@
 #define FRAME_HEADER_WRITTEN_MAX ((size_t)novakms_v1_FrameHeader_size)
 #define FRAME_HEADER_BYTES_MAX 512u
 /* Limits of a frame: while the sender is unknown, and afterwards (the default). */
-#define FRAME_BYTES_MAX_STRANGER ((size_t)16 * 1024)
+#define FRAME_BYTES_MAX_UNAUTHENTICATED ((size_t)16 * 1024)
 #define FRAME_BYTES_MAX_DEFAULT ((size_t)4 * 1024 * 1024)
 /* What a frame of a limit leaves for its payload, whatever its header. */
 #define FRAME_OVERHEAD_MAX (2u + FRAME_HEADER_WRITTEN_MAX)

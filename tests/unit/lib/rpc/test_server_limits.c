@@ -46,9 +46,9 @@ static void test_stranger_frame(void **state) {
     (void)state;
     fixture_start(&the_fixture, (struct rpc_server_cfg){ 0 });
     struct client c = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
-    send_frame_of(&c, 1, STATUS_METHOD, FRAME_BYTES_MAX_STRANGER);
+    send_frame_of(&c, 1, STATUS_METHOD, FRAME_BYTES_MAX_UNAUTHENTICATED);
     client_response(&c, 1, STATUS_OK);
-    send_frame_of(&c, 2, STATUS_METHOD, FRAME_BYTES_MAX_STRANGER + 1);
+    send_frame_of(&c, 2, STATUS_METHOD, FRAME_BYTES_MAX_UNAUTHENTICATED + 1);
     client_goaway(&c, STATUS_INVALID_ARGUMENT);
     client_close(&c);
 }
