@@ -82,14 +82,14 @@ def answer(data: bytes) -> Serve:
 
 
 @pytest.mark.parametrize("serve, text", [
-    (answer(b"HTTP/1.1 502 Bad Gateway\r\n\r\n"), "the server answers 502: it does not reach the node"),
+    (answer(b"HTTP/1.1 502 Bad Gateway\r\n\r\n"), "the server answers 502: it cannot reach the node"),
     (answer(b"HTTP/1.1 404 Not Found\r\n\r\n"), "the server answers 404: there is no node"),
     (answer(b"HTTP/1.1 200 OK\r\n\r\n<html>"), "the server answers 200 with a page"),
-    (answer(b"HTTP/1.1 301 X\r\nLocation: https://127.0.0.1/\r\n\r\n"), "301: it sends elsewhere"),
-    (answer(b""), "the server ended the connection instead of an answer"),
+    (answer(b"HTTP/1.1 301 X\r\nLocation: https://127.0.0.1/\r\n\r\n"), "301: a redirect"),
+    (answer(b""), "the server closed the connection without responding"),
     (answer(SWITCHED + b"\x16\x03\x03"), "the server sent something before the node could"),
     (answer(b"\x16\x03\x03" + SWITCHED), "the server does not answer in HTTP"),
-    (lambda _, tls: tls.recv(1), " ms: it is down, or a firewall is between"),
+    (lambda _, tls: tls.recv(1), " ms: it is down, or a firewall blocks it"),
 ], ids=["bad_gateway", "old_node", "page", "redirect", "hangs_up", "smuggles_after", "smuggles_before",
         "hangs"])
 def test_what_fails_is_one_sentence(node: harness.Node, serve: Serve, text: str) -> None:

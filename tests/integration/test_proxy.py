@@ -99,7 +99,7 @@ def test_credentials_are_sent_and_not_shown(node):
         assert code == 0, err
         code, _, err = whoami(node, HTTPS_PROXY="http://me:wrong@" + proxy.address)
     assert code == 5
-    assert "the proxy at %s: it answers 407: it wants other credentials" % proxy.address in err
+    assert "the proxy at %s: it answers 407: the credentials are missing or wrong" % proxy.address in err
     assert "wrong" not in err and "Basic" not in err
 
 
@@ -122,10 +122,10 @@ def drop_within(proxy, conn):
 
 
 @pytest.mark.parametrize("serve, text", [
-    (answer(b"HTTP/1.1 502 Bad Gateway\r\n\r\n"), "it answers 502: it does not reach the target"),
+    (answer(b"HTTP/1.1 502 Bad Gateway\r\n\r\n"), "it answers 502: it cannot reach the target"),
     (answer(b"HTTP/1.1 200 OK\r\n" + 4096 * b"X: giant\r\n"), "a head of more than 8192 bytes"),
     (answer(b"SSH-2.0-x\r\n\r\n"), "it does not answer in HTTP"),
-    (hang_up, "it ended the connection instead of an answer"),
+    (hang_up, "it closed the connection without responding"),
     (drop_within, ""),
     (hang, ""),
 ], ids=["bad_gateway", "giant_head", "no_http", "hangs_up", "drops_within", "hangs"])

@@ -7,7 +7,7 @@
 
 #define BUFFER_BYTES_MIN ((size_t)1024)
 
-/* And all that it is a part of, below `until`. */
+/* Releases bytes from budget and its ancestors, up to but excluding `until`. */
 static void discharge(struct net_budget *budget, const struct net_budget *until, size_t bytes) {
     for (; budget != until; budget = budget->parent) {
         atomic_fetch_sub_explicit(&budget->used_bytes, bytes, memory_order_relaxed);
@@ -29,7 +29,7 @@ void net_buffer_close(struct net_buffer *b, struct net_budget *budget) {
     if (b->ptr == NULL) {
         return;
     }
-    secret_wipe(b->ptr, b->start + b->len); /* What was consumed is still in front. */
+    secret_wipe(b->ptr, b->start + b->len); /* Includes the consumed bytes at the front. */
     free(b->ptr);
     discharge(budget, NULL, b->bytes);
     *b = (struct net_buffer){ 0 };
@@ -42,7 +42,7 @@ void net_buffer_move(const struct net_buffer *b, struct net_budget *from, struct
     discharge(from, NULL, b->bytes);
 }
 
-/* Doubles, so that what arrives in pieces is copied a bounded number of times. */
+/* Doubles the capacity, so that appending takes amortized constant time. */
 static RC grow(struct net_buffer *b, size_t need, struct net_budget *budget) {
     size_t bytes = b->bytes == 0 ? BUFFER_BYTES_MIN : b->bytes;
     while (bytes < need) {
@@ -71,7 +71,7 @@ RC net_buffer_extend(struct net_buffer *b, size_t len, struct net_budget *budget
         TRY(grow(b, need, budget));
     } else if (need > b->bytes - b->start) {
         memmove(b->ptr, b->ptr + b->start, b->len);
-        secret_wipe(b->ptr + b->len, b->start); /* Where the end was. */
+        secret_wipe(b->ptr + b->len, b->start); /* The stale tail. */
         b->start = 0;
     }
     *space = b->ptr + b->start + b->len;

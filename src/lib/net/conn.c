@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A connection's life and its input. Output is in conn_out.c. */
+/* Lifecycle and input of a connection (conn.h). Output is in conn_out.c. */
 #include "net/conn.h"
 
 #include <errno.h>
@@ -58,7 +58,7 @@ static bool takes_input(const struct net_conn *conn) {
            !conn->is_yielding && !conn->is_detached && !net_conn_is_backlogged(conn);
 }
 
-/* What is given away comes without a byte from the peer, who waits for the answer. */
+/* The peer must wait for our response, so a connection that is handed over has no pending input. */
 static void give_when_sent(struct net_conn *conn) {
     if (conn->state != CONN_OPEN || conn->is_detached) {
         return;
@@ -77,7 +77,7 @@ static void give_when_sent(struct net_conn *conn) {
 void net_conn_give(struct net_conn *conn, void (*given_cb)(struct net_conn *conn)) {
     conn->given_cb = given_cb;
     conn->is_paused = true;
-    if (!conn->is_in_data) { /* Or when it returns: then it is known what it has consumed. */
+    if (!conn->is_in_data) { /* Otherwise wait until data returns and reports what it consumed. */
         give_when_sent(conn);
         net_conn_make_ready(conn);
     }
@@ -91,7 +91,7 @@ static size_t call_data(struct net_conn *conn, struct span input) {
     return n;
 }
 
-/* Kept input, when it may be consumed again. */
+/* Passes pending input to the protocol, if it accepts input again. */
 static void present_kept(struct net_conn *conn) {
     if (conn->input.len == 0 || !takes_input(conn)) {
         return;
@@ -109,7 +109,7 @@ static void present_kept(struct net_conn *conn) {
     }
 }
 
-/* New input. Straight from the scratch buffer when nothing is kept. */
+/* Passes new input to the protocol, without a copy if nothing is pending. */
 static void present(struct net_conn *conn, struct span fresh) {
     if (fresh.len == 0 || !net_conn_is_open(conn)) {
         return;
@@ -150,7 +150,7 @@ static void at_eof(struct net_conn *conn) {
         conn->is_eof_due = true;
         tell_eof(conn);
         break;
-    case CONN_FINISHING: /* Closes when its output is out. */
+    case CONN_FINISHING: /* Closes once its output is sent. */
         break;
     case CONN_LINGERING:
         net_conn_close(conn, OK, "finished");
@@ -185,7 +185,7 @@ static bool shake_hands(struct net_conn *conn, struct tls_io *step) {
     return conn->state == CONN_OPEN && !conn->is_detached;
 }
 
-/* Decrypts all of step->in: it is at most what one read() gives, so the scratch buffer holds it. */
+/* Decrypts all of step->in. It comes from one read(), so it fits into the scratch buffer. */
 static RC decrypt(struct net_conn *conn, struct tls_io *step, size_t *len) {
     struct net_io *io = conn->io;
     struct rc rc = OK;
@@ -228,7 +228,7 @@ static void count_read(struct net_io *io, size_t n) {
 
 static void take(struct net_conn *conn, struct span bytes) {
     if (!net_conn_is_open(conn)) {
-        return; /* Finishing: thrown away. */
+        return; /* Input is discarded while finishing. */
     }
     if (conn->tls != NULL) {
         feed(conn, bytes);
@@ -300,7 +300,7 @@ void net_conn_run_ready(struct net_conn *conn) {
 
 static void on_poll(uv_poll_t *handle, int status, int events) {
     struct net_conn *conn = handle->data;
-    if (status < 0) { /* Of any error of the socket. */
+    if (status < 0) { /* Any socket error. */
         net_conn_close(conn, ERR(CLOSED), "the peer reset the connection");
         return;
     }
@@ -311,7 +311,7 @@ static void on_poll(uv_poll_t *handle, int status, int events) {
     }
     if (conn->is_yielding) {
         conn->is_yielding = false;
-        net_conn_make_ready(conn); /* That runs after all others of this poll. */
+        net_conn_make_ready(conn); /* Resumes after the other connections of this poll. */
         return;
     }
     if ((events & UV_READABLE) != 0 && conn->state != CONN_CLOSED) {
@@ -344,7 +344,8 @@ void net_conn_update_events(struct net_conn *conn) {
 /* ---- Time ---- */
 
 static void expire(struct net_conn *conn, const char *why) {
-    conn->read_at_ms = uv_now(conn->io->loop); /* Not again while it says goodbye. */
+    /* Do not expire again while the peer is being told. */
+    conn->read_at_ms = uv_now(conn->io->loop);
     conn->input_at_ms = conn->read_at_ms;
     if (conn->ops->expired != NULL && conn->given_cb == NULL) {
         conn->ops->expired(conn, why);
@@ -363,7 +364,7 @@ void net_conn_check_time(struct net_conn *conn, uint64_t now_ms) {
         return;
     }
     if (conn->output.len > 0 && is_over(conn->output_at_ms, limits->stall_timeout_ms, now_ms)) {
-        net_conn_close(conn, ERR(TIMEOUT), "the peer takes nothing of what is sent to it");
+        net_conn_close(conn, ERR(TIMEOUT), "the peer has stopped reading");
     } else if (conn->state == CONN_HANDSHAKE) {
         if (is_over(conn->created_at_ms, limits->handshake_timeout_ms, now_ms)) {
             net_conn_close(conn, ERR(TIMEOUT), "the TLS handshake takes too long");
@@ -383,12 +384,12 @@ void net_conn_check_time(struct net_conn *conn, uint64_t now_ms) {
     net_conn_update_events(conn);
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC set_up_socket(int fd) {
     int flags = fcntl(fd, F_GETFL);
     ENSURE(flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0, IO);
-    int one = 1; /* Answers leave at once. Fails on what is not TCP, which does not wait anyway. */
+    int one = 1; /* Disable Nagle's algorithm. This fails harmlessly on sockets other than TCP. */
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     return OK;
 }
@@ -453,7 +454,7 @@ static void free_conn(struct net_conn *conn) {
     free(conn);
 }
 
-/* The budget is the owner's, who may let go of it when told. */
+/* Must precede the closed callbacks, in which the owner may free the budget. */
 static void free_buffers(struct net_conn *conn) {
     net_buffer_close(&conn->unread, conn->budget);
     net_buffer_close(&conn->input, conn->budget);
@@ -477,7 +478,7 @@ static void let_go(struct net_conn *conn) {
     unlink_ready(conn);
     net_conn_leave_turns(conn);
     net_conn_drop_output(conn);
-    uv_close((uv_handle_t *)&conn->poll, on_closed); /* Takes the fd out of the loop at once. */
+    uv_close((uv_handle_t *)&conn->poll, on_closed); /* Removes the fd from the loop immediately. */
 }
 
 void net_conn_close(struct net_conn *conn, struct rc rc, const char *why) {
@@ -493,7 +494,7 @@ void net_conn_close(struct net_conn *conn, struct rc rc, const char *why) {
 
 void net_conn_finish(struct net_conn *conn) {
     if (conn->state == CONN_HANDSHAKE) {
-        net_conn_close(conn, OK, "ended before the handshake was");
+        net_conn_close(conn, OK, "closed before the handshake completed");
         return;
     }
     if (conn->state != CONN_OPEN || conn->is_detached) {
@@ -513,7 +514,7 @@ void net_conn_finish(struct net_conn *conn) {
         net_conn_finish_carrier(conn);
     }
     net_conn_shut_when_sent(conn);
-    net_conn_make_ready(conn); /* What is polled for changes. */
+    net_conn_make_ready(conn); /* The polled events change. */
 }
 
 /* False: no memory. */
@@ -576,7 +577,7 @@ void net_conn_set_budget(struct net_conn *conn, struct net_budget *budget) {
     conn->budget = budget;
 }
 
-/* ---- What others may know ---- */
+/* ---- Accessors ---- */
 
 void *net_conn_user(const struct net_conn *conn) {
     return conn->user;
@@ -610,7 +611,8 @@ void net_conn_peer(const struct net_conn *conn, char text[static NET_PEER_BYTES]
     socklen_t len = sizeof(address);
     text[0] = '\0';
     if (getpeername(conn->fd, &address.any, &len) == 0) {
-        (void)uv_ip_name(&address.any, text, NET_PEER_BYTES); /* Leaves it for others. */
+        /* Leaves text empty for other families. */
+        (void)uv_ip_name(&address.any, text, NET_PEER_BYTES);
     }
 }
 

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A session inside another one: its records are the payload of the carrier's. Only clients have such
- * connections, so the buffers for it are made with the first of them. */
+/* Tunnels a TLS session through an outer one, the carrier, which a reverse proxy terminates. Only
+ * clients do this, so the buffers are allocated on first use. */
 #include <stdlib.h>
 
 #include "net/conn_internal.h"
 
 struct conn_carried {
-    uint8_t
-        in[NET_READ_BYTES + TLS_RECORD_BYTES_MAX]; /* One read, and what was held of a record. */
-    /* What one wake-up encrypts, in one write. */
+    uint8_t in[NET_READ_BYTES + TLS_RECORD_BYTES_MAX]; /* One read, plus a partial record. */
+    /* The output of one wake-up, sent in one write. */
     uint8_t out[NET_CIPHER_OUT_BYTES + TLS_RECORD_BYTES_MAX];
 };
 

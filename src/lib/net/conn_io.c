@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the connections of one loop share: scratch buffers, deferred work, the clock for
- * timeouts. */
+/* State shared by the connections of one loop: scratch buffers, deferred work and the timeout
+ * sweep. */
 #include <stdlib.h>
 
 #include "base/secret.h"
 #include "net/conn_internal.h"
 
-/* Ten thousand at once would hold up the calls for milliseconds: none of them is in a cache. */
+/* Checking 10,000 connections at once would delay calls by milliseconds of cache misses. */
 #define ROUND_CONNS_PER_MS 128u
 #define OWNER_TICK_MS 1000u
 
@@ -35,7 +35,7 @@ static void begin_round(struct net_io *io, uint64_t now_ms) {
     }
 }
 
-/* A busy loop comes here seldom, and makes up for it: the pace is the clock's. */
+/* The batch size grows with the elapsed time, so a busy loop keeps the same pace. */
 static void step_round(struct net_round *round, uint64_t now_ms) {
     const bool is_owners = round->owner_at_ms == round->began_at_ms;
     const uint64_t count = (now_ms - round->step_at_ms) * ROUND_CONNS_PER_MS;
@@ -71,7 +71,7 @@ void net_conn_make_ready(struct net_conn *conn) {
     conn->ready_next = NULL;
     if (io->ready_last == NULL) {
         io->ready_first = conn;
-        uv_ref((uv_handle_t *)&io->prepare); /* A loop with nothing else must turn once more. */
+        uv_ref((uv_handle_t *)&io->prepare); /* Keep an otherwise idle loop alive. */
     } else {
         io->ready_last->ready_next = conn;
     }

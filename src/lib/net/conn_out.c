@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Output of a connection: gathered in the loop's scratch buffer, encrypted into as few records as
- * hold it, sent with one write; what the socket does not take is kept. */
+/* Output of a connection (conn.h). It is collected in the loop's scratch buffer, encrypted into as
+ * few records as possible and sent with one write. What does not fit into the socket is
+ * buffered. */
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -23,7 +24,7 @@ static void count_written(struct net_io *io, size_t n) {
                           memory_order_relaxed);
 }
 
-/* Gives how much the socket took; an error closes the connection. */
+/* Returns the number of bytes sent. An error closes the connection. */
 static size_t send_some(struct net_conn *conn, struct span bytes) {
     ssize_t n = 0;
     do {
@@ -60,7 +61,7 @@ void net_conn_send_raw(struct net_conn *conn, struct span bytes) {
         conn->output_at_ms = uv_now(conn->io->loop);
     }
     if (conn->output.len + bytes.len > conn->limits.output_bytes_max) {
-        net_conn_close(conn, ERR(QUOTA), "the peer does not take what is sent to it");
+        net_conn_close(conn, ERR(QUOTA), "the peer reads too slowly: the output limit is exceeded");
         return;
     }
     struct rc rc = net_buffer_append(&conn->output, bytes, conn->budget);
@@ -135,14 +136,14 @@ void net_conn_flush(struct net_conn *conn) {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wanalyzer-malloc-leak"
 #endif
-/* One answer that is bigger than the scratch buffer. False: no memory. */
+/* Allocates space for a response that exceeds the scratch buffer. Returns false if that fails. */
 static bool take_big_out(struct net_io *io, size_t len) {
     uint8_t *big = malloc(len);
     if (big == NULL) {
         return false;
     }
     if (io->plain_out.ptr != io->plain_out_base) {
-        free(io->plain_out.ptr); /* Of a reservation without a commit. */
+        free(io->plain_out.ptr); /* Left by a reservation without a commit. */
     }
     io->plain_out = (struct writer){ .ptr = big, .bytes = len };
     return true;

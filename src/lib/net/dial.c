@@ -18,29 +18,29 @@
 #define SCHEME "https://"
 #define HTTPS_PORT "443"
 
-/* Handles and the lookup are embedded, so the struct lives until the last of them has ended. */
+/* The handles and the lookup are embedded, so the struct lives until all of them are closed. */
 struct net_dial {
     uv_loop_t *loop;
     struct net_target target;
-    struct net_target hop;       /* Whom the socket is connected to: the target, or the proxy. */
+    struct net_target hop;       /* The socket's peer: the target or the proxy. */
     struct net_tunnel *tunnel;   /* NULL when there is no proxy between. */
-    struct net_upgrade *upgrade; /* NULL when the node itself ends TLS, as far as is known. */
+    struct net_upgrade *upgrade; /* NULL if the node is assumed to terminate TLS. */
     uint64_t deadline_ms;        /* On the loop's clock. */
-    net_dial_cb dial_cb;         /* NULL once it ran, or must not. */
+    net_dial_cb dial_cb;         /* NULL once it has run or was cancelled. */
     void *ctx;
     void (*closed_cb)(void *closed_ctx);
     void *closed_ctx;
 
     uv_getaddrinfo_t lookup;
     uv_timer_t timer;
-    /* One for each address, and for two connections more to one that answered. */
+    /* One per address, plus two for reconnecting to an address that answered. */
     uv_poll_t polls[NET_DIAL_ADDRESS_COUNT_MAX + 2];
     size_t poll_count;
     uv_poll_t *poll; /* Of fd; NULL when there is none. */
     bool is_looking_up;
-    bool is_connected; /* And asks the proxy or who ends TLS. */
-    bool is_through;   /* The proxy, if there is one. */
-    bool is_over;      /* wire and why say how. */
+    bool is_connected; /* TCP is up; CONNECT or the probe is in progress. */
+    bool is_through;   /* Past the proxy, if there is one. */
+    bool is_over;      /* The result is in wire and why. */
     bool is_closed;    /* By its owner. */
     unsigned handle_count;
 
@@ -130,7 +130,7 @@ static void free_if_done(struct net_dial *d) {
     }
 }
 
-/* A lookup that does not end holds up the memory, not the answer. */
+/* A stuck lookup delays freeing the dial, but not its callback. */
 static void handle_closed(uv_handle_t *handle) {
     struct net_dial *d = handle->data;
     d->handle_count--;
@@ -158,7 +158,7 @@ static void drop_attempt(struct net_dial *d) {
     }
 }
 
-/* Ends it with what wire and why say; the callback runs when the handles are closed. */
+/* Completes the dial with wire and why. The callback runs once the handles are closed. */
 static void end(struct net_dial *d) {
     if (d->is_over) {
         return;
@@ -166,7 +166,7 @@ static void end(struct net_dial *d) {
     d->is_over = true;
     drop_attempt(d);
     if (d->is_looking_up) {
-        (void)uv_cancel((uv_req_t *)&d->lookup); /* One that runs already ends by itself. */
+        (void)uv_cancel((uv_req_t *)&d->lookup); /* A running lookup cannot be cancelled. */
     }
     uv_close((uv_handle_t *)&d->timer, handle_closed);
 }
@@ -209,7 +209,7 @@ static void on_answer(uv_poll_t *poll, int status, int events);
 
 static void on_timeout(uv_timer_t *timer);
 
-/* Gives the next step that part of the time left. */
+/* Limits the next step to 1/part_count of the remaining time. */
 static void limit(struct net_dial *d, size_t part_count) {
     uint64_t now_ms = uv_now(d->loop);
     uint64_t left_ms = d->deadline_ms > now_ms ? d->deadline_ms - now_ms : 0;
@@ -217,7 +217,7 @@ static void limit(struct net_dial *d, size_t part_count) {
     ASSERT(error == 0); /* Fails only for a closing handle or no callback. */
 }
 
-/* The next that has to agree: the proxy, then who ends TLS. */
+/* Polls for the current step: first the proxy's CONNECT, then the TLS probe. */
 static void await_answer(struct net_dial *d) {
     bool wants_to_write = d->is_through ? net_upgrade_wants_to_write(d->upgrade)
                                         : net_tunnel_wants_to_write(d->tunnel);
@@ -227,7 +227,7 @@ static void await_answer(struct net_dial *d) {
     }
 }
 
-/* The socket's bytes are the target's from here on. */
+/* From here on the socket leads to the target. */
 static void go_through(struct net_dial *d) {
     d->is_through = true;
     if (d->upgrade == NULL) {
@@ -237,7 +237,7 @@ static void go_through(struct net_dial *d) {
     }
 }
 
-/* Connects once more to whom it was connected to. */
+/* Connects again to the same address. */
 static void reconnect(struct net_dial *d) {
     drop_attempt(d);
     if (d->tunnel != NULL) {
@@ -246,7 +246,7 @@ static void reconnect(struct net_dial *d) {
     try_from_here(d, 0);
 }
 
-/* It is known who ends TLS. A node is held to its certificate on a connection of its own. */
+/* The probe is complete. It verified no certificate, so a node gets a new connection. */
 static void end_upgrade(struct net_dial *d) {
     d->wire.carrier = net_upgrade_take(d->upgrade);
     net_upgrade_close(&d->upgrade);
@@ -258,7 +258,7 @@ static void end_upgrade(struct net_dial *d) {
 }
 
 static void on_answer(uv_poll_t *poll, int status, int events) {
-    (void)status; /* The socket says more when it is used. */
+    (void)status; /* Using the socket yields a more precise error. */
     (void)events;
     struct net_dial *d = poll->data;
     struct status why = { 0 };
@@ -343,7 +343,7 @@ static void on_timeout(uv_timer_t *timer) {
     try_from_here(d, ETIMEDOUT);
 }
 
-/* The address was given in numbers: one turn later, so that dial_cb never runs inside the start. */
+/* Starts a numeric address from a timer, so that dial_cb never runs inside net_dial_start. */
 static void on_numeric(uv_timer_t *timer) {
     struct net_dial *d = timer->data;
     try_from_here(d, 0);
@@ -372,7 +372,7 @@ static void on_lookup(uv_getaddrinfo_t *lookup, int status, struct addrinfo *lis
     try_from_here(d, 0);
 }
 
-/* Whether the hop's host is an address, which is then the one to try. */
+/* Returns true, and selects that address, if the hop's host is numeric. */
 static bool set_numeric(struct net_dial *d) {
     int port = d->hop.port;
     d->address_count = 1;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From "host:port" or a URL to a connected socket, on the caller's loop. Everything between the two is
- * behind this interface: name lookup, several addresses, where a proxy is to be used, its tunnel, and
- * where a web server ends TLS in front of the node, the session with it. One thread: the loop's. */
+/* Turns "host:port" or a URL into a connected socket, asynchronously on the caller's loop. It
+ * handles name resolution, multiple addresses, tunnelling through an HTTP proxy, and the outer TLS
+ * session (the carrier) with a reverse proxy that terminates TLS in front of the node. Use it only
+ * on the loop's thread. */
 #pragma once
 
 #include <uv.h>
@@ -16,56 +17,57 @@ struct tls;       /* net/tls.h */
 #define NET_HOST_BYTES_MAX 253u
 /* A host, ":", a port, brackets, NUL. */
 #define NET_TARGET_BYTES (NET_HOST_BYTES_MAX + 9)
-/* "https://", all that, "/". */
+/* "https://", a target and "/". */
 #define NET_URL_BYTES (NET_TARGET_BYTES + 9)
-/* Addresses of a name that are tried, in the resolver's order. */
+/* How many of a name's addresses are tried, in the resolver's order. */
 #define NET_DIAL_ADDRESS_COUNT_MAX 8
 
-/* Where to: a host name, an IPv4 or an IPv6 address, and a port. */
+/* A destination: a host name or an IPv4 or IPv6 address, and a port. */
 struct net_target {
     char host[NET_HOST_BYTES_MAX + 1]; /* Without brackets. */
     uint16_t port;
-    bool is_url; /* Who ends TLS there is to be found out; otherwise it is the node. */
+    bool is_url; /* A reverse proxy may terminate TLS. If false, the node does. */
 };
 
-/* What a target must be, for sentences about one that is not. */
+/* The error message for an invalid target. */
 #define NET_TARGET_ALLOWED \
     "a server must be HOST:PORT, [IPv6]:PORT or a URL, https://HOST or https://HOST:PORT"
 
-/* Reads "host:port" or "[IPv6]:port", or a URL: "https://" in front, perhaps a "/" behind, and 443 when
- * it has no port. Ports are 1 to 65535. INVALID for anything else. */
+/* Parses "host:port", "[IPv6]:port" or an https:// URL with an optional trailing "/" and the
+ * default port 443. Ports are 1 to 65535. Errors: INVALID. */
 RC net_target_parse(struct span text, struct net_target *out);
-/* "host:port", with brackets where needed. Gives text. */
+/* Formats "host:port", with brackets where needed. Returns text. */
 const char *net_target_format(const struct net_target *target, char text[static NET_TARGET_BYTES]);
 
-/* What a dial gives: the receiver takes both. */
+/* The result of a dial. The receiver takes ownership of both fields. */
 struct net_wire {
-    int fd; /* A connected, non-blocking TCP socket; -1: there is none. */
-    /* The session that carries what is sent and received on fd; NULL: nothing does, and the peer is a
+    int fd; /* A connected, non-blocking TCP socket, or -1. */
+    /* The TLS session with a reverse proxy that tunnels all traffic on fd. NULL if the peer is the
      * node itself. */
     struct tls *carrier;
 };
 
-/* Runs once. wire is lent, what it names is given; or it has no fd, and *why is UNAVAILABLE and one
- * sentence. Never inside net_dial_start. The dial is still to be closed, which is allowed in here. */
+/* Runs once, never inside net_dial_start. The callee takes ownership of wire's fields. On failure
+ * wire->fd is -1 and *why is UNAVAILABLE with a message. The dial must still be closed, which the
+ * callback may do. */
 typedef void (*net_dial_cb)(void *ctx, const struct net_wire *wire, const struct status *why);
 
 struct net_dial_cfg {
     uv_loop_t *loop;
     const struct net_target *target; /* Copied. */
-    const struct net_proxy *proxy;   /* Lent for the start; NULL: directly. */
-    /* Spans lookup, all addresses (each has an equal share of what is left), the proxy's answer and
-     * the web server's. */
+    const struct net_proxy *proxy;   /* Borrowed during net_dial_start. NULL: no proxy. */
+    /* Covers the lookup, all addresses (each gets an equal share of the remaining time), and the
+     * responses of the proxy and the reverse proxy. */
     uint32_t timeout_ms;
-    bool knows_node; /* A URL at which a node itself answered last time: it is not asked again. */
+    bool knows_node; /* Skip probing a URL: the node itself answered there last time. */
 };
 
-/* Gives *out, NULL on error (then dial_cb never runs). A target that the proxy covers is reached
- * through a tunnel, and its name is then the proxy's to look up. Addresses need no thread; names
- * are looked up on libuv's pool. NOMEM, IO. */
+/* Starts a dial. On error *out is NULL and dial_cb never runs. A target that the proxy covers is
+ * reached through a tunnel, and the proxy resolves its name. Names are resolved on libuv's thread
+ * pool; numeric addresses need no thread. Errors: NOMEM, IO. */
 RC net_dial_start(struct net_dial **out, const struct net_dial_cfg *cfg, void *ctx,
                   net_dial_cb dial_cb);
-/* Takes *dial: dial_cb will not run; closed_cb(closed_ctx) does when its memory is gone, unless it
- * is NULL. A name lookup that is under way cannot be ended, and is waited for. Accepts NULL in it, and
- * then runs closed_cb at once. */
+/* Closes *dial; dial_cb will not run. closed_cb (may be NULL) runs once the memory is freed, which
+ * waits for a running name lookup because it cannot be cancelled. If *dial is NULL, closed_cb runs
+ * immediately. */
 void net_dial_close(struct net_dial **dial, void *closed_ctx, void (*closed_cb)(void *closed_ctx));

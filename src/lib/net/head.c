@@ -6,7 +6,7 @@ static RC fail(struct status *why, struct rc rc, const char *what) {
     return rc;
 }
 
-/* Where the head ends, 0 when that is not there yet. A byte that no head holds ends it at once. */
+/* Sets *end to the head's length, or 0 if it is incomplete. Fails at the first invalid byte. */
 static RC find_end(struct span input, size_t *end, struct status *why) {
     *end = 0;
     for (size_t i = 0; i < input.len; i++) {

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The head of an HTTP answer: where it ends, and its code. Hostile input. Pure; any thread. */
+/* Parses the head of an untrusted HTTP response: finds its length and status code. Pure;
+ * thread-safe. */
 #pragma once
 
 #include "base/bytes.h"
 #include "base/status.h"
 
-/* The status line and the header fields. */
+/* Limit for the status line and header fields together. */
 #define NET_HEAD_BYTES_MAX 8192u
 
 struct net_head {
-    size_t len;    /* With the empty line at its end. */
+    size_t len;    /* Includes the terminating empty line. */
     unsigned code; /* 100 to 599. */
 };
 
-/* Judges what came so far. AGAIN when the head is not complete. TOO_BIG or MALFORMED; *why then says
- * it in words that follow whoever answered. */
+/* Parses the input received so far. Errors: AGAIN if the head is incomplete; TOO_BIG or MALFORMED,
+ * with a message in *why to which the caller prepends a subject such as "the server". */
 RC net_head_read(struct span input, struct net_head *head, struct status *why);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sockets that listen. */
+/* Opens listening TCP sockets. */
 #pragma once
 
 #include <stdbool.h>
@@ -8,7 +8,8 @@
 #include "base/err.h"
 #include "base/status.h"
 
-/* Gives a listening socket and its port. *why gets a sentence with the address on error. */
+/* Returns a non-blocking listening socket in *fd and its port in *bound_port. Errors: BAD_CONFIG,
+ * IO; *why then has a message that names the address. */
 RC listen_open(const char *host, uint16_t port, int *fd, uint16_t *bound_port, struct status *why);
-/* Whether an error of accept() is about one connection, and the next may be taken. */
+/* Returns true if an errno from accept() affects only one connection, so accepting can continue. */
 bool listen_goes_on(int error);

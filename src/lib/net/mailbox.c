@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Without a lock: the pool's threads run at a lower priority than those they write to, and one that
- * is preempted while it holds a lock would stop them. For the same reason not uv_async_t: its
- * receiver spins until a sender is done, and a worker that wakes preempts the sender just then.
- * Measured: it spun for milliseconds, an eighth of its time in a storm. */
+/* The mailbox (mailbox.h) is lock-free because handshake threads have a lower priority than the
+ * workers they post to: a sender preempted while holding a lock would block the worker. uv_async_t
+ * has the same priority inversion. Its receiver spins until the sender is done, and a waking worker
+ * preempts the sender at exactly that point. In a handshake storm a worker spun for milliseconds at
+ * a time, an eighth of its time in total. */
 #include "net/mailbox.h"
 
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-static struct mail closed_mark; /* As first: no more mail is taken. */
+static struct mail closed_mark; /* Stored in `first` to mark the mailbox closed. */
 static _Thread_local const struct mailbox *claimed;
 
-/* What came, oldest first; it is pushed newest first. */
+/* Takes all queued mail and reverses it, so that the oldest comes first. */
 static struct mail *take_all(struct mailbox *m, struct mail *next_first) {
     struct mail *newest = atomic_exchange_explicit(&m->first, next_first, memory_order_acquire);
     struct mail *oldest = NULL;
@@ -43,7 +44,7 @@ static void on_wake(uv_poll_t *poll, int status, int events) {
     (void)status;
     (void)events;
     ssize_t n =
-        read(m->fd, &count, sizeof(count)); /* Before the mail: what comes later wakes anew. */
+        read(m->fd, &count, sizeof(count)); /* Reset first, so that later mail wakes us again. */
     (void)n;
     run_all(take_all(m, NULL));
 }
@@ -84,7 +85,7 @@ bool mailbox_put(struct mailbox *m, struct mail *mail) {
                                                     memory_order_relaxed));
     if (first == NULL && m == claimed) {
         (void)uv_idle_start(&m->idle, on_idle);
-    } else if (first == NULL) { /* Else who put the first one wakes it. */
+    } else if (first == NULL) { /* Otherwise the sender of the first mail wakes the loop. */
         const uint64_t one = 1;
         ssize_t n = write(m->fd, &one, sizeof(one));
         (void)n; /* Fails only when it was written 2^64 - 2 times unread. */

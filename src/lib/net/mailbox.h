@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Functions for a loop from other threads. */
+/* A lock-free queue through which any thread can run a function on a libuv loop. A queued function
+ * and its argument are called a mail. */
 #pragma once
 
 #include <stdatomic.h>
@@ -13,7 +14,7 @@ struct mail {
     struct mail *next;
     void (*fn)(void *arg);
     void *arg;
-    bool is_ours; /* The mailbox made it and frees it. */
+    bool is_ours; /* Allocated and freed by the mailbox. */
 };
 
 struct mailbox {
@@ -26,11 +27,11 @@ RC mailbox_init(struct mailbox *m, uv_loop_t *loop);
 /* Declares that the calling thread runs the loop, and no other until this thread exits. Mail from
  * that thread then needs no system call. NULL ends the claim. */
 void mailbox_claim(const struct mailbox *m);
-/* Runs mail->fn(mail->arg) on the loop. mail is the caller's, until then. False when the mailbox is
- * closed. Any thread, while the mailbox's memory is there. */
+/* Runs mail->fn(mail->arg) on the loop. mail must stay valid until then. Returns false if the
+ * mailbox is closed. Thread-safe as long as m's memory is valid. */
 bool mailbox_put(struct mailbox *m, struct mail *mail);
-/* The same with a mail of its own. False also when memory is out. */
+/* Like mailbox_put, but allocates the mail. Also returns false if memory is exhausted. */
 bool mailbox_post(struct mailbox *m, void (*fn)(void *arg), void *arg);
-/* Refuses further mail and runs what is there; closes the handles. When the loop's thread has
- * ended and no other thread posts any more. */
+/* Rejects further mail, runs the queued mail and closes the handles. Call it after the loop's
+ * thread has exited and other threads have stopped posting. */
 void mailbox_close(struct mailbox *m);

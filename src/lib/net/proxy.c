@@ -20,7 +20,7 @@ _Static_assert(sizeof(BASIC) + BASE64_TEXT_BYTES(NET_PROXY_USER_BYTES_MAX) <=
 
 /* ---- The URL ---- */
 
-/* Decodes %XX in user information; what would need it and lacks it is refused. */
+/* Decodes %XX in the user information. Rejects characters that must be escaped. */
 static RC decode_user(struct span text, struct writer *out) {
     struct reader in = { text.ptr, text.len };
     while (in.len > 0) {
@@ -129,7 +129,8 @@ static bool is_same_prefix(const struct address *a, const struct address *b, uin
     return rest == 0 || (a->bytes[whole] ^ b->bytes[whole]) >> (8 - rest) == 0;
 }
 
-/* Cuts s before its first such byte; gives what follows it, ptr NULL when there is none. */
+/* Splits s at the first `byte` and returns the remainder, whose ptr is NULL if there is no
+ * match. */
 static struct span cut_at(struct span *s, char byte) {
     const uint8_t *found = s->len == 0 ? NULL : memchr(s->ptr, byte, s->len);
     if (found == NULL) {
@@ -261,11 +262,11 @@ RC net_proxy_read_answer(struct span input, size_t *head_len, struct status *why
     }
     const char *meaning = "";
     if (head.code == 407) {
-        meaning = ": it wants other credentials";
+        meaning = ": the credentials are missing or wrong";
     } else if (head.code == 403) {
         meaning = ": it does not allow this target";
     } else if (head.code == 502 || head.code == 503 || head.code == 504) {
-        meaning = ": it does not reach the target";
+        meaning = ": it cannot reach the target";
     }
     status_set(why, STATUS_UNAVAILABLE, "answers %u%s", head.code, meaning);
     return ERR(DENIED);

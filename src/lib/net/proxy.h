@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An HTTP proxy that carries connections (CONNECT, RFC 9110 section 9.3.6): which one, for which
- * targets, what is said to it, and what its answer means. No I/O; any thread. */
+/* Settings and messages for an HTTP CONNECT proxy (RFC 9110, section 9.3.6): parses https_proxy and
+ * no_proxy, writes the request and interprets the response. No I/O; thread-safe. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,47 +10,49 @@
 #include "base/status.h"
 #include "net/dial.h"
 
-/* Of the user name and password together, decoded, with the colon between them. */
+/* Limit for the decoded "user:password". */
 #define NET_PROXY_USER_BYTES_MAX 255u
-/* "Basic ", base64 of that, NUL. */
+/* "Basic ", the credentials in base64, and NUL. */
 #define NET_PROXY_AUTHORIZATION_BYTES 352u
-/* Of a list of exceptions. */
+/* Limit for the no_proxy list. */
 #define NET_PROXY_EXCEPT_BYTES_MAX 2047u
-/* The request: the target twice, the authorization and the fixed words. */
+/* The request: the target twice, the authorization and fixed text. */
 #define NET_PROXY_REQUEST_BYTES (2 * NET_TARGET_BYTES + NET_PROXY_AUTHORIZATION_BYTES + 96)
 
-/* Zeroed: there is none, and every target is dialled directly. */
+/* A zeroed struct means no proxy: every target is dialled directly. */
 struct net_proxy {
     struct net_target target; /* Port 0 when there is none. */
-    /* Of the Proxy-Authorization field; empty without credentials. Secret. */
+    /* The Proxy-Authorization value; empty without credentials. Secret. */
     char authorization[NET_PROXY_AUTHORIZATION_BYTES];
-    char except[NET_PROXY_EXCEPT_BYTES_MAX + 1]; /* As no_proxy gives it. */
+    char except[NET_PROXY_EXCEPT_BYTES_MAX + 1]; /* In no_proxy syntax. */
 };
 
-/* What a URL of a proxy must be, for sentences about one that is not. */
+/* The allowed syntax of a proxy URL, for error messages. */
 #define NET_PROXY_URL_ALLOWED \
     "http://[USER:PASSWORD@]HOST:PORT (%XX for other characters, at most 255 of USER:PASSWORD)"
 
-/* Reads what https_proxy holds, "http://[USER:PASSWORD@]HOST:PORT", a "/" after it allowed, and what
- * text_setting leaves out. User and password are percent-decoded (RFC 3986). Leaves proxy's
- * exceptions; on an error all of it. INVALID. */
+/* Parses an https_proxy value, "http://[USER:PASSWORD@]HOST:PORT" with an optional trailing "/",
+ * after trimming it with text_setting. User and password are percent-decoded (RFC 3986). Keeps
+ * proxy's exceptions; on error proxy is unchanged. Errors: INVALID. */
 RC net_proxy_set_url(struct net_proxy *proxy, const char *url);
-/* Takes what no_proxy holds: entries between commas or blanks, each a host (itself and every name
- * below it; a leading dot changes nothing), an address, a range of addresses in CIDR notation, or
- * "*" for everything, and any but "*" with a ":PORT" if only that port is meant. An entry that is
- * none of these matches nothing. Copies list. TOO_BIG; INVALID for control characters. */
+/* Copies a no_proxy value, whose entries are separated by commas or blanks. An entry is a host
+ * (matching its subdomains too; a leading dot is ignored), an address, a CIDR range, or "*" for
+ * everything. All but "*" may have a ":PORT" to match only that port. Any other entry matches
+ * nothing. Errors: TOO_BIG; INVALID for control characters. */
 RC net_proxy_set_exceptions(struct net_proxy *proxy, const char *list);
-/* Whether it names this machine: "localhost" or a loopback address. */
+/* Returns true if target is "localhost" or a loopback address. */
 bool net_target_is_loopback(const struct net_target *target);
-/* Whether target is to be reached through it. Accepts NULL: there is none. */
+/* Returns true if target must be reached through proxy, which may be NULL. */
 bool net_proxy_covers(const struct net_proxy *proxy, const struct net_target *target);
-/* Wipes the credentials. Accepts a closed or zeroed one. */
+/* Wipes the credentials. Accepts a closed or zeroed proxy. */
 void net_proxy_close(struct net_proxy *proxy);
 
-/* Gives the request for a tunnel to target, and its length. It may hold credentials: wipe it. */
+/* Writes the CONNECT request for target and returns its length. The caller wipes request, which may
+ * contain credentials. */
 size_t net_proxy_write_request(const struct net_proxy *proxy, const struct net_target *target,
                                char request[static NET_PROXY_REQUEST_BYTES]);
-/* Judges what the proxy answered so far; hostile input. OK when the tunnel stands: *head_len bytes
- * were the answer, what follows is the target's. AGAIN when the head is not complete. TOO_BIG,
- * MALFORMED, or DENIED for a refusal; *why then says it in words that follow "it ", the proxy. */
+/* Parses the untrusted response received so far. OK means that the tunnel is established: the first
+ * *head_len bytes are the response and the rest comes from the target. Errors: AGAIN if the head is
+ * incomplete; TOO_BIG, MALFORMED, or DENIED for a refusal, with a message in *why to which the
+ * caller prepends the subject. */
 RC net_proxy_read_answer(struct span input, size_t *head_len, struct status *why);

@@ -12,8 +12,8 @@
 
 #include "net/conn_internal.h"
 
-/* A background thread gets a sixth of a busy CPU. With more, workers that wake wait behind it; with less,
- * newcomers time out on a machine that has other work (docs/reference/performance.md). */
+/* A background thread gets a sixth of a busy CPU. A larger share delays waking workers; a smaller
+ * one makes handshakes time out on a loaded machine (docs/reference/performance.md). */
 #define BACKGROUND_NICE 7
 #define PROMPT_SLICE_NS 100000u
 #define BACKGROUND_SLICE_NS 200000u /* About a step of a handshake. */
@@ -32,9 +32,9 @@ struct scheduling {
     uint64_t period_ns;
 };
 
-/* From Linux 6.12 on, a thread that asks for short slices is run soon after it wakes, also when a
- * background thread is in the middle of its own slice; its share of the CPU stays the same. Older
- * kernels run what wakes before what is nice, without being asked. */
+/* Since Linux 6.12, a thread that requests short slices runs soon after it wakes, even in the
+ * middle of a background thread's slice. Its CPU share is unchanged. Older kernels prefer a waking
+ * thread to a niced one anyway. */
 static void ask_slices(uint32_t policy, uint64_t slice_ns) {
     struct scheduling s = { .size = sizeof(s),
                             .policy = policy,
@@ -51,8 +51,8 @@ static void step_back(void) {
     is_background = true;
 }
 
-/* Linux sees that a slice is over when it adds up the thread's CPU time. Not sched_yield: that gives up the
- * rest of a slice each time, and left a quarter of the handshakes on a busy machine. */
+/* Reading the thread's CPU time makes Linux notice an expired slice. sched_yield would forfeit the
+ * rest of the slice on every call, which cut the handshake rate to a quarter on a busy machine. */
 void thread_give_way(void) {
     if (is_background) {
         struct timespec used = { 0 };

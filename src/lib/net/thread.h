@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A thread that runs a loop, and takes functions for it from other threads. */
+/* A thread that runs a libuv loop with a mailbox, and scheduling hints for such threads. */
 #pragma once
 
 #include <stdint.h>
@@ -10,15 +10,17 @@
 
 enum thread_kind {
     THREAD_PROMPT,     /* Runs soon after it is woken. */
-    THREAD_BACKGROUND, /* Gives way to the others. */
+    THREAD_BACKGROUND, /* Yields to other threads. */
 };
-/* Names the calling thread and tells the scheduler its kind, as far as that is permitted. */
+/* Names the calling thread and sets its scheduling parameters, as far as permitted. */
 void thread_begin(const char *name, uint32_t idx, enum thread_kind kind);
-/* After a costly step a background thread whose slice is over lets those run that wait for its CPU, and
- * not only at the scheduler's next tick, milliseconds away. Does nothing on other threads. */
+/* Call it after an expensive step. If a background thread's time slice has expired, waiting threads
+ * run now instead of at the next scheduler tick, milliseconds later. Does nothing on other
+ * threads. */
 void thread_give_way(void);
 
-/* Embedded. One thread makes, starts, stops and closes it; the loop's handles are for its own. */
+/* Embed it in its owner. One controlling thread initializes, starts, stops and closes it. Only the
+ * loop's own thread may use the loop's handles. */
 struct net_thread {
     uv_loop_t loop;
     struct mailbox mailbox;
@@ -28,11 +30,13 @@ struct net_thread {
     struct mail stop;
     bool is_running;
 };
-/* The loop and its mailbox; no thread yet. NOMEM: there is nothing to close. */
+/* Initializes the loop and the mailbox, but starts no thread. Errors: NOMEM; there is then nothing
+ * to close. */
 RC net_thread_init(struct net_thread *t);
-/* Runs run(arg) on a thread of its own, which runs the loop: the mailbox keeps that going. NOMEM. */
+/* Calls run(arg) on a new thread. run must run the loop, which the mailbox keeps alive. Errors:
+ * NOMEM. */
 RC net_thread_start(struct net_thread *t, void (*run)(void *arg), void *arg);
-/* Ends its thread, if there is one. */
+/* Stops and joins the thread, if it is running. */
 void net_thread_stop(struct net_thread *t);
-/* Closes the loop, whose handles are being closed. False when some are still open. */
+/* Closes the loop after its handles were closed. Returns false if some are still open. */
 bool net_thread_close(struct net_thread *t);

@@ -21,12 +21,11 @@ struct tls {
     struct tls_guard guard;
     tls_check_cb check;
     void *check_ctx;
-    size_t
-        record_plain_max; /* What the peer accepts in one record; 0 before the handshake's end. */
+    size_t record_plain_max; /* The peer's record size limit; 0 during the handshake. */
     const char *why;
     struct identity_peer peer;
     struct identity_tee_peer peer_tee;
-    uint64_t other_unix_s; /* The date by which the peer's binding holds; 0: by now_unix_s. */
+    uint64_t other_unix_s; /* The alternative time at which the binding was valid, or 0. */
     bool has_certificate;
     bool is_peer_good;
     struct status peer_why;
@@ -66,7 +65,7 @@ static uint64_t now_unix_s(const struct tls_verify_cfg *verify) {
     return verify->now_unix_s != NULL ? verify->now_unix_s(verify->ctx) : clock_unix_ms() / 1000;
 }
 
-/* Gives the peer, or why not. */
+/* Verifies the binding. Sets tls->peer, or tls->peer_why on error. */
 static RC judge_binding(struct tls *tls, const mbedtls_x509_crt *crt) {
     const struct tls_verify_cfg *cfg = &tls->config->verify;
     struct identity_verify_cfg how = { .chain_id = cfg->chain_id,
@@ -94,9 +93,9 @@ static int present(struct tls *tls, const mbedtls_x509_crt *server) {
     return rc.err == E_OK ? 0 : MBEDTLS_ERR_X509_FATAL_ERROR;
 }
 
-/* Called once for each certificate the peer sent; only the leaf is looked at. A server lets all
- * pass, because under TLS 1.3 a refusal in here reaches the client as noise; it refuses afterwards,
- * with a reason. A client refuses here, before it proves anything. */
+/* Called for each certificate that the peer sent; only the leaf is examined. A server accepts
+ * everything here, because under TLS 1.3 the client cannot decode a rejection at this point; it
+ * rejects later, with a reason. A client rejects here, before it reveals its identity. */
 static int verify(void *ctx, mbedtls_x509_crt *crt, int depth, uint32_t *flags) {
     struct tls *tls = ctx;
     *flags = 0;
@@ -178,7 +177,7 @@ static struct rc fail(struct tls *tls, struct rc rc, const char *why) {
     return rc;
 }
 
-/* The library's codes become ours where they were returned. */
+/* Translates an mbedTLS error code. */
 static struct rc explain(struct tls *tls, int ret) {
     switch (ret) {
     case MBEDTLS_ERR_SSL_WANT_READ:
@@ -246,14 +245,14 @@ RC tls_handshake(struct tls *tls, struct tls_io *io) {
 }
 
 RC tls_read(struct tls *tls, struct tls_io *io, uint8_t *buf, size_t bytes, size_t *len) {
-    /* Each wake-up ends so, and mbedTLS would go a long way to find it out. */
+    /* Fast path: every wake-up ends here, and mbedTLS is slow to detect it. */
     if (io->in.len == 0 && tls_is_up(tls) && mbedtls_ssl_check_pending(&tls->ssl) == 0) {
         return ERR(AGAIN);
     }
     tls->io = io;
     int ret = mbedtls_ssl_read(&tls->ssl, buf, bytes);
 #if MBEDTLS_VERSION_MAJOR >= 3
-    /* A server of another make sends tickets although we ask for none. */
+    /* Other TLS implementations send tickets unasked. */
     while (ret == MBEDTLS_ERR_SSL_RECEIVED_NEW_SESSION_TICKET) {
         ret = mbedtls_ssl_read(&tls->ssl, buf, bytes);
     }
@@ -279,7 +278,7 @@ RC tls_write(struct tls *tls, struct tls_io *io, struct span plain, size_t *len)
         if (ret <= 0) {
             tls->io = NULL;
             struct rc rc = explain(tls, ret);
-            return rc.err == E_AGAIN ? ERR(CRYPTO) : rc; /* There was room for the record. */
+            return rc.err == E_AGAIN ? ERR(CRYPTO) : rc; /* The record was known to fit. */
         }
         *len += (size_t)ret;
     }
@@ -290,7 +289,7 @@ RC tls_write(struct tls *tls, struct tls_io *io, struct span plain, size_t *len)
 void tls_finish(struct tls *tls, struct tls_io *io) {
     tls->io = io;
     int ret = mbedtls_ssl_close_notify(&tls->ssl);
-    (void)ret; /* The connection ends all the same. */
+    (void)ret; /* The connection closes regardless. */
     tls->io = NULL;
 }
 

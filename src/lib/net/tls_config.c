@@ -45,8 +45,8 @@ static const int carrier_suites[] = {
 };
 
 #if MBEDTLS_VERSION_MAJOR >= 3
-/* mbedTLS knows RSA-PSS under TLS 1.3 only, where PKCS#1 is not allowed. Servers that go by this order
- * find the one that works; for the others PSS must not be offered with 1.2. */
+/* mbedTLS supports RSA-PSS only under TLS 1.3, which forbids PKCS#1. Servers that honor this order
+ * pick a scheme that works; the others must not be offered PSS with TLS 1.2. */
 #define TLS12_SIGNATURES                                                                  \
     MBEDTLS_TLS1_3_SIG_ECDSA_SECP256R1_SHA256, MBEDTLS_TLS1_3_SIG_ECDSA_SECP384R1_SHA384, \
         MBEDTLS_TLS1_3_SIG_RSA_PKCS1_SHA256, MBEDTLS_TLS1_3_SIG_RSA_PKCS1_SHA384,         \
@@ -84,7 +84,7 @@ static void restrict_algorithms(mbedtls_ssl_config *conf) {
     mbedtls_ssl_conf_ciphersuites(conf, suites);
 }
 
-/* What real proxies have. Nothing depends on who the peer is. */
+/* Allows the algorithms that real proxies use. A carrier does not authenticate its peer. */
 static void accept_anybody(mbedtls_ssl_config *conf) {
 #if MBEDTLS_VERSION_MAJOR >= 3
     mbedtls_ssl_conf_sig_algs(conf, carrier_signatures);
@@ -98,11 +98,11 @@ static void offer_only_tls12(mbedtls_ssl_config *conf) {
     mbedtls_ssl_conf_max_tls_version(conf, MBEDTLS_SSL_VERSION_TLS1_2);
     mbedtls_ssl_conf_sig_algs(conf, tls12_signatures);
 #else
-    (void)conf; /* It has nothing else. */
+    (void)conf; /* mbedTLS 2 has only TLS 1.2. */
 #endif
 }
 
-/* Where the library has no TLS 1.3, nobody can ask for it. */
+/* Does nothing if the library lacks TLS 1.3. */
 static void require_tls13(mbedtls_ssl_config *conf) {
 #if MBEDTLS_VERSION_MAJOR >= 3
     mbedtls_ssl_conf_min_tls_version(conf, MBEDTLS_SSL_VERSION_TLS1_3);

@@ -13,9 +13,9 @@ static size_t body_bytes(const struct tls_guard *g) {
     return (size_t)g->head[3] << 8 | g->head[4];
 }
 
-/* Whether the record is one whole hello. Only then does the next record begin with a message's header
- * again, and not with bytes of the peer's choice that look like one; a piece of a message counts, and
- * ends this. A change_cipher_spec may stand between two hellos. */
+/* Returns true if the record is exactly one hello. Only then is the next record known to start with
+ * a real message header, and not with attacker-chosen bytes. A fragment counts against the limit
+ * and ends the exemption. A change_cipher_spec may come between two hellos. */
 static bool is_hello(const struct tls_guard *g) {
     const uint8_t *message = g->head + RECORD_HEADER_BYTES;
     size_t bytes = (size_t)message[1] << 16 | (size_t)message[2] << 8 | message[3];
@@ -24,7 +24,7 @@ static bool is_hello(const struct tls_guard *g) {
            MESSAGE_HEADER_BYTES + bytes == body_bytes(g);
 }
 
-/* A record counts with its last byte: TLS does nothing with one that is not whole. */
+/* A record is counted at its last byte, because TLS ignores incomplete records. */
 static void take_byte(struct tls_guard *g, uint8_t byte) {
     if (g->seen_bytes < sizeof(g->head)) {
         g->head[g->seen_bytes] = byte;

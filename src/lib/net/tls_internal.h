@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by the TLS engine's own files. */
+/* Private definitions of the TLS engine (tls.h), shared by tls.c and tls_config.c. */
 #pragma once
 
 #include <stdatomic.h>
@@ -14,7 +14,7 @@ struct tls_config {
     struct identity_credential *credential; /* NULL: an anonymous client. */
     struct tls_verify_cfg verify;
     bool is_server;
-    bool is_carrier;     /* A client's that judges nobody. */
+    bool is_carrier;     /* A client that does not authenticate the server. */
     const char *alpn[2]; /* A client's own list. */
     bool needs_tls13;
     tls_tee_verify_fn tee_verify;

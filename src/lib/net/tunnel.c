@@ -47,7 +47,7 @@ static RC lost(struct status *why, int error) {
     if (error == EAGAIN || error == EINTR) {
         return ERR(AGAIN);
     }
-    status_set(why, STATUS_UNAVAILABLE, "is lost: %s", strerror(error));
+    status_set(why, STATUS_UNAVAILABLE, "was disconnected: %s", strerror(error));
     return ERR(CLOSED);
 }
 
@@ -62,7 +62,7 @@ static RC send_request(struct net_tunnel *t, int fd, struct status *why) {
     return ERR(AGAIN);
 }
 
-/* The answer is looked at before it is taken, so that what follows it stays in the socket. */
+/* Peeks before reading, so that the bytes after the response stay in the socket. */
 static RC read_answer(struct net_tunnel *t, int fd, struct status *why) {
     uint8_t *at = t->head + t->head_len;
     ssize_t seen = recv(fd, at, sizeof(t->head) - t->head_len, MSG_PEEK);
@@ -70,7 +70,7 @@ static RC read_answer(struct net_tunnel *t, int fd, struct status *why) {
         return lost(why, errno);
     }
     if (seen == 0) {
-        status_set(why, STATUS_UNAVAILABLE, "ended the connection instead of an answer");
+        status_set(why, STATUS_UNAVAILABLE, "closed the connection without responding");
         return ERR(CLOSED);
     }
     size_t end = 0;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A loop's time for work that costs more than the asking: a tenth, one connection after the
- * other. */
+/* Throttles work that unauthenticated clients can request cheaply. It gets a tenth of a loop's
+ * time, one connection at a time (net_conn_begin_turn in conn.h). */
 #include <utlist.h>
 
 #include "base/clock.h"
 #include "net/conn_internal.h"
 
 #define REST_FACTOR 9u
-/* A thread that did not run in the middle of a turn has not worked for so long. */
+/* A longer turn means that the thread was preempted, so the excess is not charged. */
 #define TURN_US_MAX 20000u
 
 static void on_turn(uv_timer_t *timer);
@@ -35,7 +35,7 @@ static void on_turn(uv_timer_t *timer) {
     }
     if (clock_mono_us() >= io->turn_free_at_us) {
         net_conn_leave_turns(conn);
-        /* One that has no room for an answer queues again, instead of keeping its turn for later. */
+        /* A backlogged connection queues again instead of saving its turn. */
         conn->has_turn = !net_conn_is_backlogged(conn);
         net_conn_make_ready(conn);
     }
@@ -49,7 +49,7 @@ static void queue_up(struct net_conn *conn) {
     if (io->turn_first == conn) {
         wait_for_turn(io);
     }
-    net_conn_make_ready(conn); /* What is polled for changes. */
+    net_conn_make_ready(conn); /* The polled events change. */
 }
 
 bool net_conn_begin_turn(struct net_conn *conn) {

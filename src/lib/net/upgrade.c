@@ -24,11 +24,11 @@ struct net_upgrade {
     uint8_t out[TLS_RECORD_BYTES_MAX];
     size_t out_len;
     size_t sent_len;
-    uint8_t head[NET_HEAD_BYTES_MAX + 1]; /* One more, to see that something follows it. */
+    uint8_t head[NET_HEAD_BYTES_MAX + 1]; /* One extra byte detects data after the head. */
     size_t head_len;
 };
 
-/* ---- What is said ---- */
+/* ---- The request ---- */
 
 /* As browsers write it: a port only when it is not the scheme's. */
 static size_t write_request(const struct net_target *target, char request[static REQUEST_BYTES]) {
@@ -54,7 +54,7 @@ static RC ask(struct net_upgrade *u, struct tls_io *io) {
     return OK;
 }
 
-/* ---- What is answered ---- */
+/* ---- The response ---- */
 
 static const char *meaning_of(unsigned code) {
     if (code == 404) {
@@ -62,19 +62,19 @@ static const char *meaning_of(unsigned code) {
                "it";
     }
     if (code == 502 || code == 504) {
-        return ": it does not reach the node behind it";
+        return ": it cannot reach the node behind it";
     }
     if (code == 429 || code == 503) {
         return ": the node behind it is not ready, or takes no more connections";
     }
     if (code >= 300 && code <= 399) {
-        return ": it sends elsewhere, which no node does";
+        return ": a redirect, which a node never sends";
     }
     return code >= 200 && code <= 299 ? " with a page: there is no node behind it" : "";
 }
 
-/* OK when the bytes behind the head are the node's. The node speaks second: whatever is there already
- * came from somebody else. */
+/* Returns OK if the connection now leads to the node. The client speaks first in TLS, so any bytes
+ * that already follow the head are not the node's. */
 static RC judge(struct net_upgrade *u, struct status *why) {
     struct net_head head = { 0 };
     TRY(net_head_read((struct span){ u->head, u->head_len }, &head, why));
@@ -91,14 +91,14 @@ static RC judge(struct net_upgrade *u, struct status *why) {
 
 static RC explain(const struct net_upgrade *u, struct rc rc, struct status *why) {
     if (rc.err == E_CLOSED) {
-        status_set(why, STATUS_UNAVAILABLE, "ended the connection instead of an answer");
+        status_set(why, STATUS_UNAVAILABLE, "closed the connection without responding");
     } else if (rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE, "is not understood: %s", tls_why(u->tls));
     }
     return rc;
 }
 
-/* Takes all of io->in. */
+/* Consumes all of io->in. */
 static RC read_answer(struct net_upgrade *u, struct tls_io *io, struct status *why) {
     struct rc rc = OK;
     while (rc.err == E_OK && u->head_len < sizeof(u->head)) {
@@ -114,7 +114,7 @@ static RC read_answer(struct net_upgrade *u, struct tls_io *io, struct status *w
     return judged;
 }
 
-/* ---- Moving on ---- */
+/* ---- Stepping ---- */
 
 static RC advance(struct net_upgrade *u, struct tls_io *io, struct status *why) {
     if (!tls_is_up(u->tls)) {
@@ -148,7 +148,7 @@ static RC lost(struct status *why, int error) {
     if (error == EAGAIN || error == EINTR) {
         return ERR(AGAIN);
     }
-    status_set(why, STATUS_UNAVAILABLE, "is lost: %s", strerror(error));
+    status_set(why, STATUS_UNAVAILABLE, "was disconnected: %s", strerror(error));
     return ERR(CLOSED);
 }
 
@@ -180,7 +180,7 @@ bool net_upgrade_wants_to_write(const struct net_upgrade *upgrade) {
     return upgrade->sent_len < upgrade->out_len;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 /* Makes a session and its hello. */
 static RC begin(struct net_upgrade *u) {
@@ -208,7 +208,7 @@ RC net_upgrade_init(struct net_upgrade **out, const struct net_target *target) {
     AUTO(net_upgrade_close) struct net_upgrade *u = calloc(1, sizeof(*u));
     ENSURE(u != NULL, NOMEM);
     u->target = *target;
-    u->only_tls12 = MBEDTLS_VERSION_MAJOR < 3; /* It has nothing else. */
+    u->only_tls12 = MBEDTLS_VERSION_MAJOR < 3; /* mbedTLS 2 has only TLS 1.2. */
     TRY(begin(u));
     *out = u;
     u = NULL;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds out who ends TLS where a URL leads, over a connected non-blocking socket: a node itself, or a
- * web server in front of one, which is then asked to carry our bytes (docs/reference/protocol.md, section 2).
- * The caller polls the socket and owns it. One thread at a time. */
+/* Probes whether the node itself or a reverse proxy terminates TLS at a URL. A reverse proxy is
+ * then asked, with an HTTP upgrade, to tunnel the connection to the node
+ * (docs/reference/protocol.md, section 2). The caller owns and polls the connected non-blocking
+ * socket. One thread at a time. */
 #pragma once
 
 #include "net/dial.h"
@@ -9,17 +10,19 @@
 
 struct net_upgrade; /* Opaque. */
 
-/* Gives *out, NULL on error. Copies target. NOMEM, CRYPTO. */
+/* Creates *out (NULL on error). Copies target. Errors: NOMEM, CRYPTO. */
 RC net_upgrade_init(struct net_upgrade **out, const struct net_target *target);
-/* Takes *upgrade and wipes it. Accepts NULL in it. */
+/* Wipes and frees *upgrade. Accepts *upgrade == NULL. */
 void net_upgrade_close(struct net_upgrade **upgrade);
-/* Whether it has something to send; otherwise it waits for the answer. */
+/* Returns true if there are bytes to send, false if it is waiting for the response. */
 bool net_upgrade_wants_to_write(const struct net_upgrade *upgrade);
-/* Sends or reads what fd lets it. OK: it is known. AGAIN: to be called when fd is ready again.
- * Anything else is the end, with *why in words that follow "the server ". */
+/* Sends or reads as much as fd allows. Returns OK when the probe is complete, or AGAIN to be called
+ * when fd is ready. Other errors are final; the caller prepends "the server " to the message in
+ * *why. */
 RC net_upgrade_step(struct net_upgrade *upgrade, int fd, struct status *why);
-/* After MALFORMED: whether another connection may go better, for which it is ready then. */
+/* After MALFORMED: returns true if a retry with TLS 1.2 only may succeed, and prepares upgrade for
+ * the new connection. */
 bool net_upgrade_retry(struct net_upgrade *upgrade);
-/* After OK: gives the session that carries from now on what is read from and written to fd; NULL when
- * a node itself answered, who expects a new connection. */
+/* After OK: returns the carrier session for all further traffic on fd; the caller owns it. Returns
+ * NULL if the node itself answered; the caller must then reconnect. */
 struct tls *net_upgrade_take(struct net_upgrade *upgrade);

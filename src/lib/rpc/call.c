@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One request from its wire to its answer. */
+/* The lifecycle of one call on the server: authorization, unpacking, invoking the service, the
+ * deadline and the response. */
 #include <stdlib.h>
 
 #include <utlist.h>
@@ -66,9 +67,8 @@ void call_free_pool(struct rpc_worker *w) {
 }
 
 /* ---- The end of a call ----
- *
- * leave_session, then the wire's word for the caller if there is one, then recycle. After the wire the
- * session may be gone, and is not touched. */
+ * The order is leave_session, the protocol's response (if any), then recycle. The protocol may free
+ * the session, so it is not used after that step. */
 
 static struct rpc_session *leave_session(struct rpc_call *call) {
     struct rpc_session *s = call->session;
@@ -88,8 +88,8 @@ static struct rpc_session *leave_session(struct rpc_call *call) {
     return s;
 }
 
-/* One that is being invoked is recycled when its stub returns: the stub may still look at the
- * request. */
+/* A call that is still being invoked is recycled when its stub returns, because the stub may still
+ * read the request. */
 static void recycle(struct rpc_worker *w, struct rpc_call *call, uint32_t code) {
     w->now_us = clock_mono_us();
     size_t method_idx = (size_t)(call->method - w->server->methods.methods);
@@ -102,7 +102,7 @@ static void recycle(struct rpc_worker *w, struct rpc_call *call, uint32_t code) 
 void rpc_call_fail(struct rpc_call *call, const struct status *why,
                    const struct rpc_error_details *details) {
     ASSERT(why->code != STATUS_OK);
-    const uint32_t code = (uint32_t)why->code; /* why may be the worker's, who uses it again. */
+    const uint32_t code = (uint32_t)why->code; /* why may be the worker's scratch status. */
     struct rpc_session *s = leave_session(call);
     struct rpc_worker *w = s->worker;
     s->wire->fail(s, call, why, details);
@@ -128,14 +128,14 @@ bool call_pack_details(const struct rpc_error_details *details, novakms_v1_Error
     return true;
 }
 
-/* With these a client makes the call again. */
+/* Returns true for the codes that make a client retry. */
 static bool invites_again(enum status_code code) {
     return code == STATUS_UNAVAILABLE || code == STATUS_RESOURCE_EXHAUSTED ||
            code == STATUS_ABORTED;
 }
 
-/* What its service did not choose. A call that is executed must not be made again, and its caller
- * is told what was written. */
+/* Fails a call for a reason outside its service. An executed call must not be retried, and its
+ * caller is told what was written. */
 static void fail_call(struct rpc_call *call, const struct status *why, uint32_t retry_after_ms) {
     if (!call->is_executed) {
         const struct rpc_error_details details = { .retry_after_ms = retry_after_ms };
@@ -155,7 +155,7 @@ static void fail_text(struct rpc_call *call, enum status_code code, const char *
     fail_call(call, why, 0);
 }
 
-/* False: refused, and answered so. */
+/* Returns false if the call was refused; the error has then been sent. */
 static bool pass_check(struct rpc_call *call, bool is_recheck) {
     struct rpc_session *s = call->session;
     struct rpc_worker *w = s->worker;
@@ -231,7 +231,7 @@ static uint64_t deadline_of(const struct rpc_worker *w, uint32_t timeout_ms) {
     return uv_now(&w->thread.loop) + span_ms;
 }
 
-/* It did not answer at once. */
+/* Tracks a call whose response is deferred. */
 static void put_in_flight(struct rpc_worker *w, struct rpc_session *s, struct rpc_call *call) {
     deadlines_add(&w->deadlines, call);
     call->is_in_flight = true;
@@ -259,7 +259,7 @@ static const ProtobufCMessage *unpack(struct rpc_call *call, struct span payload
 struct rpc_call *call_begin(struct rpc_session *s, const struct method *method,
                             uint32_t timeout_ms) {
     struct rpc_worker *w = s->worker;
-    /* Also what it takes to wait: afterwards it may have written. */
+    /* Reserve its deadline slot now: later the call may already have written. */
     struct rc rc = deadlines_reserve(&w->deadlines, w->begun_count + 1);
     struct rpc_call *call = rc.err == E_OK ? take_call(w) : NULL;
     if (call == NULL) {
@@ -293,9 +293,9 @@ void call_run(struct rpc_call *call, const ProtobufCMessage *request, struct spa
     put_in_flight(w, call->session, call);
 }
 
-/* ---- Ends that the service did not choose ---- */
+/* ---- Cancellation and timeouts ---- */
 
-/* It must not touch the call afterwards. */
+/* Notifies the service, which must not use the call afterwards. */
 static void tell_service(struct rpc_call *call) {
     void (*end_cb)(void *ctx) = call->end_cb;
     call->end_cb = NULL;
@@ -324,7 +324,7 @@ static void check_deadlines(struct rpc_worker *w) {
     set_deadline(w);
 }
 
-/* ---- What services may ask ---- */
+/* ---- Functions for services ---- */
 
 const struct tls *rpc_call_tls(const struct rpc_call *call) {
     const struct net_conn *conn = call->session->conn;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls without a connection: another protocol, on the plain port's worker, has proved the wallet. */
+/* Calls without a connection (struct rpc_caller in server.h), for wallets that a protocol on the
+ * plain port has authenticated itself. */
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -9,13 +10,13 @@ struct rpc_caller {
     struct rpc_session session; /* First. */
     const struct rpc_caller_ops *ops;
     void *ctx;
-    struct status why; /* What the authority has decided last. */
+    struct status why; /* The authority's latest decision. */
     bool is_judged;
-    bool is_closed; /* By its owner; it goes when nothing holds it any more. */
-    /* Functions of ours that still use it, and the mail. */
+    bool is_closed; /* Closed by its owner; freed when hold_count reaches 0. */
+    /* References held by running functions and by the queued mail. */
     uint32_t hold_count;
     bool is_mail_out;
-    struct mail mail; /* To its own loop: the owner is never told while the authority is at work. */
+    struct mail mail; /* Defers judged, so that it never runs inside the authority. */
 };
 
 static struct rpc_caller *caller_of(struct rpc_session *s) {
@@ -49,7 +50,7 @@ static void decide(struct rpc_caller *caller, const struct status *why) {
         return;
     }
     caller->mail = (struct mail){ .fn = tell_owner, .arg = caller };
-    /* A worker that is being closed takes none: the owner is closing it too. */
+    /* A closing worker rejects mail; the owner is then closing the caller too. */
     caller->is_mail_out = mailbox_put(&caller->session.worker->thread.mailbox, &caller->mail);
     caller->hold_count += caller->is_mail_out ? 1 : 0;
 }
@@ -78,7 +79,8 @@ static void on_answer(struct rpc_session *s, struct rpc_call *call, const Protob
 
 static void on_fail(struct rpc_session *s, struct rpc_call *call, const struct status *why,
                     const struct rpc_error_details *details) {
-    const struct status own = *why; /* The worker's may change while the owner looks at it. */
+    /* The worker's scratch status may change during the callback. */
+    const struct status own = *why;
     if (!caller_of(s)->is_closed) {
         call->asked.ended(call->asked.ctx, NULL, &own, details);
     }

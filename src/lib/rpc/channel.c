@@ -11,10 +11,10 @@
 #include "base/secret.h"
 #include "rpc/channel_impl.h"
 
-/* A server that takes nothing more does not hold up who closes the channel. */
+/* Bounds how long a stalled server can delay closing the channel. */
 #define CLOSE_STALL_MS 1000u
 #define TIMER_LATE_MS 20u
-/* When a call that found the queue full may find it shorter. */
+/* The retry_after_ms of a call that found the queue full. */
 #define QUEUE_RETRY_MS 100u
 
 static const struct rpc_channel_cfg defaults = {
@@ -42,7 +42,7 @@ static void unqueue(struct rpc_channel *c, struct channel_call *call) {
     c->queue_bytes -= call->packed_len;
 }
 
-/* Where a call is known by: its slot on a link, or the queue. */
+/* Returns the link that a call was sent on, or NULL if the call is queued. */
 static struct channel_link *link_of(struct rpc_channel *c, const struct channel_call *call) {
     struct channel_link *link = NULL;
     DL_FOREACH(c->links, link) {
@@ -76,18 +76,18 @@ static void expire(struct rpc_channel *c, struct channel_call *call) {
         status_set(&outcome.status, STATUS_DEADLINE_EXCEEDED, "%s %s within %u ms%s",
                    waits ? "no connection to" : "no answer from", c->target_text,
                    waits ? call->wait_ms : call->timeout_ms,
-                   waits ? ": it is down, or a firewall is between" : "");
+                   waits ? ": it is down, or a firewall blocks it" : "");
     }
     give_up(c, call, &outcome);
 }
 
-/* When the call ends as it is: waiting, or sent. */
+/* Returns the deadline that applies in the call's current state, queued or sent. */
 static uint64_t end_of(const struct channel_call *call) {
     bool waits = call->wire_id == 0;
     return waits ? call->deadline_at_ms - (call->timeout_ms - call->wait_ms) : call->deadline_at_ms;
 }
 
-/* Ends what is late; arms the timer for what will be. */
+/* Expires an overdue call, or arms the timer for its deadline. */
 static void check_deadline(struct rpc_channel *c, struct channel_call *call, uint64_t now_ms) {
     if (end_of(call) <= now_ms) {
         expire(c, call);
@@ -112,8 +112,8 @@ static void check_deadlines(struct rpc_channel *c, uint64_t now_ms) {
     }
 }
 
-/* Whether the loop did not turn for a while: then what has come meanwhile is read first, or it would
- * be thrown away as late. */
+/* Returns true if the timer is late because the loop was stalled. Pending input is then read first,
+ * so that responses which arrived in time are not discarded. */
 static bool lets_io_run(struct rpc_channel *c, uint64_t now_ms) {
     bool is_late = !c->has_let_io_run && now_ms > c->armed_at_ms + TIMER_LATE_MS;
     c->has_let_io_run = is_late;
@@ -166,7 +166,7 @@ static void on_dial_closed(void *ctx) {
 
 static void on_dial(void *ctx, const struct net_wire *wire, const struct status *why) {
     struct rpc_channel *c = ctx;
-    const struct status failure = *why; /* It goes with the dial. */
+    const struct status failure = *why; /* why is freed with the dial. */
     net_dial_close(&c->dial, c, on_dial_closed);
     if (wire->fd < 0) {
         connect_failed_with(c, &failure);
@@ -220,7 +220,7 @@ static void flush(struct rpc_channel *c) {
            channel_link_has_capacity(c->current, c->queue->packed_len)) {
         struct channel_call *call = c->queue;
         if (!channel_link_send(c->current, call, NULL)) {
-            return; /* The connection is closing; its end starts the next one. */
+            return; /* The connection is closing, which triggers a reconnect. */
         }
         unqueue(c, call);
         secret_wipe(call->packed, call->packed_len);
@@ -266,7 +266,7 @@ static void start(struct rpc_channel *c, struct channel_call *call, const Protob
     if (enqueue(c, call, input).err != E_OK) {
         outcome.retry_after_ms = QUEUE_RETRY_MS;
         status_set(&outcome.status, STATUS_RESOURCE_EXHAUSTED,
-                   "%zu calls to %s wait already; at most %u may, with %zu bytes together",
+                   "%zu calls to %s are already queued; the limit is %u calls or %zu bytes",
                    c->queue_count, c->target_text, c->cfg.queue_count_max, c->cfg.queue_bytes_max);
         channel_end_call(c, call, &outcome);
         return;
@@ -313,7 +313,7 @@ static void invoke(ProtobufCService *base, unsigned method_idx, const ProtobufCM
 }
 
 static void service_destroy(ProtobufCService *base) {
-    (void)base; /* The channel's own. */
+    (void)base; /* The channel owns the service. */
 }
 
 static RC service_init(struct rpc_channel *c, struct channel_service *service,
@@ -418,7 +418,7 @@ void rpc_channel_set_tls(struct rpc_channel *c, struct tls_config *tls) {
     }
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void on_timer_closed(uv_handle_t *handle) {
     struct rpc_channel *c = handle->data;
@@ -496,7 +496,7 @@ RC rpc_channel_set_target(struct rpc_channel *channel, const char *target) {
     return OK;
 }
 
-/* Moves every call to the ending ones. */
+/* Completes every call with CANCELLED. */
 static void cancel_all(struct rpc_channel *c) {
     struct rpc_outcome outcome = { 0 };
     status_set(&outcome.status, STATUS_CANCELLED, "the connection was closed by its owner");
@@ -532,7 +532,7 @@ void rpc_channel_close(struct rpc_channel **channel, void *ctx, void (*closed_cb
     struct channel_link *next_link = NULL;
     DL_FOREACH_SAFE(c->links, link, next_link) {
         net_conn_limits(link->conn)->stall_timeout_ms = CLOSE_STALL_MS;
-        net_conn_finish(link->conn); /* What was sent, cancels too, still leaves. */
+        net_conn_finish(link->conn); /* Pending output, including cancels, is still sent. */
     }
     if (c->dial != NULL) {
         net_dial_close(&c->dial, c, on_dial_closed);

@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client's side of "novakms/1": calls to one server, over a connection that is made when a call
- * needs it and made again after a loss. The generated stubs of protobuf-c are the interface: a
- * channel gives a ProtobufCService for each service descriptor, and
+/* The client side of the "novakms/1" protocol. A channel makes calls to one server. It connects on
+ * demand and reconnects after a failure. It provides a ProtobufCService for each service
+ * descriptor, so calls use the stubs that protobuf-c generates:
+ *
  *     novakms__v1__kms_service__derive(rpc_channel_service(channel, &...descriptor), &request,
  *                                      closure, closure_data);
- * is the call. Any number of calls may be in progress, and they finish in any order.
  *
- * Each call ends in exactly one run of its closure, from the loop, not inside the stub that started
- * it (except when memory is out): with the answer, lent for that run, or with NULL. Inside the
- * closure rpc_channel_outcome says how the call went, and whether it may have been executed. The
- * channel itself repeats nothing: whoever knows what the method does decides.
+ * Any number of calls may be in progress, and they complete in any order. Each call runs its
+ * closure exactly once, from the loop; it runs inside the stub only if memory is exhausted. The
+ * closure borrows the response, which is NULL on failure. In the closure, rpc_channel_outcome
+ * reports the status and whether the call may have been executed. The channel never retries,
+ * because only the caller knows whether that is safe.
  *
- * The server's wallet is checked inside the TLS handshake, before anything of ours is sent. No call
- * starts on a connection after the server's binding has ended.
+ * The server's wallet is checked during the TLS handshake, before any request is sent. No call
+ * starts on a connection after the server's binding has expired.
  *
- * A channel belongs to its loop's thread and every call is made there. */
+ * A channel belongs to its loop's thread; call every function on that thread. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -31,85 +32,87 @@ struct rpc_channel; /* Opaque. */
 
 #define RPC_CHANNEL_IN_FLIGHT_MAX 256u
 #define RPC_CHANNEL_SERVICE_COUNT_MAX 8u
-/* Connections that only finish their last calls (after a goaway, or a new credential). */
+/* Limit for connections that are only completing their calls, after a goaway or a new
+ * credential. */
 #define RPC_CHANNEL_DRAINING_MAX 4u
 #define RPC_CHANNEL_TIMEOUT_DEFAULT_MS 10000u
 #define RPC_CHANNEL_TIMEOUT_MAX_MS 300000u
 
 struct rpc_channel_cfg {
-    struct net_io *io;             /* Lent until the channel's memory is gone. */
-    const char *target;            /* As net_target_parse takes it. Copied. */
-    const struct net_proxy *proxy; /* Lent until the channel's memory is gone. NULL: none. */
-    struct tls_config *tls;        /* Of a client. One reference is added. */
-    tls_check_cb check;            /* Judges the server's wallet; required. */
-    void *check_ctx;               /* Lent until the channel's memory is gone. */
+    struct net_io *io;             /* Borrowed until the channel is freed. */
+    const char *target;            /* In net_target_parse syntax. Copied. */
+    const struct net_proxy *proxy; /* Borrowed until the channel is freed. NULL: none. */
+    struct tls_config *tls;        /* A client configuration. A reference is added. */
+    tls_check_cb check;            /* Checks the server's wallet. Required. */
+    void *check_ctx;               /* Borrowed until the channel is freed. */
     uint32_t timeout_ms;           /* For calls, see rpc_channel_set_timeout. 0: the default. */
-    uint32_t connect_timeout_ms;   /* All that net_dial does. 0: 5 s. */
+    uint32_t connect_timeout_ms;   /* For the whole dial (net/dial.h). 0: 5 s. */
     uint32_t handshake_timeout_ms; /* 0: 5 s. */
-    uint32_t recheck_ms;   /* A connection in use is judged by check again this often. 0: never. */
-    uint32_t keepalive_ms; /* Silence after which the server is asked whether it is there, and
-                              after as much again is taken for gone. 0: never asked. */
+    uint32_t recheck_ms; /* How often check is repeated on a connection in use. 0: never. */
+    /* Ping after this much silence; disconnect after as much again. 0: no pings. */
+    uint32_t keepalive_ms;
     uint32_t backoff_min_ms;  /* After a failed connection; doubles, with jitter. 0: 50 ms. */
     uint32_t backoff_max_ms;  /* 0: 2 s. */
-    uint32_t queue_count_max; /* Calls that wait for a connection or a place on it. 0: 1024. */
-    size_t queue_bytes_max;   /* Their requests together. 0: 32 MiB. */
-    size_t frame_bytes_max;   /* Either way. 0: 4 MiB. */
-    size_t message_bytes_max; /* An unpacked answer in memory. 0: 16 MiB. */
+    uint32_t queue_count_max; /* Calls waiting for a connection or a slot. 0: 1024. */
+    size_t queue_bytes_max;   /* Total size of their requests. 0: 32 MiB. */
+    size_t frame_bytes_max;   /* In either direction. 0: 4 MiB. */
+    size_t message_bytes_max; /* Memory for one unpacked response. 0: 16 MiB. */
 };
 
-/* Gives *out, NULL on error with a sentence in *why. Copies cfg. Connects to nothing yet. INVALID
- * for a target that is none, NOMEM. */
+/* Creates *out without connecting. Copies cfg. On error *out is NULL and *why has a message.
+ * Errors: INVALID for a malformed target, NOMEM. */
 RC rpc_channel_init(struct rpc_channel **out, const struct rpc_channel_cfg *cfg,
                     struct status *why);
-/* Takes *channel; accepts NULL in it, and then does nothing. Calls in progress end with CANCELLED
- * inside this; a call that one of those closures starts never ends. Its memory goes while the loop
- * turns, then closed_cb(ctx) runs, unless it is NULL. */
+/* Closes *channel; does nothing if it is NULL. Calls in progress complete with CANCELLED before
+ * this returns. A call started by one of their closures never completes. The channel is freed
+ * asynchronously, and then closed_cb (may be NULL) runs. */
 void rpc_channel_close(struct rpc_channel **channel, void *ctx, void (*closed_cb)(void *ctx));
 
-/* Lends a service of this channel, until the channel is closed; the same for the same descriptor.
- * Its destroy does nothing. NULL when memory is out, or over RPC_CHANNEL_SERVICE_COUNT_MAX. */
+/* Returns the channel's service for descriptor, borrowed until the channel is closed. Its destroy
+ * function does nothing. Returns NULL if memory or RPC_CHANNEL_SERVICE_COUNT_MAX is exhausted. */
 ProtobufCService *rpc_channel_service(struct rpc_channel *channel,
                                       const ProtobufCServiceDescriptor *descriptor);
-/* For calls that start from now on: from the start to the end, waiting for a connection included.
- * 0: the default; at most RPC_CHANNEL_TIMEOUT_MAX_MS. */
+/* Sets the timeout of subsequent calls, which includes waiting for a connection. 0: the default.
+ * Capped at RPC_CHANNEL_TIMEOUT_MAX_MS. */
 void rpc_channel_set_timeout(struct rpc_channel *channel, uint32_t timeout_ms);
-/* How much of that they may wait until they are sent. 0: all of it. */
+/* Sets how much of the timeout a call may spend waiting to be sent. 0: all of it. */
 void rpc_channel_set_wait(struct rpc_channel *channel, uint32_t wait_ms);
-/* The id of the call that was started last: from 1, growing. 0 before the first, and when memory
- * was out for it (it has ended then). */
+/* Returns the id of the most recently started call. Ids increase from 1. Returns 0 before the first
+ * call, or if the call has already failed for lack of memory. */
 uint64_t rpc_channel_last_call(const struct rpc_channel *channel);
-/* Inside a closure with an answer, once: gives the memory that the answer lies in, which stays then
- * until arena_close(out). */
+/* Transfers the response's memory to *out, where it stays valid until arena_close(out). Call it at
+ * most once, inside a closure that received a response. */
 void rpc_channel_keep_answer(struct rpc_channel *channel, struct arena *out);
-/* Ends a call with CANCELLED, in a later turn of the loop, and tells the server when the request
- * was sent. Calls that have ended are ignored. */
+/* Completes a call with CANCELLED in a later loop iteration, and notifies the server if the request
+ * was sent. Ignores completed calls. */
 void rpc_channel_cancel(struct rpc_channel *channel, uint64_t call_id);
-/* Calls that have not ended. */
+/* Returns the number of calls in progress. */
 size_t rpc_channel_call_count(const struct rpc_channel *channel);
 
-/* Uses another credential for connections from now on (adds a reference). The present connection
- * finishes its calls and closes; later calls get a new one. */
+/* Switches to another credential (adds a reference). The current connection completes its calls and
+ * closes; later calls use a new connection. */
 void rpc_channel_set_tls(struct rpc_channel *channel, struct tls_config *tls);
-/* Makes connections from now on to another target, without waiting for the old one's backoff. INVALID. */
+/* Sets the target of future connections and resets the backoff. Errors: INVALID. */
 RC rpc_channel_set_target(struct rpc_channel *channel, const char *target);
-/* Whether a connection is up, handshake included. */
+/* Returns true if a connection is up and its handshake is complete. */
 bool rpc_channel_is_connected(const struct rpc_channel *channel);
-/* Lends the TLS session of that connection until the loop turns. NULL without one, and where a web
- * server's session carries it. */
+/* Returns that connection's TLS session, borrowed until the next loop iteration. Returns NULL if
+ * there is none or if it is tunnelled through a reverse proxy. */
 const struct tls *rpc_channel_direct_tls(const struct rpc_channel *channel);
 
-/* What a failed call can have done. */
+/* Whether a failed call may have had an effect. */
 enum rpc_executed {
-    RPC_NOT_EXECUTED,   /* Not sent, or the server said that it did not look at it. */
+    RPC_NOT_EXECUTED,   /* Not sent, or the server reported that it was not processed. */
     RPC_MAYBE_EXECUTED, /* It was sent; nothing more is known. */
-    RPC_ANSWERED        /* The server's own answer. */
+    RPC_ANSWERED        /* The server responded. */
 };
 
 struct rpc_outcome {
-    struct status status; /* OK beside an answer. */
+    struct status status; /* OK if there is a response. */
     enum rpc_executed executed;
-    bool is_refusal;         /* The connection, not the call, was refused: with the server's status
-                                (goaway), or because the server's identity is not accepted. */
+    /* The whole connection was refused: by the server's goaway, or because the server's identity
+     * was rejected. */
+    bool is_refusal;
     uint32_t retry_after_ms; /* As ErrorDetails (frame.proto). */
     bool may_miss;
     bool has_stamp;
@@ -118,5 +121,6 @@ struct rpc_outcome {
     novakms_v1_Stamp version;
 };
 
-/* Inside a closure: how its call went. Lent for that run. NULL outside of one. */
+/* Inside a closure: returns the call's outcome, borrowed until the closure returns. Otherwise
+ * returns NULL. */
 const struct rpc_outcome *rpc_channel_outcome(const struct rpc_channel *channel);

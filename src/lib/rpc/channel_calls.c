@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How the channel's calls end: their closures, answers and the timer. */
+/* Completes the calls of a client channel: unpacks responses, runs closures, and manages the timer
+ * and the reconnection backoff. */
 #include <stdlib.h>
 
 #include <utlist.h>
@@ -21,8 +22,8 @@ void channel_arm(struct rpc_channel *c, uint64_t at_ms) {
     c->armed_at_ms = at_ms == 0 ? 1 : at_ms;
 }
 
-/* Half of the doubled minimum, and up to as much again by chance, so that clients that lost the
- * same server do not come back together. */
+/* Exponential backoff with jitter (50 to 100 % of the interval), so that clients that lost the same
+ * server do not reconnect together. */
 void channel_back_off(struct rpc_channel *c) {
     uint64_t span_ms = c->cfg.backoff_min_ms;
     for (uint32_t i = 0; i < c->failure_count && span_ms < c->cfg.backoff_max_ms; i++) {
@@ -86,10 +87,10 @@ static void *take(void *data, size_t size) {
 
 static void give_back(void *data, void *ptr) {
     (void)data;
-    (void)ptr; /* Everything is given back at once. */
+    (void)ptr; /* The arena is freed as a whole. */
 }
 
-/* What the answer says is lost: also whether the call was executed, and how. */
+/* An unreadable response leaves it unknown whether the call was executed. */
 static void set_unreadable(const struct rpc_channel *c, const char *name,
                            struct rpc_outcome *outcome) {
     outcome->executed = RPC_MAYBE_EXECUTED;

@@ -1,42 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the channel's files share: channel.c has the queue, deadlines and connections in their turn,
- * channel_link.c one connection (frames, pings, goaway), channel_calls.c how calls end. Private to them. */
+/* Private definitions of the client channel (channel.h). channel.c has the queue, deadlines and
+ * reconnection; channel_link.c handles one connection (frames, pings, goaway); channel_calls.c
+ * completes calls. */
 #pragma once
 
 #include "base/arena.h"
 #include "rpc/channel.h"
 #include "wire/method.h"
 
-/* Requests on one connection that are not answered yet, in bytes. Below the connection's bound for
- * output by one frame, so that a request that passes this always fits. */
+/* Limit for the bytes of unanswered requests on one connection. It is at least one frame below the
+ * connection's output limit, so a request within the window always fits. */
 #define CHANNEL_WINDOW_BYTES ((size_t)8 * 1024 * 1024)
-/* More than one wake-up of a connection decrypts. */
+/* More than a connection decrypts in one wake-up. */
 #define CHANNEL_READ_BYTES ((size_t)128 * 1024)
 
 struct channel_method {
     char name[FRAME_METHOD_BYTES_MAX];
-    struct span span; /* Of name. */
+    struct span span; /* Points into name. */
 };
 
 struct channel_service {
-    ProtobufCService base; /* First: the stubs' pointer. */
+    ProtobufCService base; /* Must be first: the stubs receive a pointer to it. */
     struct rpc_channel *channel;
     struct channel_method *methods;
 };
 
 struct channel_call {
-    struct channel_call *prev; /* In the queue, or among the ending. */
+    struct channel_call *prev; /* In the channel's queue or ending list. */
     struct channel_call *next;
     uint64_t id;
     uint64_t wire_id; /* 0: not sent. */
     uint64_t deadline_at_ms;
     uint32_t timeout_ms;
-    uint32_t wait_ms; /* Of timeout_ms, until it is sent. */
+    uint32_t wait_ms; /* The part of timeout_ms allowed before sending. */
     const struct channel_service *service;
     unsigned method_idx;
     ProtobufCClosure closure;
     void *closure_data;
-    uint8_t *packed; /* Its request while it waits, otherwise NULL. */
+    uint8_t *packed; /* The request while it is queued; otherwise NULL. */
     size_t packed_len;
     struct rpc_outcome outcome;
 };
@@ -48,32 +49,32 @@ struct channel_link {
     struct channel_link *next;
     struct rpc_channel *channel;
     struct net_conn *conn;
-    bool is_carried;  /* By a web server's TLS. */
+    bool is_carried;  /* Tunnelled through a reverse proxy's TLS session. */
     bool is_open;     /* The handshake is done. */
     bool is_draining; /* No new calls. */
     bool has_answered;
     uint64_t sequence;
     uint64_t heard_at_ms;
-    uint64_t pinged_at_ms;  /* By keepalive. 0: no ping is out. */
-    uint64_t doubted_at_ms; /* Asked whether it is still there, before new calls. 0: it is. */
-    uint64_t checked_at_ms; /* When the server's wallet was judged last. */
-    uint64_t ends_at_ms;    /* When its binding ends. */
+    uint64_t pinged_at_ms;  /* Time of the outstanding keepalive ping, or 0. */
+    uint64_t doubted_at_ms; /* Time of the liveness ping that new calls wait for, or 0. */
+    uint64_t checked_at_ms; /* Last check of the server's wallet. */
+    uint64_t ends_at_ms;    /* Expiry of the server's binding. */
     size_t window_used_bytes;
     unsigned in_flight_count;
-    uint8_t free_slots[RPC_CHANNEL_IN_FLIGHT_MAX]; /* A stack of those not in use. */
+    uint8_t free_slots[RPC_CHANNEL_IN_FLIGHT_MAX]; /* A stack of unused slots. */
     struct channel_call *slots[RPC_CHANNEL_IN_FLIGHT_MAX];
 };
 
-/* What the channel does for its links. */
+/* Callbacks from the links into channel.c. */
 struct channel_ops {
     void (*on_timer)(uv_timer_t *timer);
-    /* The link can take calls (again): moves them from the queue. */
+    /* Sends queued calls, because the link has capacity. */
     void (*flush)(struct rpc_channel *c);
-    /* A connection attempt failed, or was refused: the waiting calls end. */
+    /* Fails the queued calls after a connection failed or was refused. */
     void (*connect_failed)(struct rpc_channel *c, const struct rpc_outcome *outcome);
-    /* Connects if there is a reason to. */
+    /* Connects if calls are waiting. */
     void (*want_link)(struct rpc_channel *c);
-    /* A link of a channel that is being closed is out of the lists and about to be freed. */
+    /* During close: a link has been unlisted and is about to be freed. */
     void (*let_go)(struct rpc_channel *c);
 };
 
@@ -92,65 +93,67 @@ struct rpc_channel {
     struct channel_call *queue;
     size_t queue_count;
     size_t queue_bytes;
-    struct channel_call *ending; /* Their closures run next. */
+    struct channel_call *ending; /* Completed calls whose closures have yet to run. */
     size_t ending_count;
     size_t call_count;
     uint64_t last_id;
     uint64_t started_id;
 
     struct net_dial *dial;
-    bool knows_node; /* A node itself answered at the URL, and its last handshake was good. */
+    bool knows_node; /* The node itself answered at the URL, and the last handshake succeeded. */
     struct channel_link *current; /* Takes new calls, once open. Also in links. */
     struct channel_link *links;
     size_t link_count;
-    uint32_t failure_count; /* Connections in a row without an answer. */
-    uint64_t connect_at_ms; /* Not before. */
+    uint32_t failure_count; /* Consecutive connections without a response. */
+    uint64_t connect_at_ms; /* Earliest next connection attempt. */
     struct status last_failure;
 
     uv_timer_t timer;
     uint64_t armed_at_ms; /* 0: the timer is not running. */
-    bool has_let_io_run;  /* The timer was late, and has waited for what had come meanwhile. */
+    bool has_let_io_run;  /* The timer was late and was deferred so that input is read first. */
     bool is_closing;
-    unsigned dial_count; /* Of which the memory is not gone yet. */
+    unsigned dial_count; /* Dials not yet freed. */
     void *closed_ctx;
     void (*closed_cb)(void *ctx);
 
-    struct arena arena;  /* For the answer whose closure runs. */
-    bool is_over_budget; /* It had no room for that. */
+    struct arena arena;  /* Holds the response while its closure runs. */
+    bool is_over_budget; /* The response did not fit into the arena. */
     const struct rpc_outcome *outcome;
 };
 
 /* ---- channel_calls.c ---- */
 
-/* Ends a call that is in no list any more; its closure runs with the next channel_deliver. */
+/* Completes a call that is in no list. Its closure runs in the next channel_deliver. */
 void channel_end_call(struct rpc_channel *c, struct channel_call *call,
                       const struct rpc_outcome *outcome);
-/* Runs closures of ended calls: those that had ended when it was called. */
+/* Runs the closures of the calls that were complete on entry. */
 void channel_deliver(struct rpc_channel *c);
-/* Runs the closure of an answered call, which is in no list any more. */
+/* Unpacks the response and runs the closure of a call that is in no list. */
 void channel_answer(struct rpc_channel *c, struct channel_call *call, struct span payload);
 /* Makes the timer fire at that instant at the latest. */
 void channel_arm(struct rpc_channel *c, uint64_t at_ms);
-/* A connection ended without use: the next one waits longer. */
+/* Increases the backoff after a connection that served no call. */
 void channel_back_off(struct rpc_channel *c);
 
 /* ---- channel_link.c ---- */
 
-/* Takes what wire has. Becomes c->current, not open yet. */
+/* Takes ownership of wire's fields and creates c->current, which is not open yet. */
 RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire);
 bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len);
-/* Before a call starts on it: drains a link whose server's binding has ended, closes one whose
- * server is not wanted any more, and asks a silent one whether it is still there. */
+/* Checks a link before a call uses it: drains it if the server's binding has expired, closes it if
+ * the server is no longer trusted, and pings it if it has been silent. */
 void channel_link_judge(struct channel_link *link, uint64_t now_ms);
-/* Sends a request: input's, or with NULL call->packed. False when the connection cannot take it;
- * the call is as it was. */
+/* Sends input, or call->packed if input is NULL. Returns false, leaving call unchanged, if the
+ * connection cannot send. */
 bool channel_link_send(struct channel_link *link, struct channel_call *call,
                        const ProtobufCMessage *input);
-/* Takes a sent call out of its slot; with is_told the server is told. */
+/* Removes a sent call from its slot. If is_told, sends a cancel to the server. */
 void channel_link_forget(struct channel_link *link, struct channel_call *call, bool is_told);
-/* No new calls on it; closes when its calls have ended. */
+/* Stops new calls on the link and closes it once its calls are complete. */
 void channel_link_drain(struct channel_link *link);
-/* Drains a link that is in doubt for too long. Gives when to look again; 0: there is no doubt. */
+/* Drains the link if its liveness ping is overdue. Returns the time of the next check, or 0 if none
+ * is needed. */
 uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms);
-/* Asks whether the server is there, or gives up on it. Gives when to look again; 0: never. */
+/* Sends a keepalive ping, or closes the link if the ping is overdue. Returns the time of the next
+ * check, or 0 for never. */
 uint64_t channel_link_keepalive(struct channel_link *link, uint64_t now_ms);

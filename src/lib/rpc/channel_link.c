@@ -1,3 +1,4 @@
+/* One connection of a client channel (channel.h): frames, pings and goaway. */
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 #include <string.h>
@@ -8,12 +9,12 @@
 #include "base/clock.h"
 #include "rpc/channel_impl.h"
 
-/* A connection that was heard so lately has not ended unnoticed. */
+/* A connection with input more recent than this is assumed to be open. */
 #define IDLE_MS 1000u
-/* One that was silent for so long may be dead: less often than the 60 pings a minute that a server
- * takes, with a call every second too. */
+/* After this much silence a connection is pinged before use. Over one second, to stay below the
+ * server's limit of 60 pings a minute. */
 #define SILENT_MS 1100u
-/* How long it has to show that it is there. */
+/* Timeout for that ping. */
 #define DOUBT_MS 1000u
 
 static void describe_failure(struct rpc_outcome *out, const struct rpc_channel *c, const char *what,
@@ -70,7 +71,7 @@ bool channel_link_send(struct channel_link *link, struct channel_call *call,
     return true;
 }
 
-/* The call that an id names, NULL when it has ended. */
+/* Returns the call with this id, or NULL if it has ended. */
 static struct channel_call *call_of(const struct channel_link *link, uint64_t wire_id) {
     struct channel_call *call = link->slots[wire_id % RPC_CHANNEL_IN_FLIGHT_MAX];
     return call != NULL && call->wire_id == wire_id ? call : NULL;
@@ -128,9 +129,9 @@ void channel_link_drain(struct channel_link *link) {
     }
 }
 
-/* A router may have forgotten the connection, or the server's machine been gone for a while, and nobody
- * says so. A call that was sent then would be lost, and a write in doubt: they wait for a ping's way
- * there and back. */
+/* A NAT router or a restarted server may have dropped the connection silently. A call sent on it
+ * would be lost, and a write would have an unknown outcome, so calls wait for a ping's round
+ * trip. */
 static void doubt(struct channel_link *link, uint64_t now_ms) {
     if (link->doubted_at_ms == 0) {
         novakms_v1_FrameHeader header;
@@ -146,7 +147,7 @@ void channel_link_judge(struct channel_link *link, uint64_t now_ms) {
     if (!link->is_open || net_conn_is_closing(link->conn)) {
         return;
     }
-    /* A loop that turns only for calls has not read yet that the server ended an idle connection. */
+    /* A loop that runs only during calls has not yet seen the server close an idle connection. */
     bool is_idle = link->in_flight_count == 0 && now_ms - link->heard_at_ms >= IDLE_MS;
     if (now_ms >= link->ends_at_ms || (is_idle && net_conn_has_unread(link->conn))) {
         channel_link_drain(link);
@@ -169,7 +170,7 @@ uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms) {
     if (link->doubted_at_ms == 0 || now_ms < link->doubted_at_ms + DOUBT_MS) {
         return link->doubted_at_ms == 0 ? 0 : link->doubted_at_ms + DOUBT_MS;
     }
-    channel_link_drain(link); /* What is under way may still be answered. */
+    channel_link_drain(link); /* Calls in flight may still get their responses. */
     return 0;
 }
 
@@ -181,7 +182,7 @@ static void on_response(struct channel_link *link, const struct frame *frame) {
     c->failure_count = 0;
     c->last_failure.code = STATUS_OK;
     if (call == NULL) {
-        return; /* It ended here before its answer came. */
+        return; /* The call ended before its response arrived. */
     }
     channel_link_forget(link, call, false);
     if (response->status == STATUS_OK) {
@@ -208,12 +209,13 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
     if (goaway->status == STATUS_OK) {
         describe_failure(&outcome, c, "no new calls at", "the server is stopping");
     } else if (goaway->status == STATUS_DEADLINE_EXCEEDED) {
-        const struct status why = outcome.status; /* Of this connection, not of the next one. */
+        const struct status why = outcome.status; /* Applies to this connection only. */
         describe_failure(&outcome, c, "no new calls on the connection to", why.text);
     } else {
         outcome.is_refusal = true;
         if (outcome.status.code == STATUS_INVALID_ARGUMENT) {
-            outcome.status.code = STATUS_INTERNAL; /* A frame of ours; the caller's are right. */
+            /* Our frame was invalid, not the caller's request. */
+            outcome.status.code = STATUS_INTERNAL;
         }
     }
     channel_link_drain(link);
@@ -225,7 +227,7 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
     }
 }
 
-/* NULL, or what is wrong with a frame of that kind here. */
+/* Handles a frame. Returns NULL, or an error message. */
 static const char *on_frame(struct channel_link *link, const struct frame *frame) {
     novakms_v1_FrameHeader header;
     switch (frame->header.which_kind) {
@@ -274,13 +276,13 @@ static size_t on_data(struct net_conn *conn, struct span input) {
 }
 
 static void on_eof(struct net_conn *conn) {
-    net_conn_close(conn, ERR(CLOSED), "the server ended it");
+    net_conn_close(conn, ERR(CLOSED), "the server closed it");
 }
 
 static void on_open(struct net_conn *conn) {
     struct channel_link *link = net_conn_user(conn);
     const char *alpn = tls_alpn(net_conn_tls(conn));
-    ASSERT(tls_peer(net_conn_tls(conn)) != NULL); /* Or the handshake had ended in an error. */
+    ASSERT(tls_peer(net_conn_tls(conn)) != NULL); /* Otherwise the handshake would have failed. */
     if (alpn == NULL || strcmp(alpn, TLS_ALPN_NOVAKMS) != 0) {
         net_conn_close(conn, ERR(MALFORMED), "the server does not speak " TLS_ALPN_NOVAKMS);
         return;
@@ -381,7 +383,7 @@ RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire) {
     };
     cfg.limits.handshake_timeout_ms = c->cfg.handshake_timeout_ms;
     cfg.limits.idle_timeout_ms =
-        0; /* The server ends idle connections; keepalive finds dead ones. */
+        0; /* The server closes idle connections; keepalive finds dead ones. */
     /* One frame, and what a read may bring beyond it. */
     cfg.limits.input_bytes_max = c->cfg.frame_bytes_max + CHANNEL_READ_BYTES;
     /* Answers are always read: two sides that both wait for the other to read would wait forever.

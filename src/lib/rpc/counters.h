@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Counters of a worker: written by its thread, read by any. */
+/* A worker's counters for the metrics. Only its own thread writes them; any thread may read. */
 #pragma once
 
 #include <stdatomic.h>

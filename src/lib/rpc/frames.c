@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* novakms/1 on a connection: admission, frames, goodbye. */
+/* The server side of the "novakms/1" protocol on one connection: admission, frames and shutdown. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -11,7 +11,7 @@
 enum frames_state {
     FRAMES_ADMITTING,
     FRAMES_ACTIVE,
-    FRAMES_LEAVING, /* goaway is sent; ends with its last call. */
+    FRAMES_LEAVING, /* goaway was sent; closes after its last call. */
     FRAMES_OVER,
 };
 
@@ -26,7 +26,7 @@ struct frames {
     size_t frame_bytes_max;
 };
 
-/* Of any of its sessions. */
+/* The session is the link's first member. */
 static struct link *link_of(struct rpc_session *s) {
     return (struct link *)(void *)s;
 }
@@ -63,9 +63,9 @@ static void write_error(struct link *link, uint64_t call_id, const struct status
     write_header(link->session.conn, header);
 }
 
-/* ---- Goodbye ---- */
+/* ---- Shutdown ---- */
 
-/* goaway and end at once; calls in flight end without answers. */
+/* Sends goaway and finishes the connection. Calls in flight are dropped. */
 static void dismiss_for(struct link *link, const struct status *why) {
     if (frames_of(link)->state == FRAMES_OVER) {
         return;
@@ -82,7 +82,7 @@ static void dismiss(struct link *link, enum status_code code, const char *text) 
     dismiss_for(link, why);
 }
 
-/* One of its calls did. */
+/* Resumes or finishes the connection, as appropriate, after a call has ended. */
 static void call_ended(struct link *link) {
     const uint32_t call_count = link->session.call_count;
     if (frames_of(link)->is_full && call_count <= CALLS_RESUME_COUNT) {
@@ -95,13 +95,13 @@ static void call_ended(struct link *link) {
     }
 }
 
-/* ---- The wire of its calls ---- */
+/* ---- struct wire ---- */
 
 static void on_answer(struct rpc_session *s, struct rpc_call *call, const ProtobufCMessage *message,
                       size_t len) {
     size_t bytes = FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX + len;
     uint8_t *space = net_conn_reserve(s->conn, bytes);
-    if (space != NULL) { /* Or the connection is closing: the answer has nowhere to go. */
+    if (space != NULL) { /* Otherwise the connection is closing. */
         struct writer out = { space, 0, bytes };
         struct rc rc = frame_write_ok(&out, call->wire_id, len, SIZE_MAX);
         ASSERT(rc.err == E_OK);
@@ -149,11 +149,11 @@ static void on_refuse(struct rpc_session *s, const struct status *why) {
         return;
     }
     count_up(&s->worker->counters.refused, 1);
-    net_conn_resume(s->conn); /* To read the peer's goodbye. */
+    net_conn_resume(s->conn); /* Keep reading, to see the peer close. */
     dismiss_for(link_of(s), why);
 }
 
-/* goaway; then nothing more is read, and it ends with its last call. */
+/* Sends goaway. New calls are refused, and the connection closes after its last call. */
 static void on_leave(struct rpc_session *s, const struct status *why) {
     struct link *link = link_of(s);
     if (frames_of(link)->state != FRAMES_ACTIVE && frames_of(link)->state != FRAMES_ADMITTING) {
@@ -219,7 +219,7 @@ static void take_request(struct link *link, const struct frame *frame) {
     }
     if (frames_of(link)->state == FRAMES_LEAVING) {
         status_set(&s->worker->why, STATUS_UNAVAILABLE, "%s",
-                   "this connection takes no new calls; make another");
+                   "this connection accepts no new calls; reconnect");
         write_error(link, request->call_id, &s->worker->why, NULL);
         return;
     }
@@ -242,7 +242,7 @@ static void take_cancel(struct link *link, uint64_t call_id) {
     while (call != NULL && call->wire_id != call_id) {
         call = call->next;
     }
-    if (call != NULL) { /* Or it was answered meanwhile. */
+    if (call != NULL) { /* Otherwise it has already been answered. */
         call_drop(call);
         call_ended(link);
     }
@@ -318,7 +318,7 @@ static size_t on_data(struct net_conn *conn, struct span input) {
     return input.len - r.len;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void on_eof(struct net_conn *conn) {
     struct link *link = net_conn_user(conn);
@@ -331,7 +331,7 @@ static void on_expired(struct net_conn *conn, const char *why) {
     struct link *link = net_conn_user(conn);
     if (link->session.call_count > 0 && frames_of(link)->state == FRAMES_ACTIVE &&
         frames_of(link)->is_full) {
-        return; /* Not idle: it waits for us. */
+        return; /* Not idle: the client is waiting for us. */
     }
     dismiss(link, STATUS_DEADLINE_EXCEEDED, why);
 }

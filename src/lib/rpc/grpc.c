@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gRPC on a connection: admission, a call for each stream, health and reflection, goodbye. */
+/* The gRPC server on one HTTP/2 connection: admission, one call per stream, health checks,
+ * reflection and shutdown. */
 #include "wire/grpc.h"
 
 #include <stdio.h>
@@ -13,15 +14,15 @@
 #include "wire/reflection.h"
 
 #define STREAM_COUNT_UNAUTHENTICATED 16u
-/* Stock clients show a reason only as a call's answer, so a refused connection stays for this long. Then it
- * ends, and the client is judged anew with its next call. */
+/* Stock clients show a reason only in a call's status, so a refused connection stays open this
+ * long. The client's next call then reconnects and is authorized again. */
 #define REFUSED_MS 1000u
 
 enum grpc_state {
     GRPC_ADMITTING,
     GRPC_ACTIVE,
     GRPC_REFUSED,
-    GRPC_LEAVING, /* GOAWAY is sent; ends with its last call. */
+    GRPC_LEAVING, /* GOAWAY was sent; closes after its last call. */
 };
 
 struct grpc {
@@ -36,9 +37,9 @@ struct stream {
     struct h2_stream h2; /* First. */
     struct grpc_request request;
     struct rpc_call *call;  /* In progress. */
-    struct status *failure; /* For the trailers; NULL: it ends well. */
-    enum health health[2];  /* Of a Watch: what to say without keys, and with them; */
-    enum health told;       /* what it has said last, 0 before. */
+    struct status *failure; /* For the trailers. NULL: OK. */
+    enum health health[2];  /* For a Watch: the status when not serving, and when serving. */
+    enum health told;       /* The status last sent, or 0. */
 };
 
 static struct grpc *grpc_of(struct rpc_session *s) {
@@ -53,7 +54,7 @@ static struct stream *stream_of(struct h2_stream *stream) {
     return (struct stream *)(void *)stream;
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 /* nghttp2 only reads them, though its pointers are not const. */
 static nghttp2_nv field(const char *name, const char *value) {
@@ -66,7 +67,7 @@ static nghttp2_nv accepted_encodings(void) {
     return field("grpc-accept-encoding", "identity");
 }
 
-/* Lends the room for a message of len bytes. NULL: there is none. */
+/* Returns space for a message of len bytes, or NULL if the budget is exhausted. */
 static uint8_t *send_message(struct grpc *g, struct stream *stream, size_t len) {
     const nghttp2_nv head[] = { field(":status", "200"), field("content-type", "application/grpc"),
                                 accepted_encodings() };
@@ -98,7 +99,7 @@ static void on_trailers(struct h2 *h2, struct h2_stream *stream) {
     }
 }
 
-/* Who speaks no gRPC must not take a failure for a success. */
+/* A client that does not speak gRPC must not mistake a failure for a success. */
 static const char *http_status_of(const struct grpc_request *request) {
     if (!request->is_post) {
         return "405";
@@ -106,12 +107,12 @@ static const char *http_status_of(const struct grpc_request *request) {
     return request->is_protobuf ? "200" : "415";
 }
 
-/* "Trailers-Only": the one kind of answer after which stock clients try again. */
+/* Sends a "Trailers-Only" response, the only kind after which stock clients retry. */
 static void send_status(struct grpc *g, struct stream *stream, const struct status *why,
                         const struct rpc_error_details *details) {
     novakms_v1_ErrorDetails packed = novakms_v1_ErrorDetails_init_zero;
     struct grpc_failure text;
-    char pushback[16] = "-1"; /* Never again. */
+    char pushback[16] = "-1"; /* Do not retry. */
     grpc_write_failure(why, call_pack_details(details, &packed) ? &packed : NULL, &text);
     nghttp2_nv fields[7] = { field(":status", http_status_of(&stream->request)),
                              field("content-type", "application/grpc"),
@@ -209,7 +210,7 @@ static void answer_health(struct grpc *g, struct stream *stream, struct span req
     }
 }
 
-/* Not inlined: its room would be zeroed for every call. */
+/* Not inlined, because its buffer would be zeroed on every call. */
 __attribute__((noinline)) static void answer_reflection(struct grpc *g, struct stream *stream,
                                                         struct span request) {
     uint8_t space[REFLECTION_ANSWER_BYTES_MAX];
@@ -230,7 +231,7 @@ static void start_call(struct grpc *g, struct stream *stream, struct span reques
         uint64_t waited_ms = uv_now(&w->thread.loop) - stream->h2.began_at_ms;
         if (waited_ms >= timeout_ms) {
             end_text(g, stream, STATUS_DEADLINE_EXCEEDED,
-                     "the call's time was over before it began");
+                     "the call's deadline passed before it started");
             return;
         }
         timeout_ms -= (uint32_t)waited_ms;
@@ -263,7 +264,7 @@ static void take_message(struct grpc *g, struct stream *stream, struct span mess
     h2_consume(&g->h2, &stream->h2, GRPC_PREFIX_BYTES + message.len);
 }
 
-/* Lends the first message of what has come. AGAIN when it is not whole; other errors come with *why. */
+/* Borrows the first buffered message. Returns AGAIN if it is incomplete; other errors set *why. */
 static RC read_message(struct grpc *g, struct stream *stream, struct span *out,
                        struct status *why) {
     struct reader in = { net_buffer_span(&stream->h2.in).ptr, stream->h2.in.len };
@@ -280,7 +281,7 @@ static RC read_message(struct grpc *g, struct stream *stream, struct span *out,
     }
     if (is_compressed != 0) {
         status_set(why, STATUS_UNIMPLEMENTED,
-                   "compressed messages are not taken; turn compression off");
+                   "compressed messages are not supported; turn compression off");
         return ERR(MALFORMED);
     }
     if (len > len_max) {
@@ -295,7 +296,7 @@ static RC read_message(struct grpc *g, struct stream *stream, struct span *out,
     return OK;
 }
 
-/* All methods but reflection take one message, and begin when nothing can follow it. */
+/* All methods but reflection take one message, and start when the request stream has ended. */
 static RC take_one(struct grpc *g, struct stream *stream, struct status *why) {
     struct span message = SPAN_EMPTY;
     TRY(read_message(g, stream, &message, why));
@@ -307,7 +308,7 @@ static RC take_one(struct grpc *g, struct stream *stream, struct status *why) {
     return OK;
 }
 
-/* One at a time, so that answers that pile up hold back the next. */
+/* Handles one reflection message at a time, so that unsent responses apply backpressure. */
 static RC take_next(struct grpc *g, struct stream *stream, struct status *why) {
     if (stream->h2.in.len == 0 && stream->h2.is_in_whole) {
         end_text(g, stream, STATUS_OK, "");
@@ -320,7 +321,7 @@ static RC take_next(struct grpc *g, struct stream *stream, struct status *why) {
     return OK;
 }
 
-/* By its header fields, so that nobody waits for the end of a stream that will not be served. */
+/* Validates the header fields, so that a bad stream is refused without waiting for its body. */
 static RC judge(const struct grpc *g, const struct grpc_request *request, struct status *why) {
     if (!request->is_post || !request->is_protobuf) {
         return FAIL(why, MALFORMED,
@@ -386,7 +387,7 @@ static const struct h2_ops stream_ops = {
     .gone = on_gone,
 };
 
-/* ---- The wire of its calls ---- */
+/* ---- struct wire ---- */
 
 static void call_ended(struct grpc *g, struct stream *stream) {
     stream->call = NULL;
@@ -438,7 +439,7 @@ static void on_refuse(struct rpc_session *s, const struct status *why) {
     }
 }
 
-/* What has not begun is refused in the way that clients repeat by themselves, on a new connection. */
+/* Streams that have not started get REFUSED_STREAM, which clients retry on a new connection. */
 static void on_leave(struct rpc_session *s, const struct status *why) {
     struct grpc *g = grpc_of(s);
     if (g->state == GRPC_LEAVING || net_conn_is_closing(s->conn)) {
@@ -465,7 +466,7 @@ static const struct wire wire = {
     .leave = on_leave,
 };
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void begin_work(struct grpc *g) {
     struct rpc_worker *w = g->link.session.worker;

@@ -8,12 +8,14 @@
 #include "base/clock.h"
 #include "net/conn_internal.h"
 
-/* The streams' windows bound what is kept. This one only must not slow them. */
+/* The stream windows bound memory. The connection window only has to be large enough not to slow
+ * them. */
 #define CONN_WINDOW_BYTES (8 * 1024 * 1024)
-/* Answers that wait for the peer's windows, at which no more requests are looked at. */
+/* Unsent response bytes at which request processing pauses. */
 #define UNSENT_BYTES_TRUSTED ((size_t)1024 * 1024)
 #define UNSENT_BYTES_UNAUTHENTICATED ((size_t)8 * 1024)
-/* Frames are worked on when so many bytes of them are together. For strangers that is a turn. */
+/* Frames are processed in batches of this size. An unauthenticated client gets one batch per
+ * turn. */
 #define BATCH_BYTES ((size_t)256)
 /* About what a few calls take. */
 #define SLICE_US 30u
@@ -22,7 +24,7 @@ static uint64_t now_of(const struct h2 *h2) {
     return net_io_now_ms(h2->conn->io);
 }
 
-/* After each thing that nghttp2 was given to send. */
+/* Checks the result of an nghttp2 submit function and schedules sending. */
 static void check(const struct h2 *h2, int ret) {
     if (ret != 0 && nghttp2_is_fatal(ret) != 0) {
         net_conn_close(h2->conn, ERR(NOMEM), "no memory left for HTTP/2");
@@ -30,7 +32,7 @@ static void check(const struct h2 *h2, int ret) {
     net_conn_make_ready(h2->conn);
 }
 
-/* ---- Goodbye ---- */
+/* ---- Shutdown ---- */
 
 static RC write_head(struct writer *out, uint8_t type, size_t len) {
     TRY(write_u32(out, (uint32_t)len << 8 | type));
@@ -38,7 +40,7 @@ static RC write_head(struct writer *out, uint8_t type, size_t len) {
     return write_u32(out, 0);
 }
 
-/* By hand: there is no session yet, or one that takes nothing more. */
+/* Bypasses nghttp2, whose session does not exist yet or accepts nothing more. */
 static void write_goaway(struct net_conn *conn, int32_t last_id, uint32_t code, const char *why) {
     uint8_t space[H2_HEAD_BYTES + 8];
     struct writer out = { space, 0, sizeof(space) };
@@ -82,7 +84,8 @@ static void open_window(const struct h2 *h2, const struct h2_stream *stream, siz
     check(h2, nghttp2_submit_window_update(h2->session, NGHTTP2_FLAG_NONE, stream->id, more));
 }
 
-/* Whole bodies, oldest first: many halves could fill the memory, and none would ever be done. */
+/* Admits whole bodies, oldest first. Otherwise partial bodies could fill the memory and
+ * deadlock. */
 static void let_bodies_in(struct h2 *h2) {
     for (struct h2_stream *at = h2->streams; at != NULL && h2->waiting_count > 0; at = at->next) {
         if (at->expected_len == 0 || at->is_let_in) {
@@ -129,7 +132,7 @@ void h2_consume(struct h2 *h2, struct h2_stream *stream, size_t len) {
     }
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 static void set_answered(struct h2 *h2, struct h2_stream *stream) {
     stream->output = H2_ANSWERED;
@@ -212,7 +215,7 @@ void h2_end_body(struct h2 *h2, struct h2_stream *stream) {
     }
 }
 
-/* ---- What nghttp2 tells ---- */
+/* ---- nghttp2 callbacks ---- */
 
 void h2_add_news(struct h2 *h2, struct h2_stream *stream) {
     if (stream->news_prev == NULL) {
@@ -280,7 +283,7 @@ static int field_cb(nghttp2_session *session, const nghttp2_frame *frame, const 
     (void)session, (void)frame, (void)flags;
     struct h2 *h2 = user;
     if (!count_field(h2, name_len, value_len)) {
-        return NGHTTP2_ERR_CALLBACK_FAILURE; /* One byte may stand for thousands, again and again. */
+        return NGHTTP2_ERR_CALLBACK_FAILURE; /* Stops HPACK decompression bombs. */
     }
     if (h2->opening != NULL) {
         h2->ops->field(h2, h2->opening, (struct span){ name, name_len },
@@ -407,7 +410,8 @@ void h2_work(struct h2 *h2) {
     }
 }
 
-/* Takes some whole frames off *in. AGAIN when it has no more; after other errors the connection ends. */
+/* Consumes a batch of complete frames from *in. Returns AGAIN if none is left; other errors close
+ * the connection. */
 static RC read_frames(struct h2 *h2, struct reader *in, const char **why) {
     const struct reader all = *in;
     struct rc rc = OK;
@@ -474,7 +478,7 @@ void h2_tick(struct h2 *h2, uint64_t now_ms) {
     }
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC new_session(struct h2 *h2, nghttp2_session_callbacks *callbacks) {
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, begin_fields_cb);

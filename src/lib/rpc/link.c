@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connections of the TLS port on their workers. */
+/* Runs a connection on its worker, from its arrival to its close, whatever its protocol
+ * (link.h). */
 #include "rpc/link.h"
 
 #include <stdlib.h>
@@ -21,7 +22,7 @@ void links_check_drained(struct rpc_worker *w) {
 }
 
 static void go_home(struct link *link) {
-    if (link->origin != LINK_TLS) { /* No pool has made it. */
+    if (link->origin != LINK_TLS) { /* Not allocated by a pool. */
         struct rpc_server *server = link->session.worker->server;
         atomic_fetch_sub(link->is_surplus ? &server->surplus_count : &server->conn_count, 1);
         free(link);
@@ -31,7 +32,7 @@ static void go_home(struct link *link) {
     ASSERT(is_taken); /* The pools close last. */
 }
 
-/* The connection has a copy, and may last for years. */
+/* Frees the handed-over bytes early: the connection has a copy and may live for years. */
 static void give_bytes_back(struct link *link) {
     if (link->parts.bytes != NULL) {
         bool is_taken = mailbox_put(link->home, &link->bytes_mail);
@@ -51,7 +52,7 @@ static void on_owner_closed(struct net_conn *conn) {
     links_check_drained(w);
 }
 
-/* Identities that have ended, and what its protocol times. */
+/* Runs the protocol's timer and enforces the expiry of the client's binding. */
 static void on_owner_tick(struct net_conn *conn, uint64_t now_ms) {
     struct link *link = conn->owner;
     struct rpc_session *s = &link->session;
@@ -62,7 +63,7 @@ static void on_owner_tick(struct net_conn *conn, uint64_t now_ms) {
         return;
     }
     status_set(&s->worker->why, STATUS_UNAUTHENTICATED, "%s",
-               "the certificate's binding has ended; connect with a new one");
+               "the certificate's binding has expired; connect with a new one");
     s->wire->leave(s, &s->worker->why);
 }
 
@@ -136,7 +137,7 @@ bool link_has_services(const struct rpc_worker_cfg *cfg) {
     return cfg->service_count > 0;
 }
 
-/* Until it is admitted it is anybody, and all of them share a part of the buffers. */
+/* Anyone can create a wallet, so connections share one small budget until they are admitted. */
 void link_offer(struct link *link) {
     struct rpc_session *s = &link->session;
     struct net_budget *newcomers = &s->worker->server->newcomers;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which worker serves a wallet: the one that has connections of it, so that what is kept for a
- * wallet has one owner; else the one with the fewest connections. Touched once when a connection
- * comes and once when it is buried, by the pool's threads only, so its lock stops no worker. */
+/* Assigns connections to workers. A wallet stays on the worker that already has its connections, so
+ * per-wallet state has one owner. A new wallet goes to the worker with the fewest connections. Only
+ * handshake threads take the lock, once when a connection opens and once when it closes, so it
+ * never blocks a worker. */
 #include "rpc/placement.h"
 
 #include <pthread.h>
@@ -22,13 +23,13 @@ struct place {
 };
 
 struct placement {
-    pthread_mutex_t lock;                /* Everything below. */
+    pthread_mutex_t lock;                /* Protects everything below. */
     struct place *buckets[BUCKET_COUNT]; /* As many places as connections, at most. */
     uint32_t conn_counts[RPC_WORKER_COUNT_MAX];
     uint32_t anonymous_count;
     struct net_budget anonymous_budget;
     struct placement_cfg cfg;
-    struct siphash_key key; /* Callers choose their wallets: not their collisions. */
+    struct siphash_key key; /* Keyed, so that clients cannot choose colliding wallets. */
 };
 
 RC placement_init(struct placement **out, const struct placement_cfg *cfg) {

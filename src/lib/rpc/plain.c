@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The plain port: no TLS, and a worker that does nothing else, so that it answers while handshakes
- * storm and calls crowd. */
+/* The plain (non-TLS) HTTP port. It has a dedicated worker, so it keeps responding during handshake
+ * storms and heavy call load. */
 #define _GNU_SOURCE /* accept4 */
 #include <errno.h>
 #include <poll.h>
@@ -12,13 +12,13 @@
 #include "net/listen.h"
 #include "rpc/shared.h"
 
-/* Proxies keep connections that they do not use for 2 minutes. One that we close first may have a
- * request on its way, which is lost. */
+/* Reverse proxies keep idle connections for 2 minutes. Closing first could lose a request that is
+ * in transit. */
 #define IDLE_MS 180000u
 #define REQUEST_MS 10000u
 #define STALL_MS 30000u
 #define INPUT_BYTES_MAX ((size_t)128 * 1024)
-/* Without a byte for so long, and with nothing under way, it makes room when others wait. */
+/* A connection that has been idle this long is evicted if others are waiting. */
 #define SPARE_MS 10000u
 #define DRAIN_LOOK_MS 10u
 
@@ -36,7 +36,7 @@ static void conn_left(struct plain *plain) {
     update_listener(plain);
 }
 
-/* Takes it. */
+/* Uncounts and frees visitor. */
 static void forget(struct visitor *visitor) {
     if (visitor->is_counted) {
         visitors_remove(visitor->among, &visitor->address);
@@ -95,7 +95,7 @@ static void start_conn(struct plain *plain, int fd) {
     conn->ops = ops;
 }
 
-/* An answer is being made, or leaves. */
+/* Returns true if a response is being prepared or sent. */
 static bool is_busy(const struct net_conn *conn) {
     return conn->state == CONN_OPEN && (conn->is_paused || conn->output.len > 0);
 }
@@ -106,7 +106,7 @@ static bool is_full(const struct plain *plain) {
     return plain->conn_count >= plain->worker->server->cfg.conn_count_max;
 }
 
-/* Those who hold connections for nothing cannot keep others out. */
+/* Evicts idle connections, so that they cannot lock out new clients. */
 static void evict_idle(struct plain *plain) {
     uint64_t now_ms = uv_now(&plain->worker->thread.loop);
     uint32_t closed_count = 0;
@@ -212,8 +212,9 @@ static void on_given(struct net_conn *conn) {
     struct rpc_server *server = plain->worker->server;
     struct net_parts parts;
     net_conn_detach(conn, &parts);
-    ASSERT(parts.bytes ==
-           NULL); /* All has left, and only what another loop handed over has more. */
+    ASSERT(
+        parts.bytes ==
+        NULL); /* All output was sent, and only connections from another loop have unread bytes. */
     conn_left(plain);
     visitor->fd = parts.fd;
     visitor->pool = server->pools[plain->next_pool_idx++ % atomic_load(&server->pool_count)];
@@ -230,7 +231,7 @@ void rpc_conn_upgrade(struct net_conn *conn) {
     net_conn_give(conn, on_given);
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC plain_init(struct plain *plain, struct rpc_worker *w) {
     plain->worker = w;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The plain port, on the worker that serves it. */
+/* The server's plain (non-TLS) HTTP port. It runs on a dedicated worker. */
 #pragma once
 
 #include <stdatomic.h>
@@ -13,22 +13,22 @@ struct rpc_worker;
 struct plain {
     struct rpc_worker *worker;
     struct visitors visitors;
-    uint32_t next_pool_idx;   /* They take turns. */
+    uint32_t next_pool_idx;   /* Round-robin over the handshake threads. */
     struct net_budget budget; /* A part of the server's. */
     int fd;
     uv_poll_t listener;
-    uv_timer_t retry; /* Looks again whether to accept. */
+    uv_timer_t retry; /* Checks whether accepting can resume. */
     uint32_t conn_count;
-    atomic_uint_least64_t shown_count; /* The same, for the metrics. */
+    atomic_uint_least64_t shown_count; /* conn_count, for the metrics. */
     bool is_open;                      /* listener is initialised. */
     bool is_listening;
     uint64_t drain_until_ms;
 };
-/* Before the worker's thread runs. NOMEM. */
+/* Call it before the worker's thread starts. Errors: NOMEM. */
 RC plain_init(struct plain *plain, struct rpc_worker *w);
-/* Mail: the server has set fd. */
+/* Mailbox function: starts accepting, after the server has set fd. */
 void plain_listen(void *arg);
-/* Mail: tells when nothing is under way any more. */
+/* Mailbox function: reports the worker as drained once no request is in progress. */
 void plain_drain(void *arg);
-/* Closes the port and its handles, when the worker's thread has ended. */
+/* Closes the port and its handles. Call it after the worker's thread has exited. */
 void plain_close(struct plain *plain);

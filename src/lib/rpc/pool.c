@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The handshake pool. Its threads accept and shake hands at a lower priority than the workers, a
- * bounded number at once, so that a storm of newcomers does not slow those who are connected. */
+/* The TLS handshake pool. Its threads accept connections and run a bounded number of handshakes at
+ * a lower priority than the workers, so that a connection storm does not slow established
+ * clients. */
 #define _GNU_SOURCE /* accept4 */
 #include <errno.h>
 #include <poll.h>
@@ -14,9 +15,9 @@
 #include "net/thread.h"
 #include "rpc/shared.h"
 
-/* Without a byte from the peer, in the middle of a handshake. */
+/* A handshake with no input for this long may be evicted. */
 #define SILENT_HANDSHAKE_MS 2000u
-/* What a handshake under way has left when the server stops. */
+/* The time that a handshake in progress gets during shutdown. */
 #define DRAIN_HANDSHAKE_MS 1000u
 
 static void update_listener(struct rpc_pool *pool);
@@ -37,7 +38,7 @@ struct verdict {
 static const struct verdict too_many = { RPC_HANDSHAKE_LIMIT, STATUS_RESOURCE_EXHAUSTED,
                                          RPC_TOO_MANY_CONNECTIONS };
 
-/* What the port speaks, best first: browsers and curl offer the last two, and want pages. */
+/* In order of preference. Browsers and curl offer the last two, and want the HTTP pages. */
 #define PROTOCOLS(X)                     \
     X(TLS_ALPN_NOVAKMS, frames_protocol) \
     X(TLS_ALPN_HTTP, stream_protocol)    \
@@ -79,7 +80,7 @@ static struct verdict judge(struct rpc_pool *pool, const struct tls *tls) {
     return (struct verdict){ RPC_HANDSHAKE_OK, STATUS_OK, "" };
 }
 
-/* A place among the connections, or why there is none. */
+/* Reserves a connection slot. Returns false at the limit. */
 static bool take_place(struct rpc_server *server) {
     unsigned count = atomic_fetch_add_explicit(&server->conn_count, 1, memory_order_relaxed);
     if (count < server->cfg.conn_count_max) {
@@ -89,7 +90,7 @@ static bool take_place(struct rpc_server *server) {
     return false;
 }
 
-/* Says why, when the protocol has a way to, and ends it in order. */
+/* Sends the reason, if the protocol can, and closes gracefully. */
 static void refuse(struct net_conn *conn, const struct verdict *verdict) {
     struct rpc_pool *pool = net_conn_user(conn);
     struct status why;
@@ -99,20 +100,20 @@ static void refuse(struct net_conn *conn, const struct verdict *verdict) {
     net_conn_finish(conn);
 }
 
-/* From here on a clock that is set back gains nothing. */
+/* Converts the expiry to monotonic time, so that setting the clock back cannot extend it. */
 static uint64_t identity_until_ms(const struct rpc_server *server, const struct tls *tls) {
     int64_t left_ms = tls_peer_left_ms(tls) + (int64_t)server->cfg.identity_skew_ms;
     return clock_mono_ms() + (left_ms > 0 ? (uint64_t)left_ms : 0);
 }
 
-/* Mail: the worker has taken the bytes of a link's parts. */
+/* Mailbox function: frees parts.bytes after the worker has copied them. */
 static void free_bytes(void *arg) {
     struct link *link = arg;
     free(link->parts.bytes);
     link->parts.bytes = NULL;
 }
 
-/* Mail: a link whose connection is gone comes home. Gives its place back and frees it. */
+/* Mailbox function: releases the slot of a link whose connection is gone, and frees it. */
 static void bury(void *arg) {
     struct link *link = arg;
     struct rpc_server *server = link->session.worker->server;
@@ -209,7 +210,7 @@ static void on_open(struct net_conn *conn) {
     hand_over(pool, conn);
 }
 
-/* What a refused peer still sends. */
+/* Discards input from a refused peer. */
 static size_t on_data(struct net_conn *conn, struct span input) {
     (void)conn;
     return input.len;
@@ -266,7 +267,7 @@ static const struct net_conn_ops handshake_ops = {
 
 /* ---- Before the handshake ---- */
 
-/* Takes fd. visitor is taken on success; NULL: it came through the TLS port. */
+/* Takes ownership of fd, and on success of visitor, which is NULL for the TLS port. */
 static RC start_handshake(struct rpc_pool *pool, int fd, struct visitor *visitor) {
     struct rpc_server *server = pool->server;
     struct tls_config *config = server_tls_ref(server);
@@ -292,8 +293,8 @@ static RC start_handshake(struct rpc_pool *pool, int fd, struct visitor *visitor
     return OK;
 }
 
-/* No place is left and the pool has its hands full: a handshake only to say so would cost more than
- * it tells. */
+/* Returns true if the server is full and the pool is busy. A handshake just to report that would
+ * cost too much. */
 static bool is_flooded(const struct rpc_pool *pool) {
     const struct rpc_server *server = pool->server;
     unsigned count = atomic_load_explicit(&server->conn_count, memory_order_relaxed);
@@ -306,8 +307,8 @@ static bool is_readable(int fd) {
     return poll(&p, 1, 0) > 0;
 }
 
-/* Silent peers cannot keep others out: when the pool is full and somebody waits, they make room.
- * Not those whose bytes wait for us to have time: a crowd is slow without being at fault. */
+/* Evicts silent peers when the pool is full and clients are waiting. Peers with unread input are
+ * spared, because the delay is ours. */
 static void evict_idle(struct rpc_pool *pool) {
     uint64_t now_ms = uv_now(&pool->thread.loop);
     uint32_t closed_count = 0;
@@ -364,11 +365,11 @@ static void on_listener(uv_poll_t *handle, int status, int events) {
             count_handshake(pool, RPC_HANDSHAKE_INTERNAL);
         }
     }
-    let_in_visitors(pool); /* Whose turn is over when nobody else comes. */
+    let_in_visitors(pool); /* Visitors may have deferred to the listener. */
     update_listener(pool);
 }
 
-/* ---- Who comes through the plain port ---- */
+/* ---- Connections upgraded from the plain port ---- */
 
 static struct visitor *next_visitor(struct rpc_pool *pool) {
     struct visitor *visitor = pool->first_visitor;
@@ -379,7 +380,7 @@ static struct visitor *next_visitor(struct rpc_pool *pool) {
     return visitor;
 }
 
-/* While both doors have a queue, they fill the places in turns. */
+/* While both ports have a queue, they alternate in filling free slots. */
 static void let_in_visitors(struct rpc_pool *pool) {
     while (pool->first_visitor != NULL && pool->conn_count < pool->conn_count_max) {
         pool->is_listeners_turn = !pool->is_listeners_turn;
@@ -395,7 +396,7 @@ static void let_in_visitors(struct rpc_pool *pool) {
     }
 }
 
-/* Nobody has shaken hands with them: they see the end of the stream. */
+/* Closes queued visitors without a handshake; they see end of file. */
 static void turn_away_visitors(struct rpc_pool *pool) {
     while (pool->first_visitor != NULL) {
         struct visitor *visitor = next_visitor(pool);
@@ -462,7 +463,7 @@ RC pool_init(struct rpc_pool **out, struct rpc_server *server, uint32_t idx) {
         rc = init_handles(pool);
     }
     if (rc.err != E_OK) {
-        free(pool); /* At the process's start, and fatal: the loop's handles go with it. */
+        free(pool); /* Happens only at startup and is fatal, so the handles are abandoned. */
         return rc;
     }
     *out = pool;
@@ -483,7 +484,7 @@ RC pool_start(struct rpc_pool *pool) {
 static void close_loop(struct rpc_pool *pool) {
     mailbox_close(&pool->thread.mailbox);
     pool->is_draining = true;
-    pool->is_drained = true; /* Nobody is told any more. */
+    pool->is_drained = true; /* Suppresses the drained notification. */
     turn_away_visitors(pool);
     uv_close((uv_handle_t *)&pool->listener, NULL);
     uv_close((uv_handle_t *)&pool->retry, NULL);
@@ -515,7 +516,8 @@ static void on_drain_timeout(uv_timer_t *timer) {
     }
 }
 
-/* So that a peer that says nothing does not hold up the stop, and one that does gets its goaway. */
+/* Shortens the handshake timeout: a silent peer cannot delay shutdown, and an active one still gets
+ * its goaway. */
 static void hurry(struct net_conn *conn, uint64_t now_ms) {
     uint64_t left_ms = now_ms - conn->created_at_ms + DRAIN_HANDSHAKE_MS;
     if (conn->state == CONN_HANDSHAKE && left_ms < conn->limits.handshake_timeout_ms) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A thread that shakes hands with newcomers of both ports. */
+/* One thread of the handshake pool. It performs TLS handshakes for new connections on the TLS port
+ * and for connections upgraded from the plain port. */
 #pragma once
 
 #include <stdatomic.h>
@@ -16,26 +17,26 @@ struct rpc_pool {
     struct net_thread thread;
     struct net_io *io;
     uv_poll_t listener;
-    uv_timer_t retry; /* Looks again whether to accept. */
+    uv_timer_t retry; /* Checks whether accepting can resume. */
     uv_timer_t drain_timer;
     bool is_listening;
     bool is_draining;
     bool is_drained;
-    uint32_t conn_count; /* Handshakes, and refusals being said. */
+    uint32_t conn_count; /* Handshakes and refusals in progress. */
     uint32_t conn_count_max;
-    struct visitor *first_visitor; /* Waiting, as others do in the listener's queue. */
+    struct visitor *first_visitor; /* Queue of upgraded connections awaiting a handshake. */
     struct visitor *last_visitor;
-    bool is_listeners_turn; /* To fill the next place. */
+    bool is_listeners_turn; /* Whether the TLS port gets the next free slot. */
     atomic_uint_least64_t handshaking;
     atomic_uint_least64_t handshakes[RPC_HANDSHAKE_COUNT];
 };
 RC pool_init(struct rpc_pool **out, struct rpc_server *server, uint32_t idx);
 RC pool_start(struct rpc_pool *pool);
-/* Ends its thread. */
+/* Stops and joins the thread. */
 void pool_stop(struct rpc_pool *pool);
-/* When all threads of the server have ended, after the workers. Accepts NULL in it. */
+/* Call it after all server threads have exited and the workers are closed. Accepts *p == NULL. */
 void pool_close(struct rpc_pool **p);
-/* Mail: stop accepting. */
+/* Mailbox function: stops accepting. */
 void pool_drain(void *arg);
-/* Mail: shakes hands with one who came through the plain port. */
+/* Mailbox function: queues a connection from the plain port for its handshake. */
 void pool_take_visitor(void *arg);

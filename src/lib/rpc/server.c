@@ -61,8 +61,9 @@ static rlim_t raise_fd_limit(rlim_t need) {
     return limit.rlim_cur;
 }
 
-/* The usual soft limit of 1024 descriptors is below the usual limit of connections. Where no more can be
- * had there are fewer connections: who takes the last descriptor shuts out everybody. */
+/* The usual soft limit of 1024 descriptors is below the default connection limit. If it cannot be
+ * raised, the connection limits are lowered, because running out of descriptors would lock out
+ * every client. */
 static void fit_to_fds(struct rpc_server_cfg *cfg) {
     rlim_t port_count = cfg->plain_host == NULL ? 1 : 2;
     rlim_t need = port_count * cfg->conn_count_max + cfg->handshake_count_max + SPARE_FDS;
@@ -268,7 +269,7 @@ bool rpc_server_post(struct rpc_server *server, uint32_t worker_idx, void (*fn)(
     return mailbox_post(&server->workers[worker_idx]->thread.mailbox, fn, arg);
 }
 
-/* A connection that a pool hands over while this goes on is told goodbye as it arrives. */
+/* A connection that a pool hands over during the drain gets its goaway on arrival. */
 void rpc_server_drain(struct rpc_server *server, uint32_t timeout_ms, void (*done_cb)(void *ctx),
                       void *ctx) {
     if (atomic_exchange(&server->is_draining, true)) {
@@ -310,7 +311,7 @@ void rpc_server_close(struct rpc_server **server) {
         worker_close(s->workers[i]);
     }
     for (uint32_t i = 0; i < RPC_WORKER_COUNT_MAX; i++) {
-        pool_close(&s->pools[i]); /* Last: the workers' sessions come home to them. */
+        pool_close(&s->pools[i]); /* Last, because the workers return their links to the pools. */
     }
     for (uint32_t i = 0; i < RPC_WORKER_IDX_COUNT; i++) {
         free(s->workers[i]);

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The server of "novakms/1" and of other protocols on the TLS port: accepts, shakes hands in a pool
- * of its own threads, hands connections to worker loops, and calls the registered services'
- * generated stubs there.
+/* The RPC server. It accepts connections on the TLS port, performs handshakes in a thread pool and
+ * hands each connection to a worker loop. The worker speaks "novakms/1", gRPC or HTTP, and calls
+ * the generated stubs of the registered services.
  *
- * Beside it a plain port, with a worker of its own, so that what is asked there is answered whatever
- * the others do. One of its connections can become one of the TLS port (rpc_conn_upgrade), and its
- * protocol can make calls for wallets that it has proved itself (rpc_caller_open).
+ * An optional plain port has its own worker, so it responds even when the others are overloaded.
+ * Its connections can be upgraded to TLS connections (rpc_conn_upgrade), and its protocol can make
+ * calls for wallets that it has authenticated itself (rpc_caller_open).
  *
- * Threads. The server's functions are for one controlling thread, except where they say otherwise.
- * Everything about a connection or a call happens on its worker's loop. All connections of one
- * wallet are on one worker, so state kept per wallet and worker needs no lock. Nothing on a worker
- * may block. */
+ * Threads: unless noted otherwise, one controlling thread calls the rpc_server_ functions.
+ * Everything about a connection or a call happens on its worker's loop. All connections of a wallet
+ * share one worker, so per-wallet state on a worker needs no lock. Nothing on a worker may
+ * block. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -25,7 +25,7 @@
 #include "net/tls.h"
 
 #define RPC_WORKER_COUNT_MAX 8u
-/* With the plain port's, which comes after the others. */
+/* Includes the plain port's worker, which comes last. */
 #define RPC_WORKER_IDX_COUNT (RPC_WORKER_COUNT_MAX + 1u)
 #define RPC_SERVICE_COUNT_MAX 8u
 #define RPC_CALLS_IN_FLIGHT_MAX 256u
@@ -33,35 +33,36 @@
 #define RPC_TIMEOUT_MAX_MS 300000u
 
 struct rpc_server;  /* Opaque. */
-struct rpc_session; /* Who calls: one wallet's connection, or a rpc_caller. Opaque. */
+struct rpc_session; /* A caller: one connection, or an rpc_caller. Opaque. */
 struct rpc_call;    /* One request in progress. Opaque. */
 
-/* ---- What the server is given ---- */
+/* ---- Configuration ---- */
 
-/* A generated service and its implementation. The methods get `closure_data`, which is the call
- * (rpc_call_from); they answer by the closure or by rpc_call_fail, at once or later on the same
- * loop. Request messages are lent until the call ends. */
+/* A generated service and its implementation. Each method receives the call as `closure_data` (see
+ * rpc_call_from). It responds through the closure or rpc_call_fail, immediately or later on the
+ * same loop. The request is borrowed until the call ends. */
 struct rpc_service {
-    ProtobufCService *service; /* Lent until the server is closed; one per worker, or shared. */
-    bool is_public;            /* Answered without certificate and without `check`. */
+    ProtobufCService *service; /* Borrowed until the server is closed. Per worker, or shared. */
+    bool is_public;            /* Needs no certificate and skips `check`. */
 };
 
-/* Who may call. All run on the worker's loop; ctx is the worker's. */
+/* Authorization callbacks. All run on the worker's loop, with the worker's ctx. */
 struct rpc_authority {
     void *ctx;
-    /* Somebody who has proved a wallet wants to call. Answered, now or later on this loop, by
-     * rpc_session_admit or rpc_session_refuse; until then nothing is read from a connection. Not
-     * asked for connections without a certificate: they reach only public services and streams. */
+    /* A client has authenticated with a wallet. Respond with rpc_session_admit or
+     * rpc_session_refuse, now or later on this loop; the connection is not read until then. Not
+     * called for connections without a certificate, which reach only public services and
+     * streams. */
     void (*admit)(void *ctx, struct rpc_session *session);
-    /* Before each call of a service that is not public, and with is_recheck before the answer of a
-     * call that did not answer at once, and where a service asks (rpc_call_recheck). False refuses
-     * it with *why (code and sentence set) and *retry_after_ms (0 beforehand). O(1), no lock. */
+    /* Called before each call of a non-public service. Called again with is_recheck before a
+     * deferred response and from rpc_call_recheck. To refuse, return false, set *why (code and
+     * message) and optionally *retry_after_ms (initially 0). Must be O(1) and lock-free. */
     bool (*check)(void *ctx, struct rpc_call *call, bool is_recheck, struct status *why,
                   uint32_t *retry_after_ms);
-    /* The session is gone: once for each that was given to admit. An admission still open is
-     * forgotten. */
+    /* The session is gone. Called once for each session passed to admit; a pending admission must
+     * be dropped. */
     void (*closed)(void *ctx, struct rpc_session *session);
-    /* Whether keys can be had now: what grpc.health.v1 says. NULL: always. */
+    /* Returns true if the node can serve keys; reported by grpc.health.v1. NULL: always true. */
     bool (*is_serving)(void *ctx);
 };
 
@@ -69,119 +70,124 @@ struct rpc_authority {
  * handlers use net_conn_write, net_conn_finish, net_conn_close and net_conn_user. */
 struct rpc_stream {
     void *ctx;
-    /* Takes over conn (its TLS is up): sets its user and gives the ops to go on with, NULL to
-     * close. ops->open is not called. Runs on the connection's loop. */
+    /* Takes over conn, whose TLS handshake (if any) is complete: sets its user pointer and returns
+     * its ops, or NULL to close it. ops->open is not called. Runs on the connection's loop. */
     const struct net_conn_ops *(*accept)(void *ctx, struct net_conn *conn);
 };
 
-/* What one worker serves. Everything in it is lent until the server is closed. */
+/* What one worker serves. Everything is borrowed until the server is closed. */
 struct rpc_worker_cfg {
     struct rpc_service services[RPC_SERVICE_COUNT_MAX];
     size_t service_count;
     struct rpc_authority authority;
-    /* ALPN http/1.1, and clients without ALPN. accept NULL: refused. On the plain port's worker: what
-     * that port serves. */
+    /* Serves ALPN http/1.1 and clients without ALPN; if accept is NULL, they are refused. On the
+     * plain port's worker it serves that port. */
     struct rpc_stream http;
 };
 
 struct rpc_server_cfg {
-    const char *host; /* IPv4 or IPv6 address, or "localhost". Lent for rpc_server_start. */
-    uint16_t port;    /* 0: any free one; see rpc_server_port. */
+    const char *host; /* IPv4 or IPv6 address, or "localhost". Copied. */
+    uint16_t port;    /* 0: any free port; see rpc_server_port. */
     struct tls_config
-        *tls; /* One reference is added. NULL: rpc_server_set_tls before it listens. */
+        *tls; /* A reference is added. If NULL, call rpc_server_set_tls before listening. */
     const char *plain_host;    /* As host. NULL: no plain port, and no worker for it. */
-    uint16_t plain_port;       /* 0: any free one; see rpc_server_plain_port. */
-    uint64_t identity_skew_ms; /* Connections end when the peer's binding has, plus this. */
+    uint16_t plain_port;       /* 0: any free port; see rpc_server_plain_port. */
+    uint64_t identity_skew_ms; /* Connections close this long after the peer's binding expires. */
 
-    uint32_t worker_count;         /* 0: the CPUs, at most RPC_WORKER_COUNT_MAX. */
-    uint32_t handshake_threads;    /* 0: half of the workers, at least 1. */
-    uint32_t handshake_count_max;  /* In progress at once; accepting pauses at it. 0: 256. */
-    uint32_t conn_count_max;       /* 0: 4096. Over it: goaway RESOURCE_EXHAUSTED. The plain port
-                                           takes as many of its own; more wait in the kernel's queue. */
-    uint32_t conn_per_wallet_max;  /* 0: half of conn_count_max. The same over it. */
-    uint32_t conn_anonymous_max;   /* Without a certificate. 0: a quarter of conn_count_max. */
-    uint32_t handshake_timeout_ms; /* 0: 10 s. */
-    uint32_t idle_timeout_ms;      /* 0: 10 min. */
-    uint32_t anonymous_idle_timeout_ms;      /* Without a certificate. 0: 30 s. */
-    uint32_t anonymous_calls_per_second_max; /* On one such connection. 0: 20. */
+    uint32_t worker_count;        /* 0: the CPUs, at most RPC_WORKER_COUNT_MAX. */
+    uint32_t handshake_threads;   /* 0: half of the workers, at least 1. */
+    uint32_t handshake_count_max; /* In progress at once; accepting pauses at it. 0: 256. */
+    /* 0: 4096. Further connections get a goaway with RESOURCE_EXHAUSTED. The plain port accepts as
+     * many again; more wait in the kernel's queue. */
+    uint32_t conn_count_max;
+    uint32_t conn_per_wallet_max;       /* 0: half of conn_count_max. Enforced the same way. */
+    uint32_t conn_anonymous_max;        /* Without a certificate. 0: a quarter of conn_count_max. */
+    uint32_t handshake_timeout_ms;      /* 0: 10 s. */
+    uint32_t idle_timeout_ms;           /* 0: 10 min. */
+    uint32_t anonymous_idle_timeout_ms; /* Without a certificate. 0: 30 s. */
+    uint32_t anonymous_calls_per_second_max; /* Per anonymous connection. 0: 20. */
     uint32_t frame_timeout_ms;               /* From a frame's first byte to its last. 0: 30 s. */
     uint32_t ping_per_minute_max;            /* 0: 60. */
-    size_t frame_bytes_max;                  /* Of admitted callers. 0: 4 MiB. */
-    size_t message_bytes_max;                /* Of an unpacked request in memory. 0: 16 MiB. */
-    size_t buffer_bytes_max;                 /* Of all connections' buffers together. 0: 128 MiB. */
+    size_t frame_bytes_max;                  /* For admitted callers. 0: 4 MiB. */
+    size_t message_bytes_max;                /* Memory for one unpacked request. 0: 16 MiB. */
+    size_t buffer_bytes_max;                 /* All connections' buffers together. 0: 128 MiB. */
 
-    /* Fills what worker worker_idx serves. Called by rpc_server_init, before its thread starts;
-     * loop is the worker's, for timers and async handles (made with rpc_server_post). */
+    /* Fills *out for worker worker_idx. Called by rpc_server_init before the worker's thread
+     * starts. loop is the worker's; create timers and async handles on it with rpc_server_post. */
     RC (*worker_init)(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rpc_worker_cfg *out);
     void *ctx;
 };
 
 /* ---- The server ---- */
 
-/* What the TLS configuration has to offer: the ALPN names of all that the port speaks, and NULL. */
+/* The NULL-terminated ALPN names that the TLS configuration must offer. */
 extern const char *const rpc_server_alpn[];
 
-/* Gives *out, NULL on error: workers and pool made, nothing runs and nothing listens. Copies cfg.
- * BAD_CONFIG, NOMEM, what worker_init returns. */
+/* Creates *out (NULL on error) without starting threads or listening. Copies cfg. Errors:
+ * BAD_CONFIG, NOMEM, and those of worker_init. */
 RC rpc_server_init(struct rpc_server **out, const struct rpc_server_cfg *cfg);
-/* Starts the workers' threads, without listening: rpc_server_post works from here on. NOMEM. */
+/* Starts the worker threads without listening. rpc_server_post works from now on. Errors: NOMEM. */
 RC rpc_server_start(struct rpc_server *server);
-/* Listens and starts the handshake pool. *why gets a sentence with the address on error. IO,
- * BAD_CONFIG. */
+/* Listens on the TLS port and starts the handshake pool. Errors: IO, BAD_CONFIG; *why then has a
+ * message that names the address. */
 RC rpc_server_listen(struct rpc_server *server, struct status *why);
-/* The port it listens on; 0 before rpc_server_listen. */
+/* Returns the TLS port, or 0 before rpc_server_listen. */
 uint16_t rpc_server_port(const struct rpc_server *server);
-/* Listens on the plain port, before rpc_server_listen or after: nothing there needs a TLS
- * configuration. Once. *why as above. IO, BAD_CONFIG. */
+/* Listens on the plain port. Call it once, before or after rpc_server_listen; it needs no TLS
+ * configuration. Errors as for rpc_server_listen. */
 RC rpc_server_listen_plain(struct rpc_server *server, struct status *why);
-/* What the configuration has, or fewer: as many as the process can have descriptors for. */
+/* Returns the effective connection limit: the configured one, lowered to fit the file descriptor
+ * limit. */
 uint32_t rpc_server_conn_count_max(const struct rpc_server *server);
-/* The port it listens on; 0 before. */
+/* Returns the plain port, or 0 before rpc_server_listen_plain. */
 uint16_t rpc_server_plain_port(const struct rpc_server *server);
-/* The index of the worker that serves it, for rpc_server_post and worker_init: the number of the
- * others. */
+/* Returns the index of the plain port's worker, for rpc_server_post and worker_init. It equals the
+ * number of other workers. */
 uint32_t rpc_server_plain_worker(const struct rpc_server *server);
-/* Every handshake from now on uses this one (adds a reference); connections keep theirs. Any
- * thread. */
+/* Uses tls for future handshakes (adds a reference). Existing connections are unaffected.
+ * Thread-safe. */
 void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls);
 
 /* What a peer is told when the connection limit is reached. */
 #define RPC_TOO_MANY_CONNECTIONS "too many connections; close some, or try later"
 
-/* Takes fd, also on error: a connected socket whose peer the caller has judged. It speaks plain gRPC on worker
- * 0, reaches the public services, and has an admitted caller's limits. is_tcp: calls with an Origin, or for a
- * host that is not loopback, are refused. Any thread, after rpc_server_start; nothing has to listen. QUOTA over
- * conn_count_max: the peer gets a GOAWAY that says so, unless many others are being refused. CLOSED, NOMEM. */
+/* Serves plaintext gRPC on a connected socket whose peer the caller has authorized. Takes ownership
+ * of fd, even on error. The connection runs on worker 0, reaches the public services and has the
+ * limits of an admitted caller. If is_tcp, calls with an Origin header or a non-loopback host are
+ * refused. Thread-safe after rpc_server_start; no port has to be listening. Errors: CLOSED, NOMEM;
+ * QUOTA beyond conn_count_max, when the peer gets a GOAWAY with the reason unless many others are
+ * being refused. */
 RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp);
 
-/* Runs fn(arg) on a worker's loop, in the order posted. False when the worker has stopped; then fn
- * does not run. Any thread. */
+/* Runs fn(arg) on a worker's loop, in posting order. Returns false, without running fn, if the
+ * worker has stopped or memory is exhausted. Thread-safe. */
 bool rpc_server_post(struct rpc_server *server, uint32_t worker_idx, void (*fn)(void *arg),
                      void *arg);
 
-/* Stops in order: no new connections; goaway to all; calls in flight are finished; new ones get
- * UNAVAILABLE; connections close as they empty, all of them after timeout_ms. The plain port goes on,
- * so that it can say what happens; what it has begun to answer is waited for as well. Then
- * done_cb(ctx) runs, on one of the server's threads: it must only signal. Once; later calls do
+/* Shuts down gracefully: stops accepting, sends goaway, completes the calls in flight and fails new
+ * ones with UNAVAILABLE. Connections close when they have no calls, or after timeout_ms. The plain
+ * port stays open to report the shutdown, and its responses in progress are awaited too. Finally
+ * done_cb(ctx) runs on one of the server's threads; it must only signal. Further calls do
  * nothing. */
 void rpc_server_drain(struct rpc_server *server, uint32_t timeout_ms, void (*done_cb)(void *ctx),
                       void *ctx);
-/* Takes *server: closes what is left, joins the threads, frees. Accepts NULL in it. Blocks; not
- * from the server's own threads. */
+/* Closes the remaining connections, joins the threads and frees *server. Accepts *server == NULL.
+ * Blocks; do not call it from the server's own threads. */
 void rpc_server_close(struct rpc_server **server);
 
 /* ---- Sessions, on their worker's loop ---- */
 
-/* Answers admit. */
+/* Responds to admit by accepting the session. */
 void rpc_session_admit(struct rpc_session *session);
-/* Answers admit, or ends an admitted session: a connection gets a goaway with that status and is
- * closed. */
+/* Responds to admit by refusing, or terminates an admitted session. A connection gets a goaway with
+ * that status and is closed. */
 void rpc_session_refuse(struct rpc_session *session, const struct status *why);
-/* The wallet that was proved; NULL without a certificate. Lent while the session lives. */
+/* Returns the authenticated wallet, or NULL without a certificate. Borrowed for the session's
+ * lifetime. */
 const struct wallet *rpc_session_wallet(const struct rpc_session *session);
-/* Answers may take so many bytes packed, instead of what fits into the server's frame_bytes_max. */
+/* Overrides the limit for packed responses, which by default follows from frame_bytes_max. */
 void rpc_session_set_answer_bytes_max(struct rpc_session *session, size_t answer_bytes_max);
-/* A pointer of the authority's, NULL at first. */
+/* A pointer for the authority's use, initially NULL. */
 void rpc_session_set_context(struct rpc_session *session, void *context);
 void *rpc_session_context(const struct rpc_session *session);
 
@@ -192,7 +198,7 @@ static inline struct rpc_call *rpc_call_from(void *closure_data) {
     return (struct rpc_call *)closure_data;
 }
 
-/* What a client can act on beside the code (ErrorDetails in frame.proto). */
+/* Machine-readable details of an error (ErrorDetails in frame.proto). */
 struct rpc_error_details {
     uint32_t retry_after_ms;
     bool has_stamp;
@@ -208,104 +214,103 @@ struct rpc_error_details {
 void rpc_call_fail(struct rpc_call *call, const struct status *why,
                    const struct rpc_error_details *details);
 
-/* Where the call came from, and where it runs. All are lent until the call ends. */
-/* The TLS session; NULL when it came without a connection of its own. */
+/* Accessors. All results are borrowed until the call ends. */
+/* Returns the TLS session, or NULL if the call has no TLS connection. */
 const struct tls *rpc_call_tls(const struct rpc_call *call);
-/* The service that the call is of: one of the generated descriptors. */
+/* Returns the generated descriptor of the call's service. */
 const ProtobufCServiceDescriptor *rpc_call_service(const struct rpc_call *call);
 /* Its session's context (rpc_session_set_context). */
 void *rpc_call_context(const struct rpc_call *call);
 uv_loop_t *rpc_call_loop(const struct rpc_call *call);
 /* Monotonic, comparable with clock_mono_ms(). */
 uint64_t rpc_call_deadline_at_ms(const struct rpc_call *call);
-/* Lives until the call ends, then is wiped. For the answer's parts. */
+/* Returns memory for building the response. It is wiped when the call ends. */
 struct arena *rpc_call_arena(struct rpc_call *call);
-/* The memory of its arena, which is also its request's: at most message_bytes_max and what its
- * blocks have left, as much again. */
+/* Returns the size of the call's arena, which also holds the request. It is at most
+ * message_bytes_max, plus as much again of unused space in the arena's blocks. */
 size_t rpc_call_held_bytes(const struct rpc_call *call);
-/* How long a packed answer may be. */
+/* Returns the size limit for the packed response. */
 size_t rpc_call_answer_bytes_max(const struct rpc_call *call);
-/* What the call asks for is done. Copies details, which go with every error that it ends with from
- * here on, unless the service fails it: at its deadline, at a recheck, or because its answer is too
- * large. The codes with which a client tries again (UNAVAILABLE, RESOURCE_EXHAUSTED, ABORTED)
- * become UNKNOWN. Before the answer, and before the service waits with it. */
+/* Marks the call as executed; do so before responding or deferring the response. details is copied
+ * and attached to any later error that the service did not raise itself: the deadline, a failed
+ * recheck or an oversized response. Codes that make clients retry (UNAVAILABLE, RESOURCE_EXHAUSTED,
+ * ABORTED) become UNKNOWN. */
 void rpc_call_set_executed(struct rpc_call *call, const struct rpc_error_details *details);
 /* Undoes rpc_call_set_executed: what the call had started is now certain to have no effect. */
 void rpc_call_clear_executed(struct rpc_call *call);
-/* For calls that do later what they are asked for, just before it: whether the authority still lets
- * the caller (is_recheck). False: it was answered with the reason, and must not be touched. */
+/* Repeats the authorization check (is_recheck), for calls that deferred their work. If it returns
+ * false, the call has been failed and must not be used. */
 bool rpc_call_recheck(struct rpc_call *call);
-/* Who calls without a certificate has shown in another way who he is: from here on his connection has the
- * limits of an admitted caller's. */
+/* Gives an anonymous connection the limits of an admitted caller, after the client has
+ * authenticated by other means. */
 void rpc_call_trust(const struct rpc_call *call);
-/* For calls that answer later: end_cb runs once if the call ends before its service answers it
- * (cancel, deadline, connection gone, server stopped); after it, the call must not be touched. Not
- * after an answer. One for each call; NULL takes it back. */
+/* For calls that respond later: end_cb runs once if the call ends before the service responds
+ * (cancel, deadline, disconnect or shutdown). The call must not be used afterwards. A call has one
+ * end_cb; NULL removes it. */
 void rpc_call_on_end(struct rpc_call *call, void (*end_cb)(void *ctx), void *ctx);
 
 /* ---- Connections of the plain port, from their protocol's callbacks ---- */
 
-/* A protocol that answers later than in its data callback pauses the connection until it has: that
- * keeps it from being taken for an idle one. */
+/* A protocol that responds after its data callback has returned must pause the connection until
+ * then, so that it is not treated as idle. */
 
-/* Whether the connection may become one of the TLS port now. False with *why: there is no TLS
- * credential yet, or the server stops (UNAVAILABLE); a limit is reached (RESOURCE_EXHAUSTED).
- * address is whom the proxy names, an IPv4 or IPv6 address; anything else stands for nobody in
- * particular, and those share one allowance. Until a connection has proved a wallet, one address (of
- * IPv6 a /64) has an eighth of conn_anonymous_max. */
+/* Returns true if conn may be upgraded to TLS now. Otherwise *why is UNAVAILABLE (no TLS credential
+ * yet, or shutting down) or RESOURCE_EXHAUSTED (a limit is reached). address is the client's IPv4
+ * or IPv6 address as reported by the reverse proxy; all other values share one quota. One address
+ * (for IPv6, one /64) may have an eighth of conn_anonymous_max in unauthenticated connections. */
 bool rpc_conn_may_upgrade(struct net_conn *conn, struct span address, struct status *why);
-/* After it may, and after the answer that says so was written with net_conn_write: takes the
- * connection from its protocol, whose closed callback runs on the loop's next turn. When every byte
- * of the answer has left, the socket goes to the handshake pool, as if it had been accepted on the
- * TLS port. What the peer sends before that ends it. */
+/* Takes conn from its protocol, whose closed callback runs in the next loop iteration. Call it
+ * after rpc_conn_may_upgrade succeeded and the HTTP response was written with net_conn_write. Once
+ * the response is sent, the socket goes to the handshake pool as if accepted on the TLS port. Input
+ * from the peer before that closes the connection. */
 void rpc_conn_upgrade(struct net_conn *conn);
 
 /* ---- Calls without a connection, on the plain port's worker ---- */
 
-/* A caller whose wallet another protocol has proved. It is judged like a connection of that wallet
- * (struct rpc_authority), and its calls take the way of all calls. While it is open, the registry is
- * read for its wallet again and again. */
+/* A caller whose wallet another protocol has authenticated. It is authorized like a connection of
+ * that wallet (struct rpc_authority), and its calls take the usual path. While it is open, the
+ * wallet's registry entry is refreshed periodically. */
 struct rpc_caller; /* Opaque. */
 struct rpc_caller_ops {
-    /* The authority has decided: why->code is OK, or says why not. Once, never inside
-     * rpc_caller_open. A caller that was let in may be refused later: then it runs again, and the
-     * calls in progress have ended without an answer. */
+    /* Reports the authority's decision: why->code is OK or the reason for refusal. Never called
+     * inside rpc_caller_open. Called a second time if an admitted caller is later refused; its
+     * calls in progress have then been dropped without a response. */
     void (*judged)(void *ctx, const struct status *why);
 };
-/* Gives *out, NULL on error. Copies wallet; ops is lent for good. NOMEM. */
+/* Creates *out (NULL on error). Copies wallet; ops must outlive the caller. Errors: NOMEM. */
 RC rpc_caller_open(struct rpc_caller **out, struct rpc_server *server, const struct wallet *wallet,
                    const struct rpc_caller_ops *ops, void *ctx);
-/* Takes *caller, from inside its callbacks too; before the server's worker ends. Its calls in
- * progress end without an answer: ended does not run. Accepts NULL in it. */
+/* Closes *caller and drops its calls in progress without running ended. May be called from its
+ * callbacks; must be called before the worker exits. Accepts *caller == NULL. */
 void rpc_caller_close(struct rpc_caller **caller);
-/* What the authority has set (rpc_session_set_context). Lent while the caller is open. */
+/* Returns the authority's context (rpc_session_set_context), borrowed while the caller is open. */
 const void *rpc_caller_context(const struct rpc_caller *caller);
 
 struct rpc_caller_call {
-    const ProtobufCServiceDescriptor *service; /* One that the server has. */
+    const ProtobufCServiceDescriptor *service; /* Must be registered with the server. */
     unsigned method_idx;
-    const ProtobufCMessage *request; /* Of the method's input. Lent until the call has ended. */
-    uint32_t timeout_ms;             /* As of a frame: 0 is RPC_TIMEOUT_DEFAULT_MS. */
+    const ProtobufCMessage *request; /* The method's input type. Borrowed until the call ends. */
+    uint32_t timeout_ms;             /* 0: RPC_TIMEOUT_DEFAULT_MS. */
     size_t answer_bytes_max;         /* Packed. */
-    /* Once, maybe inside rpc_caller_call: the answer, lent for the run, and why->code OK; or NULL and
-     * why not. details may be NULL. */
+    /* Runs once, possibly inside rpc_caller_call. Receives the borrowed response and code OK, or
+     * NULL and the error. details may be NULL. */
     void (*ended)(void *ctx, const ProtobufCMessage *answer, const struct status *why,
                   const struct rpc_error_details *details);
     void *ctx;
 };
-/* Copies call. After judged said OK. */
+/* Starts a call; copies *call. Requires that judged has reported OK. */
 void rpc_caller_call(struct rpc_caller *caller, const struct rpc_caller_call *call);
 
-/* ---- Figures ---- */
+/* ---- Statistics ---- */
 
 #define RPC_METHOD_COUNT_MAX 32u
 #define RPC_STATUS_COUNT 17u
 /* Latency of a call in the server, from its frame's arrival to its answer. */
 extern const struct histogram_scale rpc_latency_scale;
 
-/* How a handshake ended, when not with OK. TLS: what the peer sent is no TLS we accept. CLOSED: it
- * hung up. IDENTITY: a certificate without a good binding. PROTOCOL: none in common, or not served.
- * LIMIT: over conn_count_max. */
+/* Why a handshake failed. TLS: unacceptable TLS. CLOSED: the peer disconnected. IDENTITY: a
+ * certificate without a valid binding. PROTOCOL: no common protocol, or one that is not served.
+ * LIMIT: beyond conn_count_max. */
 #define RPC_HANDSHAKE_MAP(X) \
     X(TLS, "tls")            \
     X(TIMEOUT, "timeout")    \
@@ -321,7 +326,7 @@ enum rpc_handshake { RPC_HANDSHAKE_OK, RPC_HANDSHAKE_MAP(RPC_HANDSHAKE_ENUM) RPC
 extern const char *const rpc_handshake_names[RPC_HANDSHAKE_COUNT];
 
 struct rpc_method_stats {
-    const char *name; /* "novakms.v1.KmsService/Derive"; lent for good by the server. */
+    const char *name;                 /* "novakms.v1.KmsService/Derive". Owned by the server. */
     uint64_t count[RPC_STATUS_COUNT]; /* By canonical code. */
     struct histogram latency;
 };
@@ -343,5 +348,5 @@ struct rpc_stats {
     size_t method_count;
 };
 
-/* A sum over all threads' counters; each is read without a lock. Any thread. */
+/* Sums the counters of all threads, without locking. Thread-safe. */
 void rpc_server_stats(const struct rpc_server *server, struct rpc_stats *out);

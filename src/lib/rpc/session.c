@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Callers before the authority, whatever they speak. */
+/* Connects sessions to the authority that admits or refuses them, whatever their protocol. */
 #include "rpc/session.h"
 
 #include "rpc/worker.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who makes calls, and the calls. What a call needs of the wire that it came by is one struct of
- * functions, so that nothing here knows a protocol. All on the loop of one worker. */
+/* Sessions (callers) and their calls, independent of the protocol. Each protocol implements struct
+ * wire. Everything runs on one worker's loop. */
 #pragma once
 
 #include "base/arena.h"
@@ -9,44 +9,43 @@
 
 struct rpc_worker;
 
-/* What a wire does for its callers. */
+/* The operations that a protocol provides for its sessions. */
 struct wire {
-    /* Ends a call for its caller: with the answer, which takes len bytes packed, or with why not
-     * (details may be NULL). The last thing that happens to a call's session: it may be gone
-     * afterwards. */
+    /* Send a call's result: the response, whose packed size is len, or the error (details may be
+     * NULL). The session may be freed by these functions and must not be used afterwards. */
     void (*answer)(struct rpc_session *s, struct rpc_call *call, const ProtobufCMessage *message,
                    size_t len);
     void (*fail)(struct rpc_session *s, struct rpc_call *call, const struct status *why,
                  const struct rpc_error_details *details);
-    /* The authority has decided. A session that was admitted may be refused too: its calls end
-     * without answers. */
+    /* Apply the authority's decision. An admitted session may be refused later, which drops its
+     * calls without responses. */
     void (*admit)(struct rpc_session *s);
     void (*refuse)(struct rpc_session *s, const struct status *why);
     /* rpc_call_trust. NULL: there are no such limits. */
     void (*trust)(struct rpc_session *s);
-    /* No new calls from here on; those in progress are finished. */
+    /* Stops accepting new calls; calls in progress complete. */
     void (*leave)(struct rpc_session *s, const struct status *why);
 };
 
-/* The beginning of what each wire keeps of a caller. */
+/* The first member of each protocol's per-caller struct. */
 struct rpc_session {
     const struct wire *wire;
     struct rpc_worker *worker;
     struct net_conn *conn;   /* NULL: a caller without a connection. */
     void *context;           /* The authority's. */
     struct rpc_call *calls;  /* In flight. */
-    uint32_t call_count;     /* Of them. */
+    uint32_t call_count;     /* Length of calls. */
     size_t answer_bytes_max; /* Packed. */
     bool has_wallet;
-    bool was_offered; /* admit was asked, so closed must be told. */
+    bool was_offered; /* The authority's admit was called, so closed must be too. */
     struct wallet wallet;
 };
 
-/* Asks the authority, which answers now or later. */
+/* Asks the authority to admit the session. It responds now or later. */
 void session_offer(struct rpc_session *s);
-/* Ends its calls in flight without answers. */
+/* Drops the calls in flight without responses. */
 void session_drop_calls(struct rpc_session *s);
-/* The caller is gone: ends its calls without answers and tells the authority. */
+/* The caller is gone: drops its calls and notifies the authority. */
 void session_end(struct rpc_session *s);
 
 /* ---- Calls ---- */
@@ -56,7 +55,7 @@ struct rpc_call {
     struct rpc_call *next; /* In the session's calls in flight, or in the worker's free list. */
     struct rpc_call *prev;
     const struct method *method;
-    union { /* The wire's own. */
+    union { /* Private to the protocol. */
         uint64_t wire_id;
         void *wire_stream;
         struct rpc_caller_call asked;
@@ -68,36 +67,39 @@ struct rpc_call {
     void (*end_cb)(void *ctx);
     void *end_ctx;
     struct arena arena;
-    ProtobufCAllocator allocator; /* Takes from the arena. */
+    ProtobufCAllocator allocator; /* Allocates from the arena. */
     bool is_over_budget;          /* The arena's bytes_max was reached. */
-    bool is_executed;             /* rpc_call_set_executed, which told this: */
+    bool is_executed;             /* Set, with done, by rpc_call_set_executed. */
     struct rpc_error_details done;
     bool is_invoking;  /* The stub has not returned. */
-    bool is_in_flight; /* It returned without an answer. */
+    bool is_in_flight; /* The stub returned without a response. */
 };
 
 /* Calls in flight by deadline: a binary heap. */
 struct deadlines {
     struct rpc_call **heap;
     size_t count;
-    size_t bytes_count; /* Room, in calls. */
+    size_t bytes_count; /* Capacity, in calls. */
 };
-/* Makes room for so many more, so that nothing that a call has done is lost for it. NOMEM. */
+/* Reserves capacity for `more` calls, so that adding a call cannot fail after it has had an effect.
+ * Errors: NOMEM. */
 RC deadlines_reserve(struct deadlines *d, size_t more);
-/* There is room. */
+/* Requires reserved capacity. */
 void deadlines_add(struct deadlines *d, struct rpc_call *call);
 void deadlines_remove(struct deadlines *d, struct rpc_call *call);
 struct rpc_call *deadlines_first(const struct deadlines *d);
 void deadlines_close(struct deadlines *d);
 
-/* Gives a call for the wire to fill in its own and then run. NULL: no memory, and no call. */
+/* Returns a new call, or NULL if memory is exhausted. The protocol fills its private fields and
+ * then calls call_run. */
 struct rpc_call *call_begin(struct rpc_session *s, const struct method *method,
                             uint32_t timeout_ms);
-/* Judges and invokes it. request is of the method's input; NULL: it is unpacked from payload. The
- * session may be gone afterwards, when its wire lets go of it in an answer. */
+/* Authorizes and invokes the call. request has the method's input type; if NULL, it is unpacked
+ * from payload. The protocol may free the session while responding. */
 void call_run(struct rpc_call *call, const ProtobufCMessage *request, struct span payload);
-/* Ends one in flight without an answer. */
+/* Ends a call in flight without a response. */
 void call_drop(struct rpc_call *call);
-/* Fills *out for the wire. False, and nothing is filled, when details is NULL. */
+/* Converts details to the wire format. Returns false, leaving *out unchanged, if details is
+ * NULL. */
 bool call_pack_details(const struct rpc_error_details *details, novakms_v1_ErrorDetails *out);
 void call_free_pool(struct rpc_worker *w);

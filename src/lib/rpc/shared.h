@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the server's threads share. */
+/* Private state of the RPC server (server.h), shared by its worker and handshake threads. */
 #pragma once
 
 #include <pthread.h>
@@ -17,19 +17,19 @@
 #define HOST_BYTES 64
 
 struct rpc_server {
-    struct rpc_server_cfg cfg; /* With the defaults filled in. The hosts are ours. */
+    struct rpc_server_cfg cfg; /* With defaults applied. The hosts point to the arrays below. */
     char host[HOST_BYTES];
     char plain_host[HOST_BYTES];
     struct net_budget budget;
-    struct net_budget newcomers; /* Its part for who has a wallet and is not admitted yet. */
-    struct method_table methods; /* Of all workers alike. */
-    pthread_mutex_t tls_lock;    /* tls. */
+    struct net_budget newcomers; /* The share of connections that are not admitted yet. */
+    struct method_table methods; /* The same for all workers. */
+    pthread_mutex_t tls_lock;    /* Protects tls. */
     struct tls_config *tls;
     struct placement *placement;
     struct rpc_worker *workers[RPC_WORKER_IDX_COUNT];
-    uint32_t worker_count; /* With the plain port's. */
+    uint32_t worker_count; /* Includes the plain port's worker. */
     struct rpc_pool *pools[RPC_WORKER_COUNT_MAX];
-    atomic_uint pool_count; /* Those that run. */
+    atomic_uint pool_count; /* Running handshake threads. */
     int listen_fd;
     uint16_t port;
     struct plain plain; /* Without a plain_host: unused. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connections that a stream's handler serves. */
+/* Hands HTTP connections of the TLS port to the configured handler (struct rpc_stream in
+ * server.h). */
 #include "rpc/worker.h"
 
 static void leave_stream(struct rpc_session *s, const struct status *why) {
@@ -26,7 +27,7 @@ static bool is_stream_served(const struct rpc_worker_cfg *cfg) {
 
 static void decline_stream(struct net_conn *conn, const struct status *why) {
     (void)conn;
-    (void)why; /* It ends without a word. */
+    (void)why; /* The connection closes without a message. */
 }
 
 const struct protocol stream_protocol = {

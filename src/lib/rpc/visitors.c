@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How many connections came through the plain port and have proved no wallet yet, and from where.
- * They are few enough to look through. */
+/* Counts unauthenticated connections upgraded from the plain port, per client address. The table is
+ * small enough for a linear search. */
 #include "rpc/visitors.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Of conn_anonymous_max. */
+/* One address may use this fraction (1/n) of conn_anonymous_max. */
 #define ADDRESS_SHARE 8u
-/* Whoever has one address of IPv6 has a /64. */
+/* An IPv6 client controls a whole /64. */
 #define V6_NETWORK_BYTES 8u
 
 RC visitors_init(struct visitors *v, uint32_t count_max) {
@@ -35,7 +35,7 @@ struct visitor_address visitor_address_of(struct span text) {
     buf[text.len] = '\0';
     if (inet_pton(AF_INET, buf, address.bytes + VISITOR_ADDRESS_BYTES - sizeof(struct in_addr)) ==
         1) {
-        address.bytes[0] = AF_INET; /* No network of IPv6 that anybody has begins so. */
+        address.bytes[0] = AF_INET; /* No assigned IPv6 network has this prefix. */
     } else if (inet_pton(AF_INET6, buf, address.bytes) == 1) {
         memset(address.bytes + V6_NETWORK_BYTES, 0, VISITOR_ADDRESS_BYTES - V6_NETWORK_BYTES);
     }
@@ -56,7 +56,8 @@ RC visitors_add(struct visitors *v, const struct visitor_address *address) {
     ENSURE(v->count < v->count_max, QUOTA);
     struct visitor_count *at = find(v, address);
     if (at == NULL) {
-        at = &v->addresses[v->address_count++]; /* Each has one connection at least. */
+        /* Fits: each address has at least one connection. */
+        at = &v->addresses[v->address_count++];
         *at = (struct visitor_count){ .address = *address };
     }
     ENSURE(at->count < v->per_address_max, QUOTA);
@@ -76,7 +77,7 @@ void visitors_remove(struct visitors *v, const struct visitor_address *address) 
     }
 }
 
-/* Once the worker is closed nobody counts any more. */
+/* If the worker is closed, the counts no longer matter. */
 void visitor_go_home(struct visitor *visitor) {
     if (!mailbox_put(visitor->home, &visitor->home_mail)) {
         free(visitor);

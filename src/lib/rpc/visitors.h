@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Strangers who came through the plain port: those who are about to shake hands, do so, or have proved no
- * wallet. On the plain port's worker only. */
+/* A visitor is a connection that came through the plain port. This module limits, in total and per
+ * client address, the upgraded visitors that have not authenticated with a wallet. Use it only on
+ * the plain port's worker. */
 #pragma once
 
 #include "base/bytes.h"
@@ -9,7 +10,7 @@
 
 #define VISITOR_ADDRESS_BYTES 16u
 
-/* Of IPv6, or of IPv4 in its last bytes; zero: nobody in particular. */
+/* An IPv6 network, or an IPv4 address in the last bytes. Zero: unknown. */
 struct visitor_address {
     uint8_t bytes[VISITOR_ADDRESS_BYTES];
 };
@@ -21,7 +22,7 @@ struct visitor_count {
 };
 
 struct visitors {
-    struct visitor_count *addresses; /* Room for count_max. */
+    struct visitor_count *addresses; /* Capacity: count_max. */
     uint32_t address_count;
     uint32_t count;
     uint32_t count_max;
@@ -29,27 +30,28 @@ struct visitors {
 };
 /* NOMEM. */
 RC visitors_init(struct visitors *v, uint32_t count_max);
-/* Accepts a closed one. */
+/* Accepts a closed struct. */
 void visitors_close(struct visitors *v);
-/* QUOTA when there are too many, or too many of this address. */
+/* Counts a visitor. Errors: QUOTA at the total limit or at the limit of this address. */
 RC visitors_add(struct visitors *v, const struct visitor_address *address);
 void visitors_remove(struct visitors *v, const struct visitor_address *address);
 
 struct rpc_pool;
 
-/* One connection of the plain port, and after its upgrade the same one until it has proved a wallet
- * or is gone. The plain port's worker makes it and frees it: the others send it home. */
+/* A connection of the plain port, tracked across its upgrade until it authenticates or closes. The
+ * plain port's worker allocates and frees it; other threads return it with visitor_go_home. */
 struct visitor {
-    struct visitors *among; /* Where it is counted, if it is. */
+    struct visitors *among; /* The table that counts it if is_counted. */
     struct visitor_address address;
     bool is_counted;      /* Among the visitors. */
-    struct mailbox *home; /* Of the plain port's worker, which frees it. */
+    struct mailbox *home; /* The mailbox of the plain port's worker. */
     struct mail home_mail;
     struct mail mail; /* To a pool. */
-    /* At the pool that is to shake hands with it. */
+    /* The handshake thread that it was sent to. */
     struct rpc_pool *pool;
-    struct visitor *next; /* While it waits there. */
+    struct visitor *next; /* In that thread's queue. */
     int fd;
 };
-/* From any of the server's threads: it is a stranger no more, or gone. Takes it. */
+/* Returns a visitor that has authenticated or closed to the plain port's worker, which frees it.
+ * Callable from any server thread. */
 void visitor_go_home(struct visitor *visitor);

@@ -30,7 +30,7 @@ RC worker_init(struct rpc_worker **out, struct rpc_server *server, uint32_t idx)
         free(w);
         return rc;
     }
-    *out = w; /* From here on worker_close takes it apart. */
+    *out = w; /* From here on worker_close cleans up. */
     if (is_plain(w)) {
         TRY(plain_init(&server->plain, w));
     }
@@ -49,7 +49,7 @@ RC worker_start(struct rpc_worker *w) {
     return net_thread_start(&w->thread, run, w);
 }
 
-/* By the controlling thread, when the worker's own is gone. */
+/* Runs on the controlling thread, after the worker's thread has exited. */
 static void close_loop(struct rpc_worker *w) {
     mailbox_close(&w->thread.mailbox);
     if (is_plain(w)) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A thread that serves connections and their calls. */
+/* A worker of the RPC server: a thread whose loop serves connections and their calls. */
 #pragma once
 
 #include "net/thread.h"
@@ -7,8 +7,8 @@
 #include "rpc/link.h"
 #include "wire/frame.h"
 
-#define CALL_POOL_MAX 512u      /* Ended calls that a worker keeps for the next ones. */
-#define CALLS_RESUME_COUNT 192u /* In flight, when a connection at the limit is read again. */
+#define CALL_POOL_MAX 512u      /* Completed calls that a worker keeps for reuse. */
+#define CALLS_RESUME_COUNT 192u /* A connection at its call limit resumes at this many. */
 
 struct rpc_worker {
     struct rpc_server *server;
@@ -19,7 +19,7 @@ struct rpc_worker {
     struct link *links;
     struct rpc_call *free_calls;
     uint32_t free_call_count;
-    uint32_t begun_count; /* Calls that are being run: one in the other's answer, if more. */
+    uint32_t begun_count; /* Calls being invoked; more than one if they nest. */
     struct deadlines deadlines;
     uv_timer_t deadline_timer; /* At the first deadline. */
     uint64_t deadline_set_ms;  /* What the timer is set to; UINT64_MAX: stopped. */
@@ -34,10 +34,10 @@ struct rpc_worker {
 };
 RC worker_init(struct rpc_worker **out, struct rpc_server *server, uint32_t idx);
 RC worker_start(struct rpc_worker *w);
-/* Ends its thread. */
+/* Stops and joins the thread. */
 void worker_stop(struct rpc_worker *w);
-/* When all threads of the server have ended. Its memory stays, as the pools may still write to it.
- * Accepts NULL. */
+/* Call it after all server threads have exited. Does not free w, because the pools may still write
+ * to it. Accepts NULL. */
 void worker_close(struct rpc_worker *w);
-/* Mail: goodbye to all. */
+/* Mailbox function: sends goaway on all connections. */
 void worker_drain(void *arg);

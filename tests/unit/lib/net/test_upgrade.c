@@ -168,7 +168,7 @@ static void test_cut_answer(void **state) {
         } else {
             hang_up(&w);
             assert_err_equal(w.rc, E_CLOSED);
-            assert_string_equal(w.why.text, "ended the connection instead of an answer");
+            assert_string_equal(w.why.text, "closed the connection without responding");
         }
         disconnect_world(&w);
     }
@@ -208,9 +208,9 @@ static struct answer_row {
     { "page", "HTTP/1.1 200 OK\r\n\r\n<html>", E_DENIED,
       "answers 200 with a page: there is no node behind it" },
     { "redirect", "HTTP/1.1 308 Permanent Redirect\r\nLocation: /\r\n\r\n", E_DENIED,
-      "answers 308: it sends elsewhere, which no node does" },
+      "answers 308: a redirect, which a node never sends" },
     { "bad_gateway", "HTTP/1.1 502 Bad Gateway\r\n\r\n", E_DENIED,
-      "answers 502: it does not reach the node behind it" },
+      "answers 502: it cannot reach the node behind it" },
     { "busy", "HTTP/1.1 503 Service Unavailable\r\n\r\n", E_DENIED,
       "answers 503: the node behind it is not ready, or takes no more connections" },
     { "forbidden", "HTTP/1.1 403 Forbidden\r\n\r\n", E_DENIED, "answers 403" },
