@@ -38,7 +38,8 @@ typedef struct Novakms__V1__RenamedRecord Novakms__V1__RenamedRecord;
 /* --- messages --- */
 
 /*
- * A signed text (docs/backup.md), whose other parts the node knows.
+ * A signature with an expiry. The node reconstructs the rest of the signed text
+ * (docs/operators/backup.md).
  */
 struct  Novakms__V1__SignedUntil
 {
@@ -48,7 +49,8 @@ struct  Novakms__V1__SignedUntil
    */
   uint64_t until;
   /*
-   * 65 bytes: personal_sign. If the owner is a contract: 1 to 4096 bytes that it accepts (EIP-1271).
+   * A personal_sign signature of 65 bytes. If the owner is a contract: 1 to 4096 bytes that it
+   * accepts (EIP-1271).
    */
   ProtobufCBinaryData signature;
 };
@@ -61,15 +63,15 @@ struct  Novakms__V1__ReadBackupRequest
 {
   ProtobufCMessage base;
   /*
-   * By who calls.
+   * Signed by the caller.
    */
   Novakms__V1__SignedUntil *pass;
   /*
-   * By KMSRegistry's owner; not needed when he calls himself.
+   * Signed by KMSRegistry's owner. Not needed if the owner is the caller.
    */
   Novakms__V1__SignedUntil *permission;
   /*
-   * What the file has so far: its header and its last head. Neither: it begins.
+   * The header and the last head of the file so far. Leave both empty to start a backup.
    */
   ProtobufCBinaryData header;
   ProtobufCBinaryData head;
@@ -97,24 +99,24 @@ struct  Novakms__V1__ReadBackupResponse
 {
   ProtobufCMessage base;
   /*
-   * At the beginning: the file's header.
+   * The file's header; only in the first response.
    */
   ProtobufCBinaryData header;
   /*
-   * What comes next in the file.
+   * The bytes to append to the file.
    */
   ProtobufCBinaryData chunks;
   /*
-   * With that it is whole.
+   * These chunks complete the file.
    */
   protobuf_c_boolean is_whole;
   /*
-   * How much of the node's log was read.
+   * Progress through the node's log.
    */
   uint64_t done;
   uint64_t total;
   /*
-   * As of now, or when it is whole, of the backup.
+   * The totals so far; with is_whole, those of the backup.
    */
   Novakms__V1__BackupSummary *summary;
   /*
@@ -142,7 +144,7 @@ struct  Novakms__V1__CheckBackupRequest
   Novakms__V1__SignedUntil *permission;
   ProtobufCBinaryData header;
   /*
-   * The head of the chunk before; empty at the start of the file.
+   * The head of the previous chunk; empty at the start of the file.
    */
   ProtobufCBinaryData previous;
   /*
@@ -248,7 +250,7 @@ struct  Novakms__V1__ShowBackupResponse
    */
   protobuf_c_boolean is_data_held;
   /*
-   * Then: the 16 bytes that identify this loss of data.
+   * With is_data_held: the 16 bytes that identify this loss of data.
    */
   ProtobufCBinaryData hold_id;
   /*
@@ -262,7 +264,7 @@ struct  Novakms__V1__ShowBackupResponse
 
 
 /*
- * The parts of a restore text of version 2 (docs/backup.md) that the rest of the request does not have.
+ * The parts of a restore text of version 2 (docs/operators/backup.md) that the rest of the request does not have.
  */
 struct  Novakms__V1__RestoreTerms
 {
@@ -272,7 +274,7 @@ struct  Novakms__V1__RestoreTerms
    */
   uint64_t nonce;
   /*
-   * Of a full restore: from ShowBackup.
+   * For a full restore: the hold_id from ShowBackup.
    */
   ProtobufCBinaryData hold_id;
   /*
@@ -312,7 +314,7 @@ struct  Novakms__V1__RestoreBackupRequest
   ProtobufCBinaryData header;
   ProtobufCBinaryData end;
   /*
-   * Random, the same in all calls of one restore.
+   * Random; the same in all calls of one restore.
    */
   ProtobufCBinaryData restore_id;
   /*
@@ -346,7 +348,7 @@ struct  Novakms__V1__RestoreBackupResponse
 {
   ProtobufCMessage base;
   /*
-   * How many parts are left. The next is the last of them. Nothing is written before this is 0.
+   * The number of parts left; send the last of them next. Nothing is written until this is 0.
    */
   uint64_t left;
   /*
@@ -358,7 +360,7 @@ struct  Novakms__V1__RestoreBackupResponse
    */
   protobuf_c_boolean is_done;
   /*
-   * What the restore is waiting for then.
+   * What the restore is waiting for, if no part is left and it is not done.
    */
   char *waits_for;
   /*
@@ -374,7 +376,7 @@ struct  Novakms__V1__RestoreBackupResponse
    */
   uint64_t renamed;
   /*
-   * Of a full salvage: records that no intact chunk has.
+   * For a full salvage: the records that are in no intact chunk.
    */
   uint64_t missing;
   uint64_t missing_chunks;

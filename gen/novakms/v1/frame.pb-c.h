@@ -42,7 +42,7 @@ typedef enum {
 } Novakms__V1__FrameHeader__KindCase;
 
 /*
- * Exactly one kind is set; a frame with none, or one this side does not know, is malformed.
+ * Exactly one kind is set. A frame with no kind or an unknown kind is malformed.
  */
 struct  Novakms__V1__FrameHeader
 {
@@ -68,7 +68,7 @@ struct  Novakms__V1__Request
 {
   ProtobufCMessage base;
   /*
-   * Chosen by the client: from 1, strictly growing on one connection.
+   * Chosen by the client. Starts at 1 or above and strictly increases on a connection.
    */
   uint64_t call_id;
   /*
@@ -76,8 +76,8 @@ struct  Novakms__V1__Request
    */
   char *method;
   /*
-   * Time the client gives the call, from its arrival. 0 means the server's default (10 s);
-   * more than the server's maximum (5 min) is cut to it.
+   * The call's timeout, counted from its arrival. 0 means the server's default (10 s). Larger
+   * values than the server's maximum (5 min) are capped.
    */
   uint32_t timeout_ms;
 };
@@ -99,11 +99,12 @@ struct  Novakms__V1__Response
    */
   uint32_t status;
   /*
-   * One sentence: what was wrong, which field, what is allowed. At most 256 bytes. Empty when OK.
+   * The error message: what was wrong, in which field, and what is allowed. At most 256 bytes.
+   * Empty when OK.
    */
   char *message;
   /*
-   * More about an error, where there is more.
+   * Optional details of an error.
    */
   Novakms__V1__ErrorDetails *details;
 };
@@ -113,21 +114,23 @@ struct  Novakms__V1__Response
 
 
 /*
- * What a client can act on beside the status code.
+ * Machine-readable details of an error.
  */
 struct  Novakms__V1__ErrorDetails
 {
   ProtobufCMessage base;
   /*
-   * With RESOURCE_EXHAUSTED: how long to wait before trying again. 0: waiting does not help.
+   * With RESOURCE_EXHAUSTED: how long to wait before retrying. 0: waiting does not help.
    */
   uint32_t retry_after_ms;
   /*
-   * With NOT_FOUND: the stamp of the delete that was read, when there was one.
+   * With NOT_FOUND: the timestamp of the delete that was read, if any. With a failed write: the
+   * write was made, and has this timestamp.
    */
   Novakms__V1__Stamp *stamp;
   /*
-   * The answer may miss the write whose stamp the request showed (see Stamp in kms.proto).
+   * The node may lack a write that the request named in `seen` or `wrote` (see PutRequest in
+   * kms.proto).
    */
   protobuf_c_boolean may_miss;
   /*
@@ -141,7 +144,8 @@ struct  Novakms__V1__ErrorDetails
 
 
 /*
- * The instant and author of a write. Stamps are ordered by hlc, then writer (as bytes).
+ * The timestamp of a write: its time and the node that made it. Stamps are ordered by hlc, then by
+ * writer (as bytes).
  */
 struct  Novakms__V1__Stamp
 {
@@ -151,7 +155,7 @@ struct  Novakms__V1__Stamp
    */
   uint64_t hlc;
   /*
-   * 16 random bytes that the writing node chose when it started.
+   * 16 bytes that identify the writing node's incarnation. The node chooses them when it starts.
    */
   ProtobufCBinaryData writer;
 };
@@ -161,8 +165,8 @@ struct  Novakms__V1__Stamp
 
 
 /*
- * Client to server: the answer is no longer wanted. The server does no further work for the call
- * and sends no response. Unknown and finished calls are ignored.
+ * Client to server: cancels a call. The server does no further work for it and sends no response.
+ * Unknown and finished calls are ignored.
  */
 struct  Novakms__V1__Cancel
 {
@@ -175,7 +179,7 @@ struct  Novakms__V1__Cancel
 
 
 /*
- * Either side: "are you there?". The receiver sends it back with ack set. At most 60 a minute.
+ * Either side: a liveness check. The receiver sends it back with ack set. At most 60 a minute.
  */
 struct  Novakms__V1__Ping
 {
@@ -189,21 +193,21 @@ struct  Novakms__V1__Ping
 
 
 /*
- * Either side: no new calls on this connection. Calls up to last_call_id are still answered;
- * later ones were not looked at and may be repeated elsewhere. The sender closes when the calls in
- * flight are done.
+ * Either side: no new calls on this connection. Calls up to last_call_id still get responses. Later
+ * calls were not processed and may be retried elsewhere. The sender closes the connection when the
+ * calls in flight are complete.
  */
 struct  Novakms__V1__Goaway
 {
   ProtobufCMessage base;
   uint64_t last_call_id;
   /*
-   * Why: 0 for an orderly stop, otherwise a canonical code (7 PERMISSION_DENIED: the wallet may
-   * not call; 3 INVALID_ARGUMENT: a malformed frame; 8 RESOURCE_EXHAUSTED: too many connections).
+   * 0 for a graceful shutdown, otherwise a canonical code (7 PERMISSION_DENIED: the wallet may not
+   * call; 3 INVALID_ARGUMENT: a malformed frame; 8 RESOURCE_EXHAUSTED: too many connections).
    */
   uint32_t status;
   /*
-   * One sentence. At most 256 bytes.
+   * A message of at most 256 bytes.
    */
   char *reason;
 };
@@ -213,7 +217,7 @@ struct  Novakms__V1__Goaway
 
 
 /*
- * The value of the certificate extension that binds a TLS key to a wallet (docs/protocol.md).
+ * The value of the certificate extension that binds a TLS key to a wallet (docs/reference/protocol.md).
  */
 struct  Novakms__V1__TlsBinding
 {

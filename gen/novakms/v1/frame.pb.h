@@ -13,31 +13,34 @@
 typedef PB_BYTES_ARRAY_T(96) novakms_v1_Request_method_t;
 /* Client to server: starts a call. The payload is the method's request message. */
 typedef struct _novakms_v1_Request {
-    /* Chosen by the client: from 1, strictly growing on one connection. */
+    /* Chosen by the client. Starts at 1 or above and strictly increases on a connection. */
     uint64_t call_id;
     /* "package.Service/Method", e.g. "novakms.v1.KmsService/Derive". At most 96 bytes. */
     novakms_v1_Request_method_t method;
-    /* Time the client gives the call, from its arrival. 0 means the server's default (10 s);
- more than the server's maximum (5 min) is cut to it. */
+    /* The call's timeout, counted from its arrival. 0 means the server's default (10 s). Larger
+ values than the server's maximum (5 min) are capped. */
     uint32_t timeout_ms;
 } novakms_v1_Request;
 
-/* The instant and author of a write. Stamps are ordered by hlc, then writer (as bytes). */
+/* The timestamp of a write: its time and the node that made it. Stamps are ordered by hlc, then by
+ writer (as bytes). */
 typedef struct _novakms_v1_Stamp {
     /* Hybrid logical clock: milliseconds since 1970 in the upper 48 bits, a counter in the lower 16. */
     uint64_t hlc;
-    /* 16 random bytes that the writing node chose when it started. */
+    /* 16 bytes that identify the writing node's incarnation. The node chooses them when it starts. */
     pb_byte_t writer[16];
 } novakms_v1_Stamp;
 
-/* What a client can act on beside the status code. */
+/* Machine-readable details of an error. */
 typedef struct _novakms_v1_ErrorDetails {
-    /* With RESOURCE_EXHAUSTED: how long to wait before trying again. 0: waiting does not help. */
+    /* With RESOURCE_EXHAUSTED: how long to wait before retrying. 0: waiting does not help. */
     uint32_t retry_after_ms;
-    /* With NOT_FOUND: the stamp of the delete that was read, when there was one. */
+    /* With NOT_FOUND: the timestamp of the delete that was read, if any. With a failed write: the
+ write was made, and has this timestamp. */
     bool has_stamp;
     novakms_v1_Stamp stamp;
-    /* The answer may miss the write whose stamp the request showed (see Stamp in kms.proto). */
+    /* The node may lack a write that the request named in `seen` or `wrote` (see PutRequest in
+ kms.proto). */
     bool may_miss;
     /* With a failed condition: the key's current version. Absent when the key holds no value. */
     bool has_version;
@@ -51,39 +54,40 @@ typedef struct _novakms_v1_Response {
     uint64_t call_id;
     /* gRPC's canonical codes: 0 OK, 3 INVALID_ARGUMENT, 5 NOT_FOUND, ... */
     uint32_t status;
-    /* One sentence: what was wrong, which field, what is allowed. At most 256 bytes. Empty when OK. */
+    /* The error message: what was wrong, in which field, and what is allowed. At most 256 bytes.
+ Empty when OK. */
     novakms_v1_Response_message_t message;
-    /* More about an error, where there is more. */
+    /* Optional details of an error. */
     bool has_details;
     novakms_v1_ErrorDetails details;
 } novakms_v1_Response;
 
-/* Client to server: the answer is no longer wanted. The server does no further work for the call
- and sends no response. Unknown and finished calls are ignored. */
+/* Client to server: cancels a call. The server does no further work for it and sends no response.
+ Unknown and finished calls are ignored. */
 typedef struct _novakms_v1_Cancel {
     uint64_t call_id;
 } novakms_v1_Cancel;
 
-/* Either side: "are you there?". The receiver sends it back with ack set. At most 60 a minute. */
+/* Either side: a liveness check. The receiver sends it back with ack set. At most 60 a minute. */
 typedef struct _novakms_v1_Ping {
     uint64_t token;
     bool ack;
 } novakms_v1_Ping;
 
 typedef PB_BYTES_ARRAY_T(256) novakms_v1_Goaway_reason_t;
-/* Either side: no new calls on this connection. Calls up to last_call_id are still answered;
- later ones were not looked at and may be repeated elsewhere. The sender closes when the calls in
- flight are done. */
+/* Either side: no new calls on this connection. Calls up to last_call_id still get responses. Later
+ calls were not processed and may be retried elsewhere. The sender closes the connection when the
+ calls in flight are complete. */
 typedef struct _novakms_v1_Goaway {
     uint64_t last_call_id;
-    /* Why: 0 for an orderly stop, otherwise a canonical code (7 PERMISSION_DENIED: the wallet may
- not call; 3 INVALID_ARGUMENT: a malformed frame; 8 RESOURCE_EXHAUSTED: too many connections). */
+    /* 0 for a graceful shutdown, otherwise a canonical code (7 PERMISSION_DENIED: the wallet may not
+ call; 3 INVALID_ARGUMENT: a malformed frame; 8 RESOURCE_EXHAUSTED: too many connections). */
     uint32_t status;
-    /* One sentence. At most 256 bytes. */
+    /* A message of at most 256 bytes. */
     novakms_v1_Goaway_reason_t reason;
 } novakms_v1_Goaway;
 
-/* Exactly one kind is set; a frame with none, or one this side does not know, is malformed. */
+/* Exactly one kind is set. A frame with no kind or an unknown kind is malformed. */
 typedef struct _novakms_v1_FrameHeader {
     pb_size_t which_kind;
     union {
@@ -95,7 +99,7 @@ typedef struct _novakms_v1_FrameHeader {
     } kind;
 } novakms_v1_FrameHeader;
 
-/* The value of the certificate extension that binds a TLS key to a wallet (docs/protocol.md). */
+/* The value of the certificate extension that binds a TLS key to a wallet (docs/reference/protocol.md). */
 typedef struct _novakms_v1_TlsBinding {
     /* 20 bytes. */
     pb_byte_t wallet[20];

@@ -51,26 +51,26 @@ typedef struct Novakms__V1__WhoAmIResponse Novakms__V1__WhoAmIResponse;
 /* --- enums --- */
 
 /*
- * How a key is made from the master secret. See docs/protocol.md for the formulas.
+ * The key derivation function. docs/reference/protocol.md has the formulas.
  */
 typedef enum _Novakms__V1__Kdf {
   /*
-   * Compatible with every earlier Nova KMS node. Path and context are joined by a colon, so
-   * ("a:b", "") and ("a", "b") give the same key.
+   * Compatible with all Nova KMS nodes, including the Python and Rust nodes. Path and context are
+   * joined by a colon, so ("a:b", "") and ("a", "b") yield the same key.
    */
   NOVAKMS__V1__KDF__KDF_NOVA_V1 = 0,
   /*
-   * No two different inputs give the same key, and none gives a key of NOVA_V1.
+   * Different inputs always yield different keys, and never a key of NOVA_V1.
    */
   NOVAKMS__V1__KDF__KDF_NOVA_V2 = 1
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__KDF)
 } Novakms__V1__Kdf;
 /*
- * When a write is answered.
+ * When a write is acknowledged.
  */
 typedef enum _Novakms__V1__Durability {
   /*
-   * When this node holds it. It dies with the node if the node dies before a peer has it.
+   * When this node has it. The write is lost if the node crashes before replicating it.
    */
   NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL = 0,
   /*
@@ -78,7 +78,7 @@ typedef enum _Novakms__V1__Durability {
    */
   NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER = 1,
   /*
-   * When a majority of the cluster's members, this node among them, holds it.
+   * When a majority of the cluster's members, including this node, has it.
    */
   NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__DURABILITY)
@@ -120,7 +120,7 @@ struct  Novakms__V1__DeriveRequest
    */
   ProtobufCBinaryData context;
   /*
-   * Bytes of key: 1 to 1024. 0 means 32.
+   * The key's length in bytes: 1 to 1024. 0 means 32.
    */
   uint32_t length;
   Novakms__V1__Kdf kdf;
@@ -144,11 +144,11 @@ struct  Novakms__V1__PutRequest
 {
   ProtobufCMessage base;
   /*
-   * Any bytes, 1 to 1024.
+   * 1 to 1024 arbitrary bytes.
    */
   ProtobufCBinaryData key;
   /*
-   * Any bytes, at most the node's MAX_VALUE_SIZE (1 MiB unless configured).
+   * Arbitrary bytes, at most the node's MAX_VALUE_SIZE (1 MiB by default).
    */
   ProtobufCBinaryData value;
   /*
@@ -157,16 +157,18 @@ struct  Novakms__V1__PutRequest
   uint64_t ttl_ms;
   Novakms__V1__Durability durability;
   /*
-   * The highest stamp the caller has seen, and that of its own latest write; absent: none. The call
-   * waits (1 s at most) until this node has both writes, and says may_miss when it goes on without.
-   * This write is stamped after both.
+   * For session consistency across nodes: the highest timestamp that the caller has seen, and that
+   * of its own latest write. Both are optional. The call waits up to 1 s until this node has both
+   * writes, and sets may_miss if it proceeds without them. This write gets a later timestamp than
+   * both.
    */
   Novakms__V1__Stamp *seen;
   Novakms__V1__Stamp *wrote;
   /*
-   * Only creates, as PutIf with CONDITION_ABSENT does, with the same errors: of concurrent calls on any
-   * nodes exactly one succeeds. Needs a majority, whatever the durability. While the cluster has a node
-   * of an older release, two nodes may both succeed, and the later stamp wins.
+   * Create only, like PutIf with CONDITION_ABSENT and with the same errors: exactly one of several
+   * concurrent calls succeeds, on any nodes. Needs a majority, whatever the durability. While the
+   * cluster has a node of an older release, calls on two nodes may both succeed, and the later
+   * timestamp wins.
    */
   protobuf_c_boolean only_new;
   /*
@@ -183,11 +185,11 @@ struct  Novakms__V1__PutResponse
 {
   ProtobufCMessage base;
   /*
-   * The stamp of this write.
+   * The timestamp of this write.
    */
   Novakms__V1__Stamp *stamp;
   /*
-   * This node may still lack a write that the caller showed when it made this one.
+   * The node made this write while it may have lacked the write named in `seen` or `wrote`.
    */
   protobuf_c_boolean may_miss;
 };
@@ -201,15 +203,16 @@ struct  Novakms__V1__GetRequest
   ProtobufCMessage base;
   ProtobufCBinaryData key;
   /*
-   * As in PutRequest: the read waits (1 s at most) until this node has both writes, or answers with
+   * As in PutRequest: the read waits up to 1 s until this node has both writes, or responds with
    * may_miss set.
    */
   Novakms__V1__Stamp *seen;
   Novakms__V1__Stamp *wrote;
   /*
-   * NOT_FOUND is answered only when no write of the key that was acknowledged with QUORUM before this
-   * call can be missing here: enough other members were asked since. A value that is here is answered
-   * at once. While too few members answer the call waits, and at its deadline ends with UNAVAILABLE.
+   * Return NOT_FOUND only after enough other members have confirmed that this node lacks no write
+   * of the key that was acknowledged with QUORUM before this call. A value that is present is
+   * returned immediately. If too few members respond, the call fails with UNAVAILABLE at its
+   * deadline.
    */
   protobuf_c_boolean proven_absence;
 };
@@ -223,7 +226,7 @@ struct  Novakms__V1__GetResponse
   ProtobufCMessage base;
   ProtobufCBinaryData value;
   /*
-   * The stamp of the write that was read.
+   * The timestamp of the write that was read.
    */
   Novakms__V1__Stamp *stamp;
   /*
@@ -231,7 +234,7 @@ struct  Novakms__V1__GetResponse
    */
   uint64_t expires_unix_ms;
   /*
-   * This read may miss a write that the caller showed: the node that made it may be gone.
+   * This read may miss the write named in `seen` or `wrote`; the node that made it may be gone.
    */
   protobuf_c_boolean may_miss;
 };
@@ -248,7 +251,8 @@ struct  Novakms__V1__DeleteRequest
   Novakms__V1__Stamp *seen;
   Novakms__V1__Stamp *wrote;
   /*
-   * The same for `existed` being false. Nothing is deleted before that is proven.
+   * As in GetRequest, for a response with `existed` false. Nothing is deleted until absence is
+   * proven.
    */
   protobuf_c_boolean proven_absence;
 };
@@ -262,7 +266,7 @@ struct  Novakms__V1__DeleteResponse
   ProtobufCMessage base;
   Novakms__V1__Stamp *stamp;
   /*
-   * Whether this node held a live value. Another node's unseen value is deleted all the same.
+   * Whether this node held a live value. A value that only other nodes hold is deleted too.
    */
   protobuf_c_boolean existed;
   protobuf_c_boolean may_miss;
@@ -401,8 +405,8 @@ struct  Novakms__V1__ListRequest
    */
   uint32_t limit;
   /*
-   * next_page_token of the answer before, with the same prefix; empty for the first page. Keys
-   * that exist during the whole listing are returned exactly once, whatever else changes.
+   * The previous response's next_page_token, with the same prefix; empty for the first page. Keys
+   * that exist throughout the listing are returned exactly once, whatever else changes.
    */
   ProtobufCBinaryData page_token;
   Novakms__V1__Stamp *seen;
@@ -439,7 +443,7 @@ struct  Novakms__V1__ListResponse
    */
   ProtobufCBinaryData next_page_token;
   /*
-   * The highest stamp among the entries.
+   * The highest timestamp among the entries.
    */
   Novakms__V1__Stamp *stamp;
   protobuf_c_boolean may_miss;
@@ -450,7 +454,7 @@ struct  Novakms__V1__ListResponse
 
 
 /*
- * How one item of a batch went.
+ * The result of one item of a batch.
  */
 struct  Novakms__V1__ItemStatus
 {
@@ -470,7 +474,7 @@ struct  Novakms__V1__BatchDeriveRequest
 {
   ProtobufCMessage base;
   /*
-   * 1 to 256.
+   * 1 to 256 items.
    */
   size_t n_items;
   Novakms__V1__DeriveRequest **items;
@@ -509,7 +513,7 @@ struct  Novakms__V1__BatchGetRequest
 {
   ProtobufCMessage base;
   /*
-   * 1 to 256.
+   * 1 to 256 keys.
    */
   size_t n_keys;
   ProtobufCBinaryData *keys;
@@ -538,8 +542,8 @@ struct  Novakms__V1__BatchGetResponse
 {
   ProtobufCMessage base;
   /*
-   * In the request's order. When the values do not fit into one answer together, those that do
-   * not are RESOURCE_EXHAUSTED: ask for them in another call.
+   * In the request's order. Values that do not fit into the response have RESOURCE_EXHAUSTED;
+   * request them in another call.
    */
   size_t n_items;
   Novakms__V1__BatchGetItem **items;
@@ -566,7 +570,7 @@ struct  Novakms__V1__BatchPutRequest
 {
   ProtobufCMessage base;
   /*
-   * 1 to 256.
+   * 1 to 256 entries.
    */
   size_t n_entries;
   Novakms__V1__BatchPutEntry **entries;
@@ -625,7 +629,7 @@ struct  Novakms__V1__WhoAmIResponse
   uint64_t version_id;
   uint64_t instance_id;
   /*
-   * Whether the caller is a KMS member.
+   * Whether the caller is a node of the KMS cluster.
    */
   protobuf_c_boolean is_kms_member;
 };

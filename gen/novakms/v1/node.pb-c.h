@@ -45,7 +45,7 @@ struct  Novakms__V1__GetStatusResponse
    */
   protobuf_c_boolean serving;
   /*
-   * One sentence when it does not; the same as in /health and the log.
+   * Why the node is not serving; the same message as in /health and the log.
    */
   char *reason;
   char *version;
@@ -61,29 +61,28 @@ struct  Novakms__V1__GetStatusResponse
    */
   ProtobufCBinaryData master_secret_hash;
   /*
-   * Writer ids of this boot, 16 bytes each (see Stamp).
+   * The writer ids of this incarnation, 16 bytes each (see Stamp).
    */
   size_t n_writers;
   ProtobufCBinaryData *writers;
   Novakms__V1__DataStoreStatus *data_store;
   uint64_t total_instances;
   /*
-   * The hashes of master secrets that the node keeps beside that one: those that were in use before
-   * it, longest out of use first;
+   * The hashes of earlier master secrets that the node still keeps, least recently used first.
    */
   size_t n_former_secret_hashes;
   ProtobufCBinaryData *former_secret_hashes;
   /*
-   * and one whose hash is not on chain yet. Empty: none.
+   * The hash of a new master secret that is not on chain yet, or empty.
    */
   ProtobufCBinaryData next_secret_hash;
   /*
-   * 0, unless the node waits for custodians to bring a lost secret back: 1, and 1 for each of them who has
-   * given it his share.
+   * 0 unless the node is waiting for custodians to recover a lost secret; then 1 plus the number of
+   * custodians who have submitted their share to it.
    */
   uint32_t collecting;
   /*
-   * While the node waits: bit i is set if custodian i + 1 of its list has given it a share.
+   * While the node waits: bit i is set if custodian i + 1 of its list has submitted a share.
    */
   uint32_t collected_from;
 };
@@ -97,7 +96,7 @@ struct  Novakms__V1__DataStoreStatus
   ProtobufCMessage base;
   uint64_t namespaces;
   /*
-   * Live keys, expired and deleted ones not counted once collected.
+   * Live keys. Expired and deleted keys are not counted once they are garbage-collected.
    */
   uint64_t total_keys;
   /*
@@ -128,7 +127,7 @@ struct  Novakms__V1__Node
   uint64_t version_id;
   char *url;
   /*
-   * Whether this is the node that answers.
+   * Whether this is the responding node.
    */
   protobuf_c_boolean is_self;
 };

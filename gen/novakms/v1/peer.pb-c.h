@@ -71,15 +71,15 @@ typedef enum _Novakms__V1__Answer__Fate {
 /* --- messages --- */
 
 /*
- * Where a node stands: carried by every request and answer between peers.
+ * A node's state. Every request and response between peers carries it.
  */
 struct  Novakms__V1__PeerState
 {
   ProtobufCMessage base;
   /*
-   * 16 bytes: the writer id of the node's present boot, or since its last reset. What an earlier
-   * incarnation said or was told is void. A node that implements Vote uses 10 random bytes and
-   * "nova2i"; its conditional writes are stamped with the same 10 bytes and "nova2b".
+   * 16 bytes: the node's writer id since its last start or reset. Messages from or to an earlier
+   * incarnation are void. A node that implements Vote uses 10 random bytes and "nova2i"; its
+   * conditional writes are stamped with the same 10 bytes and "nova2b".
    */
   ProtobufCBinaryData incarnation;
   /*
@@ -87,39 +87,41 @@ struct  Novakms__V1__PeerState
    */
   ProtobufCBinaryData master_secret_hash;
   /*
-   * The head of the chain as the node sees it, and the date that it goes by.
+   * The head of the chain as the node sees it, and the node's current time.
    */
   uint64_t head_block;
   uint64_t unix_ms;
   /*
-   * Whether the node has all the data it needs: only then its known counts as an acknowledgement,
-   * and only then it answers a Pull with records.
+   * Whether the node has all the data it needs. Only then does its version vector count as an
+   * acknowledgement, and only then does it respond to a Pull with records.
    */
   protobuf_c_boolean in_service;
   /*
-   * How far its machine's clock is ahead of unix_ms (behind: less than 0), after a step that the node
-   * has not taken over. By it members confirm a step that all their clocks have made.
+   * How far the machine's clock is ahead of unix_ms (negative: behind), after a clock step that the
+   * node has not adopted. Members use it to confirm a step that all their clocks have made.
    */
   int64_t clock_step_ms;
   /*
-   * Who counts for QUORUM, as this node knows it, and how it votes on the next change. Nodes that do
-   * not send it count every member that the registry lists.
+   * The voter set that counts for QUORUM, as this node knows it, and the node's vote on the next
+   * change. Nodes that omit it count every member in the registry.
    */
   Novakms__V1__Council *council;
   /*
-   * How long whoever gets the master secret from the sender insists on enough members when it starts,
-   * if its own setting is less.
+   * The minimum time for which a node that gets the master secret from the sender must wait for
+   * enough members when it starts. It overrides a lower setting of that node.
    */
   uint32_t start_wait_ms;
   /*
-   * 16 bytes. The custodians brought the master secret back, and the data of before is not here: so the
-   * sender serves none, and this names that recovery. All zero: it serves data. Nodes that do not send it
-   * know of no recovery. Of who gives the secret away it is about that secret.
+   * 16 bytes. Non-zero: custodians have recovered the master secret and the sender is awaiting a
+   * restore, so it serves no data; the value identifies that recovery. All zero: the sender serves
+   * data. Nodes that omit it know of no recovery. When the sender transfers a master secret, it
+   * refers to that secret.
    */
   ProtobufCBinaryData hold;
   /*
-   * With a page: the sender has pulled each member that it still waits for to the end at this date or
-   * later. Who has given one of them up shortens its vector no further. 0: it does not say.
+   * With a page: at this time or later, the sender has completely pulled every member that it still
+   * waits for. A node that has given up on one of those members compacts its version vector no
+   * further than this. 0: not reported.
    */
   uint64_t pulled_unix_ms;
 };
@@ -129,26 +131,27 @@ struct  Novakms__V1__PeerState
 
 
 /*
- * A set of boots that its own majority changes, by one at a time (docs/replication.md). A seat is
- * 36 bytes: a member's wallet, and its incarnation.
+ * The voter set: a set of incarnations that changes by one voter at a time, by a vote of its own
+ * majority (docs/reference/replication.md). A voter ("seat") is 36 bytes: a member's wallet and its
+ * incarnation.
  */
 struct  Novakms__V1__Council
 {
   ProtobufCMessage base;
   /*
-   * Each follows the one before it. 0: the sender knows of none, and the rest is empty.
+   * The voter set's sequence number. 0: the sender knows of none, and the other fields are empty.
    */
   uint64_t number;
   /*
-   * At most 32 seats, one after the other, growing.
+   * At most 32 voters, concatenated in ascending order.
    */
   ProtobufCBinaryData seats;
   /*
-   * Who joined it, or left it, last; empty when it was founded.
+   * The voter that joined or left last; empty for the initial set.
    */
   ProtobufCBinaryData changed;
   /*
-   * Bit n: the sender has pulled seat n to the end since both know of this council.
+   * Bit n: the sender has completely pulled voter n since both learned of this voter set.
    */
   uint64_t pulled;
   /*
@@ -160,15 +163,17 @@ struct  Novakms__V1__Council
    */
   uint64_t accepted;
   /*
-   * Who is to join, having no seat, or to leave.
+   * The proposed change: a voter to add if it is not in the set, otherwise to remove.
    */
   ProtobufCBinaryData next;
   /*
-   * The sender has heard members that know of no council: they count as the registry lists them.
+   * The sender has heard from members that know of no voter set. They count as the registry lists
+   * them.
    */
   protobuf_c_boolean mixed;
   /*
-   * Whose seat the promised ballot is to give or to take. Who would not do so does not promise it.
+   * The voter that the promised ballot is meant to add or remove. A node that disagrees does not
+   * promise it.
    */
   ProtobufCBinaryData wanted;
 };
@@ -192,14 +197,14 @@ struct  Novakms__V1__KnownEntry
 
 
 /*
- * A version vector: everything that a writer stamped up to its hlc is here, or was superseded. A
- * writer that is not listed counts as listed with rest_hlc.
+ * A version vector: every write of a writer up to its hlc is present or was superseded. Writers
+ * that are not listed have rest_hlc.
  */
 struct  Novakms__V1__Known
 {
   ProtobufCMessage base;
   /*
-   * Each writer once.
+   * At most one entry per writer.
    */
   size_t n_entries;
   Novakms__V1__KnownEntry **entries;
@@ -211,7 +216,7 @@ struct  Novakms__V1__Known
 
 
 /*
- * An incarnation of a member that the sender has heard of and does not know to be over.
+ * An incarnation of a member that the sender has heard of and does not know to have ended.
  */
 struct  Novakms__V1__MemberIncarnation
 {
@@ -239,32 +244,34 @@ struct  Novakms__V1__PullRequest
    */
   ProtobufCBinaryData responder_incarnation;
   /*
-   * `next` of the page before, or 0. Only a cursor: it acknowledges nothing.
+   * `next` of the previous page, or 0. It is only a cursor and acknowledges nothing.
    */
   uint64_t since;
   /*
-   * What the requester knows. Records it covers are left out; and with state.in_service it is the
-   * requester's acknowledgement of everything it covers.
+   * The requester's version vector. Records that it covers are omitted. With state.in_service it
+   * also acknowledges everything that it covers.
    */
   Novakms__V1__Known *known;
   /*
-   * Of keys and sealed values on one page; 0 means the responder's own maximum.
+   * Limit for the keys and encrypted values of one page; 0 means the responder's maximum.
    */
   uint32_t bytes_max;
   /*
-   * How long to wait for a change when there is none; 0 answers at once. At most 60 s.
+   * How long to wait for a change if there is none; 0 responds immediately. At most 60 s.
    */
   uint32_t wait_ms;
   /*
-   * Of the other members. What a member acknowledged in another incarnation than these does not
-   * count for the responder until that member has answered it (docs/replication-proof.md, section 6).
+   * The incarnations of the other members. The responder does not count a member's acknowledgements
+   * from a different incarnation until that member has responded to it
+   * (docs/reference/replication-proof.md, section 6).
    */
   size_t n_heard;
   Novakms__V1__MemberIncarnation **heard;
   /*
-   * Asks for the page behind the one that the responder read last for this incarnation of the
-   * requester, which need not have arrived: so `next` of it is not known yet. When the responder has
-   * read none for it since it started, `since` counts. The answer's `from` says what was taken.
+   * For pipelining: requests the page after the one that the responder read last for this
+   * incarnation of the requester, even if that page has not arrived and its `next` is unknown. If
+   * the responder has read none since it started, `since` applies. The response's `from` reports
+   * the position used.
    */
   protobuf_c_boolean follow;
 };
@@ -278,17 +285,17 @@ struct  Novakms__V1__PullResponse
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * As the request had it in state.incarnation.
+   * Echoes the request's state.incarnation.
    */
   ProtobufCBinaryData requester_incarnation;
   /*
-   * The position this page was read after: the request's since, or 0 when the request named another
-   * incarnation of the responder than the present one.
+   * The position after which this page starts: the request's `since`, or 0 if the request named an
+   * outdated incarnation of the responder.
    */
   uint64_t from;
   /*
-   * record_count records, one after the other, in as many parts as the responder likes; none is split.
-   * docs/protocol.md, section 16, has their layout.
+   * record_count concatenated records, in any number of parts; no record is split.
+   * docs/reference/protocol.md, section 16, has their layout.
    */
   size_t n_records;
   ProtobufCBinaryData *records;
@@ -298,26 +305,26 @@ struct  Novakms__V1__PullResponse
    */
   uint64_t next;
   /*
-   * More is there already; known may be joined only after a page without it.
+   * More records are available. The requester may merge `known` only after a page without this
+   * flag.
    */
   protobuf_c_boolean more;
   /*
-   * What the responder knew before it read this page.
+   * The responder's version vector before it read this page.
    */
   Novakms__V1__Known *known;
   /*
-   * On the last page: the join of the stamps that the responder has collected. Joined just before
-   * known.
+   * On the last page: the responder's garbage-collection horizon, the join of the timestamps that
+   * it has collected. Merge it just before `known`.
    */
   Novakms__V1__Known *floor;
   /*
-   * The requester knows things, but not all that was collected here, and could bring that back: it
-   * must drop its state and begin again. Nothing else is set then but state and
-   * requester_incarnation.
+   * The requester has data but missed a garbage-collected delete, and could resurrect the key. It
+   * must drop its state and start again. Only state and requester_incarnation are also set.
    */
   protobuf_c_boolean reset;
   /*
-   * The responder's last position: lag is what lies between next and it.
+   * The responder's last log position. The distance from `next` is the replication lag.
    */
   uint64_t last;
   /*
@@ -326,8 +333,9 @@ struct  Novakms__V1__PullResponse
   size_t n_heard;
   Novakms__V1__MemberIncarnation **heard;
   /*
-   * The responder made the master secret, and knows that no incarnation of the requester's member has
-   * been in service before this one: it needs no other member's data to come into service.
+   * The responder created the master secret and knows that no earlier incarnation of the requesting
+   * member was ever in service. The requester therefore needs no other member's data to enter
+   * service.
    */
   protobuf_c_boolean newcomer;
 };
@@ -341,7 +349,7 @@ struct  Novakms__V1__GetDigestRequest
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * Namespaces with a greater id, at most 1024 of them; 0 from the first.
+   * Returns up to 1024 namespaces with a greater app id. 0 starts at the first.
    */
   uint64_t after_app_id;
 };
@@ -355,7 +363,7 @@ struct  Novakms__V1__AppDigest
   ProtobufCMessage base;
   uint64_t app_id;
   /*
-   * 16 bytes: the sum over the namespace's live records without a ttl of a hash of (key, stamp).
+   * 16 bytes: the sum of a hash of (key, stamp) over the namespace's live records without a TTL.
    */
   ProtobufCBinaryData digest;
 };
@@ -369,11 +377,12 @@ struct  Novakms__V1__GetDigestResponse
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * Both were copied in one step. Sums are comparable where both nodes know the same.
+   * `known` and `apps` are one atomic snapshot. Digests are comparable if the version vectors are
+   * equal.
    */
   Novakms__V1__Known *known;
   /*
-   * By app id, growing. A namespace that is missing has an all zero digest.
+   * In ascending order of app id. A missing namespace has an all-zero digest.
    */
   size_t n_apps;
   Novakms__V1__AppDigest **apps;
@@ -389,11 +398,11 @@ struct  Novakms__V1__FetchMasterSecretRequest
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * keccak256 of the secret that is wanted, as the chain has it, 32 bytes.
+   * keccak256 of the requested secret, as recorded on chain; 32 bytes.
    */
   ProtobufCBinaryData wanted_hash;
   /*
-   * 32 random bytes, which the sealed answer repeats.
+   * 32 random bytes, which the encrypted response echoes.
    */
   ProtobufCBinaryData nonce;
 };
@@ -415,10 +424,10 @@ struct  Novakms__V1__FetchMasterSecretResponse
    */
   ProtobufCBinaryData seal_nonce;
   /*
-   * Odyn's envelope (docs/protocol.md) around the JSON text
+   * Odyn's envelope (docs/reference/protocol.md) around the JSON text
    *   {"secret":…,"hash":…,"nonce":…,"from":…,"to":…}
-   * hex with 0x each: the secret, its keccak256, the request's nonce, the responder's wallet and the
-   * requester's.
+   * The values are hex with 0x: the secret, its keccak256, the request's nonce, the responder's
+   * wallet and the requester's wallet.
    */
   ProtobufCBinaryData sealed;
 };

@@ -40,7 +40,7 @@ struct  Novakms__V1__Custodian
 {
   ProtobufCMessage base;
   /*
-   * From 1: the number of his share.
+   * The number of the custodian's share, from 1.
    */
   uint32_t number;
   /*
@@ -49,15 +49,15 @@ struct  Novakms__V1__Custodian
   char *recipient;
   char *name;
   /*
-   * He has proved that he can open his share of the secret in use.
+   * The custodian has proved that they can decrypt their share of the current secret.
    */
   protobuf_c_boolean has_fetched;
   /*
-   * He has given it to this node, which is the collector.
+   * The custodian has submitted a share to this node, which is the collector.
    */
   protobuf_c_boolean has_given;
   /*
-   * What he gave did not fit.
+   * The submitted share was wrong.
    */
   protobuf_c_boolean was_wrong;
 };
@@ -79,7 +79,8 @@ struct  Novakms__V1__GetRecoveryResponse
 {
   ProtobufCMessage base;
   /*
-   * 0 and none: the build names no custodians, so nothing brings a lost secret back.
+   * The threshold. 0, with no custodians: the build names none, so a lost secret cannot be
+   * recovered.
    */
   uint32_t needed;
   size_t n_custodians;
@@ -89,32 +90,34 @@ struct  Novakms__V1__GetRecoveryResponse
    */
   ProtobufCBinaryData master_secret_hash;
   /*
-   * Nobody that this node reaches has the secret with that hash: it waits for custodians.
+   * No reachable node has the secret with that hash, so this node is waiting for custodians.
    */
   protobuf_c_boolean is_waiting;
   /*
-   * While it waits: whom it takes for the collector, 20 bytes.
+   * With is_waiting: the wallet of the node that it considers the collector, 20 bytes.
    */
   ProtobufCBinaryData collector;
   /*
-   * The secret came back, and the data has not: it waits for a backup, or Resume.
+   * The secret was recovered but the data was not: the node is awaiting a restore, or Resume.
    */
   protobuf_c_boolean is_data_held;
   /*
-   * What Resume's signature must name: changes with each recovery. 16 bytes; empty when no data is held.
+   * With is_data_held: 16 bytes that identify this recovery. Resume's signature must name them.
    */
   ProtobufCBinaryData hold_id;
   /*
-   * The contract whose owner signs, 20 bytes; empty where there is none.
+   * The address of the contract whose owner signs, 20 bytes; empty if there is none.
    */
   ProtobufCBinaryData kms_registry;
   /*
-   * Not empty: a takeover (docs/takeover.md) would lose what this sentence says, and waits for Resume. hold_id
-   * then identifies that loss, although is_data_held is false.
+   * If not empty, a takeover (docs/operators/takeover.md) would lose the data that this message
+   * describes, and is waiting for Resume. hold_id then identifies that loss, although is_data_held
+   * is false.
    */
   char *takeover_loss;
   /*
-   * While data is held: what this node has of it, and would serve after Resume. Absent in older releases.
+   * With is_data_held: the data that this node has and would serve after Resume. Absent in older
+   * releases.
    */
   Novakms__V1__HeldData *held_data;
 };
@@ -140,8 +143,8 @@ struct  Novakms__V1__GetChallengeResponse
 {
   ProtobufCMessage base;
   /*
-   * A binary age file with 32 bytes, which count for 5 minutes, at this node. They begin with
-   * "NovaKMS:Nonce:1:": what does not is no challenge, and must not be given back.
+   * A binary age file with a 32-byte nonce, valid for 5 minutes on this node. The nonce starts with
+   * "NovaKMS:Nonce:1:". A client must never send back a plaintext without that prefix.
    */
   ProtobufCBinaryData challenge;
 };
@@ -169,11 +172,11 @@ struct  Novakms__V1__FetchShareResponse
    */
   ProtobufCBinaryData share;
   /*
-   * What belongs beside it: for people, and for programs (docs/recovery.md has its form).
+   * The share's metadata, readable by people and programs (format: docs/operators/recovery.md).
    */
   char *text;
   /*
-   * GetChallenge's, for ConfirmShare.
+   * A challenge as from GetChallenge, for ConfirmShare.
    */
   ProtobufCBinaryData challenge;
 };
@@ -187,7 +190,7 @@ struct  Novakms__V1__ConfirmShareRequest
   ProtobufCMessage base;
   char *recipient;
   /*
-   * SHA-256 of what was in the challenge, and behind it the share: so it is this node's.
+   * SHA-256 of the challenge's nonce followed by the share, which ties the proof to this node.
    */
   ProtobufCBinaryData proof;
 };
@@ -218,11 +221,11 @@ struct  Novakms__V1__GiveShareRequest
    */
   ProtobufCBinaryData share;
   /*
-   * The text that came with it; empty when it is lost.
+   * The text that came with the share; empty if it is lost.
    */
   char *text;
   /*
-   * What was in this node's challenge to him.
+   * The nonce from this node's challenge to the custodian.
    */
   ProtobufCBinaryData nonce;
   /*
@@ -245,7 +248,7 @@ struct  Novakms__V1__GiveShareResponse
   uint32_t given;
   uint32_t needed;
   /*
-   * The secret is back.
+   * The secret has been recovered.
    */
   protobuf_c_boolean is_recovered;
 };
@@ -270,8 +273,8 @@ struct  Novakms__V1__ResumeRequest
   ProtobufCMessage base;
   ProtobufCBinaryData hold_id;
   /*
-   * By KMSRegistry's owner over the text in docs/backup.md: 65 bytes of personal_sign, or up to 4096 bytes
-   * that a contract accepts (EIP-1271).
+   * KMSRegistry's owner's signature of the text in docs/operators/backup.md: 65 bytes from
+   * personal_sign, or up to 4096 bytes that a contract accepts (EIP-1271).
    */
   ProtobufCBinaryData signature;
 };

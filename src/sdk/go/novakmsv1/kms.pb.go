@@ -1,15 +1,15 @@
-// What an authorized application can ask a Nova KMS node. Every call works in the namespace of the
-// caller's own app id, which the server reads from the registry by the caller's wallet; there is no
-// parameter for it.
+// The application API of a Nova KMS node: key derivation and a key-value store. Every call works in
+// the namespace of the caller's app. The node looks the app up in the registry by the caller's
+// wallet, so there is no parameter for it.
 //
-// Errors are gRPC's canonical codes. Those any call can give:
+// Errors are gRPC's canonical codes. Any call can return:
 //   UNAUTHENTICATED    the connection has no client certificate
 //   PERMISSION_DENIED  the wallet is not an active, verified instance of an active app
-//   RESOURCE_EXHAUSTED the wallet's rate limit (details.retry_after_ms), or a limit that the node's
-//                      configuration sets: MAX_VALUE_SIZE, MAX_APP_STORAGE and its like, by name
-//   UNAVAILABLE        the node does not serve; the message is the reason that /health gives
-//   DEADLINE_EXCEEDED  the call's own timeout
-//   INVALID_ARGUMENT   names the field and what is allowed
+//   RESOURCE_EXHAUSTED the wallet's rate limit (details.retry_after_ms), or a configured limit such as
+//                      MAX_VALUE_SIZE or MAX_APP_STORAGE, which the message names
+//   UNAVAILABLE        the node is not ready; the message is the reason that /health reports
+//   DEADLINE_EXCEEDED  the call timed out
+//   INVALID_ARGUMENT   the message names the field and what is allowed
 //   ABORTED            the registry moved the wallet to another app while the call waited
 //   DATA_LOSS          a stored value does not decrypt
 
@@ -35,14 +35,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How a key is made from the master secret. See docs/reference/protocol.md for the formulas.
+// The key derivation function. docs/reference/protocol.md has the formulas.
 type Kdf int32
 
 const (
-	// Compatible with every earlier Nova KMS node. Path and context are joined by a colon, so
-	// ("a:b", "") and ("a", "b") give the same key.
+	// Compatible with all Nova KMS nodes, including the Python and Rust nodes. Path and context are
+	// joined by a colon, so ("a:b", "") and ("a", "b") yield the same key.
 	Kdf_KDF_NOVA_V1 Kdf = 0
-	// No two different inputs give the same key, and none gives a key of NOVA_V1.
+	// Different inputs always yield different keys, and never a key of NOVA_V1.
 	Kdf_KDF_NOVA_V2 Kdf = 1
 )
 
@@ -85,15 +85,15 @@ func (Kdf) EnumDescriptor() ([]byte, []int) {
 	return file_novakms_v1_kms_proto_rawDescGZIP(), []int{0}
 }
 
-// When a write is answered.
+// When a write is acknowledged.
 type Durability int32
 
 const (
-	// When this node holds it. It dies with the node if the node dies before a peer has it.
+	// When this node has it. The write is lost if the node crashes before replicating it.
 	Durability_DURABILITY_LOCAL Durability = 0
 	// When at least one other node has acknowledged it.
 	Durability_DURABILITY_ONE_PEER Durability = 1
-	// When a majority of the cluster's members, this node among them, holds it.
+	// When a majority of the cluster's members, including this node, has it.
 	Durability_DURABILITY_QUORUM Durability = 2
 )
 
@@ -204,7 +204,7 @@ type DeriveRequest struct {
 	Path []byte `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Any bytes, at most 1024.
 	Context []byte `protobuf:"bytes,2,opt,name=context,proto3" json:"context,omitempty"`
-	// Bytes of key: 1 to 1024. 0 means 32.
+	// The key's length in bytes: 1 to 1024. 0 means 32.
 	Length uint32 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
 	Kdf    Kdf    `protobuf:"varint,4,opt,name=kdf,proto3,enum=novakms.v1.Kdf" json:"kdf,omitempty"`
 }
@@ -321,21 +321,23 @@ type PutRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Any bytes, 1 to 1024.
+	// 1 to 1024 arbitrary bytes.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Any bytes, at most the node's MAX_VALUE_SIZE (1 MiB unless configured).
+	// Arbitrary bytes, at most the node's MAX_VALUE_SIZE (1 MiB by default).
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// Milliseconds until the value expires; 0 means never. At most 10 years.
 	TtlMs      uint64     `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	Durability Durability `protobuf:"varint,4,opt,name=durability,proto3,enum=novakms.v1.Durability" json:"durability,omitempty"`
-	// The highest stamp the caller has seen, and that of its own latest write; absent: none. The call
-	// waits (1 s at most) until this node has both writes, and says may_miss when it goes on without.
-	// This write is stamped after both.
+	// For session consistency across nodes: the highest timestamp that the caller has seen, and that
+	// of its own latest write. Both are optional. The call waits up to 1 s until this node has both
+	// writes, and sets may_miss if it proceeds without them. This write gets a later timestamp than
+	// both.
 	Seen  *Stamp `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	Wrote *Stamp `protobuf:"bytes,6,opt,name=wrote,proto3" json:"wrote,omitempty"`
-	// Only creates, as PutIf with CONDITION_ABSENT does, with the same errors: of concurrent calls on any
-	// nodes exactly one succeeds. Needs a majority, whatever the durability. While the cluster has a node
-	// of an older release, two nodes may both succeed, and the later stamp wins.
+	// Create only, like PutIf with CONDITION_ABSENT and with the same errors: exactly one of several
+	// concurrent calls succeeds, on any nodes. Needs a majority, whatever the durability. While the
+	// cluster has a node of an older release, calls on two nodes may both succeed, and the later
+	// timestamp wins.
 	OnlyNew bool `protobuf:"varint,7,opt,name=only_new,json=onlyNew,proto3" json:"only_new,omitempty"`
 	// With only_new: as PutIfRequest.or_same.
 	OrSame bool `protobuf:"varint,8,opt,name=or_same,json=orSame,proto3" json:"or_same,omitempty"`
@@ -434,9 +436,9 @@ type PutResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The stamp of this write.
+	// The timestamp of this write.
 	Stamp *Stamp `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// This node may still lack a write that the caller showed when it made this one.
+	// The node made this write while it may have lacked the write named in `seen` or `wrote`.
 	MayMiss bool `protobuf:"varint,2,opt,name=may_miss,json=mayMiss,proto3" json:"may_miss,omitempty"`
 }
 
@@ -492,13 +494,14 @@ type GetRequest struct {
 	unknownFields protoimpl.UnknownFields
 
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// As in PutRequest: the read waits (1 s at most) until this node has both writes, or answers with
+	// As in PutRequest: the read waits up to 1 s until this node has both writes, or responds with
 	// may_miss set.
 	Seen  *Stamp `protobuf:"bytes,2,opt,name=seen,proto3" json:"seen,omitempty"`
 	Wrote *Stamp `protobuf:"bytes,3,opt,name=wrote,proto3" json:"wrote,omitempty"`
-	// NOT_FOUND is answered only when no write of the key that was acknowledged with QUORUM before this
-	// call can be missing here: enough other members were asked since. A value that is here is answered
-	// at once. While too few members answer the call waits, and at its deadline ends with UNAVAILABLE.
+	// Return NOT_FOUND only after enough other members have confirmed that this node lacks no write
+	// of the key that was acknowledged with QUORUM before this call. A value that is present is
+	// returned immediately. If too few members respond, the call fails with UNAVAILABLE at its
+	// deadline.
 	ProvenAbsence bool `protobuf:"varint,4,opt,name=proven_absence,json=provenAbsence,proto3" json:"proven_absence,omitempty"`
 }
 
@@ -568,11 +571,11 @@ type GetResponse struct {
 	unknownFields protoimpl.UnknownFields
 
 	Value []byte `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
-	// The stamp of the write that was read.
+	// The timestamp of the write that was read.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Unix milliseconds at which the value expires; 0 means never.
 	ExpiresUnixMs uint64 `protobuf:"varint,3,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
-	// This read may miss a write that the caller showed: the node that made it may be gone.
+	// This read may miss the write named in `seen` or `wrote`; the node that made it may be gone.
 	MayMiss bool `protobuf:"varint,4,opt,name=may_miss,json=mayMiss,proto3" json:"may_miss,omitempty"`
 }
 
@@ -645,7 +648,8 @@ type DeleteRequest struct {
 	Durability Durability `protobuf:"varint,2,opt,name=durability,proto3,enum=novakms.v1.Durability" json:"durability,omitempty"`
 	Seen       *Stamp     `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`
 	Wrote      *Stamp     `protobuf:"bytes,4,opt,name=wrote,proto3" json:"wrote,omitempty"`
-	// The same for `existed` being false. Nothing is deleted before that is proven.
+	// As in GetRequest, for a response with `existed` false. Nothing is deleted until absence is
+	// proven.
 	ProvenAbsence bool `protobuf:"varint,5,opt,name=proven_absence,json=provenAbsence,proto3" json:"proven_absence,omitempty"`
 }
 
@@ -722,7 +726,7 @@ type DeleteResponse struct {
 	unknownFields protoimpl.UnknownFields
 
 	Stamp *Stamp `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Whether this node held a live value. Another node's unseen value is deleted all the same.
+	// Whether this node held a live value. A value that only other nodes hold is deleted too.
 	Existed bool `protobuf:"varint,2,opt,name=existed,proto3" json:"existed,omitempty"`
 	MayMiss bool `protobuf:"varint,3,opt,name=may_miss,json=mayMiss,proto3" json:"may_miss,omitempty"`
 }
@@ -1260,8 +1264,8 @@ type ListRequest struct {
 	Prefix []byte `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Keys to return, 1 to 1000. 0 means 100.
 	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// next_page_token of the answer before, with the same prefix; empty for the first page. Keys
-	// that exist during the whole listing are returned exactly once, whatever else changes.
+	// The previous response's next_page_token, with the same prefix; empty for the first page. Keys
+	// that exist throughout the listing are returned exactly once, whatever else changes.
 	PageToken []byte `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Seen      *Stamp `protobuf:"bytes,4,opt,name=seen,proto3" json:"seen,omitempty"`
 	Wrote     *Stamp `protobuf:"bytes,5,opt,name=wrote,proto3" json:"wrote,omitempty"`
@@ -1414,7 +1418,7 @@ type ListResponse struct {
 	Entries []*ListEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Empty on the last page.
 	NextPageToken []byte `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// The highest stamp among the entries.
+	// The highest timestamp among the entries.
 	Stamp   *Stamp `protobuf:"bytes,3,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	MayMiss bool   `protobuf:"varint,4,opt,name=may_miss,json=mayMiss,proto3" json:"may_miss,omitempty"`
 }
@@ -1479,7 +1483,7 @@ func (x *ListResponse) GetMayMiss() bool {
 	return false
 }
 
-// How one item of a batch went.
+// The result of one item of a batch.
 type ItemStatus struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1541,7 +1545,7 @@ type BatchDeriveRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// 1 to 256.
+	// 1 to 256 items.
 	Items []*DeriveRequest `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 }
 
@@ -1692,7 +1696,7 @@ type BatchGetRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// 1 to 256.
+	// 1 to 256 keys.
 	Keys  [][]byte `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	Seen  *Stamp   `protobuf:"bytes,2,opt,name=seen,proto3" json:"seen,omitempty"`
 	Wrote *Stamp   `protobuf:"bytes,3,opt,name=wrote,proto3" json:"wrote,omitempty"`
@@ -1827,8 +1831,8 @@ type BatchGetResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// In the request's order. When the values do not fit into one answer together, those that do
-	// not are RESOURCE_EXHAUSTED: ask for them in another call.
+	// In the request's order. Values that do not fit into the response have RESOURCE_EXHAUSTED;
+	// request them in another call.
 	Items   []*BatchGetItem `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 	MayMiss bool            `protobuf:"varint,2,opt,name=may_miss,json=mayMiss,proto3" json:"may_miss,omitempty"`
 }
@@ -1947,7 +1951,7 @@ type BatchPutRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// 1 to 256.
+	// 1 to 256 entries.
 	Entries    []*BatchPutEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	Durability Durability       `protobuf:"varint,2,opt,name=durability,proto3,enum=novakms.v1.Durability" json:"durability,omitempty"`
 	Seen       *Stamp           `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`
@@ -2173,7 +2177,7 @@ type WhoAmIResponse struct {
 	AppId      uint64 `protobuf:"varint,2,opt,name=app_id,json=appId,proto3" json:"app_id,omitempty"`
 	VersionId  uint64 `protobuf:"varint,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	InstanceId uint64 `protobuf:"varint,4,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// Whether the caller is a KMS member.
+	// Whether the caller is a node of the KMS cluster.
 	IsKmsMember bool `protobuf:"varint,5,opt,name=is_kms_member,json=isKmsMember,proto3" json:"is_kms_member,omitempty"`
 }
 

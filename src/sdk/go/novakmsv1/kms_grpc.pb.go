@@ -1,15 +1,15 @@
-// What an authorized application can ask a Nova KMS node. Every call works in the namespace of the
-// caller's own app id, which the server reads from the registry by the caller's wallet; there is no
-// parameter for it.
+// The application API of a Nova KMS node: key derivation and a key-value store. Every call works in
+// the namespace of the caller's app. The node looks the app up in the registry by the caller's
+// wallet, so there is no parameter for it.
 //
-// Errors are gRPC's canonical codes. Those any call can give:
+// Errors are gRPC's canonical codes. Any call can return:
 //   UNAUTHENTICATED    the connection has no client certificate
 //   PERMISSION_DENIED  the wallet is not an active, verified instance of an active app
-//   RESOURCE_EXHAUSTED the wallet's rate limit (details.retry_after_ms), or a limit that the node's
-//                      configuration sets: MAX_VALUE_SIZE, MAX_APP_STORAGE and its like, by name
-//   UNAVAILABLE        the node does not serve; the message is the reason that /health gives
-//   DEADLINE_EXCEEDED  the call's own timeout
-//   INVALID_ARGUMENT   names the field and what is allowed
+//   RESOURCE_EXHAUSTED the wallet's rate limit (details.retry_after_ms), or a configured limit such as
+//                      MAX_VALUE_SIZE or MAX_APP_STORAGE, which the message names
+//   UNAVAILABLE        the node is not ready; the message is the reason that /health reports
+//   DEADLINE_EXCEEDED  the call timed out
+//   INVALID_ARGUMENT   the message names the field and what is allowed
 //   ABORTED            the registry moved the wallet to another app while the call waited
 //   DATA_LOSS          a stored value does not decrypt
 
@@ -52,24 +52,26 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type KmsServiceClient interface {
-	// Derives a key from the cluster's master secret. The same input gives the same key on every
-	// node, always. Nothing is stored.
+	// Derives a key from the cluster's master secret. The same input always yields the same key, on
+	// every node. Nothing is stored.
 	Derive(ctx context.Context, in *DeriveRequest, opts ...grpc.CallOption) (*DeriveResponse, error)
-	// Stores a value, replacing what the key held.
+	// Stores a value, replacing the key's previous value.
 	Put(ctx context.Context, in *PutRequest, opts ...grpc.CallOption) (*PutResponse, error)
-	// Reads a value. NOT_FOUND when the key holds none, or its time to live is over.
+	// Reads a value. NOT_FOUND if the key has no value or the value has expired.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
-	// Deletes a value. Deleting what is not there succeeds, and also deletes what another node holds.
+	// Deletes a value. Succeeds even if this node has none, and then still deletes what other nodes
+	// hold.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
 	// Lists keys in byte order, without their values.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
-	// Several Derive calls in one. Each item succeeds or fails by itself.
+	// Several Derive calls in one. Each item succeeds or fails independently.
 	BatchDerive(ctx context.Context, in *BatchDeriveRequest, opts ...grpc.CallOption) (*BatchDeriveResponse, error)
-	// Several Get calls in one. Each item succeeds or fails by itself.
+	// Several Get calls in one. Each item succeeds or fails independently.
 	BatchGet(ctx context.Context, in *BatchGetRequest, opts ...grpc.CallOption) (*BatchGetResponse, error)
-	// Several Put calls in one, in order. Not a transaction: each item succeeds or fails by itself.
+	// Several Put calls in one, in order. Not a transaction: each item succeeds or fails
+	// independently.
 	BatchPut(ctx context.Context, in *BatchPutRequest, opts ...grpc.CallOption) (*BatchPutResponse, error)
-	// Who the server takes the caller for.
+	// Returns the caller's identity as the node sees it.
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*WhoAmIResponse, error)
 	// Stores a value if the condition holds. A majority has the value before the call returns.
 	PutIf(ctx context.Context, in *PutIfRequest, opts ...grpc.CallOption) (*PutIfResponse, error)
@@ -199,24 +201,26 @@ func (c *kmsServiceClient) GetLatest(ctx context.Context, in *GetLatestRequest, 
 // All implementations must embed UnimplementedKmsServiceServer
 // for forward compatibility
 type KmsServiceServer interface {
-	// Derives a key from the cluster's master secret. The same input gives the same key on every
-	// node, always. Nothing is stored.
+	// Derives a key from the cluster's master secret. The same input always yields the same key, on
+	// every node. Nothing is stored.
 	Derive(context.Context, *DeriveRequest) (*DeriveResponse, error)
-	// Stores a value, replacing what the key held.
+	// Stores a value, replacing the key's previous value.
 	Put(context.Context, *PutRequest) (*PutResponse, error)
-	// Reads a value. NOT_FOUND when the key holds none, or its time to live is over.
+	// Reads a value. NOT_FOUND if the key has no value or the value has expired.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
-	// Deletes a value. Deleting what is not there succeeds, and also deletes what another node holds.
+	// Deletes a value. Succeeds even if this node has none, and then still deletes what other nodes
+	// hold.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
 	// Lists keys in byte order, without their values.
 	List(context.Context, *ListRequest) (*ListResponse, error)
-	// Several Derive calls in one. Each item succeeds or fails by itself.
+	// Several Derive calls in one. Each item succeeds or fails independently.
 	BatchDerive(context.Context, *BatchDeriveRequest) (*BatchDeriveResponse, error)
-	// Several Get calls in one. Each item succeeds or fails by itself.
+	// Several Get calls in one. Each item succeeds or fails independently.
 	BatchGet(context.Context, *BatchGetRequest) (*BatchGetResponse, error)
-	// Several Put calls in one, in order. Not a transaction: each item succeeds or fails by itself.
+	// Several Put calls in one, in order. Not a transaction: each item succeeds or fails
+	// independently.
 	BatchPut(context.Context, *BatchPutRequest) (*BatchPutResponse, error)
-	// Who the server takes the caller for.
+	// Returns the caller's identity as the node sees it.
 	WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error)
 	// Stores a value if the condition holds. A majority has the value before the call returns.
 	PutIf(context.Context, *PutIfRequest) (*PutIfResponse, error)

@@ -80,29 +80,30 @@ class KmsServiceServicer(object):
     """Missing associated documentation comment in .proto file."""
 
     def Derive(self, request, context):
-        """Derives a key from the cluster's master secret. The same input gives the same key on every
-        node, always. Nothing is stored.
+        """Derives a key from the cluster's master secret. The same input always yields the same key, on
+        every node. Nothing is stored.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Put(self, request, context):
-        """Stores a value, replacing what the key held.
+        """Stores a value, replacing the key's previous value.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Get(self, request, context):
-        """Reads a value. NOT_FOUND when the key holds none, or its time to live is over.
+        """Reads a value. NOT_FOUND if the key has no value or the value has expired.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Delete(self, request, context):
-        """Deletes a value. Deleting what is not there succeeds, and also deletes what another node holds.
+        """Deletes a value. Succeeds even if this node has none, and then still deletes what other nodes
+        hold.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -116,28 +117,29 @@ class KmsServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def BatchDerive(self, request, context):
-        """Several Derive calls in one. Each item succeeds or fails by itself.
+        """Several Derive calls in one. Each item succeeds or fails independently.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def BatchGet(self, request, context):
-        """Several Get calls in one. Each item succeeds or fails by itself.
+        """Several Get calls in one. Each item succeeds or fails independently.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def BatchPut(self, request, context):
-        """Several Put calls in one, in order. Not a transaction: each item succeeds or fails by itself.
+        """Several Put calls in one, in order. Not a transaction: each item succeeds or fails
+        independently.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def WhoAmI(self, request, context):
-        """Who the server takes the caller for.
+        """Returns the caller's identity as the node sees it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,15 +1,15 @@
-// What an authorized application can ask a Nova KMS node. Every call works in the namespace of the
-// caller's own app id, which the server reads from the registry by the caller's wallet; there is no
-// parameter for it.
+// The application API of a Nova KMS node: key derivation and a key-value store. Every call works in
+// the namespace of the caller's app. The node looks the app up in the registry by the caller's
+// wallet, so there is no parameter for it.
 //
-// Errors are gRPC's canonical codes. Those any call can give:
+// Errors are gRPC's canonical codes. Any call can return:
 //   UNAUTHENTICATED    the connection has no client certificate
 //   PERMISSION_DENIED  the wallet is not an active, verified instance of an active app
-//   RESOURCE_EXHAUSTED the wallet's rate limit (details.retry_after_ms), or a limit that the node's
-//                      configuration sets: MAX_VALUE_SIZE, MAX_APP_STORAGE and its like, by name
-//   UNAVAILABLE        the node does not serve; the message is the reason that /health gives
-//   DEADLINE_EXCEEDED  the call's own timeout
-//   INVALID_ARGUMENT   names the field and what is allowed
+//   RESOURCE_EXHAUSTED the wallet's rate limit (details.retry_after_ms), or a configured limit such as
+//                      MAX_VALUE_SIZE or MAX_APP_STORAGE, which the message names
+//   UNAVAILABLE        the node is not ready; the message is the reason that /health reports
+//   DEADLINE_EXCEEDED  the call timed out
+//   INVALID_ARGUMENT   the message names the field and what is allowed
 //   ABORTED            the registry moved the wallet to another app while the call waited
 //   DATA_LOSS          a stored value does not decrypt
 
@@ -48,7 +48,7 @@ export type DeriveRequest = Message<"novakms.v1.DeriveRequest"> & {
   context: Uint8Array;
 
   /**
-   * Bytes of key: 1 to 1024. 0 means 32.
+   * The key's length in bytes: 1 to 1024. 0 means 32.
    *
    * @generated from field: uint32 length = 3;
    */
@@ -89,14 +89,14 @@ export const DeriveResponseSchema: GenMessage<DeriveResponse> = /*@__PURE__*/
  */
 export type PutRequest = Message<"novakms.v1.PutRequest"> & {
   /**
-   * Any bytes, 1 to 1024.
+   * 1 to 1024 arbitrary bytes.
    *
    * @generated from field: bytes key = 1;
    */
   key: Uint8Array;
 
   /**
-   * Any bytes, at most the node's MAX_VALUE_SIZE (1 MiB unless configured).
+   * Arbitrary bytes, at most the node's MAX_VALUE_SIZE (1 MiB by default).
    *
    * @generated from field: bytes value = 2;
    */
@@ -115,9 +115,10 @@ export type PutRequest = Message<"novakms.v1.PutRequest"> & {
   durability: Durability;
 
   /**
-   * The highest stamp the caller has seen, and that of its own latest write; absent: none. The call
-   * waits (1 s at most) until this node has both writes, and says may_miss when it goes on without.
-   * This write is stamped after both.
+   * For session consistency across nodes: the highest timestamp that the caller has seen, and that
+   * of its own latest write. Both are optional. The call waits up to 1 s until this node has both
+   * writes, and sets may_miss if it proceeds without them. This write gets a later timestamp than
+   * both.
    *
    * @generated from field: novakms.v1.Stamp seen = 5;
    */
@@ -129,9 +130,10 @@ export type PutRequest = Message<"novakms.v1.PutRequest"> & {
   wrote?: Stamp;
 
   /**
-   * Only creates, as PutIf with CONDITION_ABSENT does, with the same errors: of concurrent calls on any
-   * nodes exactly one succeeds. Needs a majority, whatever the durability. While the cluster has a node
-   * of an older release, two nodes may both succeed, and the later stamp wins.
+   * Create only, like PutIf with CONDITION_ABSENT and with the same errors: exactly one of several
+   * concurrent calls succeeds, on any nodes. Needs a majority, whatever the durability. While the
+   * cluster has a node of an older release, calls on two nodes may both succeed, and the later
+   * timestamp wins.
    *
    * @generated from field: bool only_new = 7;
    */
@@ -157,14 +159,14 @@ export const PutRequestSchema: GenMessage<PutRequest> = /*@__PURE__*/
  */
 export type PutResponse = Message<"novakms.v1.PutResponse"> & {
   /**
-   * The stamp of this write.
+   * The timestamp of this write.
    *
    * @generated from field: novakms.v1.Stamp stamp = 1;
    */
   stamp?: Stamp;
 
   /**
-   * This node may still lack a write that the caller showed when it made this one.
+   * The node made this write while it may have lacked the write named in `seen` or `wrote`.
    *
    * @generated from field: bool may_miss = 2;
    */
@@ -188,7 +190,7 @@ export type GetRequest = Message<"novakms.v1.GetRequest"> & {
   key: Uint8Array;
 
   /**
-   * As in PutRequest: the read waits (1 s at most) until this node has both writes, or answers with
+   * As in PutRequest: the read waits up to 1 s until this node has both writes, or responds with
    * may_miss set.
    *
    * @generated from field: novakms.v1.Stamp seen = 2;
@@ -201,9 +203,10 @@ export type GetRequest = Message<"novakms.v1.GetRequest"> & {
   wrote?: Stamp;
 
   /**
-   * NOT_FOUND is answered only when no write of the key that was acknowledged with QUORUM before this
-   * call can be missing here: enough other members were asked since. A value that is here is answered
-   * at once. While too few members answer the call waits, and at its deadline ends with UNAVAILABLE.
+   * Return NOT_FOUND only after enough other members have confirmed that this node lacks no write
+   * of the key that was acknowledged with QUORUM before this call. A value that is present is
+   * returned immediately. If too few members respond, the call fails with UNAVAILABLE at its
+   * deadline.
    *
    * @generated from field: bool proven_absence = 4;
    */
@@ -227,7 +230,7 @@ export type GetResponse = Message<"novakms.v1.GetResponse"> & {
   value: Uint8Array;
 
   /**
-   * The stamp of the write that was read.
+   * The timestamp of the write that was read.
    *
    * @generated from field: novakms.v1.Stamp stamp = 2;
    */
@@ -241,7 +244,7 @@ export type GetResponse = Message<"novakms.v1.GetResponse"> & {
   expiresUnixMs: bigint;
 
   /**
-   * This read may miss a write that the caller showed: the node that made it may be gone.
+   * This read may miss the write named in `seen` or `wrote`; the node that made it may be gone.
    *
    * @generated from field: bool may_miss = 4;
    */
@@ -280,7 +283,8 @@ export type DeleteRequest = Message<"novakms.v1.DeleteRequest"> & {
   wrote?: Stamp;
 
   /**
-   * The same for `existed` being false. Nothing is deleted before that is proven.
+   * As in GetRequest, for a response with `existed` false. Nothing is deleted until absence is
+   * proven.
    *
    * @generated from field: bool proven_absence = 5;
    */
@@ -304,7 +308,7 @@ export type DeleteResponse = Message<"novakms.v1.DeleteResponse"> & {
   stamp?: Stamp;
 
   /**
-   * Whether this node held a live value. Another node's unseen value is deleted all the same.
+   * Whether this node held a live value. A value that only other nodes hold is deleted too.
    *
    * @generated from field: bool existed = 2;
    */
@@ -578,8 +582,8 @@ export type ListRequest = Message<"novakms.v1.ListRequest"> & {
   limit: number;
 
   /**
-   * next_page_token of the answer before, with the same prefix; empty for the first page. Keys
-   * that exist during the whole listing are returned exactly once, whatever else changes.
+   * The previous response's next_page_token, with the same prefix; empty for the first page. Keys
+   * that exist throughout the listing are returned exactly once, whatever else changes.
    *
    * @generated from field: bytes page_token = 3;
    */
@@ -654,7 +658,7 @@ export type ListResponse = Message<"novakms.v1.ListResponse"> & {
   nextPageToken: Uint8Array;
 
   /**
-   * The highest stamp among the entries.
+   * The highest timestamp among the entries.
    *
    * @generated from field: novakms.v1.Stamp stamp = 3;
    */
@@ -674,7 +678,7 @@ export const ListResponseSchema: GenMessage<ListResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_kms, 16);
 
 /**
- * How one item of a batch went.
+ * The result of one item of a batch.
  *
  * @generated from message novakms.v1.ItemStatus
  */
@@ -704,7 +708,7 @@ export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
  */
 export type BatchDeriveRequest = Message<"novakms.v1.BatchDeriveRequest"> & {
   /**
-   * 1 to 256.
+   * 1 to 256 items.
    *
    * @generated from field: repeated novakms.v1.DeriveRequest items = 1;
    */
@@ -764,7 +768,7 @@ export const BatchDeriveResponseSchema: GenMessage<BatchDeriveResponse> = /*@__P
  */
 export type BatchGetRequest = Message<"novakms.v1.BatchGetRequest"> & {
   /**
-   * 1 to 256.
+   * 1 to 256 keys.
    *
    * @generated from field: repeated bytes keys = 1;
    */
@@ -825,8 +829,8 @@ export const BatchGetItemSchema: GenMessage<BatchGetItem> = /*@__PURE__*/
  */
 export type BatchGetResponse = Message<"novakms.v1.BatchGetResponse"> & {
   /**
-   * In the request's order. When the values do not fit into one answer together, those that do
-   * not are RESOURCE_EXHAUSTED: ask for them in another call.
+   * In the request's order. Values that do not fit into the response have RESOURCE_EXHAUSTED;
+   * request them in another call.
    *
    * @generated from field: repeated novakms.v1.BatchGetItem items = 1;
    */
@@ -877,7 +881,7 @@ export const BatchPutEntrySchema: GenMessage<BatchPutEntry> = /*@__PURE__*/
  */
 export type BatchPutRequest = Message<"novakms.v1.BatchPutRequest"> & {
   /**
-   * 1 to 256.
+   * 1 to 256 entries.
    *
    * @generated from field: repeated novakms.v1.BatchPutEntry entries = 1;
    */
@@ -992,7 +996,7 @@ export type WhoAmIResponse = Message<"novakms.v1.WhoAmIResponse"> & {
   instanceId: bigint;
 
   /**
-   * Whether the caller is a KMS member.
+   * Whether the caller is a node of the KMS cluster.
    *
    * @generated from field: bool is_kms_member = 5;
    */
@@ -1007,21 +1011,21 @@ export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_kms, 29);
 
 /**
- * How a key is made from the master secret. See docs/reference/protocol.md for the formulas.
+ * The key derivation function. docs/reference/protocol.md has the formulas.
  *
  * @generated from enum novakms.v1.Kdf
  */
 export enum Kdf {
   /**
-   * Compatible with every earlier Nova KMS node. Path and context are joined by a colon, so
-   * ("a:b", "") and ("a", "b") give the same key.
+   * Compatible with all Nova KMS nodes, including the Python and Rust nodes. Path and context are
+   * joined by a colon, so ("a:b", "") and ("a", "b") yield the same key.
    *
    * @generated from enum value: KDF_NOVA_V1 = 0;
    */
   NOVA_V1 = 0,
 
   /**
-   * No two different inputs give the same key, and none gives a key of NOVA_V1.
+   * Different inputs always yield different keys, and never a key of NOVA_V1.
    *
    * @generated from enum value: KDF_NOVA_V2 = 1;
    */
@@ -1035,13 +1039,13 @@ export const KdfSchema: GenEnum<Kdf> = /*@__PURE__*/
   enumDesc(file_novakms_v1_kms, 0);
 
 /**
- * When a write is answered.
+ * When a write is acknowledged.
  *
  * @generated from enum novakms.v1.Durability
  */
 export enum Durability {
   /**
-   * When this node holds it. It dies with the node if the node dies before a peer has it.
+   * When this node has it. The write is lost if the node crashes before replicating it.
    *
    * @generated from enum value: DURABILITY_LOCAL = 0;
    */
@@ -1055,7 +1059,7 @@ export enum Durability {
   ONE_PEER = 1,
 
   /**
-   * When a majority of the cluster's members, this node among them, holds it.
+   * When a majority of the cluster's members, including this node, has it.
    *
    * @generated from enum value: DURABILITY_QUORUM = 2;
    */
@@ -1114,8 +1118,8 @@ export const ConditionSchema: GenEnum<Condition> = /*@__PURE__*/
  */
 export const KmsService: GenService<{
   /**
-   * Derives a key from the cluster's master secret. The same input gives the same key on every
-   * node, always. Nothing is stored.
+   * Derives a key from the cluster's master secret. The same input always yields the same key, on
+   * every node. Nothing is stored.
    *
    * @generated from rpc novakms.v1.KmsService.Derive
    */
@@ -1125,7 +1129,7 @@ export const KmsService: GenService<{
     output: typeof DeriveResponseSchema;
   },
   /**
-   * Stores a value, replacing what the key held.
+   * Stores a value, replacing the key's previous value.
    *
    * @generated from rpc novakms.v1.KmsService.Put
    */
@@ -1135,7 +1139,7 @@ export const KmsService: GenService<{
     output: typeof PutResponseSchema;
   },
   /**
-   * Reads a value. NOT_FOUND when the key holds none, or its time to live is over.
+   * Reads a value. NOT_FOUND if the key has no value or the value has expired.
    *
    * @generated from rpc novakms.v1.KmsService.Get
    */
@@ -1145,7 +1149,8 @@ export const KmsService: GenService<{
     output: typeof GetResponseSchema;
   },
   /**
-   * Deletes a value. Deleting what is not there succeeds, and also deletes what another node holds.
+   * Deletes a value. Succeeds even if this node has none, and then still deletes what other nodes
+   * hold.
    *
    * @generated from rpc novakms.v1.KmsService.Delete
    */
@@ -1165,7 +1170,7 @@ export const KmsService: GenService<{
     output: typeof ListResponseSchema;
   },
   /**
-   * Several Derive calls in one. Each item succeeds or fails by itself.
+   * Several Derive calls in one. Each item succeeds or fails independently.
    *
    * @generated from rpc novakms.v1.KmsService.BatchDerive
    */
@@ -1175,7 +1180,7 @@ export const KmsService: GenService<{
     output: typeof BatchDeriveResponseSchema;
   },
   /**
-   * Several Get calls in one. Each item succeeds or fails by itself.
+   * Several Get calls in one. Each item succeeds or fails independently.
    *
    * @generated from rpc novakms.v1.KmsService.BatchGet
    */
@@ -1185,7 +1190,8 @@ export const KmsService: GenService<{
     output: typeof BatchGetResponseSchema;
   },
   /**
-   * Several Put calls in one, in order. Not a transaction: each item succeeds or fails by itself.
+   * Several Put calls in one, in order. Not a transaction: each item succeeds or fails
+   * independently.
    *
    * @generated from rpc novakms.v1.KmsService.BatchPut
    */
@@ -1195,7 +1201,7 @@ export const KmsService: GenService<{
     output: typeof BatchPutResponseSchema;
   },
   /**
-   * Who the server takes the caller for.
+   * Returns the caller's identity as the node sees it.
    *
    * @generated from rpc novakms.v1.KmsService.WhoAmI
    */
