@@ -127,7 +127,7 @@ def test_an_impostor_at_a_registered_url_gets_nothing(net):
     with ImpostorServer(Wallet().pem()) as server:
         app = net.add_app("https://%s:%d" % server.address)
         error = net.fails(PERMISSION, "derive", "p", kms_app_id=app)
-        assert "is no active, verified instance of app %d" % app in error
+        assert "is not an active, verified instance of app %d" % app in error
         error = net.fails(PERMISSION, "derive", "p", server="%s:%d" % server.address)
         assert server.connections >= 2
         assert server.certificates == 0, "the client showed its certificate"
@@ -179,7 +179,7 @@ def test_the_chain_does_not_help(net):
     with socket.create_server(("127.0.0.1", 0)) as hung:
         url = "http://127.0.0.1:%d" % hung.getsockname()[1]
         error = net.fails(UNAVAILABLE, "derive", "p", rpc_url=url, timeout="200ms")
-        assert "the registry was not read in the call's time" in error
+        assert "timed out while reading the registry" in error
 
 
 def test_another_chain_app_or_contract(net):
@@ -191,7 +191,7 @@ def test_another_chain_app_or_contract(net):
     error = net.fails(UNAVAILABLE, "derive", "p", registry="0x" + "11" * 20)
     assert "there is no contract at its address" in error
     error = net.fails(PERMISSION, "derive", "p", server=net.rpc, kms_app_id=SAMPLE_APP)
-    assert "is no active, verified instance of app %d" % SAMPLE_APP in error
+    assert "is not an active, verified instance of app %d" % SAMPLE_APP in error
 
 
 def test_a_stopped_node_is_not_used(net):

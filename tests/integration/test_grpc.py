@@ -209,7 +209,7 @@ def test_what_strangers_get(connect: Connect) -> None:
 
 def test_a_connection_ends_with_its_identity(connect: Connect, app: Wallet) -> None:
     goaway = connect(app, not_after=int(time.time())).end()
-    assert goaway and goaway[0] == 0 and "ended" in goaway[1]
+    assert goaway and goaway[0] == 0 and "expired" in goaway[1]
 
 
 def test_a_goaway_that_names_the_clients_own_stream_is_no_fault(connect: Connect, app: Wallet) -> None:

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The routes under /v1/app-wallet/ of the platform's runtime: one Ethereum wallet for all instances of an
- * application. The wallet is stored in the same two records that the runtime uses, and is created by the first
- * request. Each request reads the private key again, and wipes it when it ends. The worker's thread. */
+/* The /v1/app-wallet/ routes of the platform's runtime: one Ethereum wallet for all instances of an
+ * application. The first request creates the wallet, in the same two records that the runtime uses.
+ * Each request reads the private key again and wipes it afterwards. Runs on the worker thread. */
 #pragma once
 
 #include "agent/upstream.h"

@@ -13,7 +13,8 @@
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND 127
 
-/* Gives ours without the settings, and with one more entry; NULL when memory is out. */
+/* Returns our environment without the agent's settings and with `added`, or NULL if memory is
+ * exhausted. */
 static char **make_environment(char *added) {
     size_t count = 0;
     while (environ[count] != NULL) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How the application is started. */
+/* Starts the application that the agent runs beside. */
 #pragma once
 
-/* In a child of the parent: becomes command, found by PATH, with the socket in its environment and without
- * the agent's settings. Ends as a shell would when it cannot: 127 for what is not there, else 126. */
+/* Runs in a child process: executes command, searching PATH. The environment gains the socket's
+ * path and loses the agent's settings. On failure it exits like a shell: 127 if the command is not
+ * found, otherwise 126. */
 _Noreturn void agent_application_exec(char *const command[], const char *socket_path);

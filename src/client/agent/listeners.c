@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "net/listen.h"
 
-#define ELSEWHERE "name another place with --socket."
+#define ELSEWHERE "choose another path with --socket."
 
 static RC cannot_make(const char *path, struct status *why) {
     return FAIL(why, IO, "%s cannot be made (%s): " ELSEWHERE, path, strerror(errno));
@@ -111,8 +111,9 @@ static void release_path(struct agent_listeners *listeners) {
     close_fd(&listeners->dir_fd);
 }
 
-/* A lock file that nobody holds shows that the socket beside it is of an agent that was killed. The lock file
- * may have been cleaned away, so a socket that nobody has open is removed too. Nothing else ever is. */
+/* An unlocked lock file shows that the socket beside it belonged to an agent that was killed. The
+ * lock file may have been cleaned away, so a socket that no process has open is removed too.
+ * Nothing else is ever removed. */
 static RC claim_path(struct agent_listeners *listeners, struct status *why) {
     struct stat found;
     (void)snprintf(listeners->lock_path, sizeof(listeners->lock_path), "%s.lock", listeners->path);
@@ -204,7 +205,7 @@ void agent_listeners_close(struct agent_listeners *listeners) {
     }
 }
 
-/* Modes can be changed, and a socket mounted elsewhere: the kernel says who has connected. */
+/* File modes are not enough: they can be changed, and the socket can be mounted elsewhere. */
 static bool is_our_user(int fd) {
     struct ucred peer = { 0 };
     socklen_t len = sizeof(peer);

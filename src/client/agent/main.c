@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The entry point of novakms-agent (novakms-agent.1). */
 #include <stdio.h>
 
 #include "agent/parent.h"
 #include "base/fds.h"
 
 #define EXIT_USAGE 2
-/* As env and timeout have it: few applications end with this. */
+/* As in env(1) and timeout(1). Few applications use this status. */
 #define EXIT_NOT_STARTED 125
 
 int main(int argc, char *argv[]) {

@@ -24,15 +24,15 @@ static const struct cli_option options[] = {
     CLI_WHERE_OPTIONS(0, 0),
     CLI_IDENTITY_OPTION(0, "The application's key file."),
     { "odyn", "URL", NULL, 0, cli_parse_text, FIELD(odyn_url), "a URL",
-      "Call as the enclave, whose API at this loopback URL signs." },
+      "Use the enclave's identity, through Odyn at this loopback URL." },
     { "socket", "PATH", AGENT_SOCKET_VARIABLE, 0, cli_parse_text, FIELD(socket), "a path",
       "Where gRPC is served, in a directory of mode 0700." },
     { "wait", "TIME", NULL, 0, parse_wait, FIELD(wait_ms), "a time such as 30s or 5m, at most 1d",
-      "Hold COMMAND back until keys can be had, for so long at most." },
+      "Delay COMMAND until keys are available, for at most TIME." },
     { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
-      "Serve gRPC on 127.0.0.1 too. Every local user gets keys." },
+      "Serve gRPC on 127.0.0.1 too. Any local user can get the keys." },
     { "platform-port", "PORT", NULL, 0, parse_port, FIELD(platform_port), PORT_ALLOWED,
-      "Serve /v1/kms/ and /v1/app-wallet/ on 127.0.0.1. Every local user gets keys." },
+      "Serve /v1/kms/ and /v1/app-wallet/ on 127.0.0.1. Any local user can get the keys." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
@@ -45,8 +45,8 @@ static void print_help(void) {
     }
     cli_print_option(&(struct cli_option){ .name = "help", .help = "This text." });
     cli_print_option(&(struct cli_option){ .name = "version", .help = "The version." });
-    printf("\nCOMMAND finds the socket in " AGENT_SOCKET_VARIABLE
-           ", and its exit status is the agent's.\n");
+    printf("\nCOMMAND gets the socket's path in " AGENT_SOCKET_VARIABLE
+           ". The agent exits with COMMAND's status.\n");
 }
 
 static RC read_argument(struct cli_line *line, struct agent_options *out, struct status *why) {

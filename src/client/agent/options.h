@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* novakms-agent's command line and environment. One thread. */
+/* Parses novakms-agent's command line and environment. One thread. */
 #pragma once
 
 #include "options/where.h"
@@ -8,22 +8,22 @@
 
 struct agent_port {
     bool is_wanted;
-    uint16_t number; /* 0: any free one. */
+    uint16_t number; /* 0: any free port. */
 };
 
-/* Texts are lent by argv and the environment. */
+/* The strings are borrowed from argv and the environment. */
 struct agent_options {
     struct cli_where where; /* First. */
-    const char *odyn_url;   /* NULL: the identity is where's. */
+    const char *odyn_url;   /* NULL: the identity is in where. */
     const char *socket;     /* NULL: not given. */
     uint64_t wait_ms;
     struct agent_port grpc_port;
     struct agent_port platform_port;
-    char *const *command; /* Ends in NULL. NULL: there is no application. */
-    bool is_answered;     /* Help or version was printed, and nothing is left to do. */
+    char *const *command; /* NULL-terminated; NULL without an application. */
+    bool is_answered;     /* --help or --version was printed; exit now. */
 };
 
-/* Opens no file and calls nobody. INVALID. */
+/* Fills *out without opening files or connections. Errors: INVALID. */
 RC agent_options_parse(struct agent_options *out, int argc, char *const argv[], struct status *why);
-/* Whether "NAME=value" of an environment is one of the agent's settings. */
+/* Returns true if the environment entry "NAME=value" is one of the agent's settings. */
 bool agent_is_setting(const char *entry);

@@ -15,7 +15,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-/* Before the agent is started again. It doubles until one has lived for STEADY_MS. */
+/* Backoff before restarting the agent. It doubles, and resets once an agent has run for
+ * STEADY_MS. */
 #define PAUSE_MS_MIN 20u
 #define PAUSE_MS_MAX 2000u
 #define STEADY_MS 10000u
@@ -31,22 +32,22 @@ struct parent {
     struct agent_listeners listeners;
     struct agent_memory *memory;
     sigset_t signals;    /* Blocked, and waited for. */
-    sigset_t first_mask; /* The application's, */
-    int first_stdout;    /* and so is this; -1 when it has it. */
+    sigset_t first_mask; /* The original signal mask, for the application. */
+    int first_stdout;    /* The original stdout; -1 once the application has it. */
 
     pid_t agent;          /* 0: none runs. */
-    uint64_t agent_at_ms; /* When it was started, or is to be. */
+    uint64_t agent_at_ms; /* The actual or planned start time. */
     uint32_t pause_ms;
     pid_t application;
-    uint64_t application_at_ms; /* When it is to be started at the latest, or NEVER. */
-    bool is_held;               /* It waits for keys. */
+    uint64_t application_at_ms; /* Its latest start time, or NEVER. */
+    bool is_held;               /* The application is waiting for keys (--wait). */
     bool is_over;
     int exit_code;
 };
 
 /* ---- Children ---- */
 
-/* As fork, for a child that gets the signal when its parent is killed. */
+/* Like fork, but the child gets signal_number when its parent dies. */
 static pid_t fork_bound(int signal_number) {
     const pid_t parent = getpid();
     const pid_t child = fork();
@@ -90,7 +91,8 @@ static void start_agent(struct parent *p) {
 
 static void start_application(struct parent *p) {
     if (p->is_held) {
-        LOG(WARN, "agent.wait", "no keys within --wait: %s starts without", p->options->command[0]);
+        LOG(WARN, "agent.wait", "no keys within --wait: starting %s anyway",
+            p->options->command[0]);
         p->is_held = false;
     }
     const pid_t child = fork_bound(SIGTERM);
@@ -128,18 +130,19 @@ static void reap(struct parent *p) {
 /* ---- Signals ---- */
 
 static void block_signals(struct parent *p) {
-    /* Our own faults, and a shell's job control, which stops the whole group. */
+    /* Not blocked: our own faults, and job control, which stops the whole group. */
     static const int left[] = { SIGSEGV, SIGBUS,  SIGFPE,  SIGILL, SIGTRAP,
                                 SIGSYS,  SIGTSTP, SIGTTIN, SIGTTOU };
     (void)sigfillset(&p->signals);
     for (size_t i = 0; i < sizeof(left) / sizeof(left[0]); i++) {
         (void)sigdelset(&p->signals, left[i]);
     }
-    (void)signal(SIGCHLD, SIG_DFL); /* Ignored, it would take the children's statuses with it. */
+    (void)signal(SIGCHLD, SIG_DFL); /* Ignoring it would discard the children's statuses. */
     (void)pthread_sigmask(SIG_BLOCK, &p->signals, &p->first_mask);
 }
 
-/* A terminal signals the whole group, and to many programs a second ^C means "at once". */
+/* Returns true if the terminal has already signalled the application. Forwarding would look like a
+ * second ^C, which many programs treat as "exit immediately". */
 static bool has_reached(pid_t application, const siginfo_t *info) {
     return info->si_code == SI_KERNEL && info->si_signo != SIGHUP &&
            getpgid(application) == getpgrp();
@@ -160,7 +163,7 @@ static void take_signal(struct parent *p, const siginfo_t *info) {
         p->application_at_ms = p->is_held ? 0 : p->application_at_ms;
         p->is_held = false;
     } else if (p->application != 0) {
-        /* Our own is the SIGPIPE of a log that nobody reads. */
+        /* A signal from ourselves is a SIGPIPE from logging. */
         if (info->si_pid != getpid() && !has_reached(p->application, info)) {
             (void)kill(p->application, number);
         }
@@ -180,7 +183,7 @@ static void await_signal(struct parent *p, uint64_t until_ms) {
     }
 }
 
-/* ---- Its life ---- */
+/* ---- Supervision ---- */
 
 /* The agent has the old descriptor: it finishes its calls, and the next agent gets the new one. */
 static void watch_socket(struct parent *p) {
@@ -230,11 +233,11 @@ static void stop_agent(struct parent *p, int signal_number) {
     }
 }
 
-/* What it takes is the process's until its end. */
+/* The resources acquired here are kept until the process exits. */
 static RC prepare(struct parent *p) {
     block_signals(p);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* Closes /proc/PID/environ, with the settings. */
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* Hides the settings in /proc/PID/environ. */
     /* Standard output is the application's alone: the log goes to standard error. */
     p->first_stdout = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     ENSURE(p->first_stdout >= 0 && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0, IO);

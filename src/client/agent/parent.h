@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The process that an image starts. It reads no key and no byte of any socket, so that nothing from outside
- * can end it, and with it the enclave. It starts agent and application, starts the agent again, reaps
- * orphans and passes signals on. The process's only thread. */
+/* The supervisor, which an enclave image runs as its first process. It starts the agent and the
+ * application, restarts the agent, reaps orphans and forwards signals. If it exits, the enclave
+ * stops, so it reads no key and no socket: outside input cannot crash it. Single-threaded. */
 #pragma once
 
 #include "agent/options.h"
 
-/* Returns when the application has ended, or without one after a signal to stop. *exit_code gets its status,
- * 128 and the number for a signal. After an error nothing was started. */
+/* Returns when the application has exited or, without an application, on a signal to stop.
+ * *exit_code is the application's status, or 128 plus the signal number. On error nothing was
+ * started. */
 RC agent_parent_run(const struct agent_options *o, int *exit_code, struct status *why);

@@ -7,17 +7,17 @@
 #include "base/text.h"
 #include "platform/request.h"
 
-/* The largest value that a node can be set to take, in base64. */
+/* The largest value that a node can be configured to accept, in base64. */
 #define BODY_BYTES_MAX ((size_t)6 * 1024 * 1024)
 
 static const struct route {
     const char *path;
-    const char *form; /* What is said of a body that is something else. */
+    const char *form; /* The error message for a malformed body. */
 } routes[] = {
-    [PLATFORM_DERIVE] = { "/v1/kms/derive", "the body must be a JSON object of path, and perhaps "
-                                            "context and length" },
+    [PLATFORM_DERIVE] = { "/v1/kms/derive", "the body must be a JSON object of path, and "
+                                            "optionally context and length" },
     [PLATFORM_PUT] = { "/v1/kms/kv/put",
-                       "the body must be a JSON object of key, value, and perhaps ttl_ms" },
+                       "the body must be a JSON object of key, value, and optionally ttl_ms" },
     [PLATFORM_GET] = { "/v1/kms/kv/get", "the body must be a JSON object with key" },
     [PLATFORM_DELETE] = { "/v1/kms/kv/delete", "the body must be a JSON object with key" },
 };
@@ -32,9 +32,10 @@ static enum platform_call_kind kind_of(const struct http_exchange *x) {
     return (enum platform_call_kind)i;
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
-/* An object that ends in a string of base64. In the arena, which is wiped. */
+/* Responds with a JSON object that ends in a base64 string. It is built in the arena, which is
+ * wiped. */
 static void answer_bytes(struct http_exchange *x, struct span start, ProtobufCBinaryData bytes) {
     const size_t len = start.len + BASE64_TEXT_BYTES(bytes.len) + 1;
     uint8_t *body = arena_take(http_exchange_arena(x), len);
@@ -60,7 +61,7 @@ static unsigned code_of(const struct agent_outcome *failure) {
         fault == PLATFORM_FAULT_ZK || fault == PLATFORM_FAULT_APP) {
         return 503;
     }
-    /* As the runtime reads what a node's own HTTP API says of it. */
+    /* Classify it as the runtime classifies the same error from a node's HTTP API. */
     const struct platform_fault_text *said = platform_fault_text(fault);
     return platform_fault_reading(said->status, span_str(said->text)) == PLATFORM_READS_TRANSIENT
                ? 503
@@ -90,7 +91,7 @@ static void on_ended(void *ctx, const struct agent_outcome *outcome) {
 
 /* ---- Requests ---- */
 
-/* NULL, or what is wrong. */
+/* Returns NULL, or an error message. */
 static const char *read_fields(struct http_exchange *x, enum platform_call_kind kind,
                                struct platform_fields *out) {
     const enum platform_call_kind form =

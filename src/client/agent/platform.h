@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The routes under /v1/kms/ that the platform's runtime gives an application in its enclave. They refuse
- * what the runtime refuses, so that what runs here runs there. The worker's thread. */
+/* The /v1/kms/ routes that the platform's runtime offers to an application in its enclave. They
+ * reject what the runtime rejects, so an application that works here also works there. Runs on the
+ * worker thread. */
 #pragma once
 
 #include "agent/upstream.h"
 #include "http/exchange.h"
 
-/* upstream is lent for good. */
+/* Borrows upstream for as long as the site is served. */
 void agent_platform_add_routes(struct http_site *site, struct agent_upstream *upstream);

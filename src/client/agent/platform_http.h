@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What all routes of the platform port share: the check for web pages, and responses in the form of the
- * platform's runtime. The worker's thread. */
+/* Shared by all routes of the platform port: the check that rejects requests from web pages, and
+ * responses in the format of the platform's runtime. Runs on the worker thread. */
 #pragma once
 
 #include "http/exchange.h"

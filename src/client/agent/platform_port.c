@@ -10,7 +10,7 @@
 
 #define BUFFER_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-/* NULL when it has none. */
+/* Returns conn's slot, or NULL. */
 static struct net_conn **place_of(struct agent_platform_port *port, const struct net_conn *conn) {
     for (size_t i = 0; i < AGENT_PLATFORM_SLOT_COUNT; i++) {
         if (port->conns[i] == conn) {
@@ -71,7 +71,7 @@ void agent_platform_port_take(struct agent_platform_port *port, int fd) {
     }
 }
 
-/* Runs until a turn finds no connection, as net_io_close asks. */
+/* Repeats until an iteration finds no connection, as net_io_close requires. */
 static void on_closing(uv_timer_t *timer) {
     struct agent_platform_port *port = timer->data;
     bool is_empty = true;

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 
-/* A tenth of a call's time, and this at most, is kept to say why there was no answer. */
+/* A tenth of a call's time, up to this much, is reserved for reporting why it timed out. */
 #define RESERVE_MS_MAX 100u
 
 /* In its call's arena. */

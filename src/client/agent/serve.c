@@ -14,9 +14,9 @@
 #include "novakms/v1/node.pb-c.h"
 
 #define CONN_COUNT_MAX 1024u
-/* Without descriptors a listener stays readable. */
+/* When descriptors are exhausted, a listener stays readable and would spin. */
 #define ACCEPT_PAUSE_MS 100
-#define STACK_WIPE_BYTES ((size_t)15 * 1024) /* Nearly what a frame may have. */
+#define STACK_WIPE_BYTES ((size_t)15 * 1024) /* Just below the limit for a stack frame. */
 
 struct agent {
     struct rpc_server *server;
@@ -49,7 +49,7 @@ static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rp
     struct agent *a = ctx;
     agent_relay_init(&a->kms, &novakms__v1__kms_service__descriptor, &a->upstream);
     agent_relay_init(&a->node, &novakms__v1__node_service__descriptor, &a->upstream);
-    /* Public: callers have no wallet, and were judged at the listener. */
+    /* Public, because callers have no wallet. The listener has authorized them. */
     *out = (struct rpc_worker_cfg){
         .services = { { .service = &a->kms.service, .is_public = true },
                       { .service = &a->node.service, .is_public = true } },
@@ -99,7 +99,7 @@ static void close_upstream(void *ctx) {
 
 /* ---- On the main thread ---- */
 
-/* Waits until the worker has done it. */
+/* Runs work on the worker and waits for it. */
 static RC have_done(struct agent *a, void (*work)(void *ctx)) {
     ENSURE(rpc_server_post(a->server, 0, work, a), NOMEM);
     uv_sem_wait(&a->done);
@@ -175,7 +175,7 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
     /* A development node's secrets are in files anyway. */
     if (secret_harden_process().err != E_OK && o->where.dev_dir == NULL) {
         LOG(WARN, "agent.harden",
-            "keys on their way could reach the swap; raise the limit (ulimit -l unlimited)");
+            "keys in memory could be swapped to disk; raise the limit (ulimit -l unlimited)");
     }
     struct agent a = { .upstream = { .options = o, .memory = memory, .serving_cb = tell_parent } };
     struct rc rc = run(&a, listeners);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The agent's own process: its main thread accepts, and one worker does everything else, so that a call
- * changes no thread on its way. */
+/* The agent process. Its main thread accepts connections and one worker does everything else, so a
+ * call never changes threads. */
 #pragma once
 
 #include <signal.h>
@@ -8,12 +8,14 @@
 #include "agent/listeners.h"
 #include "agent/upstream.h"
 
-/* To the parent: keys can be had. From it: stop. The agent heeds no other signal, because an application
- * that is told to end together with its whole group may need it to the last. */
+/* From the agent to its parent: keys are available. From the parent to the agent: stop. The agent
+ * ignores other signals, because an application that is signalled with its whole process group may
+ * need the agent until it exits. */
 #define AGENT_SIGNAL (SIGRTMAX - 1)
-/* For calls under way when it stops. */
+/* Time allowed for calls in flight during shutdown. */
 #define AGENT_DRAIN_MS 2000u
 
-/* In a child of the parent, with signals blocked: serves until it is told to stop. Gives an exit status. */
+/* Runs in a child process with signals blocked. Serves until told to stop, and returns an exit
+ * status. */
 int agent_serve(const struct agent_options *o, const struct agent_listeners *listeners,
                 struct agent_memory *memory);

@@ -6,16 +6,17 @@
 
 #include "base/log.h"
 
-/* Between probes that succeed: so often that no call has to wait for the member list or a connection. */
+/* Interval after a successful probe. Short enough that calls never wait for the member list or a
+ * connection. */
 #define PROBE_MS 15000u
-/* Between those that fail; it doubles. */
+/* Backoff after a failed probe. */
 #define PAUSE_MS_MIN 100u
 #define PAUSE_MS_MAX 2000u
 #define BUSY_RETRY_MS 100u
 
 struct agent_call {
     struct agent_upstream *upstream;
-    struct agent_ask ask; /* Without ended_cb when it is abandoned. */
+    struct agent_ask ask; /* ended_cb is NULL once the call is abandoned. */
     uint64_t id;
 };
 
@@ -46,7 +47,7 @@ static void remember_order(const struct agent_upstream *u) {
     atomic_store(&u->memory->is_second, is_second);
 }
 
-/* ---- Whether keys can be had ---- */
+/* ---- Probing whether keys are available ---- */
 
 static void probe(uv_timer_t *timer);
 
@@ -59,7 +60,7 @@ static void note_failure(struct agent_upstream *u, const char *text) {
     if (strcmp(text, u->state.text) != 0) {
         char line[STATUS_TEXT_BYTES];
         text_copy(text, line, sizeof(line));
-        for (char *at = line; *at != '\0'; at++) { /* A server may have chosen it. */
+        for (char *at = line; *at != '\0'; at++) { /* The text may come from a server. */
             *at = (char)((uint8_t)*at < ' ' ? ' ' : *at);
         }
         LOG(WARN, "agent.unready", "%s", line);
@@ -82,11 +83,11 @@ static void note_success(struct agent_upstream *u, const struct novakms_caller *
 
 static void on_probed(void *data, struct novakms_result *result) {
     struct agent_upstream *u = data;
-    /* An application that has used up its rate is served all the same. */
+    /* A rate-limited application still counts as being served. */
     bool is_only_busy = result->retry_after_ms != 0 && agent_upstream_is_serving(u);
     if (result->code == NOVAKMS_OK || is_only_busy) {
         note_success(u, &result->caller);
-    } else if (u->client != NULL) { /* Otherwise it closes. */
+    } else if (u->client != NULL) { /* Otherwise the client is closing. */
         note_failure(u, result->text);
     }
     novakms_free(&result);
@@ -105,7 +106,7 @@ static void probe(uv_timer_t *timer) {
     }
 }
 
-/* A call's failure may be its own: a probe decides. */
+/* A failure may affect only this call, so schedule a probe to find out. */
 static void doubt(struct agent_upstream *u, enum novakms_code code) {
     bool may_be_general = code == NOVAKMS_UNAVAILABLE || code == NOVAKMS_DEADLINE_EXCEEDED ||
                           code == NOVAKMS_PERMISSION_DENIED || code == NOVAKMS_UNAUTHENTICATED;
@@ -148,7 +149,7 @@ static void read_failure(const struct novakms_result *result, struct agent_outco
                                                .version_hlc = result->version.hlc };
     memcpy(out->details.version_writer, result->version.writer, NOVAKMS_WRITER_BYTES);
     memcpy(out->details.stamp_writer, result->stamp.writer, NOVAKMS_WRITER_BYTES);
-    /* gRPC has no maybe_executed: the code must say it, or the stamp of what was written. */
+    /* gRPC has no maybe_executed, so the code or the write's timestamp must convey it. */
     bool is_said = out->why.code == STATUS_UNKNOWN || out->why.code == STATUS_DEADLINE_EXCEEDED ||
                    (out->details.has_stamp && out->why.code != STATUS_RESOURCE_EXHAUSTED);
     if (result->maybe_executed && !is_said) {
@@ -166,7 +167,7 @@ static void free_call(struct agent_call *call) {
 static void on_result(void *data, struct novakms_result *result) {
     struct agent_call *call = data;
     if (call->upstream->client != NULL) {
-        remember_order(call->upstream); /* Before the application can know of it. */
+        remember_order(call->upstream); /* Before the application sees the result. */
         doubt(call->upstream, result->code);
     }
     if (call->ask.ended_cb != NULL) {
@@ -209,13 +210,12 @@ struct agent_call *agent_call_start(struct agent_upstream *u, const struct agent
         status_set(&refusal.why, STATUS_UNAVAILABLE, "the agent cannot call yet: %s",
                    u->state.text);
     } else if (rc.err == E_NOT_FOUND) {
-        status_set(&refusal.why, STATUS_UNIMPLEMENTED, "the agent does not pass %s on",
+        status_set(&refusal.why, STATUS_UNIMPLEMENTED, "the agent does not forward %s",
                    ask->raw.method);
     } else {
         refusal.details.retry_after_ms = BUSY_RETRY_MS;
         status_set(&refusal.why, STATUS_RESOURCE_EXHAUSTED,
-                   "the agent has no room for this call: at most %u may be under way, with %zu MiB "
-                   "together",
+                   "the agent is at its limit of %u calls or %zu MiB in flight",
                    AGENT_CALL_COUNT_MAX, AGENT_HELD_BYTES_MAX >> 20);
     }
     ask->ended_cb(ask->ctx, &refusal);

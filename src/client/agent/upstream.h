@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The agent's way to the cluster: one client of libnovakms, opened as soon as it can be, and what is known
- * about whether keys can be had. Its loop's thread. */
+/* The agent's connection to the cluster: one libnovakms client, opened as soon as possible, and a
+ * periodic probe of whether keys are available. Use it only on its loop's thread. */
 #pragma once
 
 #include <stdatomic.h>
@@ -9,57 +9,61 @@
 #include "libnovakms/raw.h"
 #include "rpc/server.h"
 
-/* Of all calls under way together. */
+/* Limits for all calls in flight together. */
 #define AGENT_CALL_COUNT_MAX 1024u
 #define AGENT_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
-/* What an agent leaves to the next, in memory of the parent's; no secret. Two, because it may be killed
- * while it writes one. */
+/* The session timestamps that survive a restart of the agent, in memory shared with the parent. Not
+ * secret. Double-buffered, because the agent may be killed during an update. */
 struct agent_memory {
     struct client_order orders[2];
     atomic_bool is_second;
 };
 
-/* Embedded. Its owner sets the first three, which are lent for good, and zeroes the rest. */
+/* Embed it in its owner, which sets the first three fields (they must outlive it) and zeroes the
+ * rest. */
 struct agent_upstream {
     const struct agent_options *options;
     struct agent_memory *memory;
-    void (*serving_cb)(void); /* Keys can be had, for the first time or again. */
+    void (*serving_cb)(void); /* Called whenever keys become available. */
 
     struct novakms *client; /* NULL until it could be opened. */
-    struct status state;    /* Why no keys can be had, or OK. */
+    struct status state;    /* OK, or why keys are unavailable. */
     uv_timer_t timer;       /* Until the next probe; stopped during one. */
     uint32_t pause_ms;
     size_t call_count;
     size_t held_bytes;
 };
 
-/* Opens the client, now or when it can, and probes from then on. Blocks while Odyn signs. */
+/* Opens the client, retrying until that succeeds, and starts probing. Blocks while Odyn signs. */
 void agent_upstream_start(struct agent_upstream *u, uv_loop_t *loop);
-/* Calls under way end inside this. closed_cb(ctx) runs when the client is gone, maybe at once; *u stays until
- * the loop has turned after that. */
+/* Completes the calls in flight before it returns. closed_cb(ctx) runs when the client is freed,
+ * possibly immediately. *u must stay valid for one loop iteration after that. */
 void agent_upstream_close(struct agent_upstream *u, void *ctx, void (*closed_cb)(void *ctx));
-/* Whether a node that serves accepted the identity at the last probe. */
+/* Returns true if a ready node accepted the identity in the last probe. */
 bool agent_upstream_is_serving(const struct agent_upstream *u);
 
 /* How a call ended. */
 struct agent_outcome {
     const ProtobufCMessage *answer; /* NULL: it failed. */
-    struct status why;              /* Never a code that invites repeating what may be executed. */
+    struct status why;              /* Never a retryable code if the call may have been executed. */
     struct rpc_error_details details;
     bool maybe_executed;
 };
 
 struct agent_ask {
-    struct client_raw raw; /* Its request is lent until the call has ended, or is abandoned. */
-    size_t held_bytes;     /* Memory that is kept for it meanwhile. */
+    struct client_raw raw; /* The request is borrowed until the call ends or is abandoned. */
+    size_t held_bytes;     /* Memory held for the call, charged to the limit. */
     void *ctx;
-    /* Once unless it is abandoned, maybe inside agent_call_start. Lends the outcome, which is wiped then. */
+    /* Runs once unless the call is abandoned, possibly inside agent_call_start. outcome is borrowed
+     * and wiped afterwards. */
     void (*ended_cb)(void *ctx, const struct agent_outcome *outcome);
 };
 
 struct agent_call; /* Opaque. */
-/* Copies ask. Lends the call until it ends; NULL when it has already. */
+/* Starts a call; copies ask. Returns a handle that is valid until the call ends, or NULL if it has
+ * already ended. */
 struct agent_call *agent_call_start(struct agent_upstream *u, const struct agent_ask *ask);
-/* Nobody waits for this struct agent_call any more. A write that was sent may still be made. */
+/* Cancels the struct agent_call in ctx and suppresses its ended_cb. A write that was sent may still
+ * take effect. */
 void agent_call_abandon(void *ctx);

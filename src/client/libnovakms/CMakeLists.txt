@@ -5,8 +5,9 @@ nova_module(libnovakms
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 target_compile_definitions(libnovakms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
 
-# libnovakms: the module and what it needs of others, with only the symbols of novakms.symbols (and
-# the generated stubs) to be seen from outside. The module is what this tree's own programs link.
+# The shared library: this module and its dependencies, exporting only the symbols in
+# novakms.symbols (which include the generated stubs). The project's own programs link the module
+# instead.
 set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/novakms.symbols)
 set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
@@ -19,7 +20,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 set(gen ${CMAKE_SOURCE_DIR}/gen/novakms/v1)
 set(stubs ${gen}/frame.pb-c.c ${gen}/kms.pb-c.c ${gen}/node.pb-c.c)
 add_library(novakms_stubs OBJECT ${stubs})
-# As options of the files, which come last: they undo -fvisibility=hidden.
+# Per-file options come last, so they override -fvisibility=hidden.
 set_source_files_properties(${stubs} PROPERTIES COMPILE_OPTIONS "-w;-fvisibility=default")
 target_include_directories(novakms_stubs PRIVATE ${CMAKE_SOURCE_DIR}/gen)
 target_link_libraries(novakms_stubs PRIVATE ProtobufC::ProtobufC)
@@ -34,7 +35,7 @@ set_target_properties(novakms PROPERTIES
   LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}
   LINK_DEPENDS ${map})
 
-# The static library is one object, so that its insides cannot meet the program's symbols.
+# The static library is a single object, so that its internal symbols cannot clash with a program's.
 set(archive ${CMAKE_CURRENT_BINARY_DIR}/libnovakms.a)
 set(modules rpc net registry ethereum odyn identity wire crypto base gen_nanopb)
 set(module_files ${modules})

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A call from start to result: tries on channels, and when to try again. */
+/* Runs a call from start to result: picks servers, retries, tracks timestamps and waits for the
+ * member list. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,7 +31,7 @@ static void tell(struct client_call *call, struct novakms_result *result) {
 
 static struct client_result *take_result(struct client_call *call) {
     struct client_result *r = call->result;
-    ASSERT(r != NULL); /* Told twice. */
+    ASSERT(r != NULL); /* Delivered twice. */
     call->result = NULL;
     return r;
 }
@@ -40,7 +41,7 @@ static void set_failure(struct novakms_result *result, const struct status *why)
     text_copy(why->text, result->text, sizeof(result->text));
 }
 
-/* Gives a call's result with a failure's code and sentence. */
+/* Takes the call's result and sets it to the error in why. */
 static struct novakms_result *failed_result(struct client_call *call, const struct status *why) {
     struct novakms_result *result = &take_result(call)->public;
     set_failure(result, why);
@@ -66,7 +67,7 @@ static void on_ready(uv_timer_t *timer) {
     client_tell_ready(timer->data);
 }
 
-/* For a result known at the start of a call: told in the loop's next turn. */
+/* Delivers an error in the next loop iteration, never inside the function that starts the call. */
 static void tell_later(struct client_call *call, const struct status *why) {
     call->ready = failed_result(call, why);
     int error = uv_timer_start(&call->client->ready_timer, on_ready, 0, 0);
@@ -81,7 +82,7 @@ static void raise_to(struct novakms_stamp *to, const struct novakms_stamp *stamp
     }
 }
 
-/* The greatest stamp of the answer to a call. */
+/* Records the highest timestamp of a response. */
 static void note_stamp(const struct client_call *call, const struct novakms_stamp *stamp) {
     raise_to(&call->client->seen, stamp);
     if (!call->op->is_read) {
@@ -95,7 +96,8 @@ static void forget(struct novakms_stamp *stamp, const struct client_shown *shown
     }
 }
 
-/* What was shown may be gone with its node: later calls must not wait for it. */
+/* The writes that the request named may be lost with their node, so later calls must not wait for
+ * them. */
 static void forget_shown(const struct client_call *call) {
     forget(&call->client->seen, &call->seen);
     forget(&call->client->wrote, &call->wrote);
@@ -105,7 +107,8 @@ static Novakms__V1__Stamp **stamp_field(const struct client_call *call, size_t o
     return (Novakms__V1__Stamp **)(void *)((char *)call->request + offset);
 }
 
-/* One that is not well formed goes to the node too, which says what is wrong with it. */
+/* Returns true to send `given`. A malformed timestamp is sent too, so that the node reports the
+ * error. */
 static bool goes_before(const Novakms__V1__Stamp *given, const struct novakms_stamp *own) {
     if (given->writer.len != NOVAKMS_WRITER_BYTES) {
         return given->hlc != 0;
@@ -137,12 +140,12 @@ static void show_stamps(struct client_call *call) {
     }
 }
 
-/* ---- Tries ---- */
+/* ---- Attempts ---- */
 
 static RC attempt(struct client_call *call, struct status *why);
 static void wait_for_list(struct client_call *call);
 
-/* Memory is out for the answer: of a write, what it has done is told all the same. */
+/* There is no memory for the response. A write still reports its effect. */
 static void cut_answer(const struct client_call *call, struct novakms_result *result,
                        const struct novakms_stamp *highest) {
     struct status why;
@@ -152,7 +155,7 @@ static void cut_answer(const struct client_call *call, struct novakms_result *re
         cut.maybe_executed = true;
         cut.stamp = *highest;
     }
-    *result = cut; /* Its arena has what it pointed to, and goes with it. */
+    *result = cut; /* The old contents are freed with the arena. */
     set_failure(result, &why);
 }
 
@@ -221,21 +224,22 @@ static struct client_try failed_try(const struct client_call *call,
     };
 }
 
-/* Whether only the head start of the try's server is over: it may still come. */
+/* Returns true if only the server's head start has expired, so it may still connect. */
 static bool is_slow(const struct client_call *call, const struct rpc_outcome *outcome) {
     return call->has_head_start && outcome->executed == RPC_NOT_EXECUTED &&
            outcome->status.code == STATUS_DEADLINE_EXCEEDED;
 }
 
-/* One that is connected by now, then one that is untried, a member that had no place yet among them,
- * then one that is waited for. */
+/* Prefers a slow server that has connected by now, then an untried one (including members without a
+ * slot), then one that is still connecting. */
 static size_t pick(struct client_call *call) {
     struct novakms *client = call->client;
     size_t idx = client_servers_pick_connected(client, call->slow_mask);
     if (idx == NOVAKMS_SERVER_COUNT_MAX) {
         idx = client_servers_pick(client, call->server_idx + 1, call->tried_mask);
     }
-    /* Two rounds: a member can miss its turn in one, as those that have places do not stand in line. */
+    /* Allow two rounds: the rotation skips members that have a slot, so one round can miss a
+     * member. */
     if (idx == NOVAKMS_SERVER_COUNT_MAX && client->finds_servers &&
         call->tried_count < 2 * client->members.latest->count) {
         uint32_t renewed_mask = client_servers_renew(client, call->server_idx, call->slow_mask);
@@ -250,7 +254,7 @@ static size_t pick(struct client_call *call) {
     return idx;
 }
 
-/* Chooses the server for the next try, when there may be one. False when there is none. */
+/* Chooses the server for the next attempt. Returns false if there is none. */
 static bool choose_next(struct client_call *call, enum client_next next) {
     const struct novakms *client = call->client;
     if (next == CLIENT_NEXT_NONE) {
@@ -265,7 +269,7 @@ static bool choose_next(struct client_call *call, enum client_next next) {
     return idx < NOVAKMS_SERVER_COUNT_MAX;
 }
 
-/* A server that was refused may have registered anew since the list was read: once for a call. */
+/* A rejected server may have registered since the list was read, so refresh it once per call. */
 static bool should_read_list(struct client_call *call, enum client_next next) {
     bool should = next != CLIENT_NEXT_NONE && call->said.code == STATUS_UNAUTHENTICATED &&
                   call->client->members.is_outdated && !call->has_waited;
@@ -273,8 +277,8 @@ static bool should_read_list(struct client_call *call, enum client_next next) {
     return should;
 }
 
-/* The failure that is told: why a server refused or did not serve says more than that another one
- * was not reached. */
+/* Chooses the error to report. A server's refusal is more informative than another's being
+ * unreachable. */
 static struct novakms_result *last_failure(struct client_call *call,
                                            const struct rpc_outcome *outcome) {
     struct rpc_outcome told = *outcome;
@@ -296,8 +300,8 @@ static void explain_unimplemented(const struct client_call *call, struct rpc_out
 }
 
 static void on_failure(struct client_call *call, const struct rpc_outcome *outcome) {
-    struct rpc_outcome failure = *outcome; /* Lent by a channel that the next try may change. */
-    if (call->is_cancelled) {              /* After it had failed, and before that was told. */
+    struct rpc_outcome failure = *outcome; /* A copy: the next attempt may change the channel. */
+    if (call->is_cancelled) {              /* Cancelled between the failure and its delivery. */
         status_set(&failure.status, STATUS_CANCELLED, "the call was cancelled");
         tell(call, read_failure(call, &failure));
         return;
@@ -380,17 +384,18 @@ static RC attempt(struct client_call *call, struct status *why) {
     uint64_t told_count = client->told_count;
     service->invoke(service, (unsigned)(method - call->op->service->methods), call->request,
                     on_answer, call);
-    if (client->told_count == told_count) { /* Otherwise memory was out, and the call is gone. */
+    if (client->told_count == told_count) { /* Otherwise memory ran out and the call is gone. */
         call->channel_call_id = rpc_channel_last_call(channel);
     }
-    rpc_channel_set_timeout(channel, client->timeout_ms); /* For the stubs' own callers. */
+    /* Restore it for direct users of the stubs. */
+    rpc_channel_set_timeout(channel, client->timeout_ms);
     rpc_channel_set_wait(channel, 0);
     return OK;
 }
 
-/* ---- The member list before a try ---- */
+/* ---- Waiting for the member list ---- */
 
-/* A call's first try, or its first with a new list. */
+/* Makes a call's first attempt, or its first with a new list. */
 static RC try_first(struct client_call *call, struct status *why) {
     size_t idx = client_servers_pick(call->client, call->client->preferred_idx, 0);
     if (idx == NOVAKMS_SERVER_COUNT_MAX) {
@@ -404,7 +409,7 @@ static RC try_first(struct client_call *call, struct status *why) {
 
 static void on_wait_over(uv_timer_t *timer);
 
-/* Has the timer end the first of the waiting calls whose time is over. */
+/* Arms the timer for the earliest deadline among the waiting calls. */
 static void arm_wait(struct novakms *client) {
     uint64_t at_ms = UINT64_MAX;
     for (const struct client_call *call = client->calls; call != NULL; call = call->next) {
@@ -433,9 +438,9 @@ static void on_wait_over(uv_timer_t *timer) {
     for (struct client_call *call = client->calls; call != NULL; call = call->next) {
         if (call->is_waiting && now_ms >= call->deadline_at_ms) {
             struct status why;
-            status_set(&why, STATUS_DEADLINE_EXCEEDED,
-                       "the registry was not read in the call's time, so that no server could be "
-                       "checked");
+            status_set(
+                &why, STATUS_DEADLINE_EXCEEDED,
+                "the call timed out while reading the registry, so no server could be verified");
             end_waiting(call, &why);
         }
     }
@@ -445,7 +450,7 @@ static void on_wait_over(uv_timer_t *timer) {
 static void wait_for_list(struct client_call *call) {
     call->is_waiting = true;
     arm_wait(call->client);
-    client_members_read(&call->client->members); /* Of a file: goes on inside this. */
+    client_members_read(&call->client->members); /* For a file, this resumes the call. */
 }
 
 static void resume(struct client_call *call) {
@@ -491,7 +496,7 @@ void client_cancel_waiting(struct novakms *client) {
     }
 }
 
-/* The first try, at once or when the list was read. */
+/* Makes the first attempt, now or when the list has been read. */
 static RC try_when_listed(struct client_call *call, struct status *why) {
     struct novakms *client = call->client;
     if (!client->finds_servers && !client->members.is_chain) {
@@ -539,7 +544,7 @@ static RC begin(struct client_call *call, const void *args, struct status *why) 
     return try_when_listed(call, why);
 }
 
-/* NULL when memory is out, or the client closes. */
+/* Returns NULL if memory is exhausted or the client is closing. */
 static struct client_call *add_call(struct novakms *client, const struct client_op *op,
                                     uint32_t timeout_ms, void *data, novakms_result_cb result_cb) {
     if (client->is_closing) {
@@ -630,15 +635,15 @@ enum novakms_code client_wait(struct novakms *client, const struct client_op *op
         if (r != NULL) {
             struct status why;
             status_set(&why, STATUS_FAILED_PRECONDITION,
-                       "waiting calls work on a client's own loop and outside its callbacks; use "
-                       "the calls that start");
+                       "blocking calls need a client with a private loop and cannot be made in a "
+                       "callback; use the _start functions");
             set_failure(&r->public, &why);
             *out = &r->public;
         }
         return (*out)->code;
     }
     client->is_running = true;
-    (void)uv_run(client->loop, UV_RUN_NOWAIT); /* What the servers said since the last call. */
+    (void)uv_run(client->loop, UV_RUN_NOWAIT); /* Handle input that arrived since the last call. */
     if (client_start(client, op, args, out, keep_result) == 0) {
         *out = client_result_nomem();
     }

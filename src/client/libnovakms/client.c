@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Opens, polls and closes a client, renews its TLS credential, and defines the public calls. */
 #include "libnovakms/client.h"
 
 #include <stdlib.h>
@@ -41,7 +42,7 @@ RC client_make_credential(const struct novakms *client, uint32_t left_s,
     return rc;
 }
 
-/* Makes a credential (or none, without an identity) and what TLS needs beside it. */
+/* Creates a credential, if the client has an identity, and the TLS configuration. */
 static RC make_tls(struct novakms *client, struct identity_credential **credential,
                    struct tls_config **tls, struct status *why) {
     if (client->identity.exists) {
@@ -61,20 +62,19 @@ static RC make_tls(struct novakms *client, struct identity_credential **credenti
     return rc;
 }
 
-/* Whether the credential at hand will do for connections made now. */
+/* Returns true if the current credential needs no renewal. */
 static bool is_fresh(const struct novakms *client) {
     if (client->tls == NULL || !client->identity.exists) {
         return client->tls != NULL;
     }
     uint64_t now_unix_s = clock_unix_ms() / 1000;
     uint64_t not_after_unix_s = identity_credential_not_after_unix_s(client->credential);
-    /* A clock set back makes it too new as well. */
+    /* Also renew if the clock was set back. */
     return now_unix_s + CLIENT_CREDENTIAL_LEFT_S < not_after_unix_s &&
            now_unix_s + CLIENT_CREDENTIAL_S > not_after_unix_s;
 }
 
-/* While the credential at hand still holds, a signer that is out of reach is only asked again after
- * a pause; calls go on. */
+/* While the current credential is valid, a failed renewal is retried later and calls continue. */
 static RC put_off_refresh(struct novakms *client, struct rc rc) {
     uint64_t now_unix_s = clock_unix_ms() / 1000;
     if (client->tls == NULL ||
@@ -129,13 +129,14 @@ static void free_text(char **text) {
     free(*text);
 }
 
-/* Gives the servers of a list with nothing but a comma between them (free), NULL when memory is out. */
+/* Returns the list separated by single commas, or NULL if memory is exhausted. The caller frees
+ * it. */
 static char *list_servers(const char *servers) {
     size_t len = strlen(servers);
     char *list = calloc(1, len + 1);
     struct writer out = { (uint8_t *)list, 0, len };
     if (list != NULL) {
-        ASSERT(text_write_list(servers, &out).err == E_OK); /* It is no longer than they are. */
+        ASSERT(text_write_list(servers, &out).err == E_OK); /* The list never grows. */
     }
     return list;
 }
@@ -145,16 +146,16 @@ static RC set_servers(struct novakms *client, const struct novakms_cfg *cfg, str
     AUTO(free_text) char *list = cfg->servers == NULL ? NULL : list_servers(cfg->servers);
     ENSURE(cfg->servers == NULL || list != NULL, NOMEM);
     client->finds_servers = list == NULL;
-    /* One that hangs must leave time for others. */
+    /* A hung server must leave time for the others. */
     bool is_one = list != NULL && strchr(list, ',') == NULL;
     client->connect_timeout_ms = cfg->connect_timeout_ms != 0 ? cfg->connect_timeout_ms
                                  : is_one                     ? CLIENT_CONNECT_TIMEOUT_MS
                                                               : CLIENT_CONNECT_TIMEOUT_SEVERAL_MS;
     client->keepalive_ms = cfg->keepalive_ms;
     if (client->finds_servers && !client_members_are_given(cfg)) {
-        status_set(why, STATUS_INVALID_ARGUMENT,
-                   "servers must name at least one HOST:PORT, or a registry be given to find them "
-                   "in");
+        status_set(
+            why, STATUS_INVALID_ARGUMENT,
+            "servers must name at least one HOST:PORT, unless a registry is set to discover them");
         return ERR(INVALID);
     }
     return client->finds_servers ? OK : client_servers_name(client, list, why);
@@ -163,7 +164,7 @@ static RC set_servers(struct novakms *client, const struct novakms_cfg *cfg, str
 static void on_members_read(void *ctx) {
     struct novakms *client = ctx;
     if (client->is_closing) {
-        client_release(client); /* Held for this. */
+        client_release(client); /* Taken in close_client. */
         return;
     }
     client_servers_update(client);
@@ -203,7 +204,7 @@ static void free_client(struct novakms *client) {
     free(client);
 }
 
-/* Starts a client that only needs to be filled. */
+/* Allocates a client with its loop and timers; fill does the rest. */
 static RC make(struct novakms **out, struct uv_loop_s *loop) {
     *out = NULL;
     struct novakms *client = calloc(1, sizeof(*client));

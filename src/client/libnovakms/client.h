@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inside of libnovakms: a client has a channel for each server, tries calls on them in turn,
- * and turns generated messages into the public structs. Private to the room; one thread. */
+/* Private definitions of libnovakms (novakms.h). A client has one RPC channel per server, retries
+ * calls across them, and converts generated messages to the public structs. One thread. */
 #pragma once
 
 #include <uv.h>
@@ -16,50 +16,50 @@
 #include "odyn/odyn.h"
 #include "rpc/channel.h"
 
-/* A credential is made for this long, and made anew when less than a quarter is left. Its start is
- * set back, for servers whose clock is behind. */
+/* The lifetime of a TLS credential. It is renewed when less than a quarter remains, and backdated
+ * for servers whose clock is behind. */
 #define CLIENT_CREDENTIAL_S (12u * 3600)
 #define CLIENT_CREDENTIAL_LEFT_S (3u * 3600)
 #define CLIENT_CREDENTIAL_BACKDATE_S 300u
-/* Between tries to make a new one while the old one holds. */
+/* Delay between renewal attempts while the old credential is valid. */
 #define CLIENT_REFRESH_PAUSE_MS 30000u
-/* How far a server's clock may be from ours. */
+/* Tolerated clock skew of a server. */
 #define CLIENT_SKEW_S 60u
-/* A server that leaves the registry is not called any more after this. */
+/* A server that leaves the registry gets no calls after this long. */
 #define CLIENT_RECHECK_MS 5000u
-/* For TCP and for the TLS handshake each, with one server and with several. */
+/* For connecting and again for the TLS handshake: with one server, and with several. */
 #define CLIENT_CONNECT_TIMEOUT_MS 5000u
 #define CLIENT_CONNECT_TIMEOUT_SEVERAL_MS 3000u
 #define CLIENT_ATTEMPT_COUNT_DEFAULT 4u
 #define CLIENT_ATTEMPT_COUNT_MAX 16u
-/* All members that are followed, and some that the program names. */
+/* Enough for all registry members plus some that the program names. */
 #define CLIENT_WALLET_COUNT_MAX 320u
-/* Of one request: the largest batch that a frame could hold, and its structs. */
+/* Memory for one request: the largest batch that fits into a frame, plus its structs. */
 #define CLIENT_REQUEST_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* Of all connections' buffers. */
+/* For all connections' buffers together. */
 #define CLIENT_BUFFER_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
-/* ---- Who a server may be (trust.c) ---- */
+/* ---- Which servers are trusted (trust.c) ---- */
 
 struct client_trust {
-    struct client_members *members; /* Lent; NULL: no registry. */
+    struct client_members *members; /* Borrowed. NULL: no registry. */
     struct wallet wallets[CLIENT_WALLET_COUNT_MAX];
     size_t wallet_count;
 };
 
-/* Reads what cfg trusts; members are what it says of a registry. Zeroed before. INVALID with *why
- * when that is nothing. */
+/* Initializes a zeroed trust from cfg's wallets and registry (members). Errors: INVALID, with *why,
+ * if cfg trusts nothing or has a malformed wallet. */
 RC client_trust_init(struct client_trust *trust, const struct novakms_cfg *cfg,
                      struct client_members *members, struct status *why);
 /* A tls_check_cb; ctx is the trust. */
 RC client_trust_check(void *ctx, const struct identity_peer *peer, struct status *why);
 
-/* ---- Whose calls they are (identity.c) ---- */
+/* ---- The client's identity (identity.c) ---- */
 
 struct client_identity {
     bool exists;
-    struct identity_keyfile keyfile; /* Closed when the program signs. */
-    struct identity_signer signer;   /* Lends from keyfile, or from this. */
+    struct identity_keyfile keyfile; /* Unused with an external signer. */
+    struct identity_signer signer;   /* Borrows from keyfile or this struct. */
     novakms_sign_cb sign_cb;
     void *sign_data;
     struct odyn *odyn;                       /* NULL unless Odyn holds the keys. */
@@ -68,51 +68,53 @@ struct client_identity {
     struct status warning;                   /* Its code is OK; empty when there is none. */
 };
 
-/* Uses the Odyn at odyn_url, or with NULL loads cfg's identity, if it has one. Does not move afterwards. */
+/* Uses the Odyn at odyn_url or, if that is NULL, loads cfg's identity, if any. identity must not
+ * move afterwards. */
 RC client_identity_init(struct client_identity *identity, const struct novakms_cfg *cfg,
                         const char *odyn_url, struct status *why);
 void client_identity_close(struct client_identity *identity);
 
-/* ---- How servers are reached (proxy.c) ---- */
+/* ---- The HTTP proxy (proxy.c) ---- */
 
 struct client_proxy {
     struct net_proxy proxy;
     bool is_from_environment;
-    struct status why; /* What is wrong with it. */
+    struct status why; /* A configuration error, reported on use. */
 };
 
-/* Reads cfg, or else the environment. Zeroed before; net_proxy_close takes its proxy. */
+/* Initializes a zeroed proxy from cfg, or else the environment. Release it with net_proxy_close. */
 void client_proxy_init(struct client_proxy *proxy, const struct novakms_cfg *cfg);
-/* Lends the proxy for a server, as long as *proxy is there; NULL for none. A proxy of the
- * environment, good or bad, is never between us and our own machine. INVALID with *why. */
+/* Sets *out to the proxy for a server (borrowed from *proxy), or to NULL for none. A proxy from the
+ * environment, valid or not, never applies to loopback targets. Errors: INVALID, with *why. */
 RC client_proxy_choose(const struct client_proxy *proxy, const char *target_text,
                        const struct net_proxy **out, struct status *why);
 
-/* ---- Where things are (dev.c) ---- */
+/* ---- The development node's directory (dev.c) ---- */
 
 #define CLIENT_PATH_BYTES 4096
 
-/* What a development node's node.json says. */
+/* The contents of a development node's node.json. */
 struct client_dev_node {
     char server[NET_URL_BYTES];
     char wallet[WALLET_TEXT_BYTES];
     uint64_t chain_id;
 };
 
-/* A development node's directory. Paths are absolute, because the program may change its own. */
+/* A development node's directory. Paths are absolute, because the program may change its working
+ * directory. */
 struct client_dev {
     char dir[CLIENT_PATH_BYTES];
     char node_path[CLIENT_PATH_BYTES];
     char identity_path[CLIENT_PATH_BYTES];
     char registry_path[CLIENT_PATH_BYTES];
     struct client_dev_node node;
-    bool gives_server; /* The program named none. */
+    bool gives_server; /* The program named no server. */
     bool gives_identity;
 };
 
-/* Fills what *cfg does not give from cfg->dev_dir, but no identity if has_odyn; cfg then borrows from dev.
- * UNAVAILABLE with *why when there is no node's directory, PERMISSION_DENIED when this user cannot read
- * it. */
+/* Fills the unset fields of *cfg from cfg->dev_dir, except the identity if has_odyn. cfg then
+ * borrows from dev. On error *why is UNAVAILABLE if the directory is not a node's, or
+ * PERMISSION_DENIED if it is unreadable. */
 RC client_dev_apply(struct client_dev *dev, struct novakms_cfg *cfg, bool has_odyn,
                     struct status *why);
 /* Call before using a server. While the development node is not connected, reads its directory again:
@@ -122,42 +124,43 @@ void client_dev_follow(struct novakms *client);
 /* ---- Results (result.c) ---- */
 
 struct client_result {
-    struct novakms_result public;   /* First: the caller's pointer. */
-    struct arena arena;             /* Everything it points to. */
-    const ProtobufCMessage *answer; /* The channel's, while the result is told. */
+    struct novakms_result public;   /* Must be first: the caller gets a pointer to it. */
+    struct arena arena;             /* Holds everything that public points to. */
+    const ProtobufCMessage *answer; /* Borrowed from the channel during the callback. */
 };
 
-/* Gives a zeroed result, NULL when memory is out. */
+/* Returns a zeroed result, or NULL if memory is exhausted. */
 struct client_result *client_result_make(void);
-/* A result that says "out of memory"; novakms_free accepts it. */
+/* Returns a static "out of memory" result, which novakms_free accepts. */
 struct novakms_result *client_result_nomem(void);
-/* Copies bytes into the result. False when memory is out. */
+/* Copies bytes into the result. Returns false if memory is exhausted. */
 bool client_result_copy(struct client_result *r, struct novakms_span *out, const uint8_t *bytes,
                         size_t len);
-/* The same for a text, NUL included; NULL gives "". */
+/* Like client_result_copy, for a C string. NULL becomes "". */
 bool client_result_text(struct client_result *r, const char **out, const char *text);
-/* Zeroed; NULL when memory is out. */
+/* Returns a zeroed array in the result, or NULL if memory is exhausted. */
 void *client_result_array(struct client_result *r, size_t count, size_t size);
 
 /* ---- Stamps (result.c) ---- */
 
-/* hlc, then writer. */
+/* Compares by hlc, then by writer. */
 int client_stamp_compare(const struct novakms_stamp *a, const struct novakms_stamp *b);
 
 /* ---- The calls (ops.c) ---- */
 
 struct client_op {
-    const char *method; /* Of the service, "Derive". */
+    const char *method; /* The method's name, such as "Derive". */
     const ProtobufCServiceDescriptor *service;
-    bool is_read; /* Changes nothing: may be repeated after it was executed. */
+    bool is_read; /* Has no effect, so it is always safe to retry. */
     bool needs_identity;
-    size_t timeout_offset; /* Of timeout_ms in its arguments. */
-    size_t seen_offset;    /* Of the request's stamps; 0: it has none. */
+    size_t timeout_offset; /* Offset of timeout_ms in the arguments. */
+    size_t seen_offset;    /* Offsets of the request's timestamps, or 0. */
     size_t wrote_offset;
-    /* Gives the request in the arena; NULL when memory is out, or *why says what is not allowed. */
+    /* Builds the request in the arena. Returns NULL if memory is exhausted, or with *why set if the
+     * arguments are invalid. */
     ProtobufCMessage *(*build)(struct arena *arena, const void *args, const char **why);
-    /* Copies the answer; raises *highest to the highest stamp in it. False when memory is out: then
-     * *highest and may_miss are there all the same, of a write. */
+    /* Copies the response into r and raises *highest to its highest timestamp. Returns false if
+     * memory is exhausted; for a write, *highest and may_miss are set even then. */
     bool (*read)(struct client_result *r, const ProtobufCMessage *answer,
                  struct novakms_stamp *highest);
 };
@@ -178,17 +181,17 @@ extern const struct client_op client_op_batch_put;
 extern const struct client_op client_op_whoami;
 extern const struct client_op client_op_status;
 extern const struct client_op client_op_nodes;
-/* The one of a method; NULL when there is none. */
+/* Returns the op for a method, or NULL. */
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method);
 
 /* ---- A client (client.c) and its calls in progress (call.c) ---- */
 
-/* A stamp in a request, which points here. */
+/* Storage for a timestamp that a request points to. */
 struct client_shown {
     struct novakms_stamp stamp;
     Novakms__V1__Stamp message;
-    Novakms__V1__Stamp *given; /* What a forwarded request came with; NULL: nothing. */
+    Novakms__V1__Stamp *given; /* A forwarded request's own timestamp, or NULL. */
 };
 
 struct client_call {
@@ -199,33 +202,34 @@ struct client_call {
     const struct client_op *op;
     struct arena arena; /* The request. */
     ProtobufCMessage *request;
-    struct client_shown seen; /* What the last try showed. */
+    struct client_shown seen; /* The timestamps sent in the last attempt. */
     struct client_shown wrote;
     uint64_t deadline_at_ms;
     bool is_waiting; /* For the member list. */
     bool is_cancelled;
-    bool has_waited; /* Because no server was one of it. */
+    bool has_waited; /* Already waited for a new list after rejecting a server. */
     uint32_t attempt_count;
-    uint32_t tried_count; /* The servers among these: one that was slow is asked twice. */
-    uint32_t tried_mask;  /* Of the servers, since the list was read. */
-    uint32_t slow_mask;   /* Of those, which had no connection yet when the next was tried. */
+    uint32_t tried_count; /* Distinct servers tried; a slow one gets two attempts. */
+    uint32_t tried_mask;  /* Servers tried since the list was read. */
+    uint32_t slow_mask;   /* Those still connecting when the next was tried. */
     uint32_t head_start_count;
-    bool has_head_start; /* The try's server has a connection soon, or the next is tried. */
-    bool has_share;      /* The try has only a share of the call's time. */
-    struct status said;  /* Why a server refused or did not serve, of the last that said so. */
+    bool has_head_start; /* The next server is tried unless this one connects soon. */
+    bool has_share;      /* This attempt gets only part of the call's time. */
+    struct status said;  /* The last error from a server that refused or was not ready. */
     size_t server_idx;
     uint64_t channel_call_id;     /* 0: on no channel. */
-    struct novakms_result *ready; /* Told in the next turn. */
-    /* Made before anything is sent, so that no answer is lost for it. NULL: it is given away. */
+    struct novakms_result *ready; /* A result to deliver in the next loop iteration. */
+    /* Allocated before sending, so that a response is never lost for lack of memory. NULL once
+     * delivered. */
     struct client_result *result;
     void *data;
     novakms_result_cb result_cb;
 };
 
 struct client_server {
-    struct rpc_channel *channel; /* NULL: the place is free. */
+    struct rpc_channel *channel; /* NULL: the slot is free. */
     bool is_listed;              /* New calls may go to it. */
-    bool is_unreached;           /* The last one did not. */
+    bool is_unreached;           /* The last call did not reach it. */
     char target[NET_URL_BYTES];
 };
 
@@ -247,30 +251,31 @@ struct novakms {
     uint32_t attempt_count_max;
     uint32_t connect_timeout_ms;
     uint32_t keepalive_ms;
-    uint32_t default_kdf; /* As the wire numbers them (defaults.c). */
+    uint32_t default_kdf; /* Wire values (defaults.c). */
     uint32_t default_durability;
     struct identity_credential *credential;
     struct tls_config *tls;
-    uint64_t refresh_at_ms; /* Not before. */
+    uint64_t refresh_at_ms; /* Earliest next renewal attempt. */
 
     struct net_budget budget;
     struct net_io *io;
     struct client_server servers[NOVAKMS_SERVER_COUNT_MAX];
-    bool finds_servers;    /* In the registry; otherwise the program named them. */
-    size_t turn;           /* How many members have had a place, when they are more than places. */
-    size_t unusable_count; /* Members that have no URL to call, */
-    struct status unusable_why; /* and why others cannot be called, of one of them. */
+    bool finds_servers;         /* Discovered in the registry, not named by the program. */
+    size_t turn;                /* Rotation offset when members outnumber the slots. */
+    size_t unusable_count;      /* Members without a usable URL. */
+    struct status unusable_why; /* Why one of the other members cannot be called. */
     size_t preferred_idx;       /* The server that answered last. */
-    size_t hold_count; /* What must be gone before io is: channels, a read of the list, and the
-                              client itself until it is closed. */
+    /* References that keep io open: channels, a read of the member list, and the client itself
+     * until it is closed. */
+    size_t hold_count;
 
-    struct novakms_stamp seen;  /* The greatest of all answers, */
-    struct novakms_stamp wrote; /* and of this client's own writes. */
+    struct novakms_stamp seen;  /* The highest timestamp in any response. */
+    struct novakms_stamp wrote; /* The highest timestamp of this client's writes. */
     uint64_t last_id;
     uint64_t told_count; /* Callbacks that ran. */
     struct client_call *calls;
 
-    uv_timer_t ready_timer; /* Tells results that were known at the start of a call. */
+    uv_timer_t ready_timer; /* Delivers results known at the start of a call. */
     uv_timer_t poll_timer;  /* Ends novakms_poll. */
     uv_timer_t wait_timer;  /* Ends calls that wait for the member list. */
     bool is_poll_over;
@@ -279,41 +284,41 @@ struct novakms {
     novakms_close_cb close_cb;
 };
 
-/* Makes or renews the credential and gives it to the channels, when it is time. */
+/* Creates or renews the credential if it is due, and passes it to the channels. */
 RC client_refresh(struct novakms *client, struct status *why);
-/* Starts a call; as the public functions of that kind. */
+/* Starts a call, like the public novakms_*_start functions. */
 uint64_t client_start(struct novakms *client, const struct client_op *op, const void *args,
                       void *data, novakms_result_cb result_cb);
 /* Makes a call and waits for it. */
 enum novakms_code client_wait(struct novakms *client, const struct client_op *op, const void *args,
                               struct novakms_result **out);
-/* Tells the results that are ready. */
+/* Delivers the results that are ready. */
 void client_tell_ready(struct novakms *client);
-/* The member list was read: goes on with the calls that wait for it. */
+/* Resumes the calls that were waiting for the member list. */
 void client_resume(struct novakms *client);
-/* Ends the calls that wait for the member list, with CANCELLED; they are ready then. */
+/* Gives the calls that wait for the member list a ready result of CANCELLED. */
 void client_cancel_waiting(struct novakms *client);
-/* Gives one of hold_count back; with the last one io is closed. */
+/* Decrements hold_count, and closes io at zero. */
 void client_release(struct novakms *client);
 
 /* ---- Its servers (servers.c) ---- */
 
-/* Adds those of a list as novakms_cfg.servers has it. */
+/* Adds the servers of a list in novakms_cfg.servers syntax. */
 RC client_servers_name(struct novakms *client, const char *text, struct status *why);
-/* Follows the member list: new members get a channel, those that left it no more calls. */
+/* Applies the member list: new members get a channel, and former members get no more calls. */
 void client_servers_update(struct novakms *client);
 void client_servers_close(struct novakms *client);
-/* The registry may list more members than there are places, and most of them may be starts of nodes that
- * are over. Gives the places of those that were not reached, but for used_idx, to the next members: of the
- * ones in slow_mask, which may still come, only when there are no others. Returns the mask of those places, 0
- * when there is nobody to take them. */
+/* The registry may list more members than there are slots, and most may be dead nodes. This
+ * reassigns the slots of unreachable servers, except used_idx, to the next members. Servers in
+ * slow_mask may still connect, so they are replaced only if there are no others. Returns the mask
+ * of reassigned slots, which is 0 if no member is waiting. */
 uint32_t client_servers_renew(struct novakms *client, size_t used_idx, uint32_t slow_mask);
-/* The first server from from_idx on, around the end, whose bit is not in skip_mask;
- * NOVAKMS_SERVER_COUNT_MAX when there is none. */
+/* Returns the first server from from_idx on, wrapping around, that is not in skip_mask;
+ * NOVAKMS_SERVER_COUNT_MAX if there is none. */
 size_t client_servers_pick(const struct novakms *client, size_t from_idx, uint32_t skip_mask);
-/* The first in mask that is connected; NOVAKMS_SERVER_COUNT_MAX when there is none. */
+/* Returns the first connected server in mask, or NOVAKMS_SERVER_COUNT_MAX. */
 size_t client_servers_pick_connected(const struct novakms *client, uint32_t mask);
-/* How many are not in skip_mask. */
+/* Returns the number of servers that are not in skip_mask. */
 uint32_t client_servers_count(const struct novakms *client, uint32_t skip_mask);
-/* Why the registry gives none. UNAVAILABLE. */
+/* Sets *why to the reason that the registry yields no server. Returns UNAVAILABLE. */
 RC client_servers_explain(const struct novakms *client, struct status *why);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The calls of programs that define NOVAKMS_USE_DEFAULTS (novakms.h). Each copies its arguments, replaces kdf
- * and durability with the numbers of the wire, and goes on as the call of other programs does. */
+/* The calls of programs that define NOVAKMS_USE_DEFAULTS (novakms.h). Each copies its arguments,
+ * resolves kdf and durability to their wire values, and then proceeds like the ordinary call. */
 #define NOVAKMS_USE_DEFAULTS
 #include "libnovakms/client.h"
 

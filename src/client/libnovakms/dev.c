@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Configures a client from the directory of a `nova-kms --dev`, and follows that node's
+ * restarts. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The client's identity: a key file, a raw key, the program's signer, or Odyn. */
 #include <string.h>
 
 #include "base/lock_limit.h"
 #include "base/secret.h"
 #include "libnovakms/client.h"
 
-/* Calls stand still while Odyn is asked. */
+/* Requests to Odyn block the client's thread. */
 #define ODYN_TIMEOUT_MS 2000u
 
-/* An identity_signer's function over the program's callback. */
+/* Adapts the program's sign_cb to an identity_signer. */
 static RC sign_by_program(void *ctx, struct span text, struct eth_signature *out) {
     struct client_identity *identity = ctx;
     const struct novakms_span lent = { text.ptr, text.len };

@@ -40,7 +40,8 @@ static RC open_file(struct client_members *m, const struct novakms_cfg *cfg, str
     return registry_file_init(&m->source, &file_cfg, why);
 }
 
-/* Nothing of this is asked of the chain: whoever answers for it could name another registry. */
+/* These values are never read from the chain, where the RPC server could substitute another
+ * registry. */
 static RC open_chain(struct client_members *m, const struct novakms_cfg *cfg, struct status *why) {
     struct registry_chain_cfg chain_cfg = { .rpc_url = cfg->rpc_url,
                                             .chain_id = cfg->chain_id,
@@ -49,7 +50,7 @@ static RC open_chain(struct client_members *m, const struct novakms_cfg *cfg, st
                                             .timeout_ms = CLIENT_RPC_TIMEOUT_MS,
                                             .total_ms = CLIENT_RPC_TOTAL_MS,
                                             .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT,
-                                            .head_reuse_ms = 1, /* A read is of now. */
+                                            .head_reuse_ms = 1, /* Always read the latest head. */
                                             .stop = &m->stop };
     if (chain_cfg.chain_id == 0) {
         chain_cfg.chain_id = NOVAKMS_CHAIN_ID_DEFAULT;
@@ -100,7 +101,7 @@ void client_members_close(struct client_members *m) {
 /* ---- Age ---- */
 
 static uint64_t age_ms(const struct client_members *m) {
-    /* Right also for an instant before the machine's start, which wraps. */
+    /* Also correct for a time before the machine booted, which wraps. */
     int64_t age_ms = (int64_t)(clock_mono_ms() - m->latest->as_of_mono_ms);
     return age_ms > 0 ? (uint64_t)age_ms : 0;
 }
@@ -209,7 +210,7 @@ static RC check_list(struct client_members *m, const struct wallet *wallet, stru
     }
     m->is_outdated = m->is_outdated || age_ms(m) > CLIENT_LIST_RECENT_MS;
     status_set(why, STATUS_UNAUTHENTICATED,
-               "its wallet %s is no active, verified instance of app %llu in the registry",
+               "its wallet %s is not an active, verified instance of app %llu in the registry",
                wallet_format(wallet, text), (unsigned long long)m->source->kms_app_id);
     return ERR(DENIED);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The registry as a client has it: who is an active, verified KMS node, and where. A file is read
- * where it is asked for, which takes no time worth a thread. The chain is read on libuv's pool, one
- * read at a time, so that nothing on the loop waits for it; in between there is the list of the
- * last read, and its age decides whether it counts. One owner: the loop's thread. */
+/* A client's view of the registry: the list of active, verified KMS nodes and their URLs. A
+ * registry file is read synchronously, which is fast. The chain is read on libuv's thread pool, one
+ * read at a time, so the loop never blocks. Between reads the last list is used as long as it is
+ * recent enough. Use it only on the loop's thread. */
 #pragma once
 
 #include <stdatomic.h>
@@ -16,26 +16,26 @@
 
 #define CLIENT_LIST_TTL_DEFAULT_MS 180000u
 #define CLIENT_LIST_TTL_MAX_MS 86400000u
-/* A list of this age knows what there is to know. */
+/* An unknown server does not trigger a new read of a list this recent. */
 #define CLIENT_LIST_RECENT_MS 1000u
-/* For a read of the chain: below the time that a call has by default, so that the call can say what
- * was wrong. */
+/* Timeouts for reading the chain. They are below the default call timeout, so that the call can
+ * report the cause. */
 #define CLIENT_RPC_TIMEOUT_MS 8000u
 #define CLIENT_RPC_TOTAL_MS 9000u
 #define CLIENT_RPC_ATTEMPT_COUNT 2u
-/* A read that failed before this is made once more: servers of the same URL may know of different
- * blocks. */
+/* A read that fails within this time is retried once, because servers behind one URL may be at
+ * different blocks. */
 #define CLIENT_READ_AGAIN_MS 2000u
 
-/* Who was a member when the file was read last. */
+/* A wallet that was a member when the file was last read. */
 struct client_member_seen {
     struct wallet wallet;
-    uint64_t at_ms; /* 0: nobody. */
+    uint64_t at_ms; /* 0: unused entry. */
 };
 
-/* Embedded, does not move. Zero is a registry that is not given. */
+/* Embed it in its owner; it must not move. A zeroed struct means no registry. */
 struct client_members {
-    struct registry *source; /* NULL: none. While is_reading the pool's thread has it. */
+    struct registry *source; /* NULL: none. Owned by the pool's thread while is_reading. */
     bool is_chain;
     uint64_t ttl_ms;
     uv_loop_t *loop;
@@ -44,42 +44,42 @@ struct client_members {
 
     struct registry_members *latest;
     bool has_list;
-    bool is_outdated; /* A server was met whose wallet is not in it; it may be of before. */
+    bool is_outdated; /* A server's wallet was missing, so the list may be stale. */
     bool has_failed;
     uint64_t failed_at_ms;
     struct status failure;
 
-    struct client_member_seen seen[NOVAKMS_SERVER_COUNT_MAX]; /* Of a file. */
+    struct client_member_seen seen[NOVAKMS_SERVER_COUNT_MAX]; /* Only for a registry file. */
     size_t seen_idx;                                          /* The next to be replaced. */
 
     uv_work_t work;
     bool is_reading;
     atomic_bool stop;
-    struct registry_members *next; /* Of the read under way, as result and why. */
+    struct registry_members *next; /* With result and why: output of the running read. */
     struct rc result;
     struct status why;
 };
 
-/* Whether cfg gives a registry. */
+/* Returns true if cfg names a registry. */
 bool client_members_are_given(const struct novakms_cfg *cfg);
-/* Opens the registry that cfg gives; reads a file, connects to no chain yet. Zeroed before. After
- * each read of the list read_cb(ctx) runs. INVALID with *why. */
+/* Opens cfg's registry in a zeroed m. Reads a file, but does not contact a chain yet. read_cb(ctx)
+ * runs after each read of the list. Errors: INVALID, with *why. */
 RC client_members_init(struct client_members *m, const struct novakms_cfg *cfg, struct status *why);
-/* Not while is_reading. Accepts a closed one. */
+/* Must not be called while is_reading. Accepts a closed m. */
 void client_members_close(struct client_members *m);
 
-/* What a call that needs the list has to do. */
+/* Returns what a call that needs the list must do. */
 enum client_list_plan client_members_plan(const struct client_members *m);
 bool client_members_are_usable(const struct client_members *m);
-/* Reads the list: read_cb runs in a later turn of the loop, for a file inside this. Nothing happens
- * when it is being read. */
+/* Reads the list, unless a read is running. read_cb runs in a later loop iteration for a chain, and
+ * before this returns for a file. */
 void client_members_read(struct client_members *m);
-/* Makes the read under way end soon. read_cb still runs. */
+/* Aborts the running read. read_cb still runs. */
 void client_members_stop(struct client_members *m);
-/* Why there is no list that can be used. UNAVAILABLE. */
+/* Sets *why to the reason that no list is usable. Returns UNAVAILABLE. */
 RC client_members_explain(const struct client_members *m, struct status *why);
 
-/* Whether wallet is a node: in the list, or in the file; one that cannot be read for a while, as it is
- * being written, says what it said before. DENIED with *why; UNAVAILABLE and the like
- * when the registry is not there to say so. */
+/* Checks that wallet is a node. While a registry file is temporarily unreadable, for example during
+ * a write, its earlier answer applies. Errors, with *why: DENIED; UNAVAILABLE or similar if the
+ * registry cannot be read. */
 RC client_members_check(struct client_members *m, const struct wallet *wallet, struct status *why);

@@ -1,20 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* libnovakms: the C client of Nova KMS. An application with a wallet derives its keys and keeps its
- * data on a cluster of nodes, over TLS in which both sides prove their wallets.
+/* libnovakms, the C client of Nova KMS. An application uses it to derive keys and store data on a
+ * cluster of nodes. Client and node authenticate each other by their wallets (Ethereum addresses)
+ * in the TLS handshake. docs/developers/libnovakms.md is the guide.
  *
- * Threads: the library makes none (libuv looks up host names on a pool of its own). A client
- * belongs to one thread at a time; two threads use two clients, or a lock of their own around every
- * call. Callbacks run on the thread that runs the loop.
+ * A minimal program, for a node started with `nova-kms --dev`:
  *
- * Ownership: arguments are lent for the duration of the call, also to the calls that only start
- * something. A result is the caller's own until novakms_free, which wipes it.
+ *     struct novakms *kms = NULL;
+ *     char error[NOVAKMS_TEXT_BYTES];
+ *     if (novakms_open(&(struct novakms_cfg){ .dev_dir = dir }, &kms, error) != NOVAKMS_OK) {
+ *         return fail(error);
+ *     }
+ *     struct novakms_result *result = NULL;
+ *     const struct novakms_derive_args args = { .path = novakms_text("disk") };
+ *     if (novakms_derive(kms, &args, &result) == NOVAKMS_OK) {
+ *         use_key(result->bytes.ptr, result->bytes.len);
+ *     }
+ *     novakms_free(&result);
+ *     novakms_close(&kms);
  *
- * Trust: a server is used only after its wallet was checked inside the TLS handshake, before
- * anything of the caller's is sent. There is no mode without that check.
+ * Each operation has a blocking form, novakms_NAME, and an asynchronous form, novakms_NAME_start.
  *
- * Identity: whoever can make a wallet sign text of his choice can pose as that wallet here. Text
- * from others that starts with NOVAKMS_SIGN_PREFIX must never be signed: novakms_sign refuses it.
- */
+ * Threads: the library starts no threads of its own, but resolves host names and reads the chain on
+ * libuv's thread pool. A client is not thread-safe: use one client per thread, or a lock around
+ * every call. Callbacks run on the thread that runs the loop.
+ *
+ * Ownership: arguments are borrowed only until the function returns, even by the asynchronous
+ * forms. The caller owns each result and releases it with novakms_free, which wipes it.
+ *
+ * Trust: the server's wallet is verified during the TLS handshake, before any of the caller's data
+ * is sent. This check cannot be turned off.
+ *
+ * Identity: anyone who can make a wallet sign arbitrary text can impersonate it. Never sign
+ * untrusted text that starts with NOVAKMS_SIGN_PREFIX; novakms_sign refuses to. */
 #pragma once
 
 #include <stdbool.h>
@@ -31,7 +48,7 @@ extern "C" {
 #define NOVAKMS_API
 #endif
 
-struct novakms;   /* A client: servers, identity and connections. */
+struct novakms;   /* A client: its servers, identity and connections. Opaque. */
 struct uv_loop_s; /* libuv's uv_loop_t. */
 
 #define NOVAKMS_WALLET_BYTES 20
@@ -39,67 +56,70 @@ struct uv_loop_s; /* libuv's uv_loop_t. */
 #define NOVAKMS_SIGNATURE_BYTES 65
 #define NOVAKMS_WRITER_BYTES 16
 #define NOVAKMS_HASH_BYTES 32
-/* Room for one sentence and its NUL. */
+/* Buffer size for an error message, including the NUL. */
 #define NOVAKMS_TEXT_BYTES 257
 /* "0x", 40 lowercase hex digits, NUL. */
 #define NOVAKMS_WALLET_TEXT_BYTES 43
 #define NOVAKMS_SERVER_COUNT_MAX 16
 #define NOVAKMS_BATCH_COUNT_MAX 256
 #define NOVAKMS_SIGN_PREFIX "NovaKMS:"
-/* The chain whose wallets are meant when cfg names none (Base Sepolia). */
+/* The chain id that is used if novakms_cfg has none (Base Sepolia). */
 #define NOVAKMS_CHAIN_ID_DEFAULT 84532
 #define NOVAKMS_TIMEOUT_DEFAULT_MS 10000
 #define NOVAKMS_TIMEOUT_MAX_MS 300000
 
-/* How a call went: gRPC's canonical codes,
- * https://grpc.github.io/grpc/core/md_doc_statuscodes.html.
- * The code says how to react; the sentence beside it says what happened. */
+/* The status of a call. These are gRPC's canonical codes,
+ * https://grpc.github.io/grpc/core/md_doc_statuscodes.html. Programs should branch on the code; the
+ * accompanying message is for people. */
 enum novakms_code {
     NOVAKMS_OK = 0,
-    NOVAKMS_CANCELLED = 1, /* novakms_cancel, or the client was closed. */
+    NOVAKMS_CANCELLED = 1, /* By novakms_cancel or novakms_close. */
     NOVAKMS_UNKNOWN = 2,
-    NOVAKMS_INVALID_ARGUMENT = 3,  /* The sentence names the field and what is allowed. */
-    NOVAKMS_DEADLINE_EXCEEDED = 4, /* No answer in time. */
-    NOVAKMS_NOT_FOUND = 5,         /* The key holds no value. */
+    NOVAKMS_INVALID_ARGUMENT = 3,  /* The message names the field and what is allowed. */
+    NOVAKMS_DEADLINE_EXCEEDED = 4, /* The call timed out. */
+    NOVAKMS_NOT_FOUND = 5,         /* The key has no value. */
     NOVAKMS_ALREADY_EXISTS = 6,
     NOVAKMS_PERMISSION_DENIED = 7,   /* The wallet is not an authorized instance. */
-    NOVAKMS_RESOURCE_EXHAUSTED = 8,  /* A rate, a size or a quota; see retry_after_ms. */
-    NOVAKMS_FAILED_PRECONDITION = 9, /* The client is not in the state the call needs. */
+    NOVAKMS_RESOURCE_EXHAUSTED = 8,  /* A rate, size or quota limit; see retry_after_ms. */
+    NOVAKMS_FAILED_PRECONDITION = 9, /* A version condition failed, or API misuse. */
     NOVAKMS_ABORTED = 10,
     NOVAKMS_OUT_OF_RANGE = 11,
-    NOVAKMS_UNIMPLEMENTED = 12, /* The node is older than the call. */
+    NOVAKMS_UNIMPLEMENTED = 12, /* The node is too old for this call. */
     NOVAKMS_INTERNAL = 13,      /* A bug, or the node broke the protocol. */
-    NOVAKMS_UNAVAILABLE = 14,   /* No node reached, or none that serves. */
+    NOVAKMS_UNAVAILABLE = 14,   /* No node is reachable and ready. */
     NOVAKMS_DATA_LOSS = 15,
-    NOVAKMS_UNAUTHENTICATED = 16 /* No identity given, or the server's was refused. */
+    NOVAKMS_UNAUTHENTICATED = 16 /* The client has no identity, or rejected the server's. */
 };
 
-/* "NOT_FOUND"; "UNKNOWN" for a number that is no code. Any thread. */
+/* Returns a code's name, such as "NOT_FOUND", or "UNKNOWN" for an invalid code. The string is
+ * static. Thread-safe. */
 NOVAKMS_API const char *novakms_code_name(enum novakms_code code);
-/* "0.2.0". Any thread. */
+/* Returns the library's version, such as "0.2.0". The string is static. Thread-safe. */
 NOVAKMS_API const char *novakms_version(void);
 
-/* Lent bytes; ptr may be NULL when len is 0. */
+/* A borrowed range of bytes. ptr may be NULL if len is 0. */
 struct novakms_span {
     const void *ptr;
     size_t len;
 };
 
-/* The bytes of a C string, without its NUL. Lends text. Any thread. */
+/* Returns a span over a C string, without its NUL. Does not copy. Thread-safe. */
 NOVAKMS_API struct novakms_span novakms_text(const char *text);
 
-/* The instant and author of a write. hlc 0 means none. Ordered by hlc, then writer. */
+/* The timestamp of a write: a hybrid logical clock (hlc) and the id of the node that made the
+ * write. Timestamps are ordered by hlc, then by writer. An hlc of 0 means no timestamp. */
 struct novakms_stamp {
     uint64_t hlc; /* Unix milliseconds in the upper 48 bits, a counter in the lower 16. */
     uint8_t writer[NOVAKMS_WRITER_BYTES];
 };
 
-/* NOVAKMS_USE_DEFAULTS: define it for every file of a program that calls novakms_set_defaults.
+/* Define NOVAKMS_USE_DEFAULTS in every file of a program that calls novakms_set_defaults.
  *
- * Without it, a kdf or durability of zero is NOVAKMS_KDF_NOVA_V1 or NOVAKMS_DURABILITY_LOCAL, and cannot be
- * told from a field that was left out. With it, zero means the client's default, those two constants have
- * other numbers, and the calls that take them are other symbols. So code that was compiled without the macro
- * derives the same keys as always, even on a client that has defaults. */
+ * Without the macro, a kdf or durability of zero means NOVAKMS_KDF_NOVA_V1 or
+ * NOVAKMS_DURABILITY_LOCAL, so an omitted field looks like an explicit choice. With the macro, zero
+ * means the client's default, those two constants get non-zero values, and the affected functions
+ * link to different symbols. Code compiled without the macro therefore always derives the same
+ * keys, even on a client that has defaults. */
 #ifdef NOVAKMS_USE_DEFAULTS
 #define NOVAKMS_EXPLICIT_ZERO 256
 #define NOVAKMS_KDF_DEFAULT ((enum novakms_kdf)0)
@@ -120,18 +140,19 @@ struct novakms_stamp {
 #define NOVAKMS_EXPLICIT_ZERO 0
 #endif
 
-/* How a key is made from the cluster's secret (docs/reference/protocol.md). */
+/* The key derivation function. docs/reference/protocol.md has the formulas. */
 enum novakms_kdf {
-    /* As every earlier node: ("a:b", "") and ("a", "b") give one key. */
+    /* Compatible with the Python and Rust nodes. Path and context are joined by a colon, so ("a:b",
+     * "") and ("a", "b") yield the same key. */
     NOVAKMS_KDF_NOVA_V1 = NOVAKMS_EXPLICIT_ZERO,
-    NOVAKMS_KDF_NOVA_V2 = 1 /* No two different inputs give the same key. */
+    NOVAKMS_KDF_NOVA_V2 = 1 /* Different inputs always yield different keys. */
 };
 
-/* When a write is answered. */
+/* When a write is acknowledged. */
 enum novakms_durability {
-    NOVAKMS_DURABILITY_LOCAL = NOVAKMS_EXPLICIT_ZERO, /* When the node that was called holds it. */
-    NOVAKMS_DURABILITY_ONE_PEER = 1,                  /* When one other node has acknowledged it. */
-    NOVAKMS_DURABILITY_QUORUM = 2                     /* When a majority of the cluster holds it. */
+    NOVAKMS_DURABILITY_LOCAL = NOVAKMS_EXPLICIT_ZERO, /* The called node has it. */
+    NOVAKMS_DURABILITY_ONE_PEER = 1,                  /* At least one other node has it too. */
+    NOVAKMS_DURABILITY_QUORUM = 2                     /* A majority of the cluster has it. */
 };
 
 /* What must be true of a key for novakms_put_if or novakms_delete_if to write. */
@@ -142,119 +163,132 @@ enum novakms_condition {
     NOVAKMS_CONDITION_NONE = 3 /* Always true; the write is ordered with the conditional ones. */
 };
 
-/* Signs text with the wallet's key as EIP-191 does: r, s, v, with v 0, 1, 27 or 28. The text is
- * lent, printable and starts with NOVAKMS_SIGN_PREFIX. Returns 0 when done. Called inside
- * novakms_open, and inside later calls about twice a day; may block. */
+/* A signer for a wallet whose key the library does not hold. It must sign text according to EIP-191
+ * and write r, s and v, where v is 0, 1, 27 or 28. text is borrowed, printable, and starts with
+ * NOVAKMS_SIGN_PREFIX. Returns 0 on success. The library calls it from novakms_open, and from later
+ * calls about twice a day. It may block. */
 typedef int (*novakms_sign_cb)(void *data, struct novakms_span text,
                                uint8_t signature[NOVAKMS_SIGNATURE_BYTES]);
 
-/* What a client is made of; zero means "not given" for every field. All pointers are lent for the
- * call that opens, and what they point to is copied, except data. */
+/* The configuration of a client. A zero field means "not set". Opening a client copies everything
+ * that the pointers refer to, except sign_data. */
 struct novakms_cfg {
-    /* "host:port", where the node itself speaks TLS, or a URL as the registry has it,
-     * "https://384.example.cloud/", where a web server may end TLS in front of it. Several are
-     * separated by commas, and tried in that order, the next one beside one that has no
-     * connection within a quarter of a second. IPv6: "[::1]:9443". Without them, the nodes of
-     * the registry are found at the URLs that it has for them, NOVAKMS_SERVER_COUNT_MAX at a time,
-     * in an order by chance. */
+    /* A comma-separated list of servers. Each is either "host:port" (IPv6: "[::1]:9443") for a
+     * node's own TLS port, or a URL as in the registry, such as "https://384.example.cloud/", where
+     * a reverse proxy may terminate TLS. Servers are tried in order. If one has not connected after
+     * 250 ms, the next is tried in parallel. If NULL, the client discovers the nodes in the
+     * registry and uses up to NOVAKMS_SERVER_COUNT_MAX of them at a time, in random order. */
     const char *servers;
-    /* Who a server may be: any active, verified KMS node in this registry file, re-read as it
-     * changes, */
+    /* Which servers to trust. Set registry_path, rpc_url or server_wallets, or opening fails. With
+     * server_wallets and a registry, a server that satisfies either is trusted.
+     *
+     * registry_path trusts every active, verified KMS node in a registry file, which is read again
+     * when it changes. */
     const char *registry_path;
-    /* or in the registry on chain: NovaAppRegistry at registry_address ("0x" and 40 hex digits),
-     * the instances of kms_app_id, read through the JSON-RPC server at rpc_url, which must be of
-     * chain_id. All of them are the program's to say and never asked of the chain. Whoever answers
-     * at rpc_url is believed about who is registered: use one that checks what it says, such as a
-     * light client, or one of your own. */
+    /* Trusts the instances of app kms_app_id in the NovaAppRegistry contract at registry_address
+     * ("0x" and 40 hex digits). The contract is read through the JSON-RPC server at rpc_url, which
+     * must serve chain_id. These values always come from the program, never from the chain. The
+     * JSON-RPC server decides which nodes are trusted, so use a light client or a server of your
+     * own. */
     const char *rpc_url;
     const char *registry_address;
     uint64_t kms_app_id;
-    /* A state of that registry older than this is not used: calls fail. By the timestamp of its
-     * block. 180000 when 0, at most a day. */
+    /* Calls fail if the latest known state of the on-chain registry is older than this, by its
+     * block's timestamp. Default 180000; at most one day. */
     uint32_t registry_ttl_ms;
-    /* or one of these wallets, 0x and 40 hex digits each, separated by commas. With a registry too,
-     * a wallet must satisfy either. With none of all this, opening fails. */
+    /* Trusts these wallets: a comma-separated list of "0x" and 40 hex digits each. */
     const char *server_wallets;
-    /* The caller's wallet, in at most one of three ways: a key file, ... */
+    /* The client's identity. Set at most one of identity_path, identity_key and sign_cb. Without an
+     * identity only novakms_status and novakms_nodes work.
+     *
+     * identity_path is a key file, as written by novakms_identity_new. */
     const char *identity_path;
-    /* ... the key itself, 32 bytes, ... */
+    /* The wallet's private key, NOVAKMS_KEY_BYTES long. */
     const uint8_t *identity_key;
-    /* ... or whoever can sign for sign_wallet. Without an identity only novakms_status and
-     * novakms_nodes work. */
+    /* An external signer: sign_cb signs for the address sign_wallet (NOVAKMS_WALLET_BYTES long) and
+     * receives sign_data. */
     const uint8_t *sign_wallet;
     void *sign_data;
     novakms_sign_cb sign_cb;
-    /* The directory of a `nova-kms --dev`: gives servers, chain id, registry and identity where
-     * they are not given above. Unless servers is given, the client follows that node when it
-     * restarts on another port, or in a directory that was created again. */
+    /* The directory of a `nova-kms --dev`. It supplies the servers, chain id, registry and identity
+     * that are not set explicitly. Unless servers is set, the client follows that node when it
+     * restarts on another port or its directory is recreated. */
     const char *dev_dir;
-    /* The chain that wallets are registered on; both sides' signatures name it.
-     * NOVAKMS_CHAIN_ID_DEFAULT when 0. */
+    /* The chain on which the wallets are registered. Both sides' signatures include it. Default
+     * NOVAKMS_CHAIN_ID_DEFAULT. */
     uint64_t chain_id;
-    /* For calls that name none. NOVAKMS_TIMEOUT_DEFAULT_MS when 0; the largest is
+    /* The timeout of calls that set none. Default NOVAKMS_TIMEOUT_DEFAULT_MS; at most
      * NOVAKMS_TIMEOUT_MAX_MS. */
     uint32_t timeout_ms;
-    /* For TCP (with the answers of a proxy and of a web server before the node) and for the TLS
-     * handshake each. When 0: 5000, and 3000 where there may be several servers. */
+    /* The timeout for connecting (including any proxy and reverse proxy), and again for the TLS
+     * handshake. Default 5000 with a single server, otherwise 3000. */
     uint32_t connect_timeout_ms;
-    /* Tries of a call that is safe to repeat, the first included; 4 when 0, at most 16. */
+    /* Attempts for a call that is safe to retry, including the first. Default 4; at most 16. */
     uint32_t attempt_count_max;
     /* Idle time after which a connection is probed with a ping; 0 means never. */
     uint32_t keepalive_ms;
-    /* The HTTP proxy through which servers are reached (CONNECT):
-     * "http://[user:password@]host:port", "" for none. NULL: what https_proxy or HTTPS_PROXY of the
-     * environment says, which does not count for localhost and loopback addresses. */
+    /* The HTTP CONNECT proxy for reaching servers: "http://[user:password@]host:port", or "" for
+     * none. If NULL, the environment's https_proxy or HTTPS_PROXY applies, except to localhost and
+     * loopback addresses. */
     const char *proxy;
-    /* Servers that are reached without it, between commas: names, which stand for all below them
-     * too, addresses, ranges of addresses (10.0.0.0/8) or "*"; each with ":port" if only that one.
-     * NULL: none, or with the environment's proxy its no_proxy or NO_PROXY. */
+    /* A comma-separated list of servers to reach without the proxy: names (including their
+     * subdomains), addresses, CIDR ranges (10.0.0.0/8) or "*". Append ":port" to match only that
+     * port. If NULL, and proxy is NULL too, the environment's no_proxy or NO_PROXY applies. */
     const char *no_proxy;
 };
 
-/* Gives *out, a client that runs its own loop inside the calls made on it; NULL on failure, with a
- * sentence in error (which may be NULL). Reads files, connects to nothing yet. INVALID_ARGUMENT
- * names the field; UNAUTHENTICATED for an identity that cannot be used. With OK error is empty, or warns
- * that a group of users can read the key file. */
+/* Creates a client with a private event loop, which runs only inside calls on that client. Reads
+ * the configured files but does not connect yet. Release the client with novakms_close.
+ *
+ * On failure *out is NULL and error (which may be NULL) has a message. INVALID_ARGUMENT names the
+ * invalid field; UNAUTHENTICATED means that the identity is unusable. On success error is empty, or
+ * warns that the key file is group-readable. */
 NOVAKMS_API enum novakms_code novakms_open(const struct novakms_cfg *cfg, struct novakms **out,
                                            char error[NOVAKMS_TEXT_BYTES]);
-/* As novakms_open, for a program with a libuv loop: only the calls that start something work, their
- * callbacks run from that loop, and everything is called on its thread. The loop is lent until the
- * client's memory is gone (novakms_close). */
+/* Like novakms_open, but uses the program's libuv loop. Only the asynchronous calls work. Their
+ * callbacks run from that loop, and every function must be called on its thread. The loop must
+ * outlive the client's memory; see novakms_close. */
 NOVAKMS_API enum novakms_code novakms_open_on(struct uv_loop_s *loop, const struct novakms_cfg *cfg,
                                               struct novakms **out, char error[NOVAKMS_TEXT_BYTES]);
 
-/* For a program in an enclave: as novakms_open_on, or as novakms_open if loop is NULL, with the identity
- * that Odyn holds. odyn_url is http on a loopback host; NULL means "http://127.0.0.1:18000". cfg must give no
- * identity. The client proves the enclave's P-384 key as well as its wallet, which nodes with
- * NODE_REQUIRE_TEE_KEY require. It calls Odyn while it opens, about twice a day, and for each new
- * connection; each call blocks the thread, for 2 s at most. UNAVAILABLE when Odyn does not respond. */
+/* For a program in an enclave: like novakms_open_on, or like novakms_open if loop is NULL, but with
+ * the identity held by Odyn, the enclave's signing service. cfg must not set an identity. odyn_url
+ * is an http URL on a loopback host; NULL means "http://127.0.0.1:18000".
+ *
+ * The client proves possession of the enclave's P-384 key as well as its wallet, as nodes with
+ * NODE_REQUIRE_TEE_KEY require. It calls Odyn when it opens, about twice a day, and for each new
+ * connection. Each of these calls blocks the thread for up to 2 s. Returns UNAVAILABLE if Odyn does
+ * not respond. */
 NOVAKMS_API enum novakms_code novakms_open_odyn(struct uv_loop_s *loop,
                                                 const struct novakms_cfg *cfg, const char *odyn_url,
                                                 struct novakms **out,
                                                 char error[NOVAKMS_TEXT_BYTES]);
 
 #ifdef NOVAKMS_USE_DEFAULTS
-/* Sets what a kdf or durability of zero means in this client's later calls, batches included. Until then,
- * and for an argument of zero, that is NOVAKMS_KDF_NOVA_V1 and NOVAKMS_DURABILITY_LOCAL. Another KDF gives
- * other keys: set it once, right after opening. INVALID_ARGUMENT for an unknown value; nothing changes then. */
+/* Sets what a kdf or durability of zero means in this client's later calls, including batches.
+ * Initially, or if an argument here is zero, that is NOVAKMS_KDF_NOVA_V1 and
+ * NOVAKMS_DURABILITY_LOCAL. A different KDF yields different keys, so call this once, right after
+ * opening. Returns INVALID_ARGUMENT, and changes nothing, for an unknown value. */
 NOVAKMS_API enum novakms_code novakms_set_defaults(struct novakms *client, enum novakms_kdf kdf,
                                                    enum novakms_durability durability);
 #endif
 
 typedef void (*novakms_close_cb)(void *data);
-/* Takes *client and sets it NULL; accepts NULL. Calls in flight end with CANCELLED, inside this
- * call. On a private loop all is gone when it returns. On the program's loop the memory goes in its
- * next turns. A read of the chain that hangs may keep it for a second, and the lookup of a server's
- * name until it ends. Not to be called inside a callback of a client with a private loop. */
+/* Closes *client and sets it to NULL. Accepts *client == NULL. Calls in flight complete with
+ * CANCELLED before this returns.
+ *
+ * A client with a private loop is freed before this returns; do not close it from one of its
+ * callbacks. On the program's loop the client is freed in later iterations. A stalled read of the
+ * chain can delay that by a second, and a host name lookup until it completes. */
 NOVAKMS_API void novakms_close(struct novakms **client);
-/* As novakms_close; close_cb(data) runs when the memory is gone. */
+/* Like novakms_close, and calls close_cb(data) once the client is freed. */
 NOVAKMS_API void novakms_close_notify(struct novakms **client, void *data,
                                       novakms_close_cb close_cb);
 
 /* One item of a batch, or one key of a list. */
 struct novakms_item {
-    enum novakms_code code;    /* Batches: how this item went. */
-    const char *text;          /* A sentence, empty when OK. */
+    enum novakms_code code;    /* Batches: this item's status. */
+    const char *text;          /* The error message; empty when OK. */
     struct novakms_span key;   /* list: the key. */
     struct novakms_span bytes; /* batch_derive: the key. batch_get: the value. */
     struct novakms_stamp stamp;
@@ -262,7 +296,7 @@ struct novakms_item {
     uint64_t expires_unix_ms; /* 0 means never. */
 };
 
-/* Who the server takes the caller for. */
+/* The caller's identity as the node sees it. */
 struct novakms_caller {
     uint8_t wallet[NOVAKMS_WALLET_BYTES];
     uint64_t app_id;
@@ -271,10 +305,10 @@ struct novakms_caller {
     bool is_kms_member;
 };
 
-/* What a node says about itself. */
+/* A node's status. */
 struct novakms_node_status {
     bool serving;
-    const char *reason; /* Why it does not serve; empty when it does. */
+    const char *reason; /* Why the node is not serving; otherwise empty. */
     const char *version;
     uint64_t uptime_ms;
     uint8_t wallet[NOVAKMS_WALLET_BYTES];
@@ -294,24 +328,25 @@ struct novakms_node {
     uint64_t instance_id;
     uint64_t version_id;
     const char *url;
-    bool is_self; /* Whether this is the node that answered. */
+    bool is_self; /* Whether this is the node that responded. */
 };
 
-/* What came of a call. One kind for all calls; a field that a call does not name is zero. Only the
- * library allocates results, and a later release may append fields. */
+/* The result of any call. Each field's comment names the calls that set it; for other calls it is
+ * zero. Only the library allocates results, so a later release may append fields. */
 struct novakms_result {
     enum novakms_code code;
-    char text[NOVAKMS_TEXT_BYTES]; /* One sentence, empty when OK. */
-    uint32_t retry_after_ms;       /* RESOURCE_EXHAUSTED: when to try again; 0: not by waiting. */
+    char text[NOVAKMS_TEXT_BYTES]; /* The error message; empty when OK. */
+    uint32_t retry_after_ms; /* RESOURCE_EXHAUSTED: when to retry. 0: waiting does not help. */
     /* The call failed, but the write may have been made or may still take effect. Check this before
      * the code: a lost connection is UNAVAILABLE, and no memory for the response is
      * RESOURCE_EXHAUSTED. If `stamp` is set, the write was made and later calls are ordered after it. */
     bool maybe_executed;
-    /* The node went on without a write that this client has made or seen, because it waited for it
-     * long enough: a read may miss it. Said once: what was shown is forgotten, so that later calls
-     * do not wait for it. */
+    /* The node timed out waiting for a write that this client has made or seen, so a read may miss
+     * that write. This is reported once: the client then forgets the write, so that later calls do
+     * not wait for it. */
     bool may_miss;
-    /* put, delete, get, list; a delete that a get found; the greatest of a failed write's. */
+    /* put, delete: the write's timestamp. get: that of the value, or of the delete that was found.
+     * list: the highest among the keys. After a failed write: see maybe_executed. */
     struct novakms_stamp stamp;
     struct novakms_span bytes;  /* derive: the key. get: the value. */
     uint64_t expires_unix_ms;   /* get, get_latest, put_if: 0 means never. */
@@ -329,21 +364,23 @@ struct novakms_result {
     struct novakms_stamp version;
 };
 
-/* Takes *result, wipes and frees it, sets it NULL. Accepts NULL. Any thread. */
+/* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any
+ * thread. */
 NOVAKMS_API void novakms_free(struct novakms_result **result);
 
-/* The arguments of the calls. timeout_ms 0 means cfg's; it spans all tries of the call. */
+/* The arguments of the calls. timeout_ms covers all attempts of a call; 0 means the timeout_ms of
+ * novakms_cfg. */
 struct novakms_derive_args {
     struct novakms_span path;    /* UTF-8, 1 to 1024 bytes, not blank. "data_key" is reserved. */
     struct novakms_span context; /* At most 1024 bytes. */
-    uint32_t length;             /* Bytes of key, 1 to 1024. 0 means 32. */
+    uint32_t length;             /* The key's length in bytes, 1 to 1024. 0 means 32. */
     enum novakms_kdf kdf;
     uint32_t timeout_ms;
 };
 
 struct novakms_put_args {
     struct novakms_span key;   /* 1 to 1024 bytes. */
-    struct novakms_span value; /* At most the node's limit, 1 MiB unless configured. */
+    struct novakms_span value; /* At most the node's limit, 1 MiB by default. */
     uint64_t ttl_ms;           /* 0: never expires. At most 10 years. */
     enum novakms_durability durability;
     uint32_t timeout_ms;
@@ -381,13 +418,14 @@ struct novakms_delete_if_args {
 };
 
 struct novakms_list_args {
-    struct novakms_span prefix;     /* Keys that start with it; empty means all. */
-    struct novakms_span page_token; /* Of the page before, with the same prefix. */
-    uint32_t limit;                 /* Keys to a page, 1 to 1000. 0 means 100. */
+    struct novakms_span prefix;     /* Only keys that start with it; empty means all. */
+    struct novakms_span page_token; /* From the previous page, with the same prefix. */
+    uint32_t limit;                 /* Keys per page, 1 to 1000. 0 means 100. */
     uint32_t timeout_ms;
 };
 
-/* 1 to NOVAKMS_BATCH_COUNT_MAX items each; their own timeout_ms and durability are not read. */
+/* A batch has 1 to NOVAKMS_BATCH_COUNT_MAX items. The items' own timeout_ms and durability are
+ * ignored. */
 struct novakms_batch_derive_args {
     const struct novakms_derive_args *items;
     size_t item_count;
@@ -412,34 +450,42 @@ struct novakms_plain_args {
     uint32_t timeout_ms;
 };
 
-/* The calls that wait for their answer. Each gives *out whatever happens (novakms_free), and gives
- * its code back. FAILED_PRECONDITION on a client with the program's loop, and inside a callback.
+/* The blocking calls. Each sets *out, even on failure, and returns (*out)->code. Release *out with
+ * novakms_free. They return FAILED_PRECONDITION inside a callback, or on a client that uses the
+ * program's loop.
  *
- * A call is repeated, on the next server where there are several, only when it was certainly not
- * executed, or only reads; a write that may have been executed is reported (maybe_executed).
- * docs/developers/libnovakms.md has the table. */
+ * A call is retried, on the next server if there are several, only if it is a read or was certainly
+ * not executed. A write that may have been executed is reported with maybe_executed instead.
+ * docs/developers/libnovakms.md lists the cases.
+ *
+ * novakms_derive derives a key from the cluster's master secret and returns it in `bytes`. The same
+ * app and arguments always yield the same key, on every node. Nothing is stored. */
 NOVAKMS_API enum novakms_code novakms_derive(struct novakms *client,
                                              const struct novakms_derive_args *args,
                                              struct novakms_result **out);
+/* Stores a value, replacing the key's previous value. */
 NOVAKMS_API enum novakms_code novakms_put(struct novakms *client,
                                           const struct novakms_put_args *args,
                                           struct novakms_result **out);
-/* Only creates: ALREADY_EXISTS when the key holds a value. Of concurrent calls exactly one succeeds,
- * unless the cluster has a node of an older release (docs/reference/protocol.md, only_new). novakms_put_if with
- * NOVAKMS_CONDITION_ABSENT fails in such a cluster instead, and returns the new version. */
+/* Stores a value only if the key has none; otherwise returns ALREADY_EXISTS. Exactly one of several
+ * concurrent calls succeeds, unless the cluster has a node of an older release
+ * (docs/reference/protocol.md, only_new). novakms_put_if with NOVAKMS_CONDITION_ABSENT fails in
+ * such a cluster instead, and also returns the new version. */
 NOVAKMS_API enum novakms_code novakms_put_new(struct novakms *client,
                                               const struct novakms_put_args *args,
                                               struct novakms_result **out);
-/* NOT_FOUND when the key holds no value, or its time to live is over. */
+/* Reads a value into `bytes`. Returns NOT_FOUND if the key has no value or the value has
+ * expired. */
 NOVAKMS_API enum novakms_code novakms_get(struct novakms *client,
                                           const struct novakms_get_args *args,
                                           struct novakms_result **out);
-/* NOT_FOUND only when no QUORUM write of the key can be missing at the node; UNAVAILABLE while too few
- * members answer for that. A node of the first release takes it for novakms_get. */
+/* Like novakms_get, but returns NOT_FOUND only if the node can prove that it lacks no QUORUM write
+ * of the key. Returns UNAVAILABLE while too few members respond for that proof. A node of version
+ * 0.1.0 at commit 7fb4dd1 treats it as novakms_get. */
 NOVAKMS_API enum novakms_code novakms_get_proven(struct novakms *client,
                                                  const struct novakms_get_args *args,
                                                  struct novakms_result **out);
-/* Deleting what is not there succeeds. */
+/* Deletes a value. Succeeds even if the key has none. */
 NOVAKMS_API enum novakms_code novakms_delete(struct novakms *client,
                                              const struct novakms_delete_args *args,
                                              struct novakms_result **out);
@@ -462,22 +508,23 @@ NOVAKMS_API enum novakms_code novakms_get_latest(struct novakms *client,
                                                  const struct novakms_get_args *args,
                                                  struct novakms_result **out);
 
-/* Keys in byte order, without their values. */
+/* Returns one page of keys in `items`, in byte order and without their values. */
 NOVAKMS_API enum novakms_code novakms_list(struct novakms *client,
                                            const struct novakms_list_args *args,
                                            struct novakms_result **out);
-/* The batches are OK when the node looked at the items; each item has a code of its own. */
+/* A batch call returns OK if the node processed the items. Check each item's own code. */
 NOVAKMS_API enum novakms_code novakms_batch_derive(struct novakms *client,
                                                    const struct novakms_batch_derive_args *args,
                                                    struct novakms_result **out);
 NOVAKMS_API enum novakms_code novakms_batch_get(struct novakms *client,
                                                 const struct novakms_batch_get_args *args,
                                                 struct novakms_result **out);
-/* In order, but not a transaction. */
+/* Writes the items in order. This is not a transaction. */
 NOVAKMS_API enum novakms_code novakms_batch_put(struct novakms *client,
                                                 const struct novakms_batch_put_args *args,
                                                 struct novakms_result **out);
-/* args may be NULL in these three. */
+/* These three return the caller's identity, the node's status and the cluster's members. args may
+ * be NULL. */
 NOVAKMS_API enum novakms_code novakms_whoami(struct novakms *client,
                                              const struct novakms_plain_args *args,
                                              struct novakms_result **out);
@@ -488,12 +535,14 @@ NOVAKMS_API enum novakms_code novakms_nodes(struct novakms *client,
                                             const struct novakms_plain_args *args,
                                             struct novakms_result **out);
 
-/* Runs once for each started call, from the loop, never inside the call that started it (but inside
- * novakms_close). Gives result (novakms_free). */
+/* Receives the result of an asynchronous call, exactly once. It runs from the loop or from
+ * novakms_close, never inside the function that started the call. The callback owns result and
+ * releases it with novakms_free. */
 typedef void (*novakms_result_cb)(void *data, struct novakms_result *result);
 
-/* The calls that only start. Each returns an id for novakms_cancel, or 0 when memory is out: then
- * result_cb never runs. Everything else that can go wrong is told in the result. */
+/* The asynchronous calls. Each returns an id for novakms_cancel. It returns 0 if memory is
+ * exhausted or the client is closing, and result_cb then never runs. All other errors are reported
+ * in the result. On a client with a private loop, drive the calls with novakms_poll. */
 NOVAKMS_API uint64_t novakms_derive_start(struct novakms *client,
                                           const struct novakms_derive_args *args, void *data,
                                           novakms_result_cb result_cb);
@@ -541,51 +590,55 @@ NOVAKMS_API uint64_t novakms_nodes_start(struct novakms *client,
                                          const struct novakms_plain_args *args, void *data,
                                          novakms_result_cb result_cb);
 
-/* Ends a started call with CANCELLED, in a later turn of the loop. Ids of finished calls are
- * ignored. A write that was sent may still be made (maybe_executed). */
+/* Completes an asynchronous call with CANCELLED in a later loop iteration. Ids of finished calls
+ * are ignored. A write that was already sent may still take effect (maybe_executed). */
 NOVAKMS_API void novakms_cancel(struct novakms *client, uint64_t id);
 
-/* Runs a private loop until something happened, timeout_ms at most (0: looks and returns). Returns
- * the number of calls still in flight. On the program's loop it only returns the number. */
+/* Runs the private loop until a call completes or timeout_ms has passed; 0 does not block. Returns
+ * the number of calls still in flight. On a client that uses the program's loop it only returns
+ * that number. */
 NOVAKMS_API size_t novakms_poll(struct novakms *client, uint32_t timeout_ms);
 
-/* The highest stamp this client has seen. Every call shows it and that of the client's own latest
- * write, so that later writes are stamped after both and later calls wait for both, on whichever
- * node they land. */
+/* Returns the highest timestamp that this client has seen. Every request carries it, and the
+ * timestamp of the client's latest write. Any node therefore waits until it has both writes, and
+ * orders new writes after them. */
 NOVAKMS_API struct novakms_stamp novakms_seen(const struct novakms *client);
-/* Raises it, to a stamp that another process has seen or was given for a write: this client's later
- * writes come after that, and while nothing higher is seen, its calls wait for it. */
+/* Raises the highest seen timestamp to one obtained from another process. This client's later
+ * writes are then ordered after that write, and its calls wait for it until they see a higher
+ * timestamp. */
 NOVAKMS_API void novakms_raise_seen(struct novakms *client, const struct novakms_stamp *stamp);
 
-/* Signs text with the client's identity, as EIP-191 does. INVALID_ARGUMENT for text that starts
- * with NOVAKMS_SIGN_PREFIX (it would hand over the identity) or is empty; FAILED_PRECONDITION
- * without an identity. error may be NULL. */
+/* Signs text with the client's identity according to EIP-191. Returns INVALID_ARGUMENT if text is
+ * empty or starts with NOVAKMS_SIGN_PREFIX, because such a signature would allow impersonation.
+ * Returns FAILED_PRECONDITION if the client has no identity. error may be NULL. */
 NOVAKMS_API enum novakms_code novakms_sign(struct novakms *client, struct novakms_span text,
                                            uint8_t signature[NOVAKMS_SIGNATURE_BYTES],
                                            char error[NOVAKMS_TEXT_BYTES]);
 
-/* Makes a new random key, writes it to a file of mode 0600 that must not exist yet, and gives its
- * wallet. error may be NULL. Any thread. */
+/* Generates a random key, writes it to a new file of mode 0600, and returns its address in wallet.
+ * The file must not exist. error may be NULL. Thread-safe. */
 NOVAKMS_API enum novakms_code novakms_identity_new(const char *path,
                                                    char wallet[NOVAKMS_WALLET_TEXT_BYTES],
                                                    char error[NOVAKMS_TEXT_BYTES]);
-/* Gives the wallet of a key file. error may be NULL; with OK it is as novakms_open's. Any thread. */
+/* Returns the address of a key file in wallet. error may be NULL; on success it may hold a warning,
+ * as in novakms_open. Thread-safe. */
 NOVAKMS_API enum novakms_code novakms_identity_show(const char *path,
                                                     char wallet[NOVAKMS_WALLET_TEXT_BYTES],
                                                     char error[NOVAKMS_TEXT_BYTES]);
 
-/* For direct use of the generated stubs (novakms/v1/kms.pb-c.h): lends a service of the first
- * server, until the client is closed. NULL when memory is out, and for a client that has no
- * cfg.servers, or has cfg.rpc_url. Descriptors are of KmsService and NodeService. Calls have cfg's
- * timeout, no retries and no stamps. Their closures run from the loop, with NULL when the call
- * failed. struct ProtobufCService is protobuf-c's. */
+/* Returns a protobuf-c service on the first server, for calling the generated stubs
+ * (novakms/v1/kms.pb-c.h) directly. descriptor is that of KmsService or NodeService. The service is
+ * borrowed until the client is closed. Returns NULL if memory is exhausted, cfg.servers was not
+ * set, or cfg.rpc_url was set.
+ *
+ * These calls use the client's timeout, are never retried and get no timestamps added. Their
+ * closures run from the loop and receive NULL if the call failed. */
 struct ProtobufCService;
 struct ProtobufCServiceDescriptor;
 NOVAKMS_API struct ProtobufCService *
 novakms_channel_service(struct novakms *client,
                         const struct ProtobufCServiceDescriptor *descriptor);
-/* Inside such a closure: how the call went. Gives code and sentence of the call that is just
- * ending; error may be NULL. */
+/* Inside such a closure: returns the call's code, and its message in error, which may be NULL. */
 NOVAKMS_API enum novakms_code novakms_channel_error(const struct novakms *client,
                                                     char error[NOVAKMS_TEXT_BYTES]);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Public arguments to generated requests, generated answers to public results: one pair of
- * functions and one row for each call. */
+/* Converts public arguments to generated requests, and generated responses to public results. Each
+ * call has a build function, a read function and a struct client_op. */
 #include <stddef.h>
 #include <string.h>
 
@@ -12,7 +12,7 @@
 
 /* ---- Requests ---- */
 
-/* Gives an initialised message in the arena. */
+/* Returns an initialized message in the arena. */
 static void *make(struct arena *arena, const ProtobufCMessageDescriptor *descriptor) {
     ProtobufCMessage *message = arena_take(arena, descriptor->sizeof_message);
     if (message != NULL) {
@@ -34,8 +34,8 @@ static bool copy(struct arena *arena, ProtobufCBinaryData *out, struct novakms_s
     return true;
 }
 
-/* Gives room for count pointers to messages, or bytes; NULL when memory is out or count is not
- * allowed, with *why. */
+/* Returns a zeroed array for a batch. Returns NULL if memory is exhausted, or with *why set if
+ * count is out of range. */
 static void *make_array(struct arena *arena, size_t count, size_t size, const char **why) {
     if (count < 1 || count > NOVAKMS_BATCH_COUNT_MAX) {
         *why = BATCH_LIMIT;
@@ -254,7 +254,7 @@ static ProtobufCMessage *build_nodes(struct arena *arena, const void *in, const 
     return make(arena, &novakms__v1__list_nodes_request__descriptor);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 static bool take(struct client_result *r, struct novakms_span *out, ProtobufCBinaryData in) {
     return client_result_copy(r, out, in.data, in.len);
@@ -296,7 +296,7 @@ static bool take_item_status(struct client_result *r, struct novakms_item *item,
     return client_result_text(r, &item->text, in->message);
 }
 
-/* Gives count zeroed items; false when memory is out. */
+/* Allocates count zeroed items. Returns false if memory is exhausted. */
 static bool make_items(struct client_result *r, size_t count) {
     if (count == 0) {
         return true;
@@ -430,7 +430,7 @@ static bool read_batch_put(struct client_result *r, const ProtobufCMessage *in,
     struct novakms_stamp stamp;
     r->public.may_miss = m->may_miss != 0;
     for (size_t i = 0; i < m->n_items; i++) {
-        take_stamp(&stamp, m->items[i]->stamp, highest); /* Before memory may be out. */
+        take_stamp(&stamp, m->items[i]->stamp, highest); /* Before any allocation can fail. */
     }
     if (!make_items(r, m->n_items)) {
         return false;

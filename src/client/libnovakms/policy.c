@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "libnovakms/policy.h"
 
-/* Doubles, so that a slow network does not make a client connect to everybody. */
+/* The head start doubles, so that a slow network does not make a client connect to every node. */
 #define HEAD_START_MS 250u
 #define HEAD_START_DOUBLING_MAX 3u
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which failures are tried again, where, and for how long; and when the member list is read anew.
- * Pure: numbers in, decisions out. Any thread. */
+/* The client's retry policy: which failures are retried, where and with what timeout, and when the
+ * member list is refreshed. Pure functions; thread-safe. */
 #pragma once
 
 #include <stdbool.h>
@@ -9,65 +9,65 @@
 #include "base/status.h"
 #include "rpc/channel.h"
 
-/* ---- Tries of a call ---- */
+/* ---- Attempts ---- */
 
-/* A try that failed. */
+/* A failed attempt. */
 struct client_try {
     enum status_code code;
     enum rpc_executed executed;
-    bool is_refusal; /* Of the connection, by either side. */
+    bool is_refusal; /* Either side refused the connection. */
     bool is_read;    /* The call changes nothing. */
     bool has_stamp;  /* The error carries a timestamp: a write was made, whatever the code. */
-    bool is_cut;     /* The try's share of the call's time was over, not the call's time. */
+    bool is_cut;     /* The attempt timed out, but the call has time left. */
 };
 
 enum client_next {
-    CLIENT_NEXT_NONE,      /* The failure is the call's. */
-    CLIENT_NEXT_ELSEWHERE, /* On a server that has not been tried; this one has said no. */
-    CLIENT_NEXT_ANY        /* On the next server, which may be the same. */
+    CLIENT_NEXT_NONE,      /* Do not retry. */
+    CLIENT_NEXT_ELSEWHERE, /* Retry only on a server that has not been tried. */
+    CLIENT_NEXT_ANY        /* Retry on the next server, which may be the same. */
 };
 
-/* A call is tried again when it only reads, or was certainly not executed: it was not sent, or the
- * node answered UNAVAILABLE or UNIMPLEMENTED, which say that nothing was done (docs/reference/protocol.md).
- * Even then only for what another node, or the same a moment later, may do better: connections that
- * cannot be made or are lost, nodes that do not serve or lack the method, servers whose identity is
- * refused. What a node decided about the call or its caller stands. */
+/* A call is retried only if it is a read or was certainly not executed: it was not sent, or the
+ * node responded UNAVAILABLE or UNIMPLEMENTED (docs/reference/protocol.md). The failure must also
+ * be one that a retry can fix: a failed or lost connection, a node that is not ready or lacks the
+ * method, or a server whose identity was rejected. A node's decision about the call or the caller
+ * is final. */
 enum client_next client_policy_next(const struct client_try *failed);
 
-/* A hung node must not take all of a call's time while others could answer. */
+/* The shortest attempt. Attempts are limited so that a hung node cannot use up a call's time. */
 #define CLIENT_TRY_MS_MIN 1000u
-/* The time of a try when untried_count servers, this one included, have not been tried: an equal
- * share of what is left, but not less than CLIENT_TRY_MS_MIN. A write has it until it is sent, and
- * then all that is left: it cannot be given up any more and made elsewhere. */
+/* Returns the timeout of an attempt when untried_count servers, including this one, remain: an
+ * equal share of left_ms, but at least CLIENT_TRY_MS_MIN. For a write it applies only until the
+ * request is sent. After that the write cannot be retried, so it gets all the remaining time. */
 uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count);
 
-/* How long a call waits for a connection to a server before the next one is tried beside it, after
- * that was done so often. Whichever is connected first gets the call. */
+/* Returns how long a call waits for a connection before it tries the next server in parallel; count
+ * is how often it has done so already. The first server to connect gets the call. */
 uint32_t client_policy_head_start_ms(uint32_t count);
 
 /* ---- The member list ---- */
 
-/* While calls are made, the list is read this often, beside them. */
+/* While calls are made, the list is refreshed in the background at this age. */
 #define CLIENT_LIST_REFRESH_MS 10000u
-/* A call waits for a newer list than this, when one can be had. */
+/* Above this age a call waits for a new list, if the registry is readable. */
 #define CLIENT_LIST_WAIT_MS 30000u
-/* After a failed read nobody waits for the next one, for so long. */
+/* For this long after a failed read, calls do not wait for another. */
 #define CLIENT_LIST_PAUSE_MS 1000u
 
 struct client_list_state {
     bool has_list;
-    uint64_t age_ms; /* Since the instant that its source vouches for. */
-    uint64_t ttl_ms; /* An older one is not used. */
-    bool has_failed; /* The last read did, */
+    uint64_t age_ms; /* Since the time that the source vouches for. */
+    uint64_t ttl_ms; /* The maximum usable age. */
+    bool has_failed; /* The last read failed. */
     uint64_t since_failure_ms;
-    bool is_outdated; /* A server was met that it should know. */
+    bool is_outdated; /* A server's wallet was missing from the list. */
 };
 
 enum client_list_plan {
     CLIENT_LIST_USE,
-    CLIENT_LIST_USE_AND_READ, /* Now, and read it beside the call. */
-    CLIENT_LIST_WAIT,         /* For a read; then as client_list_is_usable says. */
-    CLIENT_LIST_FAIL          /* With the failure of the last read. */
+    CLIENT_LIST_USE_AND_READ, /* Use it, and refresh it in the background. */
+    CLIENT_LIST_WAIT,         /* Wait for a read, then check client_list_is_usable. */
+    CLIENT_LIST_FAIL          /* Fail with the last read's error. */
 };
 
 bool client_list_is_usable(const struct client_list_state *state);

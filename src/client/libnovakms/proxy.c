@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses a client's HTTP proxy from its configuration or the environment. */
 #include <stdlib.h>
 
 #include "base/text.h"
 #include "libnovakms/client.h"
 
-/* The variable in lower case, or else in capitals, as curl reads them; NULL for neither. */
+/* Returns the lowercase variable or else the uppercase one, as curl does; NULL if neither is
+ * set. */
 static const char *get_either(const char *name, const char *other_name) {
     const char *value = text_variable(name);
     return value != NULL ? value : text_variable(other_name);
@@ -31,9 +33,10 @@ void client_proxy_init(struct client_proxy *proxy, const struct novakms_cfg *cfg
         status_set(&proxy->why, STATUS_INVALID_ARGUMENT, "%s must be %s", url_name,
                    NET_PROXY_URL_ALLOWED);
     } else if (except != NULL && net_proxy_set_exceptions(&proxy->proxy, except).err != E_OK) {
-        status_set(&proxy->why, STATUS_INVALID_ARGUMENT,
-                   "%s must be a list between commas or blanks, at most %u ASCII characters",
-                   except_name, NET_PROXY_EXCEPT_BYTES_MAX);
+        status_set(
+            &proxy->why, STATUS_INVALID_ARGUMENT,
+            "%s must be a list separated by commas or blanks, of at most %u ASCII characters",
+            except_name, NET_PROXY_EXCEPT_BYTES_MAX);
     }
 }
 

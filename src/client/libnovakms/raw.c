@@ -5,7 +5,7 @@
 
 #include "libnovakms/client.h"
 
-/* It is only read. */
+/* The cast is safe: the request is only read. */
 static ProtobufCMessage *build(struct arena *arena, const void *args, const char **why) {
     (void)arena;
     (void)why;
@@ -99,14 +99,14 @@ RC client_last_server(const struct novakms *client, const char **target, const s
                       struct status *why) {
     const struct client_server *server = &client->servers[client->preferred_idx];
     if (server->channel == NULL || !rpc_channel_is_connected(server->channel)) {
-        return FAIL(why, UNAVAILABLE, "the node has ended the connection; try again");
+        return FAIL(why, UNAVAILABLE, "the node has closed the connection; try again");
     }
     *target = server->target;
     *tls = rpc_channel_direct_tls(server->channel);
     if (*tls == NULL) {
         return FAIL(why, INVALID,
-                    "a web server ends TLS at %s, and stock tools cannot pass it: name the node's "
-                    "own TLS port, or use novakms-agent",
+                    "a reverse proxy terminates TLS at %s, and standard tools cannot tunnel "
+                    "through it: use the node's own TLS port, or use novakms-agent",
                     server->target);
     }
     return OK;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any method of a generated service, with a client's choice of servers and its tries: for this tree's own
- * programs. The client's thread. */
+/* Unexported client functions for novakmsctl and novakms-agent. They call any method of a generated
+ * service, with the client's server selection and retries. Use them on the client's thread. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -15,8 +15,8 @@ struct client_raw {
     uint32_t timeout_ms; /* 0: the client's. */
 };
 
-/* As the calls that wait: gives *out whatever happens, whose bytes are the packed answer. The call may be
- * made several times: it must not matter how often. */
+/* A blocking call. Always sets *out, whose `bytes` are the packed response. The call may be
+ * executed several times, so it must be idempotent. */
 enum novakms_code client_raw_call(struct novakms *client, const struct client_raw *raw,
                                   struct novakms_result **out);
 
@@ -25,16 +25,17 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
 RC client_raw_start(struct novakms *client, const struct client_raw *raw, void *data,
                     novakms_result_cb result_cb);
 
-/* Starts one of the calls of novakms.h from its generated request, whatever fields that has. Of the request's
- * stamps and the client's the greater ones are shown; the client keeps only what nodes answer. The request
- * is lent until the result or novakms_cancel, and its stamps are overwritten. Sets *id first: when memory is
- * out, result_cb may run inside this. NOT_FOUND for another method, NOMEM: then it never runs. */
+/* Starts one of the calls of novakms.h from its generated request, with all its fields. For `seen`
+ * and `wrote` it sends the later of the request's and the client's timestamps, overwriting the
+ * request's; the client remembers only timestamps from nodes. Borrows the request until the result
+ * or novakms_cancel. Sets *id first, because result_cb may run before this returns if memory is
+ * exhausted. Errors, after which result_cb never runs: NOT_FOUND for another method, NOMEM. */
 RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
                   novakms_result_cb result_cb);
-/* Inside the callback of a result: lends the generated answer, NULL after a failure. */
+/* Inside a result callback: returns the borrowed generated response, or NULL after a failure. */
 const ProtobufCMessage *client_answer(const struct novakms_result *result);
 
-/* What puts a client's calls after its earlier ones, for another client that takes its place. */
+/* A client's session timestamps, to carry over to a client that replaces it. */
 struct client_order {
     struct novakms_stamp seen;
     struct novakms_stamp wrote;
@@ -50,14 +51,15 @@ void client_skip_server(struct novakms *client);
 /* For a client of novakms_open_odyn: failed_cb borrows the message of each later call to Odyn that fails. */
 void client_watch_odyn(struct novakms *client, void (*failed_cb)(const char *why));
 
-/* The chain whose wallets it means. */
+/* Returns the client's chain id. */
 uint64_t client_chain_id(const struct novakms *client);
 
-/* Gives a new TLS key and its certificate, bound to the wallet of a client that has one, which hold for
- * left_s from now. Errors as identity_credential_make. */
+/* Creates a TLS key and a certificate bound to the client's wallet, valid for left_s from now. The
+ * client must have an identity. Errors: those of identity_credential_make. */
 RC client_make_credential(const struct novakms *client, uint32_t left_s,
                           struct identity_credential **out, struct status *why);
-/* Lends address and TLS session of the server that has just answered, until the next call. UNAVAILABLE when
- * it has hung up since; INVALID when a web server ends TLS in front of it. */
+/* Returns the address and TLS session of the server that just responded, borrowed until the next
+ * call. Errors: UNAVAILABLE if it has disconnected; INVALID if a reverse proxy terminates TLS in
+ * front of it. */
 RC client_last_server(const struct novakms *client, const char **target, const struct tls **tls,
                       struct status *why);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Allocates, fills and wipes the results of calls. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The servers of a client: those that the program named, in its order, or those that the registry
- * lists, in an order by chance, so that clients spread over the nodes. */
+/* A client's servers: either those that the program named, in its order, or those in the registry,
+ * in random order so that clients spread over the nodes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +27,7 @@ static struct client_server *find(struct novakms *client, const char *target) {
     return NULL;
 }
 
-/* Makes a server of a free place. */
+/* Starts a server in a free slot. */
 static RC start(struct novakms *client, struct client_server *server, const char *target,
                 struct status *why) {
     const struct net_proxy *proxy = NULL;
@@ -97,10 +97,10 @@ struct newcomers {
     } at[REGISTRY_MEMBER_COUNT_MAX];
 };
 
-/* Any order, as likely as any other but for one in 2^16: so the load spreads. */
+/* A Fisher-Yates shuffle. The bias of 16-bit random numbers does not matter for spreading load. */
 static void shuffle(struct newcomer *newcomers, size_t count) {
     uint16_t chances[REGISTRY_MEMBER_COUNT_MAX] = { 0 };
-    /* Without randomness the order that it is in. */
+    /* Without randomness, keep the order. */
     bool ok = random_bytes((uint8_t *)chances, sizeof(chances)).err == E_OK;
     for (size_t i = count; ok && i > 1; i--) {
         size_t other = chances[i - 1] % i;
@@ -116,8 +116,8 @@ static int compare_ages(const void *a, const void *b) {
     return (x_s < y_s) - (x_s > y_s);
 }
 
-/* With more than there are places the latest registered have their turn first: they are the likeliest to
- * live. */
+/* If members outnumber the slots, the most recently registered go first, because they are the most
+ * likely to be alive. */
 static void choose(struct novakms *client, struct newcomers *newcomers) {
     size_t count = newcomers->count;
     if (count > NOVAKMS_SERVER_COUNT_MAX) {
@@ -155,7 +155,7 @@ static void compare(struct novakms *client, struct newcomers *newcomers) {
     }
 }
 
-/* Gives the free places to newcomers; returns the mask of those. */
+/* Assigns free slots to newcomers and returns the mask of those slots. */
 static uint32_t add_newcomers(struct novakms *client, const struct newcomers *newcomers) {
     uint32_t mask = 0;
     size_t place = 0;
@@ -168,7 +168,7 @@ static uint32_t add_newcomers(struct novakms *client, const struct newcomers *ne
         }
         char target[URL_TARGET_BYTES];
         const struct auth_instance *member = &client->members.latest->at[newcomers->at[i].idx];
-        /* The second of two members at one address has no place of its own. */
+        /* Members with the same address share a slot. */
         if (url_target(member->url, target).err == E_OK && find(client, target) == NULL) {
             struct status why = { 0 };
             if (start(client, &client->servers[place], target, &why).err != E_OK) {
@@ -189,7 +189,7 @@ void client_servers_update(struct novakms *client) {
     compare(client, &newcomers);
     for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
         struct client_server *server = &client->servers[i];
-        /* One with calls in progress goes when they have ended, at a later update. */
+        /* A server with calls in progress is removed by a later update. */
         if (server->channel != NULL && !server->is_listed &&
             rpc_channel_call_count(server->channel) == 0) {
             stop(client, server);
@@ -199,7 +199,7 @@ void client_servers_update(struct novakms *client) {
     (void)add_newcomers(client, &newcomers);
 }
 
-/* Stops those that were not reached, but for the ones in keep_mask, as long as newcomers want their places. */
+/* Frees up to wanted_count slots of unreachable servers outside keep_mask. Returns how many. */
 static size_t stop_unreached(struct novakms *client, uint32_t keep_mask, size_t wanted_count) {
     size_t count = 0;
     for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX && count < wanted_count; i++) {

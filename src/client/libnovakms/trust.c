@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decides in the TLS handshake whether to trust a server: by a list of wallets or by the
+ * registry. */
 #include <string.h>
 
 #include "base/text.h"
@@ -32,7 +34,7 @@ RC client_trust_init(struct client_trust *trust, const struct novakms_cfg *cfg,
                      struct client_members *members, struct status *why) {
     if (!client_members_are_given(cfg) && cfg->server_wallets == NULL) {
         status_set(why, STATUS_INVALID_ARGUMENT,
-                   "a registry or server wallets must be given, to check servers by");
+                   "a registry or server wallets must be given, to verify servers");
         return ERR(INVALID);
     }
     trust->members = client_members_are_given(cfg) ? members : NULL;

@@ -3,9 +3,9 @@
 
 #include "base/text.h"
 
-/* Whether the command line has decided what this variable is about: --dev-dir everything that its directory
- * holds, --server-wallet who the server is, and a registry who may be one. Otherwise a test with --dev-dir
- * would write to the node that the environment names. */
+/* Returns true if the command line overrides this field's environment variable. --dev-dir overrides
+ * everything that its directory supplies, and --server-wallet and a registry override each other.
+ * Otherwise a test with --dev-dir would write to the node that the environment names. */
 static bool is_decided(const struct cli_where *line, size_t field) {
     if (line->dev_dir != NULL) {
         return field < sizeof(*line) && field != CLI_WHERE(timeout_ms);
@@ -65,7 +65,7 @@ RC cli_where_check(const struct cli_where *o, struct status *why) {
     TRY(check_registry(o, why));
     if (o->dev_dir == NULL && o->server_wallet == NULL && o->registry == NULL) {
         return FAIL(why, INVALID,
-                    "nothing to check the node by: --server-wallet 0x..., or --registry.");
+                    "no way to verify the node: use --server-wallet 0x... or --registry.");
     }
     return OK;
 }

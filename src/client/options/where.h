@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where the nodes are, who may be one, and who calls: the options that all clients' programs have. One
- * thread. */
+/* The options that novakmsctl and novakms-agent share: where the nodes are, which nodes to trust,
+ * and the client's identity. One thread. */
 #pragma once
 
 #include "libnovakms/novakms.h"
@@ -21,39 +21,40 @@ struct cli_where {
 
 #define CLI_WHERE(name) offsetof(struct cli_where, name)
 
-/* Rows of a program's table, with cli_option.commands for those that name nodes, and for those that reading
- * a chain needs too. */
+/* Rows for a program's option table. `nodes` is the cli_option.commands mask of commands that call
+ * a node; `chain` also includes those that only read the chain. */
 /* clang-format off */
 #define CLI_WHERE_OPTIONS(nodes, chain) \
     { "server", "URL|HOST:PORT", "NOVAKMS_SERVER", (nodes), cli_parse_text, CLI_WHERE(server), \
       "a URL or HOST:PORT", \
-      "The node, or several by commas. Without it, --registry's nodes are tried." }, \
+      "The node, or a comma-separated list. Default: the nodes in --registry." }, \
     { "server-wallet", "0x...", "NOVAKMS_SERVER_WALLET", (nodes), cli_parse_text, CLI_WHERE(server_wallet), \
-      "0x and 40 hex digits", "The only wallet (or wallets, by commas) to accept as the node's." }, \
+      "0x and 40 hex digits", "Trust only nodes with this wallet (or comma-separated wallets)." }, \
     { "rpc-url", "URL", "NOVAKMS_RPC_URL", (nodes), cli_parse_text, CLI_WHERE(rpc_url), "a URL", \
       "Read the registry on chain, through this JSON-RPC server." }, \
     { "registry", "0x...|FILE", "NOVAKMS_REGISTRY", (chain), cli_parse_text, CLI_WHERE(registry), \
       "an address or a file", \
-      "Who is a node: NovaAppRegistry's address on chain, or a registry file." }, \
+      "Trust the nodes in this registry: NovaAppRegistry's address, or a file." }, \
     { "kms-app-id", "N", "NOVAKMS_KMS_APP_ID", (chain), cli_parse_u64, CLI_WHERE(kms_app_id), \
       "a number from 1 to 18446744073709551615", \
       "The app whose instances on chain are the nodes." }, \
     { "dev-dir", "DIR", "NOVAKMS_DEV_DIR", (nodes), cli_parse_text, CLI_WHERE(dev_dir), "a directory", \
-      "Node, registry, identity and chain of the `nova-kms --dev` in DIR." }, \
+      "Use the node, registry, identity and chain of the `nova-kms --dev` in DIR." }, \
     { "chain-id", "N", "NOVAKMS_CHAIN_ID", (chain), cli_parse_u64, CLI_WHERE(chain_id), \
       "a number from 1 to 18446744073709551615", \
       "The chain of the registry. Default 84532 (Base Sepolia)." }, \
     { "timeout", "TIME", "NOVAKMS_TIMEOUT", (chain), cli_parse_timeout, CLI_WHERE(timeout_ms), \
-      "a time such as 500ms, 10s or 2m, at most 5m", "Limit for a call. Default 10s." }
+      "a time such as 500ms, 10s or 2m, at most 5m", "Timeout for a call. Default 10s." }
 #define CLI_IDENTITY_OPTION(commands, help) \
     { "identity", "FILE", "NOVAKMS_IDENTITY", (commands), cli_parse_text, CLI_WHERE(identity), \
       "a file", (help) }
 /* clang-format on */
 
-/* After the command line: reads the variables of all rows, but for what that has decided. Without
- * takes_identity that of --identity does not count. INVALID. */
+/* After parsing the command line: reads the environment variables that it does not override.
+ * Ignores that of --identity unless takes_identity. Errors: INVALID. */
 RC cli_read_environment(const struct cli_line *line, bool takes_identity, struct status *why);
-/* Says what is missing to find and check a node, in terms of options. INVALID. */
+/* Checks that the options suffice to find and verify a node. Errors: INVALID, with a message that
+ * names the missing option. */
 RC cli_where_check(const struct cli_where *o, struct status *why);
-/* What opens such a client. It lends o's texts. */
+/* Returns the client configuration for o. It borrows o's strings. */
 struct novakms_cfg cli_where_cfg(const struct cli_where *o);

@@ -1,5 +1,5 @@
-/* One connection of a client channel (channel.h): frames, pings and goaway. */
 /* SPDX-License-Identifier: Apache-2.0 */
+/* One connection of a client channel (channel.h): frames, pings and goaway. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -263,7 +263,7 @@ static void test_impostor_gets_nothing(void **state) {
     url_of(&w->servers[0], url);
     (void)add_node(1, FIRST_SEED + 7, url);
     open_with(w, chain_cfg());
-    get_fails(w, NOVAKMS_UNAUTHENTICATED, "is no active, verified instance of app 49");
+    get_fails(w, NOVAKMS_UNAUTHENTICATED, "is not an active, verified instance of app 49");
     assert_int_equal(w->servers[0].accept_count, 1);
     assert_int_equal(w->servers[0].open_count, 0);
     assert_int_equal(w->servers[0].read_count, 0);
@@ -297,7 +297,7 @@ static void test_node_with_a_new_wallet(void **state) {
     url_of(&w->servers[0], url);
     struct fake_instance *old = add_node(1, FIRST_SEED + 7, url);
     open_with(w, chain_cfg());
-    get_fails(w, NOVAKMS_UNAUTHENTICATED, "is no active");
+    get_fails(w, NOVAKMS_UNAUTHENTICATED, "is not an active");
     assert_int_equal(read_count(), 1);
     fake_lock(live.fake);
     old->facts.status = AUTH_INSTANCE_STOPPED;
@@ -458,7 +458,7 @@ static void test_calls_end_while_the_chain_hangs(void **state) {
     assert_true(novakms_get_start(w->client, &args, w, keep) > 0);
     struct novakms_result *r = wait_result(w);
     assert_result(r, NOVAKMS_DEADLINE_EXCEEDED);
-    assert_non_null(strstr(r->text, "the registry was not read"));
+    assert_non_null(strstr(r->text, "timed out while reading the registry"));
     novakms_free(&r);
     args.timeout_ms = 0;
     uint64_t id = novakms_get_start(w->client, &args, w, keep);
