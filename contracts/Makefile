@@ -1,4 +1,4 @@
-# Deploys and tests the contracts; the steps of docs/deployment.md.
+# Deploys and tests the contracts; the steps of docs/operators/deployment.md.
 #
 #   make deploy              NOVA_APP_REGISTRY_PROXY, PRIVATE_KEY
 #   make set-app-id          CONTRACT_ADDRESS, KMS_APP_ID, PRIVATE_KEY

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tests of src/sdk/install-check. They fetch the SDKs' dependencies as a user would, unpinned, and
 so are not among those of tools/test."""
+import contextlib
 from pathlib import Path
 
 import pytest
 
-from harness import ROOT, Node
-from sdk_drivers import blocks, first_key, shell
+import chain as chains
+import manual
+from harness import ROOT, Node, Wallet
+from sdk_drivers import blocks, ctl, first_key, shell
 
 # By folder: the example's language and file, what makes an empty project, and what runs the example.
 PROJECTS = {
@@ -40,3 +43,32 @@ def test_installed_as_its_readme_says(node: Node, packages: Path, tmp_path: Path
                     GIT_CONFIG_COUNT="1", GIT_CONFIG_KEY_0="url.%s.insteadOf" % url,
                     GIT_CONFIG_VALUE_0="https://" + GO_REPOSITORY)
     assert first_key(node) in printed.split()
+
+
+def test_the_tutorial_and_the_whole_cookbook(node: Node, chain: chains.Chain, tmp_path: Path) -> None:
+    reader = manual.Reader(tmp_path, node)
+    reader.run("PATH=/usr/bin:$PATH\n" + manual.INSTALL + blocks(manual.COOKBOOK, "sh")[0])
+    reader.follow_tutorial()
+    reader.run_test_recipe()
+    check = """if True:
+        import sys
+        receive(ciphertext)
+        assert kms.get("secrets/api-token") == b"the API token"
+        assert Account.recover_transaction(signed.raw_transaction) == account.address
+        odyn, *registry = sys.argv[1:]
+        proof = prove(public_key, odyn)
+        print(verify(public_key, proof, 1001, *registry), verify(public_key, proof, 49, *registry),
+              verify(bytes(32), proof, 1001, *registry))
+    """
+    key = ctl(node, "derive", "wallets/ethereum", "--context", "treasury", "--kdf", "nova-v2")["key"]
+    with contextlib.closing(chains.Odyn()) as odyn:
+        def verdicts() -> list[str]:
+            printed = reader.run_recipes([*manual.recipes(offline=False), check], odyn.url, chain.apps,
+                                         chain.url).split()
+            assert printed[0].lower() == "0x" + Wallet(key).address.hex()
+            return printed[-3:]
+
+        chain.register(odyn.wallet, chains.SAMPLE_APP, "https://app.test", odyn.tee_pubkey())
+        assert verdicts() == ["True", "False", "False"]
+        chain.stop_instance(odyn.wallet)
+        assert verdicts() == ["False", "False", "False"]

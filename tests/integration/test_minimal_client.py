@@ -116,7 +116,7 @@ def test_the_documents_frame():
     frame = minimal_client.struct.pack(">IH", 2 + len(header) + len(derive), len(header)) + (
         header + derive)
     text = (harness.ROOT / "docs/reference/protocol.md").read_text()
-    example = text.split("62 bytes:\n")[1].split("The answer")[0]
+    example = text.split("62 bytes:\n")[1].split("The response")[0]
     # The hex stands before the remarks, which begin after two spaces or more.
     octets = "".join(re.findall(r"(?m)^ +((?:[0-9a-f]{2,} ?)+)(?= |$)", example)).replace(" ", "")
     assert octets == frame.hex()

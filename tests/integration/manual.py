@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Follows the tutorial and the cookbook as a reader would. test_manual.py does so offline, with the
+libraries that are installed. sdk_install.py also runs the pages' pip commands, and the recipes that
+need what these install."""
+import hmac
+import json
+import os
+import re
+import select
+import shlex
+import subprocess
+from pathlib import Path
+
+import harness
+from harness import ROOT, Node
+from sdk_drivers import blocks, ctl, shell
+
+TUTORIAL = "docs/developers/tutorial.md"
+COOKBOOK = "docs/developers/cookbook.md"
+ENTER, CALL, INSTALL, START, REQUEST, COPY_SOURCE = blocks(TUTORIAL, "sh")
+
+
+class Reader:
+    """A built clone whose ./kms is the node's directory, and the application's directory beside it."""
+
+    def __init__(self, folder: Path, node: Node) -> None:
+        self.node = node
+        self.clone = folder / "nova-kms"
+        self.clone.mkdir()
+        for name, target in ("build", harness.BUILD), ("kms", node.dir), ("src", ROOT / "src"):
+            (self.clone / name).symlink_to(target)
+        self.dir = Path(shell(ENTER + "pwd", self.clone).strip())
+
+    def run(self, script: str, **env: object) -> str:
+        return shell(script, self.dir, **{"CLONE": self.clone, **env})
+
+    def visit(self) -> dict[str, object]:
+        """Starts the tutorial's application on a free port, sends the request, and stops it."""
+        (self.dir / "app.py").write_text(blocks(TUTORIAL, "python")[0])
+        env = harness.plain_environment({"CLONE": str(self.clone), "PORT": "0",
+                                         "PATH": f"{harness.BUILD}/bin:{os.environ['PATH']}"})
+        with subprocess.Popen(["bash", "-c", "exec " + START], cwd=self.dir, env=env, text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as agent:
+            try:
+                assert agent.stdout and select.select([agent.stdout], [], [], harness.DEADLINE_S)[0]
+                url = agent.stdout.readline().split()[-1]
+                assert "http://127.0.0.1:8000/" in REQUEST
+                return dict(json.loads(self.run(REQUEST.replace("http://127.0.0.1:8000", url),
+                                                no_proxy="127.0.0.1")))
+            finally:
+                agent.terminate()
+
+    def follow_tutorial(self) -> None:
+        """Steps 2 and 4. The caller has provided env/bin/python."""
+        key = ctl(self.node, "derive", "receipts", "--kdf", "nova-v2")["key"]
+        printed = self.run(CALL).split()
+        assert "1001" in printed and key in printed
+        for count in 1, 2:
+            receipt = hmac.digest(bytes.fromhex(key), b"%d" % count, "sha256").hex()
+            assert self.visit() == {"greeting": "Hello", "visit": count, "receipt": receipt}
+
+    def run_recipes(self, recipes: list[str], *arguments: str) -> str:
+        """Runs the recipes as one program under the agent; returns its output."""
+        (self.dir / "recipes.py").write_text("".join(recipes))
+        return self.run(START.strip().replace("app.py", shlex.join(["recipes.py", *arguments])))
+
+    def run_test_recipe(self) -> None:
+        (self.dir / "test_app.py").write_text(blocks(COOKBOOK, "python")[-1])
+        assert "1 passed" in self.run("env/bin/python -m pytest -q -p no:cacheprovider test_app.py")
+
+
+def recipes(offline: bool) -> list[str]:
+    """The cookbook's examples in order, without the last one, which is a file for pytest."""
+    return [source for source in blocks(COOKBOOK, "python")[:-1]
+            if not (offline and re.search(r"^from (eth_account|nacl|web3)\b", source, re.M))]

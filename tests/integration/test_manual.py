@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the commands and examples of the README, the tutorial and the cookbook. test_languages.py and
+test_sdk.py run the README's programs."""
+import json
+import re
+
+import pytest
+
+import manual
+from harness import ROOT, Node
+from sdk_drivers import PYTHON, SDK, blocks, first_key, shell
+
+
+@pytest.fixture(scope="module")
+def reader(tmp_path_factory: pytest.TempPathFactory, node: Node) -> manual.Reader:
+    """In place of pip, env/bin/python has the checkout's SDK, its pinned dependencies and the system's
+    packages."""
+    made = manual.Reader(tmp_path_factory.mktemp("reader"), node)
+    made.run('"$SDK/setup" python; /usr/bin/python3 -m venv --without-pip env')
+    site, = made.dir.glob("env/lib/*/site-packages")
+    pinned, = PYTHON.parent.parent.glob("lib/*/site-packages")
+    (site / "offline.pth").write_text(f"{SDK / 'python'}\n{pinned}\n/usr/lib/python3/dist-packages\n")
+    return made
+
+
+def test_the_readmes_commands(reader: manual.Reader, node: Node) -> None:
+    commands, = blocks("README.md", "sh")
+    printed = shell(commands, reader.clone).split()
+    assert printed[0] == first_key(node) and printed[-1] == "hello"
+
+
+def test_the_tutorial(reader: manual.Reader) -> None:
+    reader.follow_tutorial()
+
+
+def test_the_tutorials_dockerfile_fits_the_sources_and_the_agent(reader: manual.Reader) -> None:
+    """Docker is not available to tests."""
+    dockerfile = blocks(manual.TUTORIAL, "dockerfile")[0].replace("\\\n", "")
+    reader.run(manual.COPY_SOURCE, CLONE=ROOT)
+    for script, option in re.findall(r"(tools/\w+) (--[\w-]+)", dockerfile):
+        assert option in reader.run(f"nova-kms/{script} --help")
+    assert (reader.dir / re.findall(r"^COPY (\S+) /tmp/sdk$", dockerfile, re.M)[0] / "novakms").is_dir()
+    program, *words = json.loads(dockerfile.split("ENTRYPOINT")[1])
+    options = words[:words.index("--"):2]
+    assert options and set(options) <= set(reader.run(program + " --help").split())
+    production = (ROOT / "Dockerfile").read_text()
+    for option, argument in ("--registry", "APP_REGISTRY"), ("--kms-app-id", "APP_ID"):
+        assert f"ARG NOVA_KMS_{argument}={words[words.index(option) + 1]}\n" in production
+
+
+def test_the_cookbook(reader: manual.Reader) -> None:
+    check = """if True:
+        assert private_key is None and stored[:4] == bytes([0, 0, 0, 1])
+        assert decrypt(stored, b"users/ada/card") == b"4111 1111 1111 1111"
+        assert next_invoice_number() == 3 and deposit("payment-18", 2) == 7
+    """
+    printed = reader.run_recipes([*manual.recipes(offline=True), check])
+    assert re.fullmatch(r"paying ada with token (\d+)\npaying grace with token \1\nwriting the report\n",
+                        printed)
+    reader.run_test_recipe()
