@@ -367,7 +367,7 @@ def test_an_interrupted_backup_goes_on(node: Node, tmp_path: pathlib.Path) -> No
     part.write_bytes(whole[:len(whole) // 2])
     done = dev(node, "backup", file)
     assert done.returncode == DONE
-    assert "begins again: the backup was begun on another node" in done.stderr
+    assert "restarting the backup: the backup was begun on another node" in done.stderr
     assert file.read_bytes()[:100] != whole[:100]
 
 
@@ -375,7 +375,7 @@ def test_files_that_are_no_whole_backup(node: Node, tmp_path: pathlib.Path) -> N
     file = tmp_path / "backup"
     assert dev(node, "backup", file).returncode == DONE
     whole = file.read_bytes()
-    for data, reason in ((whole[:-1], "is not whole"), (b"text", "is not a backup of Nova KMS"),
+    for data, reason in ((whole[:-1], "is incomplete"), (b"text", "is not a backup of Nova KMS"),
                          (whole[:-1] + bytes([whole[-1] ^ 1]), "the backup is damaged"),
                          (whole[:48] + bytes(32) + whole[80:], "is of another master secret")):
         file.write_bytes(data)

@@ -218,7 +218,7 @@ def test_a_damaged_part_is_not_published(source: Node, tmp_path: pathlib.Path) -
     last_head_at = len(b"".join(split(good)[:4])) + 10
     for damaged in (start[:8192] + bytes(4096) + start[12288:], flip(start, last_head_at)):
         part.write_bytes(damaged)
-        assert "begins again: the backup is damaged" in take(source, file)["stderr"]
+        assert "restarting the backup: the backup is damaged" in take(source, file)["stderr"]
         assert check(source, file.read_bytes()).returncode == DONE and names(tmp_path) == ["backup"]
 
 

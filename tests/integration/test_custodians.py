@@ -190,8 +190,8 @@ def test_fetch_returns_the_share_of_the_newest_version(chain: Chain, cluster: Cl
     assert "no node of version 3" in fetch(cluster, CAROL, home / "v3", code=5)
     newest = start(cluster, instance, write_list(home / "v3.txt", 2, CAROL, home / "key-4.txt"))
     newest.await_ready()
-    assert "give another --out" in fetch(cluster, CAROL, home / "v2", code=1)
-    assert "none of the custodians" in fetch(cluster, BOB, home / "bob", code=4)
+    assert "use another --out" in fetch(cluster, CAROL, home / "v2", code=1)
+    assert "does not belong to a custodian" in fetch(cluster, BOB, home / "bob", code=4)
     old_url = next(node["server"] for node in ctl(cluster, "status")["nodes"]
                    if node["wallet"] == nodes[1].odyn.wallet)
     assert "may be outdated" in fetch(cluster, CAROL, home / "v3", "--server", old_url, code=5)

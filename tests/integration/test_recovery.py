@@ -212,11 +212,11 @@ def test_novakmsctl_fetches_a_share(cluster: Cluster, custodians: list[Custodian
     ctl(cluster, "fetch", "--identity", last.key, *out)
     assert "NovaAppRegistry: %s\napp-id: %d\n" % (cluster.chain.apps, KMS_APP) in text.read_text()
     text.write_text("the text of another secret")
-    assert "give another --out" in ctl(cluster, "fetch", "--identity", last.key, *out, code=1)
+    assert "use another --out" in ctl(cluster, "fetch", "--identity", last.key, *out, code=1)
     assert text.read_text() == "the text of another secret"
     text.write_text(last.text)
     subprocess.run(["age-keygen", "-o", stranger], check=True, capture_output=True)
-    assert "none of the custodians" in ctl(cluster, "fetch", "--identity", stranger, *out, code=4)
+    assert "does not belong to a custodian" in ctl(cluster, "fetch", "--identity", stranger, *out, code=4)
     cluster.nodes[0].eventually("all have fetched", lambda: all(
         c["has_fetched"] for node in ctl(cluster, "status")["nodes"]
         for c in node["recovery"]["custodians"]))

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup. */
+/* The backup command: takes or resumes a backup, verifies it and replaces the old file. With
+ * --check it only verifies a file. */
 #include "novakmsctl/backup.h"
 
 #include <inttypes.h>
@@ -48,7 +49,7 @@ struct taking {
 static enum ctl_exit sign_pass(struct ctl_taker *t) {
     struct backup_claim claim;
     if (!ctl_can_sign(t->o)) {
-        ctl_complain("backup needs the key of who takes it: --identity FILE.");
+        ctl_complain("backup needs the caller's key: --identity FILE.");
         return CTL_USAGE;
     }
     if (t->o->permission != NULL && !ctl_read_permission(t->o->permission, &t->permission)) {
@@ -119,7 +120,7 @@ static Novakms__V1__ReadBackupResponse *ask(struct taking *t, const struct curso
         request.head = lend((struct span){ cursor->head, sizeof(cursor->head) });
     }
     novakms_free(result);
-    /* A node that writes only version 1 gets one call at a time, with rests between them. */
+    /* A node that writes only version 1 gets one call at a time, with pauses between them. */
     bool must_rest = cursor != NULL && cursor->header_len == BACKUP_HEADER_1_BYTES;
     ProtobufCMessage *response =
         must_rest
@@ -206,7 +207,7 @@ static RC begin_file(struct taking *t, const Novakms__V1__ReadBackupResponse *re
     struct backup_header header;
     if (backup_header_read(bytes, &header, why).err != E_OK ||
         (header.is_unproven && !t->taker.o->unproven)) {
-        return FAIL(why, MALFORMED, "the node's answer is no part of a backup");
+        return FAIL(why, MALFORMED, "the node's response is not part of a backup");
     }
     TRY(ctl_destination_begin(&t->to, &header, why));
     t->is_continuing = true;
@@ -219,7 +220,7 @@ static RC add(struct taking *t, const Novakms__V1__ReadBackupResponse *response,
               struct status *why) {
     const struct span chunks = { response->chunks.data, response->chunks.len };
     if (response->summary == NULL || chunks.len == 0) {
-        return FAIL(why, MALFORMED, "the node's answer is no part of a backup");
+        return FAIL(why, MALFORMED, "the node's response is not part of a backup");
     }
     if (!t->is_continuing) {
         TRY(begin_file(t, response, why));
@@ -296,7 +297,7 @@ static RC follow(struct taking *t, const Novakms__V1__ReadBackupResponse *first,
 }
 
 static void begin_again(struct taking *t, const char *reason) {
-    ctl_warn("begins again: %s", reason);
+    ctl_warn("restarting the backup: %s", reason);
     t->is_continuing = false;
     t->restart_count++;
 }

@@ -40,7 +40,8 @@ static ProtobufCMessage *call(struct novakms *client, const struct client_raw *r
     return protobuf_c_message_unpack(method->output, NULL, bytes.len, bytes.ptr);
 }
 
-/* Between two calls, for so many times as long as the last one took: the node's callers come first. */
+/* Sleeps REST_FACTOR times as long as the last call took, so that the node's other callers come
+ * first. */
 static void rest(uint64_t worked_us) {
     uint64_t rest_us = REST_FACTOR * worked_us;
     const struct timespec span = { .tv_sec = (time_t)(rest_us / 1000000),
@@ -157,7 +158,7 @@ void ctl_claim_show(const struct backup_claim *claim) {
     ctl_show_text_to_sign(text);
 }
 
-/* ---- For people ---- */
+/* ---- Output ---- */
 
 static const char *age_text(uint64_t unix_ms, char text[static 32]) {
     uint64_t now_ms = clock_unix_ms();

@@ -8,8 +8,8 @@ struct checking {
     const struct backup_file *file;
     uint8_t header[BACKUP_HEADER_BYTES_MAX];
     size_t verified_count; /* Chunks. */
-    size_t first_idx;      /* Of the pipeline's chunks, */
-    size_t next_idx;       /* and of its next request. */
+    size_t first_idx;      /* The pipeline's first chunk. */
+    size_t next_idx;       /* The chunk of its next request. */
     Novakms__V1__BackupSummary *summary;
     bool is_intact;
 };

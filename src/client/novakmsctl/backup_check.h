@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Has a node verify a backup file: only nodes have its key. One thread. */
+/* Verifies a backup file by sending it to a node, because only nodes have the key. One thread. */
 #pragma once
 
 #include "formats/backup_file.h"
 #include "novakmsctl/backup_call.h"
 
-/* The caller of backup, and its signatures. Must not move. */
+/* The client that takes or checks a backup, and its signatures. Must not move. */
 struct ctl_taker {
     const struct ctl_options *o;
     struct novakms *client;

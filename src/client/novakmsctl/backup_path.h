@@ -11,10 +11,10 @@
  * read in order. Borrows path. Returns the errors of backup_file_open. */
 RC ctl_backup_open(struct backup_file *file, const char *path, struct status *why);
 
-/* Where a new backup goes. Embedded, and must not move; zero is closed. */
+/* The destination of a new backup. Must not move. A zeroed struct is closed. */
 struct ctl_destination {
     char path[PATH_MAX];      /* With symbolic links resolved. */
-    char part_path[PATH_MAX]; /* Of part. */
+    char part_path[PATH_MAX]; /* The path of part. */
     /* The backup while it is taken: PATH.part, which is locked; for a stream a temporary file. Its count
      * is not 0 if an earlier run has left chunks. */
     struct backup_file part;

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Many small calls of one BackupService method, in flight at once. The speed then does not depend on the
- * round-trip time, and no call keeps the node from its other callers for long. Calls are spaced evenly: at
- * most 16 MB/s, and at least three times the node's time for a call apart. One thread. */
+/* Pipelines many small calls of one BackupService method. Throughput then does not depend on the
+ * round-trip time, and no call delays the node's other callers for long. Calls are paced evenly: at
+ * most 16 MB/s, and at intervals of at least three times the node's time per call. One thread. */
 #pragma once
 
 #include "base/arena.h"
 #include "novakmsctl/backup_call.h"
 
-/* What a response says about the next calls. */
+/* Pacing information from the last response. */
 struct ctl_pace {
-    size_t bytes;     /* That one call moves. */
-    uint64_t work_us; /* That the node spent on it. */
+    size_t bytes;     /* Transferred by one call. */
+    uint64_t work_us; /* The node's time for one call. */
 };
 
 struct ctl_pipeline {
@@ -26,5 +26,5 @@ struct ctl_pipeline {
     void *ctx;
 };
 
-/* Returns when no call is in flight any more. */
+/* Runs the pipeline until it has ended and no call is in flight. */
 void ctl_pipeline_run(const struct ctl_pipeline *pipeline, struct ctl_pace first);

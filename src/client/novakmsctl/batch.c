@@ -8,7 +8,7 @@
 #include "novakmsctl/input.h"
 #include "novakmsctl/output.h"
 
-/* More than the largest frame has as hex, so that the node's limit is the one that is met. */
+/* Exceeds the largest frame in hex, so that the node's limit is reached first. */
 #define TEXT_BYTES_MAX ((size_t)12 * 1024 * 1024)
 
 struct item {
@@ -26,9 +26,9 @@ struct batch {
 
 struct kind {
     const char *name;
-    const char *needed; /* Fields of an item, by commas. */
+    const char *needed; /* Required fields, comma-separated. */
     const char *allowed;
-    enum ctl_format format; /* Of the bytes that it gives; the default: it gives none. */
+    enum ctl_format format; /* Of its output bytes; CTL_FORMAT_DEFAULT if there are none. */
     enum novakms_code (*call)(const struct batch *b, struct novakms *client,
                               struct novakms_result **out);
     json_t *(*show)(const struct novakms_result *result, size_t idx, enum ctl_format format);
@@ -92,7 +92,7 @@ static json_t *show_put(const struct novakms_result *result, size_t idx, enum ct
     return json_pack("{s:o}", "stamp", ctl_json_stamp(&result->items[idx].stamp));
 }
 
-/* NULL after a complaint. */
+/* Returns NULL after printing an error. */
 static const struct kind *find_kind(const struct ctl_options *o) {
     static const struct kind kinds[] = {
         { "derive", "path", "path, context, length, kdf", CTL_FORMAT_HEX, call_derive,
@@ -115,7 +115,7 @@ static const struct kind *find_kind(const struct ctl_options *o) {
     return NULL;
 }
 
-/* ---- Reading. No sentence quotes the input, which holds values. ---- */
+/* ---- Parsing. Error messages never quote the input, which holds values. ---- */
 
 static bool read_bytes(const char *what, const json_t *value, enum ctl_format format,
                        struct novakms_span *out) {
@@ -129,8 +129,7 @@ static bool read_bytes(const char *what, const json_t *value, enum ctl_format fo
 
 static bool read_option(const char *what, const char *name, const json_t *value,
                         struct ctl_options *out) {
-    char number[24] =
-        ""; /* Stays empty for what is neither number nor text: no option allows that. */
+    char number[24] = ""; /* Stays empty for other JSON types, which every option rejects. */
     if (json_is_integer(value)) {
         (void)snprintf(number, sizeof(number), "%" JSON_INTEGER_FORMAT, json_integer_value(value));
     }
@@ -166,7 +165,7 @@ static bool read_field(const struct batch *b, size_t idx, const char *name, cons
                        &item->options);
 }
 
-/* How many of these fields it has, and whether those are all that are named. */
+/* Returns how many of the named fields object has, and sets *has_all if it has them all. */
 static size_t count_fields(const json_t *object, const char *names, bool *has_all) {
     struct span list = span_str(names);
     size_t count = 0;
@@ -199,7 +198,7 @@ static bool read_item(const struct batch *b, size_t idx, json_t *object) {
     return ok;
 }
 
-/* Gives the array, of as many items as a batch may have; NULL after a complaint. */
+/* Returns the array if its length is valid for a batch, or NULL after printing an error. */
 static json_t *parse(const struct ctl_input *in) {
     struct span text = SPAN_EMPTY;
     const char *why = "";
@@ -210,7 +209,7 @@ static json_t *parse(const struct ctl_input *in) {
     json_auto_t *array = NULL;
     char error[JSON_ERROR_BYTES];
     if (json_parse_nul(text, TEXT_BYTES_MAX, &array, error).err != E_OK) {
-        error[strcspn(error, ":")] = '\0'; /* Behind the colon it quotes. */
+        error[strcspn(error, ":")] = '\0'; /* The text after the colon quotes the input. */
         ctl_complain("%s is not a JSON array in UTF-8 (%s).", in->name,
                      error[0] == '\0' ? "nested too deeply" : error);
         return NULL;

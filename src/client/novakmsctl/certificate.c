@@ -35,8 +35,9 @@ static const struct pem_kind pem_key = { "-----BEGIN PRIVATE KEY-----\n",
 static const struct pem_kind pem_certificate = { "-----BEGIN CERTIFICATE-----\n",
                                                  "-----END CERTIFICATE-----\n" };
 
-/* In one step, because programs that renew their identity read these files while they run. A link, or a file
- * that others can read, goes first: file_replace would keep it so. */
+/* Replaces the file atomically, because programs that renew their identity read it while they run.
+ * A link, or a file that others can read, is removed first, because file_replace would preserve
+ * it. */
 static RC write_private(const char *path, struct span content) {
     struct stat old;
     if (lstat(path, &old) == 0 && (old.st_uid != geteuid() || (old.st_mode & 077) != 0)) {
@@ -84,7 +85,7 @@ static RC write_certificate(const char *dir, const char *name, const mbedtls_x50
     return write_pem(dir, name, &pem_certificate, (struct span){ crt->raw.p, crt->raw.len }, why);
 }
 
-/* What tools must be told beside the files. */
+/* What tools need in addition to the files. */
 struct facts {
     char server[NET_TARGET_BYTES];
     char name[NET_HOST_BYTES_MAX + 1];
@@ -150,7 +151,7 @@ static enum ctl_exit print_facts(const struct ctl_options *o, const struct facts
 }
 
 enum ctl_exit ctl_certificate(const struct ctl_options *o, struct novakms *client) {
-    /* Finds a node that serves, and says now if it would refuse the wallet. */
+    /* Finds a ready node, and fails early if it rejects the wallet. */
     AUTO(novakms_free) struct novakms_result *result = NULL;
     if (novakms_whoami(client, NULL, &result) != NOVAKMS_OK) {
         return ctl_report(result);

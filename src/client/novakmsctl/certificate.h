@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* novakmsctl certificate: the files with which stock TLS stacks call a node. One thread. */
+/* The certificate command of novakmsctl: writes the key and certificates with which standard TLS
+ * and gRPC tools can call a node. One thread. */
 #pragma once
 
 #include "novakmsctl/options.h"

@@ -16,7 +16,7 @@
 #include "novakmsctl/output.h"
 #include "novakmsctl/recovery.h"
 
-/* More than any node takes in one frame, so that the node's own sentence names its limit. */
+/* Exceeds any node's frame size, so that the node's own error message names its limit. */
 #define VALUE_BYTES_MAX ((size_t)5 * 1024 * 1024)
 #define LIST_PAGE_MAX 1000u
 #define KEY_SHOWN_BYTES 84
@@ -61,7 +61,7 @@ static enum ctl_exit run_derive(const struct ctl_options *o, struct novakms *cli
                                     "format", ctl_format_name(format)));
 }
 
-/* The bytes of a file are the value, or with --format hex or base64 its text, as on a line. */
+/* Reads the value from the operand, a file or standard input, and decodes it by --format. */
 static bool read_value(const struct ctl_options *o, struct novakms_span *out) {
     if (o->file == NULL && strcmp(o->operands[1], "-") != 0) {
         return ctl_read_text("VALUE", novakms_text(o->operands[1]), o->format, out);
@@ -393,7 +393,7 @@ static enum ctl_exit run_nodes(const struct ctl_options *o, struct novakms *clie
     return o->json ? ctl_json_print(json_pack("{s:o}", "nodes", nodes)) : CTL_DONE;
 }
 
-/* What went well may have left a warning, about a key file that others can read. */
+/* Prints the warning that a successful call may leave, about a group-readable key file. */
 static void tell_warning(const char *text) {
     if (text[0] != '\0') {
         ctl_complain("warning: %s", text);
@@ -427,7 +427,7 @@ struct remote {
     enum {
         IDENTITY_MAY_CALL,
         IDENTITY_CALLS, /* And must be given. */
-        IDENTITY_SIGNS, /* Texts; it is no caller's. */
+        IDENTITY_SIGNS, /* Only signs texts; calls are anonymous. */
     } identity;
 };
 
@@ -447,7 +447,7 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_PERMIT] = { ctl_permit, IDENTITY_SIGNS },
 };
 
-/* Says what of "where and who" is missing. */
+/* Checks that the options name a node and, if needed, an identity. */
 static bool check_where(const struct ctl_options *o, bool needs_identity) {
     struct status why;
     if (cli_where_check(&o->where, &why).err != E_OK) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* novakmsctl's commands: each carries out one call and prints what came of it. One thread. */
+/* Dispatches novakmsctl's commands, and implements those that make a single call. One thread. */
 #pragma once
 
 #include "novakmsctl/options.h"
 
-/* Opens a client where the command needs one, and runs the command. */
+/* Opens a client if the command needs one, runs the command and returns its exit code. */
 enum ctl_exit ctl_run(const struct ctl_options *options);

@@ -62,7 +62,7 @@ static bool is_current(const struct ctl_options *o, const struct ctl_nodes *node
     return true;
 }
 
-/* Every node in service with source's list gives the same share. Returns the node that did. */
+/* Every node in service with source's list returns the same share. Returns the node that did. */
 static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, const struct ctl_node *source,
                                        char *recipient, struct ctl_answer *answer) {
     Novakms__V1__FetchShareRequest request = NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT;
@@ -109,7 +109,7 @@ static bool is_free(const char *dir, const struct share_text *text, struct place
         if (!ctl_share_file_read(place->text, &there, &why) ||
             !share_text_same_list(&there.fields, text)) {
             ctl_complain(
-                "%s is of another secret or other custodians: keep it, and give another --out.",
+                "%s belongs to another secret or other custodians: keep it, and use another --out.",
                 place->share);
             return false;
         }
@@ -128,7 +128,7 @@ static bool write_one(const char *path, struct span content) {
     return true;
 }
 
-/* The text first: a share without it would look whole. */
+/* Writes the text first, because a share without it would look complete. */
 static bool save(const struct ctl_options *o, const share_answer *answer,
                  const struct share_text *text, struct place *place) {
     char buf[PATH_MAX];
@@ -152,13 +152,13 @@ static bool is_named(struct span share, const share_answer *answer, struct share
     struct status why = { 0 };
     if (share_text_read(span_str(answer->text), text, &why).err != E_OK ||
         text->number != answer->number || !share_text_names(text, text->number, share)) {
-        ctl_complain("the node gave a share that is not the one its text names.");
+        ctl_complain("the node returned a share that does not match its text.");
         return false;
     }
     return true;
 }
 
-/* Opens the share, to see that it will be of use, and makes what proves it to the node. */
+/* Decrypts the share, to check that it is usable, and computes the proof for the node. */
 static bool open_both(const struct ctl_key *key, const share_answer *answer,
                       struct share_text *text, uint8_t proof[static SHA256_BYTES]) {
     const struct span share = { answer->share.data, answer->share.len };
@@ -190,7 +190,7 @@ static enum ctl_exit tell(const struct ctl_options *o, uint32_t number, const st
                                         ctl_json_text(place->share), "text",
                                         ctl_json_text(place->text)));
     }
-    printf("share %" PRIu32 " is in %s, and what it is for in %s\n", number, place->share,
+    printf("share %" PRIu32 " is in %s, and its text is in %s\n", number, place->share,
            place->text);
     return CTL_DONE;
 }

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The recovery give command: checks the cluster and the collector on chain, asks the custodian to
+ * confirm, and submits the share. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,9 +20,9 @@ typedef Novakms__V1__GetRecoveryResponse recovery_state;
 #define SHARE_END ".age"
 #define TEXT_END ".txt"
 
-/* A share to give, and what proves whose it is. */
+/* A share to submit, and the proof of its owner. */
 struct share {
-    struct secret bytes; /* AGE_KEY_BYTES of the share, and as many of the nonce. */
+    struct secret bytes; /* The share, then the nonce; AGE_KEY_BYTES each. */
     struct ctl_share_file *file;
 };
 
@@ -68,7 +70,8 @@ static enum ctl_exit read_text(struct share *share, const struct ctl_options *o,
     return CTL_DONE;
 }
 
-/* A file of fetch, or "-": the bare bytes of a share that was opened elsewhere. */
+/* Reads a file from recovery fetch or, for "-", the bytes of a share that was decrypted
+ * elsewhere. */
 static enum ctl_exit read_share(struct share *share, const char *path, const struct ctl_key *key) {
     AUTO(secret_close) struct secret buffer = { 0 };
     struct span file = SPAN_EMPTY;
@@ -153,13 +156,13 @@ static enum ctl_exit find_destination(const struct ctl_options *o, struct share_
     return CTL_DONE;
 }
 
-/* ---- Who gets it ---- */
+/* ---- The collector ---- */
 
 static struct span span_of(ProtobufCBinaryData bytes) {
     return (struct span){ bytes.data, bytes.len };
 }
 
-/* A node that has the secret which others wait for: they will have it from there. */
+/* Returns true if the node has the secret. The waiting nodes will then get it from there. */
 static bool has_secret(const struct ctl_node *node) {
     const Novakms__V1__GetStatusResponse *status = ctl_node_status(node);
     const recovery_state *state = ctl_node_recovery(node);
@@ -167,7 +170,7 @@ static bool has_secret(const struct ctl_node *node) {
            span_equal(span_of(status->master_secret_hash), span_of(state->master_secret_hash));
 }
 
-/* The node that all which wait name, itself among them; NULL after a complaint. */
+/* Returns the collector that all waiting nodes agree on, or NULL after printing an error. */
 static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
     const struct ctl_node *first = NULL;
     struct ctl_node *collector = NULL;
@@ -179,10 +182,9 @@ static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
         }
         if (first != NULL &&
             !span_equal(span_of(ctl_node_recovery(first)->collector), span_of(state->collector))) {
-            ctl_complain(
-                "%s and %s do not name the same node to give shares to: try again when they have "
-                "found each other.",
-                first->server, node->server);
+            ctl_complain("%s and %s disagree about which node collects the shares: try again when "
+                         "they have found each other.",
+                         first->server, node->server);
             return NULL;
         }
         first = first == NULL ? node : first;
@@ -190,8 +192,8 @@ static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
     }
     if (collector == NULL) {
         ctl_complain(first == NULL
-                         ? "no node waits for shares; `novakmsctl recovery status` says more."
-                         : "the node that shares are to be given to does not answer.");
+                         ? "no node is waiting for shares; see `novakmsctl recovery status`."
+                         : "the node that collects the shares does not respond.");
     }
     return collector;
 }
@@ -305,7 +307,7 @@ static enum ctl_exit tell(const struct ctl_options *o, uint32_t given, uint32_t 
     }
     if (is_recovered) {
         printf("%s\n", given > 0 ? "the master secret is back"
-                                 : "the master secret is there: no share is needed");
+                                 : "a node has the master secret: no share is needed");
     } else {
         printf("%" PRIu32 " of %" PRIu32 " given\n", given, needed);
     }
@@ -332,7 +334,7 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     return tell(gift->options, given->given, given->needed, given->is_recovered != 0);
 }
 
-/* With the members known, all that is left to be sure of. */
+/* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
                                      const struct ctl_key *key, struct share *share) {

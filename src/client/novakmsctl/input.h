@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A file or standard input, read whole. One thread. */
+/* Reads a whole file or standard input into memory. One thread. */
 #pragma once
 
 #include <limits.h>
@@ -7,16 +7,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Embedded. */
+/* Embed it in its owner. */
 struct ctl_input {
-    const char *name; /* For sentences. */
+    const char *name; /* For error messages. */
     uint8_t *bytes;
     size_t len;
     char path[PATH_MAX];
 };
 
-/* Reads file, which it borrows; NULL is standard input. purpose completes "too large for ...". False after a
- * complaint; ctl_input_close follows in any case. */
+/* Reads file (borrowed), or standard input if it is NULL. purpose completes the message "too large
+ * for ...". Returns false after printing an error. Call ctl_input_close in either case. */
 bool ctl_input_init(struct ctl_input *in, const char *file, const char *purpose, size_t bytes_max);
-/* Wipes. Accepts a zeroed or closed one. */
+/* Wipes and frees the bytes. Accepts a zeroed or closed input. */
 void ctl_input_close(struct ctl_input *in);

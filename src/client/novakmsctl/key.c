@@ -30,7 +30,7 @@ bool ctl_lock(struct secret *out, size_t len) {
     return rc.err == E_OK;
 }
 
-/* Reads fd to its end. False with errno, also when there is more than room. */
+/* Reads fd to its end. Returns false with errno on error, or if the input fills the buffer. */
 static bool fill(int fd, const struct secret *buffer, struct span *out) {
     *out = (struct span){ buffer->ptr, 0 };
     while (out->len < buffer->len) {
@@ -67,7 +67,7 @@ enum ctl_exit ctl_read_secret(const char *path, struct secret *buffer, struct sp
         (void)close(fd);
     }
     if (!ok && is_key_itself(path)) {
-        ctl_complain("a key is given as the path of its file, not as itself. Remove it from the "
+        ctl_complain("pass the path of the key file, not the key itself. Remove the key from the "
                      "shell's history.");
         return CTL_USAGE;
     }
@@ -101,7 +101,7 @@ static bool add_identity(struct ctl_key *key, struct span text) {
     uint8_t *identity = key->identities.ptr + key->identity_count * AGE_KEY_BYTES;
     if (age_identity_read(text, identity).err != E_OK ||
         age_identity_recipient(identity, &recipient).err != E_OK) {
-        ctl_complain("%s has an age identity that was not copied whole.", key->path);
+        ctl_complain("%s has an incomplete or damaged age identity.", key->path);
         return false;
     }
     key->identity_count++;
@@ -109,7 +109,7 @@ static bool add_identity(struct ctl_key *key, struct span text) {
     return true;
 }
 
-/* A comment tells what key a piece of hardware has: "# Recipient: age1...". */
+/* A hardware key's file names its recipient in a comment: "# Recipient: age1...". */
 static void read_comment(struct ctl_key *key, struct span line) {
     struct span word = SPAN_EMPTY;
     struct age_recipient recipient;
@@ -227,7 +227,7 @@ bool ctl_key_is(const struct ctl_key *key, const char *recipient) {
     return false;
 }
 
-/* ---- Opening ---- */
+/* ---- Decrypting ---- */
 
 /* Returns false if the file is damaged, whichever key it is for. */
 static bool open_here(const struct ctl_key *key, struct span file, const struct secret *buffer,
@@ -244,8 +244,8 @@ static bool open_here(const struct ctl_key *key, struct span file, const struct 
     return true;
 }
 
-/* Starts age, which asks for a PIN or a passphrase on the terminal by itself. Gives its process, or an error
- * as errno has it. */
+/* Starts age, which prompts on the terminal for any PIN or passphrase. Sets *pid and returns 0, or
+ * returns an errno value. */
 static int spawn_age(const char *identity, int in, int out, pid_t *pid) {
     const char *const words[] = { "age", "--decrypt", "--identity", identity, NULL };
     posix_spawn_file_actions_t actions;
@@ -275,8 +275,8 @@ static void close_pipe(int ends[static 2]) {
     }
 }
 
-/* Hands a file over that fits into a pipe, and takes what comes back. Gives why age was not run, as errno has
- * it; it says itself what it cannot open. */
+/* Decrypts a file, which must fit into a pipe, with age. Returns an errno value if age could not be
+ * run, otherwise 0; age prints its own errors. */
 static int open_by_age(const struct ctl_key *key, struct span file, const struct secret *buffer,
                        struct span *plain) {
     int in[2] = { -1, -1 };
@@ -334,9 +334,8 @@ bool ctl_key_answer(const struct ctl_key *key, struct span challenge,
     }
     if (!starts_with((struct span){ nonce, AGE_KEY_BYTES }, NONCE_START)) {
         secret_wipe(nonce, AGE_KEY_BYTES);
-        ctl_complain(
-            "what the node sent as its challenge is none, and may be a secret of yours: it "
-            "was not given back. Do not trust this node.");
+        ctl_complain("the node sent an invalid challenge, which may be one of your secrets: it was "
+                     "not sent back. Do not trust this node.");
         return false;
     }
     return true;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The entry point of novakmsctl (novakmsctl.1). */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -10,21 +11,21 @@
 #include "novakmsctl/commands.h"
 #include "novakmsctl/output.h"
 
-/* Keys pass through this process: no core dump may keep them. Best effort, because it may not be
- * ours to forbid. */
+/* Keys pass through this process, so core dumps are disabled. Best effort: it may not be
+ * permitted. */
 static void forbid_core_dumps(void) {
     const struct rlimit none = { 0, 0 };
     (void)setrlimit(RLIMIT_CORE, &none);
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 }
 
-/* A closed input or output must be an error where it is used, not an empty value or silence: what
- * takes its place cannot be read from, or written to. */
+/* Using a closed stdin or stdout must be an error, not an empty value or lost output. The
+ * replacement is therefore opened in the wrong direction. */
 static void fill_closed(void) {
     static const int flags[] = { [STDIN_FILENO] = O_WRONLY, [STDOUT_FILENO] = O_RDONLY };
     for (int fd = STDIN_FILENO; fd <= STDOUT_FILENO; fd++) {
         if (fcntl(fd, F_GETFD) < 0) {
-            (void)open("/dev/null", flags[fd]); /* The lowest that is free: fd. */
+            (void)open("/dev/null", flags[fd]); /* Gets fd, the lowest free descriptor. */
         }
     }
     fds_fill_standard();
@@ -33,7 +34,7 @@ static void fill_closed(void) {
 int main(int argc, char *argv[]) {
     fill_closed();
     forbid_core_dumps();
-    (void)signal(SIGPIPE, SIG_IGN); /* A closed pipe is a write error with a sentence. */
+    (void)signal(SIGPIPE, SIG_IGN); /* A closed pipe becomes a write error with a message. */
     ctl_json_init();
     struct ctl_options options;
     enum ctl_exit code = CTL_DONE;

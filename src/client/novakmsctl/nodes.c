@@ -12,7 +12,7 @@
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
 #define RECOVERY_SERVICE &novakms__v1__recovery_service__descriptor
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 void ctl_answer_close(struct ctl_answer *answer) {
     if (answer->message != NULL) {
@@ -27,7 +27,8 @@ enum ctl_exit ctl_answer_report(const struct ctl_answer *answer) {
     return ctl_report(&failed);
 }
 
-/* Gives a copy, because the library lends an answer only while it tells it; NULL when memory is out. */
+/* Copies a response, which is valid only during its callback. Returns NULL if memory is
+ * exhausted. */
 static ProtobufCMessage *copy_of(const ProtobufCMessage *message) {
     size_t len = protobuf_c_message_get_packed_size(message);
     uint8_t *bytes = malloc(len + 1);
@@ -146,7 +147,7 @@ static struct novakms_cfg registry_cfg(const struct ctl_options *o, const char *
                                  .chain_id = o->where.chain_id };
 }
 
-/* A chain with many entries gives some with each read. */
+/* A large on-chain registry takes several reads. */
 static RC read_all(struct registry *registry, struct registry_members *members,
                    struct status *why) {
     uint32_t before = UINT32_MAX;
@@ -180,7 +181,7 @@ static bool take(struct ctl_nodes *nodes, size_t count) {
     return nodes->has_loop;
 }
 
-/* Adds a node. One that cannot be called says why when it is asked. */
+/* Adds a node. If its client cannot be opened, the error becomes the node's status. */
 static struct ctl_node *add(struct ctl_nodes *nodes, const struct ctl_options *o,
                             struct novakms_cfg cfg) {
     struct ctl_node *node = &nodes->at[nodes->count++];
@@ -197,7 +198,7 @@ static void add_member(struct ctl_nodes *nodes, const struct ctl_options *o,
     struct novakms_cfg cfg = { .servers = target,
                                .server_wallets = wallet_format(&member->wallet, wallet) };
     if (url_target(member->url, target).err != E_OK) {
-        cfg.servers = "-"; /* It is refused, with a sentence. */
+        cfg.servers = "-"; /* An invalid target, which yields an error message. */
     }
     struct ctl_node *node = add(nodes, o, cfg);
     (void)snprintf(node->server, sizeof(node->server), "%s", member->url);
@@ -216,7 +217,8 @@ enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_o
     return CTL_DONE;
 }
 
-/* Gives the wallets that --server may have (free): --server-wallet's, and the members'. */
+/* Returns the wallets that --server may have: --server-wallet's and the members'. The caller frees
+ * the list. */
 static char *list_wallets(const struct ctl_options *o, const struct registry_members *members) {
     const char *given = o->where.server_wallet == NULL ? "" : o->where.server_wallet;
     size_t list_bytes = strlen(given) + members->count * WALLET_TEXT_BYTES + 1;

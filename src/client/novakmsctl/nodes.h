@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls on each of a cluster's nodes, where the library's calls go to whichever node answers. Each node
- * has a connection of its own, without a certificate of ours, on which it has proved the wallet that is
- * expected there. One thread. */
+/* Calls to specific nodes of a cluster, for the recovery commands; libnovakms itself calls
+ * whichever node responds. Each node gets its own connection, without a client certificate, and
+ * must prove the wallet that is expected of it. One thread. */
 #pragma once
 
 #include <uv.h>
@@ -11,28 +11,28 @@
 #include "novakms/v1/recovery.pb-c.h"
 #include "novakmsctl/options.h"
 
-/* How a call went. Zero: it was not made. Does not move while it is made. */
+/* The result of a call; zeroed if it was not made. Must not move during the call. */
 struct ctl_answer {
     ProtobufCMessage *message; /* NULL: it failed. */
     enum novakms_code code;
     char text[NOVAKMS_TEXT_BYTES];
-    const struct novakms *client; /* NULL: it is over. */
+    const struct novakms *client; /* NULL once the call has ended. */
 };
-/* Frees; accepts a closed one. */
+/* Frees the response. Accepts a closed answer. */
 void ctl_answer_close(struct ctl_answer *answer);
-/* Says why it failed; gives the exit code. */
+/* Prints the error and returns its exit code. */
 enum ctl_exit ctl_answer_report(const struct ctl_answer *answer);
 
 struct ctl_node {
-    char server[AUTH_URL_BYTES_MAX + 1]; /* As the registry, or the command line, has it. */
-    struct wallet wallet;                /* Zero: one of several, which --server may be. */
+    char server[AUTH_URL_BYTES_MAX + 1]; /* From the registry or the command line. */
+    struct wallet wallet;                /* Zero if --server may be one of several wallets. */
     uint64_t instance_id;                /* 0: not known. */
     struct novakms *client;              /* NULL: it cannot be called. */
     struct ctl_answer status;            /* Novakms__V1__GetStatusResponse */
     struct ctl_answer recovery;          /* Novakms__V1__GetRecoveryResponse */
 };
 
-/* Zero is closed. */
+/* A zeroed struct is closed. */
 struct ctl_nodes {
     uv_loop_t loop;
     bool has_loop;
@@ -41,32 +41,33 @@ struct ctl_nodes {
     struct registry_members *members; /* As ctl_nodes_open read them; NULL without a registry. */
 };
 
-/* Reads who the members are, from the registry that the options name, but through rpc_url if that is not
- * NULL. registry is zero or closed; the caller closes it, however this ends, and does not move it. CTL_DONE,
- * or what went wrong, which was said. */
+/* Reads the members from the registry in the options, through rpc_url if that is not NULL. registry
+ * must be zeroed or closed, and must not move; the caller closes it even on error. Prints any error
+ * and returns the exit code. */
 enum ctl_exit ctl_members_read(const struct ctl_options *o, const char *rpc_url,
                                struct registry_members *members, struct client_members *registry);
 
 /* Opens the nodes that the options name: those of --server or --dev-dir, or all members. */
 enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *o);
-/* Opens the members. */
+/* Opens a client for each of the members. */
 enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_options *o,
                                      const struct registry_members *members);
-/* Whether one has not answered in time: closing may wait for it, as for the lookup of a name. */
+/* Returns true if a node timed out. Closing may then block, for example on a name lookup. */
 bool ctl_nodes_are_late(const struct ctl_nodes *nodes);
-/* Waits for what still goes on. Accepts a closed one. */
+/* Closes the clients and waits for their pending work. Accepts a closed struct. */
 void ctl_nodes_close(struct ctl_nodes *nodes);
 
-/* Asks all at once for their status, and where a recovery stands. */
+/* Calls GetStatus and GetRecovery on all nodes in parallel. */
 void ctl_nodes_ask(struct ctl_nodes *nodes);
-/* What they said; NULL: nothing. */
+/* Return the node's responses, or NULL if the call failed. */
 const Novakms__V1__GetStatusResponse *ctl_node_status(const struct ctl_node *node);
 const Novakms__V1__GetRecoveryResponse *ctl_node_recovery(const struct ctl_node *node);
-/* Its wallet, zero when it is not known; of one of several by its own word. */
+/* Returns the node's wallet, or zero if it is unknown. If several wallets were allowed, this is the
+ * one that the node reports. */
 struct wallet ctl_node_wallet(const struct ctl_node *node);
 /* Returns the id of its version in nodes->members; 0 if that is not known. */
 uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *node);
-/* Whether it waits for shares, and takes itself for the one that they are given to. */
+/* Returns true if the node is waiting for shares and considers itself the collector. */
 bool ctl_node_is_collector(const struct ctl_node *node);
 
 /* Calls a method of RecoveryService on one node, and waits. */

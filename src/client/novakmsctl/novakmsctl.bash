@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# Completion of novakmsctl for bash. The options come from its own --help, so that they cannot be
-# behind it.
+#
+# Bash completion for novakmsctl. The options come from its own --help, so they are never out of
+# date.
 
 _novakmsctl_options() {
     "$1" "${@:2}" --help 2>/dev/null | sed -n 's/^  \(--[a-z-]*\).*/\1/p'

@@ -16,11 +16,11 @@
 #define BACKUPS (BIT(BACKUP) | BIT(RESTORE) | BIT(PERMIT))
 #define REMOTE \
     (BIT(DERIVE) | KEYED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | BACKUPS)
-/* Giving a share away has rules of its own about who is asked, and who says who that is. */
+/* recovery give has its own rules for finding and verifying nodes. */
 #define ASKING (REMOTE | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
 #define EVERY (GIVING | BIT(IDENTITY))
-/* Custodians' own. */
+/* The commands whose --identity is a custodian's key. */
 #define OWNED (BIT(RECOVERY_FETCH) | BIT(RECOVERY_GIVE))
 
 /* The first word of several commands. */
@@ -42,40 +42,39 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
     [CTL_PUT] = { "put", "KEY (VALUE | --file FILE | -)", 1, 2,
                   "Store a value: VALUE itself, a file's bytes, or standard input (-)." },
     [CTL_GET] = { "get", "KEY", 1, 1, "Read a value." },
-    [CTL_DELETE] = { "delete", "KEY", 1, 1, "Delete a value; one that is not there is no error." },
-    [CTL_LIST] = { "list", "", 0, 0, "List keys in byte order, one a line." },
+    [CTL_DELETE] = { "delete", "KEY", 1, 1, "Delete a value; a missing key is not an error." },
+    [CTL_LIST] = { "list", "", 0, 0, "List keys in byte order, one per line." },
     [CTL_BATCH] = { "batch", "(derive|get|put) (FILE | -)", 2, 2,
-                    "Up to 256 of them in one call, from a JSON array. Writes JSON." },
-    [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show whom the node takes the caller for." },
+                    "Run up to 256 operations from a JSON array in one call. Writes JSON." },
+    [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show the caller's identity as the node sees it." },
     [CTL_STATUS] = { "status", "", 0, 0, "Show the node's state. Needs no identity." },
     [CTL_NODES] = { "nodes", "", 0, 0, "List the cluster's members. Needs no identity." },
     [CTL_IDENTITY] = { "identity", "(new | show) FILE", 2, 2,
-                       "Make a new key file (never over an old one), or show a key file's "
+                       "Create a key file (never overwriting one), or show a key file's "
                        "wallet." },
     [CTL_CERTIFICATE] = { "certificate", "--out DIR", 0, 0,
-                          "Write client.key, client.crt and server.crt for stock gRPC tools." },
+                          "Write client.key, client.crt and server.crt for standard gRPC tools." },
     [CTL_BACKUP] = { "backup", "FILE", 1, 1,
                      "Write an encrypted backup of the cluster's data to FILE (- is standard "
                      "output)." },
     [CTL_RESTORE] = { "restore", "FILE [KEY]...", 1, CTL_OPERAND_COUNT_MAX,
-                      "After a recovery, bring a backup back; or an application's KEYs, or all of "
-                      "them." },
+                      "Restore a whole backup after a recovery, or some or all KEYs of one "
+                      "application." },
     [CTL_PERMIT] = { "permit", "WALLET", 1, 1,
                      "As KMSRegistry's owner, let a wallet take backups, for 90 days at most." },
     [CTL_RECOVERY_STATUS] = { RECOVERY " status", "", 0, 0,
-                              "Show who can bring a lost master secret back, and what is "
-                              "awaited." },
+                              "Show the custodians and the progress of a recovery." },
     [CTL_RECOVERY_FETCH] = { RECOVERY " fetch", "", 0, 0,
                              "Fetch a custodian's share of the master secret, encrypted to their "
                              "key." },
     [CTL_RECOVERY_GIVE] = { RECOVERY " give", "SHARE", 1, 1,
-                            "Give a share back to a cluster that has lost the master secret." },
+                            "Submit a share to a cluster that has lost the master secret." },
     [CTL_RECOVERY_RESUME] = { RECOVERY " resume", "", 0, 0,
-                              "After a recovery without a backup: serve data again, from "
-                              "nothing." },
+                              "After a recovery without a backup: serve data again, accepting the "
+                              "loss." },
 };
 
-/* The next of the servers that the chain is read through. */
+/* Stores the next --chain-rpc value. */
 static bool parse_chain_rpc(const char *text, void *field) {
     const char **servers = field;
     size_t i = 0;
@@ -131,7 +130,7 @@ static bool parse_format(const char *text, void *field) {
     return i < 3;
 }
 
-/* "-" is what there is without the option. */
+/* "-" means standard output, the default. */
 static bool parse_out(const char *text, void *field) {
     *(const char **)field = strcmp(text, "-") == 0 ? NULL : text;
     return text[0] != '\0';
@@ -167,11 +166,12 @@ static const struct cli_option options[] = {
       "hex, base64 or raw", "How KEY and --prefix are read, and list writes keys. Default raw." },
     { "json", NULL, NULL, EVERY, parse_flag, FIELD(json), "", "Write one JSON object." },
     { "context", "TEXT", NULL, BIT(DERIVE), parse_any_text, FIELD(context), "a text",
-      "Further input of the derivation." },
+      "Additional input to the derivation." },
     { "length", "N", NULL, BIT(DERIVE), parse_length, FIELD(length), "a number from 1 to 1024",
-      "Bytes of key. Default 32." },
+      "Key length in bytes. Default 32." },
     { "kdf", "nova-v1|nova-v2", "NOVAKMS_KDF", BIT(DERIVE) | BIT(BATCH), parse_kdf, FIELD(kdf),
-      "nova-v1 or nova-v2", "How the key is made. Default nova-v1; use nova-v2 for new keys." },
+      "nova-v1 or nova-v2",
+      "The key derivation function. Default nova-v1; use nova-v2 for new keys." },
     { "file", "FILE", NULL, BIT(PUT), cli_parse_text, FIELD(file), "a file",
       "Take the value from FILE." },
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT), parse_ttl, FIELD(ttl_ms),
@@ -180,12 +180,12 @@ static const struct cli_option options[] = {
     { "durability", "local|one-peer|quorum", "NOVAKMS_DURABILITY",
       BIT(PUT) | BIT(DELETE) | BIT(BATCH), parse_durability, FIELD(durability),
       "local, one-peer or quorum",
-      "Who must hold the write before it is answered. Default local; quorum survives a node's "
+      "Which nodes must have the write before it succeeds. Default local; quorum survives a node's "
       "loss." },
     { "only-new", NULL, NULL, BIT(PUT), parse_flag, FIELD(only_new), "",
-      "Fail when the key holds a value, which stays." },
+      "Fail if the key already has a value." },
     { "proven-absence", NULL, NULL, BIT(GET), parse_flag, FIELD(proven_absence), "",
-      "Say that there is no value only when no quorum write can be missing." },
+      "Report a missing key only if no quorum write can have been missed." },
     { "if-version", "VERSION|absent|any", NULL, BIT(PUT) | BIT(DELETE), ctl_condition_parse,
       FIELD(if_version), "a version as get --consistent shows it, absent or any",
       "Write only if the key has VERSION, or no value (absent). Atomic across the cluster." },
@@ -198,21 +198,22 @@ static const struct cli_option options[] = {
       "Write the value to FILE (mode 0600 when new; - is standard output), or a share or "
       "certificates into DIR." },
     { "lifetime", "TIME", NULL, BIT(CERTIFICATE), parse_lifetime, FIELD(lifetime_ms),
-      "a time from 1s to 23h", "How long client.key stands for the wallet. Default 1h." },
+      "a time from 1s to 23h", "How long client.key and client.crt are valid. Default 1h." },
     { "prefix", "TEXT", NULL, BIT(LIST) | BIT(RESTORE), parse_any_text, FIELD(prefix), "a text",
       "Only keys that start with TEXT." },
     { "limit", "N", NULL, BIT(LIST), cli_parse_u64, FIELD(limit), "a number, 1 or more",
       "At most N keys. Default all." },
     { "permission", "FILE", NULL, BIT(BACKUP), cli_parse_text, FIELD(permission), "a file",
-      "What permit has written for --identity's wallet." },
+      "The file that permit wrote for --identity's wallet." },
     { "check", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(check), "",
       "Take no backup; have a node verify FILE." },
     { "unproven", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(unproven), "",
       "For a last survivor: write FILE.unproven, which may lack acknowledged writes." },
     { "app-id", "N", NULL, BIT(RESTORE), cli_parse_u64, FIELD(app_id),
-      "a number from 1 to 18446744073709551615", "Whose keys are restored while data is served." },
+      "a number from 1 to 18446744073709551615",
+      "Restore only this application's keys, in a cluster that serves data." },
     { "recipient", "age1...", NULL, OWNED, cli_parse_text, FIELD(recipient), "an age recipient",
-      "Which custodian it is, where the file of --identity does not say so." },
+      "The custodian's public key, if the --identity file does not name it." },
     { "chain-rpc", "URL", NULL, BIT(RECOVERY_GIVE), parse_chain_rpc, FIELD(chain_rpc),
       "a URL, and be given twice",
       "A JSON-RPC server of the chain. Give two independent hosts; both must agree." },
@@ -221,16 +222,16 @@ static const struct cli_option options[] = {
     { "without-text", NULL, NULL, BIT(RECOVERY_GIVE), parse_flag, FIELD(without_text), "",
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
     { "yes", NULL, NULL, BIT(RESTORE) | BIT(RECOVERY_GIVE), parse_flag, FIELD(yes), "",
-      "Do it without asking." },
+      "Do not ask for confirmation." },
     { "salvage", NULL, NULL, BIT(RESTORE), parse_flag, FIELD(salvage), "",
       "Restore the intact chunks of a damaged backup." },
     { "nonce", "N", NULL, BIT(RESTORE), cli_parse_u64, FIELD(nonce),
-      "a number from 1 to 18446744073709551615", "Makes a new text to sign for the same restore." },
+      "a number from 1 to 18446744073709551615", "Make a new text to sign for the same restore." },
     { "until", "N", NULL, BIT(PERMIT), cli_parse_u64, FIELD(until_unix_s), "a time in Unix seconds",
       "The expiry in the text that --signature signs." },
     { "signature", "0x...", NULL, BIT(RESTORE) | BIT(PERMIT) | BIT(RECOVERY_RESUME), cli_parse_text,
       FIELD(signature), "0x and hex digits",
-      "Of KMSRegistry's owner. Without it, the text to sign is shown." },
+      "The signature of KMSRegistry's owner. Without it, the text to sign is shown." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
@@ -243,7 +244,7 @@ static void print_options(unsigned mask, bool shared) {
     }
 }
 
-/* Those whose name begins so. */
+/* Prints the commands whose names begin with start. */
 static void print_commands(const char *start) {
     printf("commands:\n");
     for (size_t i = 0; i < CTL_COMMAND_COUNT; i++) {
@@ -257,7 +258,7 @@ static void print_commands(const char *start) {
 
 static void print_recovery_help(void) {
     printf("usage: novakmsctl " RECOVERY " COMMAND [OPTION]... [OPERAND]\n\n"
-           "What custodians do, who together can bring a lost master secret back.\n\n");
+           "Commands for custodians, whose shares together recover a lost master secret.\n\n");
     print_commands(RECOVERY " ");
 }
 
@@ -267,7 +268,7 @@ static void print_help(void) {
     print_commands("");
     printf("\noptions of every command [environment]:\n");
     print_options(EVERY, true);
-    printf("  %-36s %s\n  %-36s %s\n", "--help", "This text; after a command, the command's.",
+    printf("  %-36s %s\n  %-36s %s\n", "--help", "Show this help, or a command's help.",
            "--version", "The version.");
     printf("\nexit status: 0 done, 2 usage, 3 not found, 4 permission, 5 unavailable, 1 other;\n"
            "with --if-version also 6 condition failed, 7 outcome unknown.\n"
@@ -337,7 +338,7 @@ struct walk {
     bool is_recovery; /* The first word of its command was there. */
 };
 
-/* Says that an argument is no option. Behind put it may be the value, and is not repeated. */
+/* Reports an unknown option. After put it may be a secret value, so it is not echoed. */
 static void refuse_option(const struct walk *w, const struct ctl_options *out) {
     const char *text = w->line.argv[w->line.at];
     size_t len = text[1] == '-' ? strcspn(text, "=") : 2;
@@ -406,7 +407,7 @@ static enum ctl_exit print_version(const struct walk *w) {
     return CTL_DONE;
 }
 
-/* False when something was wrong, or --version printed all there is to print. */
+/* Returns false after an error or --version. */
 static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exit *exit_code) {
     for (; w->line.at < w->line.argc; w->line.at++) {
         const char *text = w->line.argv[w->line.at];
@@ -442,7 +443,7 @@ static bool check_condition(const struct ctl_options *out) {
     return true;
 }
 
-/* What the tables alone cannot say. */
+/* Checks the rules that the tables cannot express. */
 static bool check(const struct walk *w, const struct ctl_options *out) {
     const struct command *c = &commands[out->command];
     for (size_t i = 0; i < OPTION_COUNT; i++) {
@@ -482,7 +483,7 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
     return check_condition(out);
 }
 
-/* Whether --json is among the arguments, also behind one that is wrong, or wrongly with a value. */
+/* Returns true if --json is among the arguments, even after an invalid one or with a value. */
 static bool wants_json(int argc, char *const argv[]) {
     for (int at = 1; at < argc && strcmp(argv[at], "--") != 0; at++) {
         if (strcmp(argv[at], "--json") == 0 || strncmp(argv[at], "--json=", 7) == 0) {

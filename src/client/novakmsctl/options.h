@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* novakmsctl's command line: one table of options, one of commands; help, usage errors and the
- * environment follow from them. One thread. */
+/* Parses novakmsctl's command line and environment. A table of options and a table of commands
+ * drive parsing, --help and usage errors. One thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -18,7 +18,7 @@ enum ctl_exit {
     CTL_NOT_FOUND = 3,
     CTL_PERMISSION = 4,
     CTL_UNAVAILABLE = 5,
-    /* Only for writes with a condition: the exit codes of other writes are released. */
+    /* Only for conditional writes. Other writes keep their released exit codes. */
     CTL_CONDITION_FAILED = 6,
     CTL_OUTCOME_UNKNOWN = 7
 };
@@ -48,17 +48,17 @@ enum ctl_command {
 /* How bytes are written as text. */
 enum ctl_format { CTL_FORMAT_DEFAULT, CTL_FORMAT_HEX, CTL_FORMAT_BASE64, CTL_FORMAT_RAW };
 
-/* Of restore: a file, and keys. */
+/* For restore: a file and up to 64 keys. */
 #define CTL_OPERAND_COUNT_MAX 65
-/* Whoever gives a share away has the chain read through so many servers. */
+/* The number of independent RPC servers that must agree before a share is submitted. */
 #define CTL_CHAIN_RPC_COUNT 2
-/* What the service allows. */
+/* The service's limits. */
 #define CTL_TTL_MS_MAX (10ull * 365 * 24 * 3600 * 1000)
 #define CTL_LENGTH_MAX 1024u
-/* A certificate may span a day, and begins some minutes ago. */
+/* A certificate may be valid for a day, and is backdated by a few minutes. */
 #define CTL_LIFETIME_MS_MAX (23ull * 3600 * 1000)
 
-/* What the command line and the environment said. Texts are lent by them. */
+/* The parsed command line and environment. The strings are borrowed from them. */
 struct ctl_options {
     struct cli_where where; /* First. */
     enum ctl_command command;
@@ -99,12 +99,12 @@ struct ctl_options {
     bool yes;
 };
 
-/* Reads the environment, then argv. Returns true when *out is to be carried out; otherwise help or
- * one sentence of what is wrong was printed, and *exit_code is what the process returns. */
+/* Parses argv and the environment. Returns true if the command in *out is to be run. Otherwise it
+ * has printed help or an error, and *exit_code is the process's exit code. */
 bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
                        enum ctl_exit *exit_code);
-/* As if "--name text" had been given, which must be an option that keeps no text. Gives NULL, or what
- * completes "must be ...". */
+/* Parses text as the value of --name, which must not be an option that keeps the string. Returns
+ * NULL, or on error the phrase that completes "must be ...". */
 const char *ctl_options_set(struct ctl_options *out, const char *name, const char *text);
-/* "derive", "recovery give". */
+/* Returns a name such as "derive" or "recovery give". */
 const char *ctl_command_name(enum ctl_command command);

@@ -20,17 +20,17 @@
 #include "base/wallet.h"
 
 #define COMPLAINT_BYTES 1024
-/* The integers that JSON's readers hold exactly when they have nothing but doubles. */
+/* The largest integer that JSON parsers based on doubles represent exactly. */
 #define JSON_EXACT_MAX (UINT64_C(1) << 53)
 
-/* What is told of a failure, and how. */
+/* The state of error reporting. */
 static struct {
     bool is_json;
-    bool is_told;      /* Standard output has got its object, or takes nothing. */
+    bool is_told;      /* The JSON object was written, or stdout has failed. */
     bool is_streaming; /* The array of ctl_json_stream is open. */
     bool has_items;
     char complaint[COMPLAINT_BYTES];
-    struct novakms_result result; /* code is OK for a failure that no call has given. */
+    struct novakms_result result; /* code is OK if the failure did not come from a call. */
 } failure;
 
 void ctl_print_text(FILE *file, const char *text) {
@@ -104,7 +104,7 @@ static enum ctl_exit write_all(int fd, const void *bytes, size_t len) {
     const char *at = bytes;
     while (len > 0) {
         ssize_t n = write(fd, at, len);
-        if (n < 0 && errno == EAGAIN) { /* Whoever reads it has made it so. */
+        if (n < 0 && errno == EAGAIN) { /* The reader made it non-blocking. */
             struct pollfd ready = { .fd = fd, .events = POLLOUT };
             (void)poll(&ready, 1, -1);
             continue;
@@ -167,7 +167,7 @@ const char *ctl_format_name(enum ctl_format format) {
     return format == CTL_FORMAT_HEX ? "hex" : "base64";
 }
 
-/* Gives bytes as text in hex or base64 (ctl_free), NULL when memory is out. */
+/* Returns bytes in hex or base64, to be released with ctl_free; NULL if memory is exhausted. */
 static char *encode(struct novakms_span bytes, enum ctl_format format) {
     struct span in = { bytes.ptr, bytes.len };
     bool hex = format == CTL_FORMAT_HEX;
@@ -421,8 +421,7 @@ enum ctl_exit ctl_report(const struct novakms_result *result) {
         (void)snprintf(hint, sizeof(hint), " (start the node, or give another --server)");
     }
     ctl_complain("%s%s%s", result->text[0] == '\0' ? novakms_code_name(result->code) : result->text,
-                 hint,
-                 result->maybe_executed ? " (the write may have been made all the same)" : "");
+                 hint, result->maybe_executed ? " (the write may have been made anyway)" : "");
     failure.result = (struct novakms_result){ .code = result->code,
                                               .retry_after_ms = result->retry_after_ms,
                                               .maybe_executed = result->maybe_executed,
@@ -440,7 +439,7 @@ enum ctl_exit ctl_report_conditional(const struct novakms_result *result) {
     return ctl_condition_has_failed(result) ? CTL_CONDITION_FAILED : code;
 }
 
-/* For a failure that no call has given. */
+/* Maps an exit code to a status, for a failure that did not come from a call. */
 static enum novakms_code code_of(enum ctl_exit code) {
     static const enum novakms_code codes[] = {
         [CTL_DONE] = NOVAKMS_OK,

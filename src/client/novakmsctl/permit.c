@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* permit, and the file that it writes: the expiry in Unix seconds, a blank, and the signature in hex. */
+/* The permit command, and the format of its file: the expiry in Unix seconds, a space, and the
+ * signature in hex. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>

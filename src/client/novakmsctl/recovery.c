@@ -18,7 +18,7 @@ typedef Novakms__V1__GetStatusResponse node_status;
 
 /* ---- Asking ---- */
 
-/* The failure that says most: of a node that was reached, if there is one. */
+/* Returns the most informative failure: that of a node that was reached, if there is one. */
 static const struct ctl_answer *worst_of(const struct ctl_nodes *nodes) {
     const struct ctl_answer *worst = &nodes->at[0].status;
     for (size_t i = 1; i < nodes->count && (worst->code == NOVAKMS_UNAVAILABLE ||
@@ -62,11 +62,11 @@ enum ctl_exit ctl_recovery_refuse_key(const struct ctl_node *node, const struct 
     const recovery_state *state = ctl_node_recovery(node);
     if (state == NULL || state->n_custodians == 0) {
         ctl_complain(
-            "the nodes' build names no custodians: nothing brings a lost master secret back.");
+            "the nodes' build names no custodians: a lost master secret cannot be recovered.");
     } else {
-        ctl_complain(
-            "the key in %s is none of the custodians': `novakmsctl recovery status` lists them.",
-            key->path);
+        ctl_complain("the key in %s does not belong to a custodian: `novakmsctl recovery status` "
+                     "lists them.",
+                     key->path);
     }
     return CTL_PERMISSION;
 }
@@ -171,7 +171,7 @@ static void print_node(const struct ctl_node *node) {
         state != NULL && state->is_data_held ? "serves keys, but no data" : "serves";
     printf("\n    %s", status == NULL ? "does not answer: " : status->serving ? serves : "");
     ctl_print_text(stdout, reason_of(node));
-    printf("%s\n", ctl_node_is_collector(node) ? " (shares are given to this one)" : "");
+    printf("%s\n", ctl_node_is_collector(node) ? " (collects the shares)" : "");
 }
 
 static const char *custodian_text(const recovery_state *state, const Novakms__V1__Custodian *c) {
@@ -191,9 +191,9 @@ static void print_custodians(const recovery_state *state) {
         printf("\n");
     }
     if (state->n_custodians == 0) {
-        printf("no custodians: nothing brings a lost master secret back\n");
+        printf("no custodians: a lost master secret cannot be recovered\n");
     } else {
-        printf("%" PRIu32 " of these %zu bring a lost master secret back\n", state->needed,
+        printf("%" PRIu32 " of these %zu can recover a lost master secret\n", state->needed,
                state->n_custodians);
     }
     if (state->is_data_held) {
@@ -215,7 +215,7 @@ static const struct ctl_node *choose_node(const struct ctl_nodes *nodes) {
 static void print_summary(const struct ctl_nodes *nodes) {
     const struct ctl_node *chosen = choose_node(nodes);
     if (chosen == NULL) {
-        printf("these nodes know of no recovery: they are of a version before it\n");
+        printf("these nodes are of a release that does not support recovery\n");
         return;
     }
     print_custodians(ctl_node_recovery(chosen));
@@ -251,7 +251,8 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
 #define RESUME_RETRY_COUNT 20u
 #define RESUME_RETRY_MS 500
 
-/* A node that waits to hear whether there is a backup; NULL after a complaint. */
+/* Returns a node that is awaiting a restore or reports a takeover loss, or NULL after printing an
+ * error. */
 static struct ctl_node *find_held(struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
         const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
@@ -260,11 +261,12 @@ static struct ctl_node *find_held(struct ctl_nodes *nodes) {
             return &nodes->at[i];
         }
     }
-    ctl_complain("no node holds data back after a recovery, and no takeover reports a loss.");
+    ctl_complain("no node is awaiting a restore, and no takeover reports a loss.");
     return NULL;
 }
 
-/* Made here of its parts, because a wallet must never sign a text of somebody else's that starts so. */
+/* Builds the text locally, because a wallet must never sign untrusted text with
+ * NOVAKMS_SIGN_PREFIX. */
 static void write_text(const struct ctl_options *o, const recovery_state *state,
                        char text[static TEXT_BYTES]) {
     char hold[HEX_TEXT_BYTES(HOLD_BYTES)];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands by which custodians keep shares of the master secret, and bring it back (docs/operators/recovery.md).
- * Each gives its exit code after saying what went wrong. One thread. */
+/* The recovery commands, with which custodians fetch their shares of the master secret and submit
+ * them after a disaster (docs/operators/recovery.md). Each prints any error and returns its exit
+ * code. One thread. */
 #pragma once
 
 #include "novakmsctl/nodes.h"
@@ -10,7 +11,8 @@ enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
 
-/* Opens the nodes that the options name, unless they are open, and asks them. An error when none answers. */
+/* Opens the nodes that the options name, unless they are open, and queries them. Fails if none
+ * responds. */
 enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *nodes);
 struct ctl_key;
 /* Returns the custodian on the node's list who has this key, borrowed from the node; NULL if there is none. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore: shows what a backup holds, gets the owner's signature, and sends the file to a node from its last
- * part to its first. The node keeps the progress. */
+/* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to
+ * a node from its last part to its first. The node keeps track of the progress. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -106,7 +106,7 @@ static RC open_parts(struct restoring *r, struct status *why) {
         }
         TRY(rc);
         if (!r->file.is_whole) {
-            return FAIL(why, MALFORMED, "%s is not whole; --salvage restores its intact chunks",
+            return FAIL(why, MALFORMED, "%s is incomplete; --salvage restores its intact chunks",
                         path);
         }
         r->header = &r->file.header;
@@ -142,7 +142,7 @@ static enum ctl_exit read_selection(struct restoring *r) {
     *wanted =
         (struct backup_wanted){ .is_all = o->app_id == 0, .app_id = o->app_id, .keys = r->keys };
     if (wanted->is_all && (o->operand_count > 1 || o->prefix != NULL)) {
-        ctl_complain("keys are an application's: --app-id N names it.");
+        ctl_complain("keys and --prefix need --app-id N, to name their application.");
         return CTL_USAGE;
     }
     for (unsigned i = 1; i < o->operand_count; i++, wanted->key_count++) {
@@ -336,7 +336,7 @@ static enum ctl_exit confirm(const struct restoring *r) {
         return CTL_DONE;
     }
     if (isatty(STDIN_FILENO) == 0) {
-        ctl_complain("nothing was restored: say --yes where nobody can be asked.");
+        ctl_complain("nothing was restored: there is no terminal to confirm on; use --yes.");
         return CTL_OTHER;
     }
     (void)fprintf(stderr, "Restore it? Type yes: ");
@@ -432,7 +432,7 @@ static enum ctl_exit print_result(const struct restoring *r, const restore_respo
 
 struct progress {
     uint64_t left;    /* Parts. */
-    bool is_known;    /* The latest response has said so. */
+    bool is_known;    /* left comes from the latest response. */
     bool is_greeted;  /* The latest call succeeded, so its connection takes large messages. */
     bool is_accepted; /* A node has accepted the signature. */
     bool is_done;

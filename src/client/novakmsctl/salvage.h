@@ -4,7 +4,7 @@
 
 #include "formats/backup.h"
 
-/* Embedded; zero is closed. */
+/* A zeroed struct is closed. */
 struct ctl_salvage {
     uint8_t *bytes; /* The whole file. */
     struct backup_header header;

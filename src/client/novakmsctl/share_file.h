@@ -5,12 +5,12 @@
 #include "formats/share_text.h"
 #include "novakmsctl/options.h"
 
-/* Embedded. Zero: there is no text. */
+/* A zeroed struct means that there is no text. */
 struct ctl_share_file {
     struct share_text fields;
     char text[SHARE_TEXT_BYTES_MAX + 1];
 };
 
-/* Reads and parses a file. Returns false if that fails: then *out is zeroed, and *why completes a sentence
- * that begins with the file's name. */
+/* Reads and parses a file. On failure it returns false and zeroes *out; the caller prepends the
+ * file's name to the message in *why. */
 bool ctl_share_file_read(const char *path, struct ctl_share_file *out, struct status *why);

@@ -13,7 +13,7 @@
 #include "novakmsctl/nodes.h"
 #include "novakmsctl/output.h"
 
-/* The chain has a block each two seconds, which one server may have before the other. */
+/* A block is produced every two seconds, and one server may have it before the other. */
 #define AGAIN_S 1u
 
 /* ---- The servers ---- */
@@ -107,7 +107,7 @@ static bool are_equal(const struct auth_instance *a, const struct auth_instance 
            wallet_equal(&a->wallet, &b->wallet) && strcmp(a->url, b->url) == 0;
 }
 
-/* The first member of one list that the other does not have so; NULL when there is none. */
+/* Returns the first member of `one` that is missing or different in `other`, or NULL. */
 static const struct auth_instance *find_other(const struct registry_members *one,
                                               const struct registry_members *other) {
     for (size_t i = 0; i < one->count; i++) {
@@ -148,11 +148,10 @@ static enum ctl_exit read_until_equal(struct ctl_witnesses *w, const struct ctl_
         }
         if (clock_mono_ms() >= end_ms) {
             char wallet[WALLET_TEXT_BYTES];
-            ctl_complain(
-                "the two servers of --chain-rpc disagree about who is a node: only the %s lists "
-                "%s so. Nothing was given.",
-                first != NULL ? "first" : "second",
-                wallet_format(&(first != NULL ? first : second)->wallet, wallet));
+            ctl_complain("the two servers of --chain-rpc disagree about who is a node: only the %s "
+                         "has this entry for %s. Nothing was given.",
+                         first != NULL ? "first" : "second",
+                         wallet_format(&(first != NULL ? first : second)->wallet, wallet));
             return CTL_PERMISSION;
         }
         (void)sleep(AGAIN_S);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The registry through two servers of the chain. Somebody who gives a share away depends on what they say of
- * the node that gets it: so only what both say counts. One thread. */
+/* Reads the registry through two independent JSON-RPC servers, the witnesses, and accepts only what
+ * both report. A custodian relies on the registry to identify the node that gets a share, so one
+ * dishonest server must not be enough to steal it. One thread. */
 #pragma once
 
 #include "formats/share_text.h"
@@ -8,10 +9,10 @@
 #include "novakmsctl/options.h"
 #include "registry/chain.h"
 
-/* Zero is closed. Does not move. */
+/* A zeroed struct is closed. Must not move. */
 struct ctl_witnesses {
     struct client_members at[CTL_CHAIN_RPC_COUNT];
-    struct registry_members *members; /* Those that all list. */
+    struct registry_members *members; /* The members that both servers list. */
 };
 
 /* Returns true if --chain-rpc names two different hosts; otherwise prints why not. */
@@ -21,16 +22,17 @@ bool ctl_witnesses_are_distinct(const struct ctl_options *o);
 enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
                                           const struct share_text *text);
 
-/* Reads the members, several times while one server is ahead of the other. Each function gives its exit code
- * after a complaint. */
+/* Reads the members, retrying until the timeout while the servers disagree. Like the other
+ * functions, it prints any error and returns the exit code. */
 enum ctl_exit ctl_witnesses_init(struct ctl_witnesses *w, const struct ctl_options *o);
 void ctl_witnesses_close(struct ctl_witnesses *w);
 
-/* What there is to know of a node before it gets a share. */
+/* What the custodian is shown about a node before it gets a share. */
 struct ctl_testimony {
     uint64_t version_id;
     uint8_t measurement[CHAIN_MEASUREMENT_BYTES];
 };
-/* Whether a wallet is now that of an active, verified instance with an enrolled version. */
+/* Checks with both servers that wallet is currently an active, verified instance of an enrolled
+ * version, and fills *out. */
 enum ctl_exit ctl_witnesses_ask(const struct ctl_witnesses *w, const struct wallet *wallet,
                                 struct ctl_testimony *out);

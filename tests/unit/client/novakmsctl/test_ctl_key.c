@@ -43,7 +43,7 @@ static void test_a_share_is_no_challenge(void **state) {
     assert_ok(age_identity_recipient(identity, &recipient));
     assert_ok(age_seal(&recipient, (struct span){ share, sizeof(share) }, file, &len));
     assert_false(ctl_key_answer(&key, (struct span){ file, len }, nonce));
-    assert_non_null(strstr(complaint, "may be a secret of yours"));
+    assert_non_null(strstr(complaint, "may be one of your secrets"));
     assert_memory_equal(nonce, none, sizeof(nonce));
 
     const struct challenge challenge = { share, &recipient, 0, NULL };
