@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# shellcheck shell=bash disable=SC2034 # The variables are for who sources this.
-# What the scripts in src/sdk share; sourced by them, after `set -euo pipefail`.
+# shellcheck shell=bash disable=SC2034 # The scripts that source this use the variables.
+# Shared settings of the scripts in src/sdk, which source it after `set -euo pipefail`.
 
 # shellcheck source=tools/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../tools/lib.sh"

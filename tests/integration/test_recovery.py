@@ -216,7 +216,8 @@ def test_novakmsctl_fetches_a_share(cluster: Cluster, custodians: list[Custodian
     assert text.read_text() == "the text of another secret"
     text.write_text(last.text)
     subprocess.run(["age-keygen", "-o", stranger], check=True, capture_output=True)
-    assert "does not belong to a custodian" in ctl(cluster, "fetch", "--identity", stranger, *out, code=4)
+    assert "does not belong to a custodian" in ctl(
+        cluster, "fetch", "--identity", stranger, *out, code=4)
     cluster.nodes[0].eventually("all have fetched", lambda: all(
         c["has_fetched"] for node in ctl(cluster, "status")["nodes"]
         for c in node["recovery"]["custodians"]))

@@ -19,16 +19,16 @@ type KeySpec struct {
 type Item struct {
 	Key   string
 	Value []byte
-	TTL   time.Duration // 0 means that the value stays.
+	TTL   time.Duration // 0 means that the value does not expire.
 }
 
-// Result is one key or value of a batch, or why there is none.
+// Result is the key or value of one batch item, or its error.
 type Result struct {
 	Bytes []byte
 	Err   error
 }
 
-// BatchDerive gives 1 to 256 keys in one call, in order.
+// BatchDerive derives 1 to 256 keys in one call. The results are in the same order.
 func (c *Client) BatchDerive(ctx context.Context, specs []KeySpec) (results []Result, err error) {
 	items := make([]*pb.DeriveRequest, len(specs))
 	for i, spec := range specs {
@@ -43,7 +43,7 @@ func (c *Client) BatchDerive(ctx context.Context, specs []KeySpec) (results []Re
 	return results, err
 }
 
-// BatchGet gives 1 to 256 values in one call, in order.
+// BatchGet reads 1 to 256 values in one call. The results are in the same order.
 func (c *Client) BatchGet(ctx context.Context, keys []string) (results []Result, err error) {
 	request := &pb.BatchGetRequest{}
 	for _, key := range keys {
@@ -56,8 +56,8 @@ func (c *Client) BatchGet(ctx context.Context, keys []string) (results []Result,
 	return results, err
 }
 
-// BatchPut makes 1 to 256 writes in one call, which is no transaction. For each, in order, it gives
-// nil or its error.
+// BatchPut makes 1 to 256 writes in one call, but not as a transaction. It returns nil or an error
+// for each item, in order.
 func (c *Client) BatchPut(ctx context.Context, items []Item, options *WriteOptions) (results []error, err error) {
 	request := &pb.BatchPutRequest{Durability: c.durabilityFor(orZero(options).Durability)}
 	for _, item := range items {

@@ -33,7 +33,7 @@ var refusals = map[string]bool{
 }
 
 func (s *agentSocket) channel() (*grpc.ClientConn, error) {
-	// An agent is back within moments, and trying its socket costs next to nothing.
+	// An agent restarts quickly, and connecting to its socket is cheap.
 	pauses := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 2, MaxDelay: 250 * time.Millisecond}
 	return grpc.NewClient("passthrough:///localhost",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -62,7 +62,8 @@ func (s *agentSocket) awaitConnection(ctx context.Context, channel *grpc.ClientC
 	}
 }
 
-// call stands around every call of the stub: it sees to a deadline, and makes an *Error of a failure.
+// call intercepts every call of the stub. It sets a default deadline and converts failures to
+// *Error.
 func (s *agentSocket) call(ctx context.Context, method string, request, response any,
 	channel *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	if size := proto.Size(request.(proto.Message)); size > messageBytesMax {

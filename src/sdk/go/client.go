@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package novakms gives an enclave application its keys and data, from Nova KMS through novakms-agent.
+// Package novakms is the Go client of Nova KMS. It derives keys and stores data for an enclave
+// application, through the local novakms-agent.
 //
-// Paths and keys are strings, which may hold any bytes. Options may be nil. A call whose context has
-// no deadline gets 10 seconds.
+// Paths and keys are strings, which may hold any bytes. Options may be nil. A call whose context
+// has no deadline times out after 10 seconds.
 package novakms
 
 import (
@@ -19,24 +20,24 @@ import (
 	pb "novakms/novakmsv1"
 )
 
-// KDF is how a key is made from the master secret.
+// KDF is a key derivation function.
 type KDF = pb.Kdf
 
 const (
-	NovaV1 = pb.Kdf_KDF_NOVA_V1 // As every earlier node: ("a:b", "") and ("a", "b") give one key.
-	NovaV2 = pb.Kdf_KDF_NOVA_V2 // No two inputs give the same key.
+	NovaV1 = pb.Kdf_KDF_NOVA_V1 // Compatible with the Python and Rust nodes: ("a:b", "") and ("a", "b") yield one key.
+	NovaV2 = pb.Kdf_KDF_NOVA_V2 // Different inputs always yield different keys.
 )
 
-// Durability is who holds a write when it is answered.
+// Durability says which nodes must have a write before it is acknowledged.
 type Durability = pb.Durability
 
 const (
-	Local   = pb.Durability_DURABILITY_LOCAL    // The node that answers.
-	OnePeer = pb.Durability_DURABILITY_ONE_PEER // And another.
+	Local   = pb.Durability_DURABILITY_LOCAL    // The called node.
+	OnePeer = pb.Durability_DURABILITY_ONE_PEER // The called node and one other.
 	Quorum  = pb.Durability_DURABILITY_QUORUM   // A majority of the nodes.
 )
 
-// DeriveOptions are what decides a key beside its path.
+// DeriveOptions are the inputs of a derivation other than its path.
 type DeriveOptions struct {
 	Context []byte
 	Length  int // 1 to 1024 bytes; 0 means 32.
@@ -45,7 +46,7 @@ type DeriveOptions struct {
 
 // PutOptions are the options of Put.
 type PutOptions struct {
-	TTL        time.Duration // 0 means that the value stays.
+	TTL        time.Duration // 0 means that the value does not expire.
 	Durability Durability    // The zero value, Local, means the client's default.
 	OnlyNew    bool          // ErrAlreadyExists if the key holds a value.
 }
@@ -57,10 +58,10 @@ type WriteOptions struct {
 
 // ReadOptions are the options of Read.
 type ReadOptions struct {
-	ProvenAbsence bool // ErrNotFound misses no Quorum write.
+	ProvenAbsence bool // Return ErrNotFound only if no Quorum write can have been missed.
 }
 
-// Value is what Read gives.
+// Value is the result of Read.
 type Value struct {
 	Value   []byte
 	Expires time.Time // Zero means never.
@@ -73,14 +74,14 @@ type Identity struct {
 	AppID, VersionID, InstanceID uint64
 }
 
-// Client is for any number of goroutines. It connects at the first call, and again when it must.
+// Client is safe for concurrent use. It connects on the first call and reconnects as needed.
 type Client struct {
 	channel    *grpc.ClientConn
 	stub       pb.KmsServiceClient
 	durability Durability // For writes that name none.
 }
 
-// New gives a client of the agent at $NOVAKMS_SOCKET, or else at its usual place.
+// New returns a client of the agent at $NOVAKMS_SOCKET, or else at /tmp/novakms-UID/agent.sock.
 func New() (*Client, error) {
 	if path := os.Getenv("NOVAKMS_SOCKET"); path != "" {
 		return NewAt(path)
@@ -88,7 +89,7 @@ func New() (*Client, error) {
 	return NewAt(fmt.Sprintf("/tmp/novakms-%d/agent.sock", os.Geteuid()))
 }
 
-// NewAt gives a client of the agent whose socket is at path.
+// NewAt returns a client of the agent whose socket is at path.
 func NewAt(path string) (*Client, error) {
 	channel, err := newAgentSocket(path).channel()
 	if err != nil {
@@ -97,10 +98,10 @@ func NewAt(path string) (*Client, error) {
 	return &Client{channel, pb.NewKmsServiceClient(channel), Local}, nil
 }
 
-// Close closes the connection, and cancels the calls under way.
+// Close closes the connection and cancels the calls in flight.
 func (c *Client) Close() error { return c.channel.Close() }
 
-// Derive gives a key. The same arguments give the same key, always; nothing is stored.
+// Derive derives a key. The same arguments always yield the same key; nothing is stored.
 func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions) ([]byte, error) {
 	request, err := deriveRequest(path, orZero(options))
 	if err != nil {
@@ -110,7 +111,7 @@ func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions
 	return answer.GetKey(), err
 }
 
-// Put stores a value, in place of what the key held.
+// Put stores a value, replacing the key's previous value.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options *PutOptions) error {
 	o := orZero(options)
 	ttl, err := ttlMs(o.TTL)
@@ -122,27 +123,27 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options *Put
 	return err
 }
 
-// Get gives the key's value, or ErrNotFound.
+// Get returns the key's value, or ErrNotFound.
 func (c *Client) Get(ctx context.Context, key string) ([]byte, error) {
 	read, err := c.Read(ctx, key, nil)
 	return read.Value, err
 }
 
-// Read is Get with what else is known.
+// Read is like Get, but also returns the expiry and MayMiss.
 func (c *Client) Read(ctx context.Context, key string, options *ReadOptions) (Value, error) {
 	request := &pb.GetRequest{Key: []byte(key), ProvenAbsence: orZero(options).ProvenAbsence}
 	answer, err := c.stub.Get(ctx, request)
 	return Value{answer.GetValue(), moment(answer.GetExpiresUnixMs()), answer.GetMayMiss()}, err
 }
 
-// Delete deletes a value, and says whether the node held one.
+// Delete deletes a value, and reports whether the node held one.
 func (c *Client) Delete(ctx context.Context, key string, options *WriteOptions) (bool, error) {
 	request := &pb.DeleteRequest{Key: []byte(key), Durability: c.durabilityFor(orZero(options).Durability)}
 	answer, err := c.stub.Delete(ctx, request)
 	return answer.GetExisted(), err
 }
 
-// WhoAmI says who the nodes take this application for.
+// WhoAmI returns this application's identity as the nodes see it.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 	me, err := c.stub.WhoAmI(ctx, &pb.WhoAmIRequest{})
 	if err != nil {
@@ -165,10 +166,10 @@ func deriveRequest(path string, o DeriveOptions) (*pb.DeriveRequest, error) {
 	return &pb.DeriveRequest{Path: []byte(path), Context: o.Context, Length: uint32(o.Length), Kdf: o.KDF}, nil
 }
 
-// ttlMs rounds up: on the wire 0 means for ever, which a short time must never become.
+// ttlMs rounds up, because 0 on the wire means that the value never expires.
 func ttlMs(ttl time.Duration) (uint64, error) {
 	if ttl < 0 {
-		return 0, &Error{Code: codes.InvalidArgument, Message: "ttl: must not be negative; with 0 a value stays"}
+		return 0, &Error{Code: codes.InvalidArgument, Message: "ttl: must not be negative; 0 means no expiry"}
 	}
 	const unit = uint64(time.Millisecond)
 	return (uint64(ttl) + unit - 1) / unit, nil

@@ -13,12 +13,12 @@ import (
 	pb "novakms/novakmsv1"
 )
 
-// Error is a failed call, or item of a batch. Every error of a Client's calls is an *Error.
+// Error describes a failed call or batch item. Every error from a Client's calls is an *Error.
 type Error struct {
 	Code          codes.Code
-	Message       string        // One sentence for people.
-	RetryAfter    time.Duration // How long to wait before the call is made again.
-	MaybeExecuted bool          // The write may have happened all the same.
+	Message       string        // For people; branch on Code.
+	RetryAfter    time.Duration // How long to wait before retrying.
+	MaybeExecuted bool          // The write may have taken effect despite the error.
 	MayMiss       bool          // The node may lack an earlier write of this application.
 	// With ErrConditionFailed: the key's current version. Zero if the key holds no value, or if an older
 	// node responded.
@@ -35,7 +35,7 @@ const (
 	lockLost
 )
 
-// For errors.Is, which also knows context.Canceled and context.DeadlineExceeded.
+// Sentinels for errors.Is, which also matches context.Canceled and context.DeadlineExceeded.
 var (
 	ErrNotFound      error = &Error{Code: codes.NotFound, Message: "the key holds no value"}
 	ErrAlreadyExists error = &Error{Code: codes.AlreadyExists, Message: "the key holds a value"}
@@ -49,7 +49,8 @@ var (
 
 func (e *Error) Error() string { return "novakms: " + e.Message }
 
-// Is says whether target stands for the same code, or for ErrConditionFailed and ErrLockLost the same cause.
+// Is reports whether target has the same code or, for ErrConditionFailed and ErrLockLost, the same
+// cause.
 func (e *Error) Is(target error) bool {
 	if other, ok := target.(*Error); ok {
 		switch target {
@@ -64,10 +65,10 @@ func (e *Error) Is(target error) bool {
 		target == context.DeadlineExceeded && e.Code == codes.DeadlineExceeded
 }
 
-// Retryable says whether making the call again is safe, and may succeed.
+// Retryable reports whether retrying the call is safe and may succeed.
 func (e *Error) Retryable() bool {
-	passes := e.Code == codes.Unavailable || e.Code == codes.Aborted || e.Code == codes.DeadlineExceeded
-	return !e.MaybeExecuted && (passes || e.RetryAfter > 0)
+	isTransient := e.Code == codes.Unavailable || e.Code == codes.Aborted || e.Code == codes.DeadlineExceeded
+	return !e.MaybeExecuted && (isTransient || e.RetryAfter > 0)
 }
 
 func errorf(code codes.Code, format string, arguments ...any) error {

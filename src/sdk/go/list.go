@@ -14,7 +14,7 @@ const pageKeys = 250
 // Entry is a listed key.
 type Entry struct {
 	Key     string
-	Size    int       // Of the value, in bytes.
+	Size    int       // The value's size in bytes.
 	Expires time.Time // Zero means never.
 }
 

@@ -9,7 +9,7 @@ import (
 	"net"
 )
 
-// peerUID lets an application compile on its developer's other machine.
+// peerUID is a placeholder that lets applications compile on other systems.
 func peerUID(*net.UnixConn) (int, error) {
 	return -1, errors.New("the agent runs on Linux only")
 }

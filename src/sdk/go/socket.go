@@ -115,7 +115,8 @@ func goawayText(frames []byte) (text string, found bool) {
 	return "", false
 }
 
-// probe says why no connection can be made. A burst of first calls shares one, or it would fill the backlog.
+// probe returns the reason if no connection can be made. Concurrent calls share one probe, so that
+// they do not fill the listen backlog.
 func (s *agentSocket) probe(ctx context.Context) error {
 	select {
 	case s.probing <- struct{}{}:

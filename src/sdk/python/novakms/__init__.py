@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys and data of an enclave application, from Nova KMS through novakms-agent."""
+"""The Python client of Nova KMS: derives keys and stores data through the local novakms-agent."""
 from ._calls import Data, Durability, Entry, Identity, Item, Kdf, KeySpec, Value
 from ._client import AsyncClient, Client
 from ._conditions import Condition, Version, Versioned

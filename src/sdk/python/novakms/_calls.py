@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The methods, once for both clients: each makes its request and says how the answer is read."""
+"""The methods of both clients. Each builds a request and says how to read the response."""
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -12,7 +12,7 @@ from .v1 import kms_pb2 as pb
 from .v1.frame_pb2 import Stamp
 
 T = TypeVar("T")
-Data = bytes | bytearray | memoryview | str  # Text stands for its UTF-8.
+Data = bytes | bytearray | memoryview | str  # A str is encoded as UTF-8.
 Kdf = Literal["nova-v1", "nova-v2"]
 Durability = Literal["local", "one-peer", "quorum"]
 
@@ -43,7 +43,7 @@ class Item:
 
 @dataclass(frozen=True)
 class Value:
-    """What read gives. may_miss: the node may lack an earlier write of this application."""
+    """The result of read. may_miss: the node may lack an earlier write of this application."""
     value: bytes = field(repr=False)
     expires: datetime | None
     may_miss: bool
@@ -68,7 +68,7 @@ class Identity:
 
 @dataclass(frozen=True)
 class Call(Generic[T]):
-    """A call that is ready to be sent. `result` makes the caller's value of the response message."""
+    """A call that is ready to be sent. `result` converts the response message to the return value."""
     method: str
     request: Any = field(repr=False)
     result: Callable[[Any], T]
@@ -119,11 +119,11 @@ class Defaults:
 
 
 def ttl_ms(ttl: float | None) -> int:
-    # On the wire 0 means for ever, which a time that has run out must never become.
+    # 0 on the wire means that the value never expires, so an elapsed ttl must not become 0.
     if ttl is None:
         return 0
     if not 0 < ttl < 2 ** 53:
-        raise InvalidArgument("ttl: must be above 0 and at most 10 years; without it a value stays")
+        raise InvalidArgument("ttl: must be above 0 and at most 10 years; omit it for no expiry")
     return math.ceil(ttl * 1000)
 
 
@@ -165,15 +165,18 @@ def _derive_request(spec: KeySpec) -> pb.DeriveRequest:
 
 def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf | None = None,
            timeout: float | None = None) -> Call[bytes]:
-    """A key of `length` bytes. The same arguments give the same key, always; nothing is stored.
-    Without `kdf`, the client's KDF applies."""
+    """Derives a key of `length` bytes. The same arguments always yield the same key; nothing is stored.
+
+    Without `kdf`, the client's KDF applies.
+    """
     request = _derive_request(KeySpec(path, context, length, kdf))
     return Call("Derive", request, lambda answer: bytes(answer.key), timeout)
 
 
 def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability | None = None,
         only_new: bool = False, timeout: float | None = None) -> Call[None]:
-    """Stores a value, for `ttl` seconds or for ever. With only_new, AlreadyExists if there is one."""
+    """Stores a value, which expires after `ttl` seconds if given. With only_new, raises AlreadyExists if
+    the key has a value."""
     request = pb.PutRequest(key=as_bytes("key", key), value=as_bytes("value", value), ttl_ms=ttl_ms(ttl),
                             durability=_choice("durability", _DURABILITIES, durability),
                             only_new=only_new)
@@ -181,12 +184,13 @@ def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durabil
 
 
 def get(key: Data, *, timeout: float | None = None) -> Call[bytes]:
-    """The key's value, or NotFound."""
+    """Returns the key's value, or raises NotFound."""
     return Call("Get", read(key).request, lambda answer: bytes(answer.value), timeout)
 
 
 def read(key: Data, *, proven_absence: bool = False, timeout: float | None = None) -> Call[Value]:
-    """As get, with what else is known. With proven_absence, NotFound misses no "quorum" write."""
+    """Like get, but also returns the expiry and may_miss. With proven_absence, raises NotFound only if
+    no "quorum" write can have been missed."""
     return Call("Get", pb.GetRequest(key=as_bytes("key", key), proven_absence=proven_absence),
                 lambda answer: Value(answer.value, _moment(answer.expires_unix_ms), answer.may_miss),
                 timeout)
@@ -194,7 +198,7 @@ def read(key: Data, *, proven_absence: bool = False, timeout: float | None = Non
 
 def delete(key: Data, *, durability: Durability | None = None,
            timeout: float | None = None) -> Call[bool]:
-    """Deletes a value; gives whether the node held one."""
+    """Deletes a value. Returns whether the node held one."""
     request = pb.DeleteRequest(key=as_bytes("key", key),
                                durability=_choice("durability", _DURABILITIES, durability))
     return Call("Delete", request, lambda answer: bool(answer.existed), timeout)
@@ -224,7 +228,7 @@ def delete_if(key: Data, condition: Version | Literal["none"], *,
 
 
 def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[Entry], bytes]]:
-    """Some entries, and the token of the next page: empty after the last."""
+    """Returns a page of entries and the next page's token, which is empty after the last page."""
     def result(answer: pb.ListResponse) -> tuple[list[Entry], bytes]:
         entries = [Entry(e.key, e.value_bytes, _moment(e.expires_unix_ms)) for e in answer.entries]
         return entries, answer.next_page_token
@@ -234,13 +238,13 @@ def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[E
 
 
 def batch_derive(specs: Iterable[KeySpec], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
-    """1 to 256 keys in one call; for each, in order, the key or its error."""
+    """Derives 1 to 256 keys in one call. Returns the key or the error of each, in order."""
     return Call("BatchDerive", pb.BatchDeriveRequest(items=map(_derive_request, specs)),
                 lambda answer: [_failure(item.status) or item.key for item in answer.items], timeout)
 
 
 def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
-    """1 to 256 values in one call; for each, in order, the value or its error."""
+    """Reads 1 to 256 values in one call. Returns the value or the error of each, in order."""
     if isinstance(keys, str):
         raise TypeError("keys: must be a list of keys, not one str")
     return Call("BatchGet", pb.BatchGetRequest(keys=[as_bytes("key", key) for key in keys]),
@@ -249,7 +253,8 @@ def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[lis
 
 def batch_put(items: Iterable[Item], *, durability: Durability | None = None,
               timeout: float | None = None) -> Call[list[Error | None]]:
-    """1 to 256 writes in one call, which is no transaction; for each, in order, None or its error."""
+    """Makes 1 to 256 writes in one call, but not as a transaction. Returns None or the error of each, in
+    order."""
     entries = [pb.BatchPutEntry(key=as_bytes("key", item.key), value=as_bytes("value", item.value),
                                 ttl_ms=ttl_ms(item.ttl)) for item in items]
     request = pb.BatchPutRequest(entries=entries,
@@ -258,7 +263,7 @@ def batch_put(items: Iterable[Item], *, durability: Durability | None = None,
 
 
 def whoami(*, timeout: float | None = None) -> Call[Identity]:
-    """Who the nodes take this application for."""
+    """Returns this application's identity as the nodes see it."""
     return Call("WhoAmI", pb.WhoAmIRequest(),
                 lambda me: Identity("0x" + me.wallet.hex(), me.app_id, me.version_id, me.instance_id),
                 timeout)

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """gRPC calls to the agent's socket, one at a time on each connection.
 
-HTTP/2 is h2's and not grpcio's: grpcio has threads and global state, which a fork inherits half-way
-when another thread is in a call, and it cannot tell who listens on a socket. Nothing here blocks: a
-call is a generator that yields what it waits for, so that one code serves threads and asyncio."""
+This uses h2 instead of grpcio. grpcio has threads and global state, which a fork copies in an
+inconsistent state if another thread is in a call, and it cannot check which user listens on a socket.
+Nothing here blocks: a call is a generator that yields what it waits for, so the same code serves threads
+and asyncio.
+"""
 import base64
 import math
 import socket
@@ -46,7 +48,7 @@ class Wait(NamedTuple):
 def seconds_left(deadline: float) -> float:
     left = deadline - time.monotonic()
     if left <= 0:
-        raise DeadlineExceeded("novakms-agent did not answer within the call's time")
+        raise DeadlineExceeded("novakms-agent did not respond before the timeout")
     return left
 
 
@@ -68,7 +70,7 @@ def _refusal(fields: dict[str, str], call: Call[Any]) -> Error:
 class _Connection:
     def __init__(self, path: str) -> None:
         self.sock, self._agent_uid = _socket.connect(path)
-        self.is_idle = False  # Between two calls, and good for the next.
+        self.is_idle = False  # Between calls, and reusable.
         self.has_sent = False  # The agent may execute the request.
         self._path = path
         self._h2 = H2Connection(H2Configuration(header_encoding="utf-8"))
@@ -80,10 +82,10 @@ class _Connection:
         self._reason = ""  # The text of that GOAWAY.
 
     def is_alive(self) -> bool:
-        """Reads what came while nobody called, so that no request is sent to an agent that is gone."""
+        """Reads pending input, so that no request is sent to an agent that has exited."""
         try:
             self._receive()
-            self._receive()  # The end of the input comes by itself, after the last bytes.
+            self._receive()  # End of file takes a separate read.
             self._h2.get_next_available_stream_id()
         except (OSError, H2Error, struct.error):
             return False
@@ -137,7 +139,7 @@ class _Connection:
             raise _socket.declined(self._path, self._agent_uid, self._reason)
 
     def _send(self, stream: int, rest: memoryview) -> memoryview:
-        """Sends what the agent's window and the socket take; gives what is left of the request."""
+        """Sends as much as the agent's window and the socket allow. Returns the rest of the request."""
         h2 = self._h2
         while rest and (size := min(h2.local_flow_control_window(stream),
                                     h2.max_outbound_frame_size)) > 0:
@@ -149,7 +151,7 @@ class _Connection:
 
     def exchange(self, method: str, request: bytes,
                  deadline: float) -> Generator[Wait, None, tuple[dict[str, str], bytes]]:
-        """Gives the answer's headers and trailers, and its body."""
+        """Returns the response's headers and trailers, and its body."""
         self.has_sent = False
         yield from self._establish(deadline)
         timeout_ms = math.ceil(seconds_left(deadline) * 1000)
@@ -184,7 +186,7 @@ class _Connection:
 
 
 class Channel:
-    """The connections of one process. Any thread; the caller bounds how many calls run at once."""
+    """One process's connection pool. Thread-safe; the caller limits concurrent calls."""
 
     def __init__(self, path: str) -> None:
         self._path = path

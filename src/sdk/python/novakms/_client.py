@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two clients: the same calls, waited for by a thread or by asyncio."""
+"""Client and AsyncClient: the same calls, blocking and for asyncio."""
 import asyncio
 import inspect
 import math
@@ -23,17 +23,20 @@ from ._update import ATTEMPTS_DEFAULT, update
 
 P = ParamSpec("P")
 T = TypeVar("T")
-_CALLS_MAX = 16  # At once, each on a connection of its own; more wait for their turn.
-_TIMEOUT_S_MAX = 300.0  # As much as a node gives a call.
-_NO_TURN = f"the call's time was over while it waited behind {_CALLS_MAX} others"
+_CALLS_MAX = 16  # Concurrent calls, each on its own connection. Further calls wait.
+_TIMEOUT_S_MAX = 300.0  # The longest timeout that a node allows.
+_NO_TURN = f"the call timed out while it waited behind {_CALLS_MAX} others"
 
 
 class _Base:
     def __init__(self, socket: str | os.PathLike[str] | None = None, *, timeout: float = 10.0,
                  kdf: Kdf | None = None, durability: Durability | None = None) -> None:
-        """Connects at the first call: to `socket`, else $NOVAKMS_SOCKET, else the agent's usual place.
+        """Connects on the first call: to `socket`, else $NOVAKMS_SOCKET, else the agent's default
+        socket.
+
         `timeout` (seconds), `kdf` and `durability` apply to calls that name none. The last two default
-        to "nova-v1" and "local"; new applications should pass "nova-v2" and "quorum"."""
+        to "nova-v1" and "local"; new applications should pass "nova-v2" and "quorum".
+        """
         self._defaults = Defaults(kdf, durability)
         self._path = os.path.abspath(socket or os.environ.get("NOVAKMS_SOCKET")
                                      or f"/tmp/novakms-{os.geteuid()}/agent.sock")
@@ -43,7 +46,7 @@ class _Base:
 
     def _enter_process(self) -> None:
         self._channel = Channel(self._path)
-        self._pid = os.getpid()  # Last: other threads go by it.
+        self._pid = os.getpid()  # Set last, because other threads check it.
 
     def _begin(self, call: Call[T]) -> float:
         """Applies the client's defaults to the call. Returns its deadline on the monotonic clock."""
@@ -61,13 +64,13 @@ class _Base:
         return Retry(self._timeout if timeout is None else timeout)
 
     def close(self) -> None:
-        """Closes the connections. Calls under way go on to their end."""
+        """Closes the connections. Calls in flight run to completion."""
         self._is_closed = True
         self._channel.close()
 
 
 def _describe(method: Any, make: Callable[..., Any]) -> None:
-    """Has help() show a method with the name, text and arguments of its function in _calls."""
+    """Gives a method the name, docstring and signature of its function in _calls, for help()."""
     made = inspect.signature(make)
     own = inspect.Parameter("self", inspect.Parameter.POSITIONAL_ONLY)
     method.__signature__ = inspect.Signature([own, *made.parameters.values()],
@@ -95,7 +98,7 @@ def _block_until(wait: Wait) -> None:
 
 
 class Client(_Base):
-    """For any number of threads. After a fork, parent and child both go on using it."""
+    """The blocking client. Thread-safe, and usable in both parent and child after a fork."""
 
     derive = _blocking(_calls.derive)
     put = _blocking(_calls.put)
@@ -111,7 +114,7 @@ class Client(_Base):
     whoami = _blocking(_calls.whoami)
 
     def list(self, prefix: Data = b"", *, timeout: float | None = None) -> Iterator[Entry]:
-        """The keys that start with `prefix`, in byte order. The timeout is for each page of them."""
+        """Yields the keys that start with `prefix`, in byte order. The timeout applies to each page."""
         token = b""
         while True:
             entries, token = self._run(_calls.page(prefix, token, timeout))
@@ -214,7 +217,7 @@ async def _until(wait: Wait) -> None:
 
 
 class AsyncClient(_Base):
-    """Client for asyncio, in one loop at a time. A write whose task is cancelled may have happened."""
+    """The asyncio client, for one loop at a time. A cancelled write may still have taken effect."""
 
     derive = _awaiting(_calls.derive)
     put = _awaiting(_calls.put)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a call fails, and what the caller may do then (docs/developers/sdk.md, Errors)."""
+"""The exceptions of failed calls, and when to retry (docs/developers/sdk.md, Errors)."""
 import enum
 
 from ._conditions import Version
@@ -27,30 +27,30 @@ class Code(enum.IntEnum):
 
 
 class Error(Exception):
-    """A failed call, or item of a batch. str() of it is one sentence for people."""
+    """A failed call or batch item. str(error) is a message for people."""
 
     code: Code = Code.UNKNOWN
     retry_after: float = 0.0
-    """Seconds to wait before the call is made again."""
+    """Seconds to wait before retrying."""
     maybe_executed: bool = False
-    """The write may have happened all the same."""
+    """The write may have taken effect despite the error."""
     may_miss: bool = False
     """The node may lack an earlier write of this application."""
 
     @property
     def retryable(self) -> bool:
-        """Making the call again is safe, and may succeed."""
-        passes = self.code in (Code.UNAVAILABLE, Code.ABORTED, Code.DEADLINE_EXCEEDED)
-        return not self.maybe_executed and (passes or self.retry_after > 0)
+        """True if retrying the call is safe and may succeed."""
+        is_transient = self.code in (Code.UNAVAILABLE, Code.ABORTED, Code.DEADLINE_EXCEEDED)
+        return not self.maybe_executed and (is_transient or self.retry_after > 0)
 
 
 class InvalidArgument(Error, ValueError):
-    """The sentence names the argument, and what is allowed."""
+    """The message names the argument and what is allowed."""
     code = Code.INVALID_ARGUMENT
 
 
 class DeadlineExceeded(Error):
-    """The call's time was over."""
+    """The call timed out."""
     code = Code.DEADLINE_EXCEEDED
 
 
@@ -67,7 +67,7 @@ class ConditionFailed(Error):
 
 
 class AlreadyExists(ConditionFailed):
-    """With only_new or the condition "absent": the key holds a value, which stays."""
+    """With only_new or the condition "absent": the key already has a value, which is unchanged."""
     code = Code.ALREADY_EXISTS
 
 
@@ -82,12 +82,12 @@ class PermissionDenied(Error):
 
 
 class ResourceExhausted(Error):
-    """A rate (see retry_after), or a limit of size or storage."""
+    """A rate limit (see retry_after), or a size or storage limit."""
     code = Code.RESOURCE_EXHAUSTED
 
 
 class Unavailable(Error):
-    """There is no agent, or no node that serves. Nothing was written."""
+    """The agent is not running, or no node is ready. Nothing was written."""
     code = Code.UNAVAILABLE
 
 
@@ -98,12 +98,12 @@ _CLASSES = {kind.code: kind for kind in (InvalidArgument, DeadlineExceeded, NotF
                                          PermissionDenied, ResourceExhausted, Unavailable)}
 
 
-def error_of(number: int, sentence: str, *, compares_version: bool = False) -> Error:
+def error_of(number: int, message: str, *, compares_version: bool = False) -> Error:
     """The error of a status code's number. FAILED_PRECONDITION is a failed condition only for a call
     that compares a version."""
     if compares_version and number == Code.FAILED_PRECONDITION:
-        return ConditionFailed(sentence)
+        return ConditionFailed(message)
     code = Code(number) if number in list(Code) else Code.UNKNOWN
-    error = _CLASSES.get(code, Error)(sentence)
+    error = _CLASSES.get(code, Error)(message)
     error.code = code
     return error

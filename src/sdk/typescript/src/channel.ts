@@ -16,21 +16,21 @@ import { KmsError, errorOf } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
 
 export interface ChannelOptions {
-  /** Without it $NOVAKMS_SOCKET, else the agent's usual place. */
+  /** Defaults to $NOVAKMS_SOCKET, or else /tmp/novakms-UID/agent.sock. */
   socket?: string;
-  /** For calls that name none; 10,000 without it. */
+  /** For calls that name none; 10,000 by default. */
   timeoutMs?: number;
 }
 
 export interface CallOptions {
   timeoutMs?: number;
-  /** Ends the call with CANCELLED. */
+  /** Aborting it fails the call with CANCELLED. */
   signal?: AbortSignal;
 }
 
 const State = grpc.connectivityState;
 const WRITES = ["Put", "Delete", "BatchPut", "PutIf", "DeleteIf"];
-const TIMEOUT_MS_MAX = 300_000; // As much as a node gives a call.
+const TIMEOUT_MS_MAX = 300_000; // The longest timeout that a node allows.
 const MESSAGE_BYTES_MAX = 4 << 20;
 const CONNECT_ATTEMPTS_MAX = 3;
 
@@ -118,14 +118,15 @@ export class Channel {
     if (signal?.aborted)
       throw new KmsError("CANCELLED", "the call was cancelled before it was sent");
     if (Date.now() >= deadline)
-      throw new KmsError("DEADLINE_EXCEEDED", "the call's time was over before it was sent");
+      throw new KmsError("DEADLINE_EXCEEDED", "the call timed out before it was sent");
   }
 
-  /** The connection comes first, so that a call that finds none is known not to have been sent. */
+  /** Connects first, so that a call without a connection is known not to have been sent. */
   private async connect(deadline: number, signal?: AbortSignal): Promise<grpc.Client> {
     for (let attempt = 0; attempt < CONNECT_ATTEMPTS_MAX; attempt++) {
       this.checkMaySend(deadline, signal);
-      const owner = checkOwner(this.path); // For each call, since grpc-js connects whenever it likes.
+      // On every call, because grpc-js reconnects on its own.
+      const owner = checkOwner(this.path);
       const client = this.open();
       const channel = client.getChannel();
       channel.getConnectivityState(true); // Connects, and returns the state before that.
@@ -149,13 +150,13 @@ export class Channel {
   }
 
   private open(): grpc.Client {
-    // A channel that has failed refuses calls for a growing time; a new one tries at once.
+    // A failed channel refuses calls during its backoff; a new one connects immediately.
     if (this.client?.getChannel().getConnectivityState(false) === State.TRANSIENT_FAILURE) {
       this.client.close();
       this.client = undefined;
     }
     this.client ??= new grpc.Client(`unix://${this.path}`, grpc.credentials.createInsecure(), {
-      "grpc.enable_http_proxy": 0, // An enclave's proxy leads outside.
+      "grpc.enable_http_proxy": 0, // The enclave's egress proxy must not be used.
       "grpc.use_local_subchannel_pool": 1,
     });
     return this.client;

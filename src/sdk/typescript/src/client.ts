@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The methods: arguments into requests, responses into plain values.
+// The Client: converts arguments to requests, and responses to plain values.
 import { isUint8Array } from "node:util/types";
 import { type CallOptions, Channel, type ChannelOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
@@ -10,7 +10,7 @@ import { Retry } from "./retry";
 import { type UpdateOptions, type Updater, update } from "./update";
 import * as pb from "./v1/kms_pb";
 
-/** Text stands for its UTF-8. */
+/** A string is encoded as UTF-8. */
 export type Data = Uint8Array | string;
 export type Kdf = "nova-v1" | "nova-v2";
 export type Durability = "local" | "one-peer" | "quorum";
@@ -24,7 +24,7 @@ export interface ClientOptions extends ChannelOptions {
 
 export interface DeriveOptions {
   context?: Data;
-  /** 1 to 1024 bytes; 32 without it. */
+  /** 1 to 1024 bytes; 32 by default. */
   length?: number;
   /** The client's by default. */
   kdf?: Kdf;
@@ -35,12 +35,12 @@ export interface KeySpec extends DeriveOptions {
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Who holds a write when it is answered; the client's by default. */
+  /** Which nodes must have a write before it is acknowledged; the client's by default. */
   durability?: Durability;
 }
 
 export interface PutOptions extends WriteOptions {
-  /** Without it the value stays. */
+  /** Without it the value does not expire. */
   ttlMs?: number;
   /** ALREADY_EXISTS if the key holds a value. */
   onlyNew?: boolean;
@@ -54,7 +54,7 @@ export interface PutIfOptions extends CallOptions {
 }
 
 export interface ReadOptions extends CallOptions {
-  /** NOT_FOUND misses no "quorum" write. */
+  /** Throw NOT_FOUND only if no "quorum" write can have been missed. */
   provenAbsence?: boolean;
 }
 
@@ -77,7 +77,7 @@ export interface Versioned extends Value {
 
 export interface Entry {
   key: Buffer;
-  /** Of the value, in bytes. */
+  /** The value's size in bytes. */
   size: number;
   expires?: Date;
 }
@@ -101,14 +101,14 @@ const DURABILITIES = {
 
 function bytes(name: string, data: Data): Uint8Array {
   if (isUint8Array(data)) return data; // instanceof fails for those of another vm context.
-  // Encoding would make U+FFFD of every lone surrogate, and so one key of different paths.
+  // Encoding turns every lone surrogate into U+FFFD, so different paths would yield the same key.
   if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
     refuse(`${name}: must be a Uint8Array or a well-formed string`);
   }
   return new TextEncoder().encode(data);
 }
 
-/** A copy with memory of its own: the .buffer of a pooled one would show other secrets too. */
+/** Returns an unpooled copy. The .buffer of a pooled Buffer would expose other secrets. */
 function own(data: Uint8Array): Buffer {
   return Buffer.from(new Uint8Array(data).buffer);
 }
@@ -130,9 +130,9 @@ function deriveRequest(path: Data, options: DeriveOptions, defaultKdf: Kdf) {
 }
 
 function putEntry({ key, value, ttlMs }: Item) {
-  // On the wire 0 means for ever, which a time that has run out must never become.
+  // 0 on the wire means that the value never expires, so an elapsed ttlMs must not become 0.
   if (ttlMs !== undefined && !(ttlMs > 0 && ttlMs <= Number.MAX_SAFE_INTEGER)) {
-    refuse("ttlMs: must be above 0 and at most 10 years; without it a value stays");
+    refuse("ttlMs: must be above 0 and at most 10 years; omit it for no expiry");
   }
   return {
     key: bytes("key", key),
@@ -176,14 +176,14 @@ export class Client {
     this.channel = new Channel(options);
   }
 
-  /** The same arguments give the same key, always; nothing is stored. */
+  /** Derives a key. The same arguments always yield the same key; nothing is stored. */
   async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Buffer> {
     checkOptions(options, "context", "length", "kdf");
     const request = deriveRequest(path, options, this.kdf);
     return own((await this.channel.call(METHOD.derive, request, options)).key);
   }
 
-  /** Stores a value, in place of what the key held. */
+  /** Stores a value, replacing the key's previous value. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<void> {
     checkOptions(options, "ttlMs", "durability", "onlyNew");
     const entry = putEntry({ key, value, ttlMs: options.ttlMs });
@@ -191,12 +191,12 @@ export class Client {
     await this.channel.call(METHOD.put, request, options);
   }
 
-  /** The key's value, or NOT_FOUND. */
+  /** Returns the key's value, or throws NOT_FOUND. */
   async get(key: Data, options: CallOptions = {}): Promise<Buffer> {
     return (await this.read(key, options)).value;
   }
 
-  /** As get, with what else is known. */
+  /** Like get, but also returns the expiry and mayMiss. */
   async read(key: Data, options: ReadOptions = {}): Promise<Value> {
     checkOptions(options, "provenAbsence");
     const request = { key: bytes("key", key), provenAbsence: options.provenAbsence };
@@ -204,7 +204,7 @@ export class Client {
     return { value: own(value), expires: moment(expiresUnixMs), mayMiss };
   }
 
-  /** Deletes a value; gives whether the node held one. */
+  /** Deletes a value. Returns whether the node held one. */
   async delete(key: Data, options: WriteOptions = {}): Promise<boolean> {
     checkOptions(options, "durability");
     const request = { key: bytes("key", key), durability: this.durabilityOf(options) };
@@ -287,7 +287,9 @@ export class Client {
     return result;
   }
 
-  /** The keys that start with the prefix, in byte order. The timeout is for each page of them. */
+  /**
+   * Yields the keys that start with the prefix, in byte order. The timeout applies to each page.
+   */
   async *list(prefix: Data = "", options: CallOptions = {}): AsyncIterableIterator<Entry> {
     checkOptions(options);
     let pageToken = new Uint8Array();
@@ -301,7 +303,7 @@ export class Client {
     } while (pageToken.length > 0);
   }
 
-  /** 1 to 256 keys in one call; for each, in order, the key or its error. */
+  /** Derives 1 to 256 keys in one call. Returns the key or the error of each, in order. */
   async batchDerive(
     specs: readonly KeySpec[],
     options: CallOptions = {},
@@ -313,7 +315,7 @@ export class Client {
     return items.map((item) => itemError(item) ?? own(item.key));
   }
 
-  /** 1 to 256 values in one call; for each, in order, the value or its error. */
+  /** Reads 1 to 256 values in one call. Returns the value or the error of each, in order. */
   async batchGet(keys: readonly Data[], options: CallOptions = {}): Promise<(Buffer | KmsError)[]> {
     checkOptions(options);
     const request = { keys: keys.map((key) => bytes("key", key)) };
@@ -321,7 +323,10 @@ export class Client {
     return items.map((item) => itemError(item) ?? own(item.value));
   }
 
-  /** 1 to 256 writes in one call, which is no transaction; for each, in order, its error if any. */
+  /**
+   * Makes 1 to 256 writes in one call, but not as a transaction. Returns the error of each, if any,
+   * in order.
+   */
   async batchPut(
     items: readonly Item[],
     options: WriteOptions = {},
@@ -333,7 +338,7 @@ export class Client {
     return response.items.map((item) => itemError(item, true));
   }
 
-  /** Who the nodes take this application for. */
+  /** Returns this application's identity as the nodes see it. */
   async whoami(options: CallOptions = {}): Promise<Identity> {
     checkOptions(options);
     const { wallet, appId, versionId, instanceId } = await this.channel.call(

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a call fails, and what the caller may do then (docs/developers/sdk.md, Errors).
+// The errors of failed calls, and when to retry (docs/developers/sdk.md, Errors).
 import { fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { AnySchema, anyUnpack } from "@bufbuild/protobuf/wkt";
@@ -11,21 +11,21 @@ import type { ItemStatus } from "./v1/kms_pb";
 /** gRPC's canonical codes by name, such as "NOT_FOUND". */
 export type Code = Exclude<keyof typeof status, "OK">;
 
-const PASSING: Code[] = ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"];
+const TRANSIENT: Code[] = ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"];
 const UNDECIDED: Code[] = ["CANCELLED", "UNKNOWN", "DEADLINE_EXCEEDED", "INTERNAL"];
 const STATUS_DETAILS_FIELD = 3; // Of google.rpc.Status.
 // grpc-js's message for REFUSED_STREAM, and for a stream after the last one of a graceful GOAWAY. It has
 // no other way to tell. Any other message means an unknown outcome.
 const REFUSED = "Stream refused by server";
 
-/** A failed call, or item of a batch. Its message is one sentence for people. */
+/** A failed call or batch item. The message is for people; branch on `code`. */
 export class KmsError extends Error {
   override readonly name = "KmsError";
-  /** Making the call again is safe, and may succeed. */
+  /** Retrying the call is safe and may succeed. */
   readonly retryable: boolean;
-  /** How long to wait before that. */
+  /** How long to wait before retrying. */
   readonly retryAfterMs: number;
-  /** The write may have happened all the same. */
+  /** The write may have taken effect despite the error. */
   readonly maybeExecuted: boolean;
   /** The node may lack an earlier write of this application. */
   readonly mayMiss: boolean;
@@ -36,7 +36,7 @@ export class KmsError extends Error {
     { retryAfterMs = 0, maybeExecuted = false, mayMiss = false } = {},
   ) {
     super(message);
-    this.retryable = !maybeExecuted && (PASSING.includes(code) || retryAfterMs > 0);
+    this.retryable = !maybeExecuted && (TRANSIENT.includes(code) || retryAfterMs > 0);
     this.retryAfterMs = retryAfterMs;
     this.maybeExecuted = maybeExecuted;
     this.mayMiss = mayMiss;

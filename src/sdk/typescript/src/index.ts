@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keys and data of an enclave application, from Nova KMS through novakms-agent.
+// The Node.js client of Nova KMS: derives keys and stores data through the local novakms-agent.
 export type { CallOptions } from "./channel";
 export * from "./client";
 export type { Condition, Version } from "./conditions";

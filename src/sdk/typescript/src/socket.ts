@@ -58,7 +58,10 @@ function checkFile(path: string, at: string): number {
   throw new KmsError("PERMISSION_DENIED", `${at} ${why}: ${USE_OWN_SOCKET}`);
 }
 
-/** Returns the socket's owner. Node cannot ask who listens, so nobody else may be able to replace it. */
+/**
+ * Returns the socket's owner. Node cannot check which user listens, so this checks that no other
+ * user can replace the socket.
+ */
 export function checkOwner(path: string): number {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX)
     throw impossiblePath(path, `the path is longer than ${PATH_BYTES_MAX} bytes`);
