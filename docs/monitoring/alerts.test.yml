@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# Each alert fires when it should and not before, and nothing else fires with it. "a" is what something
-# is wrong with, "b" is just within the limit. Run by: tools/check monitoring
+# Checks that each alert fires when it should, not earlier, and without other alerts. Instance "a" has the
+# fault, and instance "b" is just within the limit. Run with: tools/check monitoring
 rule_files:
   - alerts.yml
 evaluation_interval: 30s
 tests:
 
-  # Three nodes in their daily life: traffic, a revocation, a renewed credential.
+  # Three healthy nodes: traffic, a revocation, a renewed credential.
   - name: healthy
     interval: 10s
     input_series:
@@ -255,7 +255,7 @@ tests:
         eval_time: 5m
         exp_samples: []
 
-  # Two of five are none.
+  # Two of five are not a majority.
   - name: NovaKmsQuorumLost
     interval: 10s
     input_series:
@@ -282,7 +282,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsQuorumLost"}', value: 1 }
 
-  # Two of four are none either.
+  # Two of four are not a majority either.
   - name: quorum_of_four
     interval: 10s
     input_series:
@@ -558,7 +558,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsSyncBelowHalf",instance="a"}', value: 1 }
 
-  # Members come and go: half of the time is enough, a third of it is not.
+  # Members come and go: reachable half of the time is enough, a third is not.
   - name: sync_flapping
     interval: 10s
     input_series:
@@ -586,7 +586,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsSyncBelowHalf",instance="a"}', value: 1 }
 
-  # A single node has nobody to pull from.
+  # A single node has no member to pull from.
   - name: no_peers
     interval: 10s
     input_series:
@@ -712,7 +712,7 @@ tests:
         eval_time: 8m
         exp_samples: []
 
-  # a restarts and counts from zero before it is scraped again; b has been up for long.
+  # a restarts and counts from zero before it is scraped again; b has been up for a long time.
   - name: NovaKmsDurabilityReset
     interval: 1m
     input_series:
@@ -1369,7 +1369,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsHandshakesFailing",instance="a"}', value: 1 }
 
-  # What is shown to a human.
+  # The texts of a notification.
   - name: annotations
     interval: 10s
     input_series:
@@ -1381,4 +1381,5 @@ tests:
           - exp_labels: { severity: critical, job: nova-kms, instance: "kms-1:8000" }
             exp_annotations:
               summary: "kms-1:8000 has not served for 30 s"
-              description: "/health of kms-1:8000 says why."
+              description: "/health of kms-1:8000 has the reason."
+              runbook: docs/operators/runbooks/node-out-of-service.md

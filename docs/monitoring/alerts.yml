@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts of a Nova KMS cluster. What each means and what to do is in docs/operators/monitoring.md, "Alerts". The
-# rows of the deployment guide's table "Key Metrics to Watch" are marked "Guide:".
+# Alert rules for a Nova KMS cluster. docs/operators/monitoring.md lists them. The annotation "runbook" is
+# the page of this repository that says what to do.
 #
-# severity: critical  wake somebody: keys are not served, or data, secret or trust is in danger
-#           warning   look at it today
-#           info      worth knowing, when you did not expect it
+# severity: critical  page somebody: keys are not served, or the data or the master secret is at risk
+#           warning   investigate today
+#           info      investigate if you did not expect it
 groups:
   - name: nova-kms-expectations
     rules:
-      # How many nodes you run. Change this one number.
+      # Set this to the number of nodes that you run.
       - record: nova_kms:expected_instances
         expr: vector(3)
 
   - name: nova-kms-service
     rules:
-      # Guide: /health is not 200 for 30 s. /health and nova_kms_serving are the same thing.
+      # nova_kms_serving is 1 exactly when /health returns 200.
       - alert: NovaKmsNotServing
         expr: nova_kms_serving == 0
         for: 30s
@@ -22,7 +22,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has not served for 30 s"
-          description: "/health of {{ $labels.instance }} says why."
+          description: "/health of {{ $labels.instance }} has the reason."
+          runbook: docs/operators/runbooks/node-out-of-service.md
       - alert: NovaKmsDown
         expr: up{job=~"nova-kms.*"} == 0
         for: 30s
@@ -30,7 +31,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
-          description: "The node does not run, or cannot be reached."
+          description: "The node is not running, or is unreachable."
+          runbook: docs/operators/runbooks/node-down.md
       - alert: NovaKmsNoNodes
         expr: absent(nova_kms_serving)
         for: 1m
@@ -38,9 +40,10 @@ groups:
           severity: critical
         annotations:
           summary: "No Nova KMS node is scraped"
-          description: "All nodes are down, or the job of Prometheus names none."
+          description: "All nodes are down, or the Prometheus job has no valid target."
+          runbook: docs/operators/recovery.md
 
-      # Guide: cluster.total_instances below what is expected.
+      # The metric is cluster.total_instances in /status.
       - alert: NovaKmsMembersBelowExpected
         expr: nova_kms_cluster_instances < scalar(nova_kms:expected_instances)
         for: 1m
@@ -49,8 +52,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} members"
           description: "The registry lists fewer instances than nova_kms:expected_instances."
+          runbook: docs/operators/runbooks/node-down.md
 
-      # Guide: on-chain isOperator, unexpected removal.
+      # Detects an unexpected removal on chain.
       - alert: NovaKmsNotOperator
         expr: nova_kms_operator == 0
         for: 1m
@@ -58,7 +62,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is not a member"
-          description: "The registry does not list it as an active, verified instance."
+          description: "The registry does not list the node as an active, verified instance."
+          runbook: docs/operators/runbooks/node-out-of-service.md
 
       - alert: NovaKmsQuorumLost
         expr: sum by (job) (nova_kms_serving) <= max by (job) (nova_kms_replication_members + 1) / 2
@@ -67,8 +72,9 @@ groups:
           severity: critical
         annotations:
           summary: "Only {{ $value }} nodes of {{ $labels.job }} serve: no majority"
-          description: "Writes with QUORUM fail, and acknowledged ones are at risk."
-      # Nothing is stored anywhere but in the nodes' memory.
+          description: "QUORUM writes fail, and acknowledged writes are at risk."
+          runbook: docs/operators/runbooks/quorum-lost.md
+      # The master secret and the data exist only in the nodes' memory.
       - alert: NovaKmsLastNode
         expr: sum by (job) (nova_kms_serving) == 1 and on () nova_kms:expected_instances > 1
         for: 30s
@@ -76,14 +82,16 @@ groups:
           severity: critical
         annotations:
           summary: "One node of {{ $labels.job }} is left"
-          description: "If it stops before another one serves, the master secret and all data are lost."
+          description: "If it stops before another node serves, the cluster needs a recovery from shares and a backup. Do not restart it."
+          runbook: docs/operators/runbooks/quorum-lost.md
       - alert: NovaKmsRestarting
         expr: resets(nova_kms_uptime_seconds[30m]) > 2
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} started {{ $value }} times in 30 minutes"
-          description: "Its standard error has the reason, with exit code 1 or 2."
+          description: "The node's standard error has the reason."
+          runbook: docs/operators/runbooks/node-down.md
       - alert: NovaKmsVersionsDiffer
         expr: count by (job) (count by (job, version) (nova_kms_build_info)) > 1
         for: 1h
@@ -92,10 +100,11 @@ groups:
         annotations:
           summary: "{{ $value }} versions run in {{ $labels.job }}"
           description: "An upgrade was not finished."
+          runbook: docs/operators/upgrade.md
 
   - name: nova-kms-memory
     rules:
-      # Guide: data_store.total_bytes approaching MAX_APP_STORAGE.
+      # MAX_APP_STORAGE applies to each app, so this rule watches the largest app.
       - alert: NovaKmsAppStorageFilling
         expr: nova_kms_store_app_bytes_peak > 0.8 * nova_kms_store_app_limit_bytes
         for: 5m
@@ -104,6 +113,7 @@ groups:
         annotations:
           summary: "An app uses {{ $value | humanize1024 }}B on {{ $labels.instance }}"
           description: "That is over 80 % of MAX_APP_STORAGE; at 100 % its writes are refused."
+          runbook: docs/operators/runbooks/storage-full.md
       - alert: NovaKmsStoreFilling
         expr: nova_kms_store_bytes > 0.8 * nova_kms_store_limit_bytes
         for: 5m
@@ -111,7 +121,8 @@ groups:
           severity: warning
         annotations:
           summary: "The store of {{ $labels.instance }} has {{ $value | humanize1024 }}B"
-          description: "That is over 80 % of MAX_STORE_BYTES; at 100 % only apps that hold little can write."
+          description: "That is over 80 % of MAX_STORE_BYTES. At 100 %, only apps with very little data can write."
+          runbook: docs/operators/runbooks/storage-full.md
       - alert: NovaKmsStoreFull
         expr: nova_kms_store_bytes > 0.95 * nova_kms_store_limit_bytes
         for: 1m
@@ -119,15 +130,17 @@ groups:
           severity: critical
         annotations:
           summary: "The store of {{ $labels.instance }} is full"
-          description: "Over 95 % of MAX_STORE_BYTES."
+          description: "The store uses over 95 % of MAX_STORE_BYTES."
+          runbook: docs/operators/runbooks/storage-full.md
       - alert: NovaKmsWritersFilling
         expr: nova_kms_store_writers > 12000
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} remembers {{ $value }} starts of nodes"
-          description: "At 16,384 it takes nothing more of nodes that start."
+          summary: "{{ $labels.instance }} remembers {{ $value }} incarnations of nodes"
+          description: "At 16,384 it refuses records from nodes that start later."
+          runbook: docs/operators/runbooks/storage-full.md
       - alert: NovaKmsMergeOutOfMemory
         expr: >-
           increase(nova_kms_store_merge_refusals_total{reason=~"hard_bytes|writers|memory"}[10m])
@@ -135,8 +148,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has no room for what other members hold"
-          description: "Records were refused for {{ $labels.reason }}. For hard_bytes and writers the node leaves service."
+          summary: "{{ $labels.instance }} cannot hold the other members' data"
+          description: "Records were refused with the reason {{ $labels.reason }}. For hard_bytes and writers, the node leaves service."
+          runbook: docs/operators/runbooks/storage-full.md
       - alert: NovaKmsMemoryLow
         expr: nova_kms_memory_available_bytes < 0.1 * nova_kms_memory_total_bytes
         for: 2m
@@ -144,12 +158,13 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of memory left"
-          description: "Less than a tenth of the machine's. At its end the kernel ends the node."
+          description: "Less than a tenth of the machine's memory is available. If it runs out, the kernel kills the node."
+          runbook: docs/operators/runbooks/storage-full.md
 
   - name: nova-kms-replication
     rules:
-      # Guide: sync success rate below 50 %: of the members that it should pull from, over a minute. With
-      # less than half of them a node has no majority.
+      # The sync success rate over a minute is below 50 %. A node that reaches fewer than half of the other
+      # members has no majority.
       - alert: NovaKmsSyncBelowHalf
         expr: >-
           avg_over_time(nova_kms_replication_members_reachable[1m])
@@ -158,8 +173,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} pulls from {{ $value | humanize }} members, less than half"
-          description: "Writes with QUORUM fail there. cluster.members of its /status has the errors."
+          summary: "{{ $labels.instance }} reaches only {{ $value | humanize }} members, fewer than half"
+          description: "QUORUM writes fail on this node. cluster.members in its /status has the errors."
+          runbook: docs/operators/runbooks/replication-failing.md
       - alert: NovaKmsPeerUnreachable
         expr: nova_kms_replication_members_reachable < nova_kms_replication_members
         for: 5m
@@ -167,7 +183,8 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} reaches only {{ $value }} of its peers"
-          description: "cluster.members of its /status says which one, and why."
+          description: "cluster.members in its /status has the member and the error."
+          runbook: docs/operators/runbooks/replication-failing.md
       - alert: NovaKmsReplicationLag
         expr: nova_kms_replication_lag_seconds > 30
         for: 1m
@@ -176,6 +193,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind a member"
           description: "Writes arrive late: reads may miss them, and waits for durability time out."
+          runbook: docs/operators/runbooks/replication-failing.md
       - alert: NovaKmsDurabilityTimeouts
         expr: increase(nova_kms_durability_timeouts_total[10m]) > 0
         for: 1m
@@ -183,7 +201,8 @@ groups:
           severity: warning
         annotations:
           summary: "Writes on {{ $labels.instance }} were not acknowledged in time"
-          description: "They are stored there, and on fewer members than was asked for."
+          description: "The writes are stored, but on fewer members than the client asked for."
+          runbook: docs/operators/runbooks/replication-failing.md
       # A node that knows it has no majority refuses a call before counting it, hence the gauges.
       - alert: NovaKmsConditionalWritesFailing
         expr: >-
@@ -196,7 +215,8 @@ groups:
         annotations:
           summary: "Conditional writes on {{ $labels.instance }} reach no majority"
           description: "Linearizable reads fail too. See cluster.conditional_writes in its /status."
-      # A node counts from zero when it starts, which is when this happens.
+          runbook: docs/operators/runbooks/quorum-lost.md
+      # A reset usually happens at startup, before the first scrape, so increase() alone would miss it.
       - alert: NovaKmsDurabilityReset
         expr: >-
           increase(nova_kms_durability_resets_total[1h]) > 0
@@ -204,45 +224,51 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} went into service without enough members"
+          summary: "{{ $labels.instance }} began to serve without the data of enough members"
           description: "Writes that were acknowledged with QUORUM may be lost."
+          runbook: docs/operators/runbooks/durability-reset.md
       - alert: NovaKmsStateDropped
         expr: increase(nova_kms_replication_resets_total[1h]) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} dropped its data and fetched it again"
-          description: "It was out of touch longer than deletes are remembered."
+          description: "The node was out of contact for longer than deletes are remembered."
+          runbook: docs/operators/runbooks/replication-failing.md
       - alert: NovaKmsDigestAlarm
         expr: increase(nova_kms_replication_digest_alarms_total[1h]) > 0
         labels:
           severity: critical
         annotations:
           summary: "The data of {{ $labels.instance }} differs from a member's after a repair"
-          description: "One of the two is faulty, or lies."
+          description: "One of the two nodes is faulty or compromised."
+          runbook: docs/operators/runbooks/data-differs.md
       - alert: NovaKmsMemberAlarm
         expr: nova_kms_replication_member_alarms > 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} holds something against {{ $value }} members"
-          description: "\"alarm\": true in cluster.members of its /status says which."
+          summary: "{{ $labels.instance }} reports an alarm for {{ $value }} members"
+          description: "Their records are refused, or their data differs. See alarm in cluster.members of /status."
+          runbook: docs/operators/runbooks/data-differs.md
       - alert: NovaKmsSilentInstances
         expr: nova_kms_registry_silent_instances > 0
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: "The registry lists {{ $value }} instances that {{ $labels.instance }} does not hear"
-          description: "Former starts of nodes, usually. cluster.silent_instances in its /status has the command that stops them on chain."
+          summary: "The registry lists {{ $value }} instances that do not respond to {{ $labels.instance }}"
+          description: "These are usually earlier starts of nodes. cluster.silent_instances in /status has the command that stops them on chain."
+          runbook: docs/operators/runbooks/node-down.md
       - alert: NovaKmsForgedRecords
         expr: increase(nova_kms_replication_forged_records_total[1h]) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} was sent records that do not open"
-          description: "A member sends what nobody with the master secret has sealed."
+          summary: "{{ $labels.instance }} received records that fail authentication"
+          description: "A member sends records that were not encrypted under the master secret."
+          runbook: docs/operators/runbooks/data-differs.md
       - alert: NovaKmsRecordsRefused
         expr: >-
           increase(nova_kms_store_merge_refusals_total{reason!~"hard_bytes|writers|memory"}[15m])
@@ -251,8 +277,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refuses records of members as {{ $labels.reason }}"
-          description: "skew: clocks. Anything else: a member of another version, or a faulty one."
+          summary: "{{ $labels.instance }} refuses members' records with the reason {{ $labels.reason }}"
+          description: "For skew, check the clocks. Otherwise a member is faulty, or runs another release."
+          runbook: docs/operators/runbooks/replication-failing.md
 
   - name: nova-kms-trust
     rules:
@@ -262,15 +289,17 @@ groups:
           severity: critical
         annotations:
           summary: "The clock of {{ $labels.instance }} stepped"
-          description: "It is out of service until the clock is right, or the chain and most members have the same date."
+          description: "The node is out of service until the clock is corrected, or until the chain and most members agree with it."
+          runbook: docs/operators/runbooks/wrong-clock.md
       - alert: NovaKmsClockOff
         expr: abs(nova_kms_unix_time_seconds - timestamp(nova_kms_unix_time_seconds)) > 2.5
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "The clock of {{ $labels.instance }} is {{ $value }} s from this machine's"
-          description: "That is over half of MAX_CLOCK_SKEW_MS."
+          summary: "The clock of {{ $labels.instance }} differs from Prometheus's by {{ $value }} s"
+          description: "That is over half of the default MAX_CLOCK_SKEW_MS."
+          runbook: docs/operators/runbooks/wrong-clock.md
       - alert: NovaKmsTlsCredentialEnding
         expr: nova_kms_tls_not_after_seconds - time() < nova_kms_tls_lifetime_seconds / 4
         for: 5m
@@ -278,7 +307,8 @@ groups:
           severity: critical
         annotations:
           summary: "The TLS credential of {{ $labels.instance }} is not renewed"
-          description: "It is renewed at half of its life. When it ends, the node leaves service."
+          description: "Renewal is due at half of the lifetime. When the credential expires, the node leaves service."
+          runbook: docs/operators/runbooks/node-out-of-service.md
       - alert: NovaKmsRegistryUnreadable
         expr: increase(nova_kms_registry_failed_reads_total[5m]) > 5
         for: 1m
@@ -286,7 +316,8 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot read the registry"
-          description: "After REGISTRY_CACHE_TTL_SECONDS calls are refused."
+          description: "The node refuses calls after REGISTRY_CACHE_TTL_SECONDS."
+          runbook: docs/operators/runbooks/slow-light-client.md
       - alert: NovaKmsRevocationSlow
         expr: >-
           increase(nova_kms_revocation_seconds_count[1h])
@@ -295,28 +326,32 @@ groups:
           severity: warning
         annotations:
           summary: "A revoked caller kept its permission for over 15 s on {{ $labels.instance }}"
-          description: "The chain answers late, or REGISTRY_REFRESH_SECONDS is long."
+          description: "The light client is slow, or REGISTRY_REFRESH_SECONDS is high."
+          runbook: docs/operators/runbooks/slow-light-client.md
       - alert: NovaKmsFormerSecret
         expr: nova_kms_former_secrets > 0
         labels:
           severity: critical
         annotations:
-          summary: "The master secret has changed; {{ $labels.instance }} keeps the one before"
-          description: "Derived keys are others now. To go back, reset the hash on chain again. Restart no node before: the former secret ends with the last that keeps it."
+          summary: "The master secret has changed; {{ $labels.instance }} keeps the former secret"
+          description: "All derived keys have changed. Do not restart any node: the former secret is lost when the last node that keeps it stops."
+          runbook: docs/operators/runbooks/master-secret-changed.md
       - alert: NovaKmsSecretGiven
         expr: increase(nova_kms_secret_requests_total{result="given"}[1h]) > 0
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.instance }} gave the master secret to a member"
+          summary: "{{ $labels.instance }} sent the master secret to a member"
           description: "Expected after a node was added or restarted. secret.given in its log has the wallet."
+          runbook: docs/operators/runbooks/master-secret-leaked.md
       - alert: NovaKmsSecretRefused
         expr: increase(nova_kms_secret_requests_total{result="refused"}[15m]) > 20
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refuses the master secret to a member again and again"
+          summary: "{{ $labels.instance }} repeatedly refuses requests for the master secret"
           description: "secret.refused in its log has the wallet and the reason."
+          runbook: docs/operators/runbooks/master-secret-leaked.md
 
   - name: nova-kms-recovery
     rules:
@@ -326,16 +361,18 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} waits for custodians: nobody else has the master secret"
-          description: "Call them. docs/operators/recovery.md begins with what to do."
+          summary: "{{ $labels.instance }} waits for custodians: no node has the master secret"
+          description: "Call the custodians, who recover the secret from their shares."
+          runbook: docs/operators/recovery.md
       - alert: NovaKmsDataHeld
         expr: nova_kms_recovery_data_held == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} serves keys and no data"
-          description: "If another node serves data, fix the network between them. Otherwise restore a backup, or say that there is none: docs/operators/recovery.md."
+          summary: "{{ $labels.instance }} serves keys but no data"
+          description: "If another node serves data, fix the network between them. Otherwise restore a backup, or resume without one."
+          runbook: docs/operators/recovery.md
       - alert: NovaKmsNoCustodians
         expr: nova_kms_recovery_custodians == 0
         for: 5m
@@ -343,7 +380,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} runs a build without custodians"
-          description: "If all nodes stop, every key is lost and no backup can be restored. List custodians and upgrade: docs/operators/deployment.md."
+          description: "If all nodes stop, every key is lost and no backup can be restored. List custodians and upgrade."
+          runbook: docs/operators/runbooks/custodian-unavailable.md
       - alert: NovaKmsShareNotFetched
         expr: max by (job, number, name) (nova_kms_recovery_share_fetched) == 0
         for: 1d
@@ -351,7 +389,8 @@ groups:
           severity: warning
         annotations:
           summary: "Custodian {{ $labels.number }}, {{ $labels.name }}, has not fetched the recovery share"
-          description: "Without enough shares all keys are lost when all nodes end. The custodian runs: novakmsctl recovery fetch"
+          description: "Without enough shares, all keys are lost if all nodes stop. The custodian runs novakmsctl recovery fetch."
+          runbook: docs/operators/runbooks/custodian-unavailable.md
 
   - name: nova-kms-backups
     rules:
@@ -362,7 +401,8 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster has no backup"
-          description: "If all nodes stop, the data is lost. Schedule novakmsctl backup: docs/operators/backup.md."
+          description: "If all nodes stop, the data is lost. Schedule novakmsctl backup."
+          runbook: docs/operators/runbooks/backups-failing.md
       - alert: NovaKmsBackupOld
         expr: min by (job) (nova_kms_backup_age_seconds and nova_kms_backup_timestamp_seconds > 0) > 3600
         for: 5m
@@ -371,6 +411,7 @@ groups:
         annotations:
           summary: "The last complete backup is {{ $value | humanizeDuration }} old"
           description: "Read the error output of the scheduled novakmsctl backup."
+          runbook: docs/operators/runbooks/backups-failing.md
       - alert: NovaKmsBackupPermissionExpiring
         expr: max by (job) (nova_kms_backup_permission_expiry_timestamp_seconds > 0) - time() < 7 * 86400
         for: 15m
@@ -378,7 +419,8 @@ groups:
           severity: warning
         annotations:
           summary: "The permission to take backups expires within 7 days, or has expired"
-          description: "The owner of KMSRegistry signs a new one with novakmsctl permit."
+          description: "The owner of KMSRegistry signs a new permission with novakmsctl permit."
+          runbook: docs/operators/runbooks/backups-failing.md
 
   - name: nova-kms-takeover
     rules:
@@ -389,7 +431,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} cannot finish the takeover"
-          description: "Do not stop or terminate an old node. takeover.note in /status has the reason: docs/operators/takeover.md."
+          description: "Do not stop or terminate an old node. takeover.note in /status has the reason."
+          runbook: docs/operators/runbooks/takeover-blocked.md
       - alert: NovaKmsTakeoverStalled
         expr: nova_kms_takeover_under_way == 1 and on (job, instance) nova_kms_takeover_nodes{state="active"} == 0
         for: 10m
@@ -397,14 +440,16 @@ groups:
           severity: critical
         annotations:
           summary: "The old nodes are stopped, and {{ $labels.instance }} still serves no data"
-          description: "Applications cannot read or write. See takeover in /status: docs/operators/takeover.md."
+          description: "Applications cannot read or write. See takeover in /status."
+          runbook: docs/operators/runbooks/takeover-blocked.md
       - alert: NovaKmsTakeoverWalletConflict
         expr: nova_kms_takeover_wallet_conflicts > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found two wallets under one name on the old nodes"
-          description: "Both are kept. Tell the owner of each app in takeover.wallet_conflicts in /status: docs/operators/takeover.md."
+          description: "Both wallets are kept. Tell the owner of each app in takeover.wallet_conflicts of /status."
+          runbook: docs/operators/runbooks/takeover-blocked.md
 
   - name: nova-kms-calls
     rules:
@@ -417,8 +462,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "More than 5 % of the calls of {{ $labels.instance }} fail"
-          description: "Not for what the callers ask. service.fault in its log, and the reason in /health."
+          summary: "More than 5 % of the calls to {{ $labels.instance }} fail"
+          description: "The callers are not at fault. See service.fault in the node's log, and the reason in /health."
+          runbook: docs/operators/runbooks/calls-failing.md
       - alert: NovaKmsCallsRefused
         expr: >-
           sum by (job, instance) (rate(nova_kms_calls_total{code="RESOURCE_EXHAUSTED"}[5m])) > 1
@@ -427,7 +473,8 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} calls a second"
-          description: "For a rate, a quota or a bound; the answers name it."
+          description: "The calls exceed a rate limit, a quota or another limit. The error messages name it."
+          runbook: docs/operators/runbooks/calls-failing.md
       - alert: NovaKmsCallsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)
@@ -436,8 +483,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "1 % of the calls of {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
-          description: "Overload, or waits for durability."
+          summary: "1 % of the calls to {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
+          description: "The node is overloaded, or writes wait for other members."
+          runbook: docs/operators/runbooks/calls-failing.md
       - alert: NovaKmsHandshakesFailing
         expr: >-
           sum by (job, instance) (rate(nova_kms_handshakes_total{result!="ok"}[5m])) > 1
@@ -446,4 +494,5 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanize }} handshakes a second fail on {{ $labels.instance }}"
-          description: "nova_kms_handshakes_total says how: strangers, wrong clocks or chains, a storm."
+          description: "The result label of nova_kms_handshakes_total has the cause."
+          runbook: docs/operators/runbooks/calls-failing.md

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What to add to Prometheus' configuration: one job for each cluster, whose name begins with nova-kms.
+# Add this to your Prometheus configuration. Use one job for each cluster, with a name that begins with nova-kms.
 # Replace kms.example by your app's domain, in the URLs and in the first relabeling rule.
 global:
   scrape_interval: 10s

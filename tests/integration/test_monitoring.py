@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What alerts, dashboard and the operators' guide name exists in a node's metrics and sources."""
+"""Alerts, dashboard and operators' pages agree with a node's metrics, settings and sources."""
 import json
 import re
 import subprocess
@@ -131,6 +131,29 @@ def test_guide_has_the_reasons():
     missing = [r for r in reasons if f"| {r} |" not in text]
     missing += [g for g in gates if f"| `{g}` |" not in text]
     assert not missing
+
+
+def test_settings_page_matches_help():
+    """The page lists every setting of the node with its default, and no other."""
+    text = subprocess.check_output([harness.program("nova-kms"), "--help"], text=True,
+                                   timeout=harness.DEADLINE_S)
+    defaults = {}
+    for name, about in re.findall(r"^  (\w+)\n((?: {6}.*\n)+)", text, re.M):
+        default = re.search(r"Default: (\S+)\.$", about)
+        defaults[name] = default[1] if default else ""
+    assert len(defaults) > 30
+    page = (harness.ROOT / "docs/reference/settings.md").read_text()
+    assert dict(re.findall(r"^\| `(\w+)` \| (?:`([^`]+)`|not set)", page, re.M)) == defaults
+
+
+def test_security_page_warns_of_the_runtime_log():
+    """No node can prevent this leak, so the manual's warning and its remedy are the only protection."""
+    page = (harness.ROOT / "docs/reference/security.md").read_text()
+    section = " ".join(page.split("\n### The runtime logs written values\n")[1].split("\n#")[0].split())
+    assert "The runtime's KMS client logs each request before it encrypts it" in section
+    assert "| a written value and its key | yes" in section
+    assert re.search(r"\| values written through \[`novakms-agent`[^|]*\| no\b", section)
+    assert "move the application to the agent" in section
 
 
 def test_codes_exist():
