@@ -49,7 +49,7 @@ def test_a_snapshot_while_writes_go_on():
             load.await_acked(20)
             cluster.await_ready(2)
             log = cluster.log(cluster.node(2))[before:]
-            assert "earlier node" not in log  # A port of ours that answers 404 to an upgrade is none.
+            assert "old node" not in log  # A new node may answer an upgrade with 404 too.
             snapshot = re.search(r"replication\.snapshot records=(\d+) ", log)
             assert int(snapshot.group(1)) >= COUNT
             load.await_acked(20)

@@ -76,7 +76,7 @@ def test_a_body_without_length(caddy: tuple[str, int]) -> None:
     done = subprocess.run(
         ["curl", "-sS", "--http2-prior-knowledge", "-T", "-", "http://%s:%d/status" % caddy],
         input=b"z" * 300000, capture_output=True, timeout=harness.DEADLINE_S, check=True)
-    assert b"does not have that method" in done.stdout
+    assert b"method is not allowed" in done.stdout
     assert ask(caddy, "/health")[0] == 200
 
 

@@ -88,10 +88,10 @@ def test_keys_and_values_survive(tmp_path):
 
 
 @pytest.mark.parametrize("fault, reason", [
-    (lambda data: data[:-1], "is not whole"),
+    (lambda data: data[:-1], "is incomplete"),
     (lambda data: data[:200] + b"?" + data[201:], "authentication failed"),
     (lambda data: b"", "is not a backup of Nova KMS"),
-    (None, "is of another master secret")], ids=["cut", "changed", "empty", "secret"])
+    (None, "with another master secret")], ids=["cut", "changed", "empty", "secret"])
 def test_a_data_file_that_cannot_be_read_is_kept(tmp_path, fault, reason):
     node = Node(tmp_path)
     wallet, conn = node.new_app()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node that is linked without the HTTP API and the takeover, as -DNOVA_KMS_LEGACY=OFF builds it."""
 import json
-import pathlib
 import subprocess
 from typing import Any, Iterator
 
@@ -25,7 +24,7 @@ def check_config(**env: str) -> "subprocess.CompletedProcess[str]":
 
 @pytest.fixture(scope="module")
 def lean(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    directory: pathlib.Path = tmp_path_factory.mktemp("lean")
+    directory = tmp_path_factory.mktemp("lean")
     node = harness.Node(directory / "node", start=False).start(PROGRAM)
     yield node
     node.stop()

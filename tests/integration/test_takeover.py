@@ -308,7 +308,7 @@ def test_three_earlier_nodes_are_replaced_under_calls(world: World) -> None:
         caller.await_writes()
         world.chain.stop_instance(*(old.enclave.address for old in stopped))
         for old in stopped:
-            await_note(nodes[-1], old, "its enclave may end")
+            await_note(nodes[-1], old, "its enclave may be shut down")
             old.close()
         if len(nodes) == 3:
             first = nodes.pop(0)
@@ -483,7 +483,7 @@ def test_nothing_is_lost_unless_the_owner_accepts_it(world: World, tmp_path: pat
         first.store("lease", b"second holder")
 
     second.fault = "failed"
-    await_note(node, second, "answers 500")
+    await_note(node, second, "responded 500")
     chain.stop_instance(*(o.enclave.address for o in old))
     hidden.close()
     node.eventually("the stop is seen", lambda: entry_of(node, second)["state"] == "stopped")

@@ -23,8 +23,7 @@ TRUST_ROOTS = {"CHAIN_ID": "84532", "KMS_APP_ID": "49",
                "ODYN_URL": "http://127.0.0.1:%d" % ODYN_PORT}
 CANNOT_LOCK = ("nova-kms: memory cannot be locked: raise RLIMIT_MEMLOCK (ulimit -l unlimited) or "
                "grant CAP_IPC_LOCK\n")
-FIXED = ("what a production build trusts is fixed when it is built, and the environment may not "
-         "change it: unset it")
+FIXED = "a production build fixes this setting at build time: unset it"
 
 
 def run(*arguments, prefix=(), **env):
@@ -56,7 +55,7 @@ def test_the_environment_sets_no_trust_root(name):
     assert lines[1:] == ["%s: not allowed; %s" % (name, FIXED)]
     assert run("--check-config", **{name: ""})[0] == 0  # Empty is not set.
     shown = run("--help")[1]
-    refused = r"^  %s\n      .*\n      Refused: this build fixes it, as \S+\.$" % name
+    refused = r"^  %s\n      .*\n      Cannot be set: this build fixes it as \S+\.$" % name
     assert re.search(refused, shown, re.M)
 
 

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Splits a request head into target and header fields, and refuses heads whose body length is
+ * ambiguous. */
 #include "http/head.h"
 
 #define REFUSED(status, text) ((struct http_refusal){ .code = (status), .why = (text) })
@@ -22,7 +24,8 @@ bool http_text_is(struct span text, const char *want) {
     return text.len == strlen(want) && has_prefix(text, want);
 }
 
-/* Takes up to `end`, which is dropped; all of it when there is none. */
+/* Consumes and returns the input before `end`, and skips `end`. Consumes everything if `end`
+ * does not occur. */
 static struct span take_until(struct reader *in, uint8_t end) {
     const uint8_t *at = in->len == 0 ? NULL : memchr(in->ptr, end, in->len);
     size_t len = at == NULL ? in->len : (size_t)(at - in->ptr);
@@ -88,7 +91,7 @@ static struct span last_of_list(struct span list) {
     return http_text_trim(last);
 }
 
-/* What decides where the body ends, and so where the next request begins. */
+/* The headers that decide where the body ends, and so where the next request begins. */
 struct framing {
     unsigned host_count;
     unsigned length_count;
@@ -105,7 +108,7 @@ static struct http_refusal judge(const struct framing *framing, bool is_1_0) {
         return REFUSED(400, "the length of the body is given more than once");
     }
     if (framing->length_count > 0 && framing->coding_count > 0) {
-        return REFUSED(400, "a body has a length or comes in chunks, not both");
+        return REFUSED(400, "Content-Length and Transfer-Encoding must not both be present");
     }
     uint64_t length = 0;
     if (framing->length_count > 0 &&
@@ -113,10 +116,10 @@ static struct http_refusal judge(const struct framing *framing, bool is_1_0) {
         return REFUSED(400, "the length of the body is not a number");
     }
     if (framing->coding_count > 0 && !http_text_is(framing->coding, "chunked")) {
-        return REFUSED(501, "the only transfer coding is chunked");
+        return REFUSED(501, "the only supported transfer coding is chunked");
     }
     if (framing->coding_count > 0 && is_1_0) {
-        return REFUSED(400, "HTTP/1.0 has no chunks");
+        return REFUSED(400, "HTTP/1.0 does not support chunked bodies");
     }
     return FINE;
 }
@@ -139,7 +142,7 @@ static struct http_refusal read_fields(struct http_head *head) {
             head->address = last_of_list(value);
         } else if (http_text_is(name, "expect")) {
             if (!http_text_is(value, "100-continue")) {
-                return REFUSED(417, "the only expectation is 100-continue");
+                return REFUSED(417, "the only supported Expect value is 100-continue");
             }
             head->expects_continue = true;
         }

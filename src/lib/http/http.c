@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The HTTP/1.x server for one connection: routes each request, writes the response, and handles
+ * upgrades and timeouts. */
 #include "http/http.h"
 
 #include <stdio.h>
@@ -29,12 +31,12 @@ struct http {
     struct http_cfg cfg;
     struct http_reading reading;
     enum http_state state;
-    const struct http_route *route; /* Of the request that is ready; NULL: it is refused. */
+    const struct http_route *route; /* Of the current request; NULL if no route accepts it. */
     struct http_refusal refusal;
     unsigned allowed_verbs; /* With refusal 405. */
     struct http_exchange exchange;
     bool is_handling;
-    bool is_last;              /* The connection ends with the answer. */
+    bool is_last;              /* The connection closes after this response. */
     uint64_t request_began_ms; /* 0 between requests. */
 };
 
@@ -68,7 +70,7 @@ enum http_state http_state(const struct http *http) {
     return http->state;
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 static const char *status_text(unsigned code) {
     static const struct {
@@ -143,7 +145,7 @@ static void write_answer(struct http *http, const struct http_answer *answer) {
     }
 }
 
-/* The request was answered; what is kept of it goes. */
+/* Releases the request's memory after its response. */
 static void end_request(struct http *http) {
     struct http_exchange *x = &http->exchange;
     arena_close(&x->arena);
@@ -175,7 +177,8 @@ static void format_allowed(unsigned verbs, char out[ALLOW_BYTES]) {
     (void)snprintf(out + len, ALLOW_BYTES - len, "\r\n");
 }
 
-/* Answers with the sentence in JSON; without it when memory is out. */
+/* Responds with the refusal's message, in JSON unless is_text is set. The message is left out if
+ * memory runs out. */
 static void answer_refusal(struct http *http, const struct http_refusal *refusal) {
     char allow[ALLOW_BYTES];
     json_t *body = json_pack("{s:s}", "error", refusal->why);
@@ -221,12 +224,12 @@ static enum http_verb verb_of(const struct http *http) {
         return HTTP_VERB_PUT;
     case HTTP_DELETE:
         return HTTP_VERB_DELETE;
-    default: /* An integer of llhttp's. */
+    default: /* llhttp's method is an integer, not an enum. */
         return HTTP_VERB_OTHER;
     }
 }
 
-/* 0 for a path that the route does not serve; more for a better match. */
+/* Returns 0 if the route does not match the path. A higher value is a better match. */
 static size_t match(const struct http_route *route, const struct http *http) {
     struct span path = http->reading.head.path;
     struct span want = span_str(route->path);
@@ -269,12 +272,13 @@ static struct http_refusal judge(const struct http *http) {
         return (struct http_refusal){ .code = 404, .why = "there is nothing at this path" };
     }
     if (http->route == NULL) {
-        return (struct http_refusal){ .code = 405, .why = "this path does not have that method" };
+        return (struct http_refusal){ .code = 405,
+                                      .why = "the method is not allowed for this path" };
     }
     return (struct http_refusal){ 0 };
 }
 
-/* The head is there. What is decided now is whether a body is worth reading. */
+/* Routes the request as soon as its head is complete, which decides whether the body is kept. */
 static void begin_request(struct http *http) {
     const struct http_head *head = &http->reading.head;
     http->exchange.request =
@@ -284,13 +288,13 @@ static void begin_request(struct http *http) {
                                .has_query = head->has_query,
                                .address = head->address.len > 0 ? head->address : http->cfg.peer,
                                .is_plain = http->cfg.is_plain };
-    /* After an upgrade that we refuse the client may go on in either protocol. */
+    /* After a refused upgrade it is unknown which protocol the client speaks next. */
     http->is_last = !http->reading.keeps_alive || http->reading.is_upgrade;
     find_route(http);
     http->refusal = judge(http);
 }
 
-/* Whether its route takes so much. */
+/* Refuses a body that exceeds the route's limit. */
 static void judge_size(struct http *http) {
     if (http->refusal.code != 0 || !http_reading_is_too_big(&http->reading)) {
         return;
@@ -312,7 +316,7 @@ static void begin_body(struct http *http) {
     if (!reading->head.expects_continue || reading->head.is_1_0) {
         return;
     }
-    if (http->refusal.code != 0) { /* Its body may come or not. */
+    if (http->refusal.code != 0) { /* The client may or may not send its body. */
         answer_refusal(http, &http->refusal);
     } else {
         write_text(http, "HTTP/1.1 100 Continue\r\n\r\n");
@@ -399,7 +403,7 @@ void http_upgrade(struct http *http, const struct status *why) {
     end_request(http);
 }
 
-/* ---- Time ---- */
+/* ---- Timeouts ---- */
 
 bool http_is_mid_request(const struct http *http) {
     return http->state == HTTP_READING && http_reading_has_begun(&http->reading);

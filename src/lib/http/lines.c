@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A state machine that validates the lines of a request byte by byte. */
 #include "http/lines.h"
 
-/* Where a line feed leads, and whether a line may end there at all. */
+/* For each state: whether a line may end there, and the state after the line feed. */
 static const struct {
     bool may_end;
     enum http_line next;
 } ends[] = {
     [HTTP_LINE_BEFORE] = { true, HTTP_LINE_BEFORE },
     [HTTP_LINE_METHOD] = { false, HTTP_LINE_BEFORE },
-    [HTTP_LINE_TARGET] = { true, HTTP_LINE_FIELD }, /* HTTP/0.9, of which llhttp tells. */
+    [HTTP_LINE_TARGET] = { true, HTTP_LINE_FIELD }, /* HTTP/0.9, which is refused later. */
     [HTTP_LINE_VERSION] = { true, HTTP_LINE_FIELD },
     [HTTP_LINE_FIELD] = { true, HTTP_LINE_OVER },
     [HTTP_LINE_NAME] = { false, HTTP_LINE_BEFORE },
     [HTTP_LINE_VALUE] = { true, HTTP_LINE_FIELD },
-    [HTTP_LINE_CHUNK_SIZE] = { true, HTTP_LINE_CHUNK_END }, /* Or to the trailer, as llhttp says. */
+    [HTTP_LINE_CHUNK_SIZE] = { true, HTTP_LINE_CHUNK_END }, /* Or the trailer, if the size was 0. */
     [HTTP_LINE_CHUNK_END] = { true, HTTP_LINE_CHUNK_SIZE },
     [HTTP_LINE_OVER] = { false, HTTP_LINE_OVER },
 };

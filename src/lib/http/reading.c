@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads requests from a connection: validates the lines, passes them to llhttp, and buffers head
+ * and body within a memory budget. */
 #include "http/reading.h"
 
 #include "http/exchange.h"
 
-/* Chunks of one byte take five more. */
+/* A chunk of one byte needs five bytes of framing. */
 #define FRAMING_PER_BYTE_MAX 8U
 #define SMALL_BODY_BYTES ((size_t)64 * 1024)
 
@@ -11,7 +13,7 @@ static struct http_reading *reading_of(const llhttp_t *parser) {
     return parser->data;
 }
 
-/* llhttp forgets these with the message. */
+/* llhttp resets these flags at the end of the message. */
 static int head_cb(llhttp_t *parser) {
     struct http_reading *r = reading_of(parser);
     r->keeps_alive = llhttp_should_keep_alive(parser) != 0;
@@ -63,7 +65,7 @@ static enum http_read refuse_parsed(struct http_reading *r) {
         r, 400, r->is_in_body ? "the chunks of the body are malformed" : "the request is not HTTP");
 }
 
-/* An upgrade is no error: that the connection goes on with something else is decided later. */
+/* An upgrade is not an error: the caller decides later whether to switch protocols. */
 static bool parse(struct http_reading *r, struct span bytes) {
     llhttp_errno_t error = llhttp_execute(&r->parser, (const char *)bytes.ptr, bytes.len);
     return error == HPE_OK || error == HPE_PAUSED_UPGRADE;
@@ -84,7 +86,8 @@ static bool parse_head(struct http_reading *r, struct span text) {
     return parse(r, text);
 }
 
-/* Today's applications take this for a fault that passes (docs/developers/http-api.md). */
+/* The platform's runtime treats "out of sync" as a transient error
+ * (docs/developers/http-api.md). */
 #define NO_MEMORY \
     "this node is out of sync with its callers: it has no memory for more requests; try again"
 
@@ -95,8 +98,9 @@ static enum http_read keep(struct http_reading *r, struct net_buffer *to, struct
     return HTTP_READ_MORE;
 }
 
-/* Large bodies leave room for the rest: anybody can begin to send some. */
-static bool has_room_for_body(const struct http_reading *r) {
+/* Large bodies may use only three quarters of the budget, because unauthenticated clients can
+ * send them. */
+static bool has_budget_for_body(const struct http_reading *r) {
     size_t used = atomic_load_explicit(&r->budget->used_bytes, memory_order_relaxed);
     return r->body.len <= SMALL_BODY_BYTES || used <= r->budget->bytes_max / 4 * 3;
 }
@@ -179,7 +183,7 @@ static enum http_read take_data(struct http_reading *r, struct reader *in) {
     if (!parse(r, data)) {
         return refuse_parsed(r);
     }
-    if (!http_reading_is_too_big(r) && !has_room_for_body(r)) {
+    if (!http_reading_is_too_big(r) && !has_budget_for_body(r)) {
         return refuse(r, 503, NO_MEMORY);
     }
     if (!http_reading_is_too_big(r) && keep(r, &r->body, data) == HTTP_READ_FAULT) {
@@ -191,7 +195,7 @@ static enum http_read take_data(struct http_reading *r, struct reader *in) {
 static enum http_read begin_chunk(struct http_reading *r) {
     r->has_chunk = false;
     if (r->parser.content_length == 0) {
-        r->lines.at = HTTP_LINE_FIELD; /* The trailer: read, and of no use. */
+        r->lines.at = HTTP_LINE_FIELD; /* The trailer is validated and ignored. */
         return HTTP_READ_MORE;
     }
     return begin_data(r, r->parser.content_length);

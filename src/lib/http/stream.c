@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Connects the HTTP server (http/http.h) to a network connection: input, output, flow control
+ * and idle timeouts. */
 #include "http/stream.h"
 
 #include <stdlib.h>
@@ -8,10 +10,10 @@
 struct stream {
     struct http *http;
     struct net_conn *conn;
-    /* The request that is ready waits for its turn. Its last byte is left with the connection, which
-     * calls again for what is not consumed only. */
+    /* The ready request waits for time in the budget of unauthenticated clients. Its last byte
+     * stays unconsumed, because the connection calls back only while it has unconsumed input. */
     bool is_waiting;
-    bool is_given; /* The connection speaks TLS from here on. */
+    bool is_given; /* The connection was handed over to TLS. */
     char peer[NET_PEER_BYTES];
 };
 
@@ -31,7 +33,7 @@ static void check_time(struct stream *stream) {
         http_is_mid_request(stream->http) ? HTTP_SILENCE_TIMEOUT_MS : idle_ms;
 }
 
-/* False: it is another connection's turn. */
+/* Returns false if the request must wait for its turn. */
 static bool handle(struct stream *stream) {
     if (http_is_cheap(stream->http)) {
         http_handle(stream->http);
@@ -45,7 +47,7 @@ static bool handle(struct stream *stream) {
     return true;
 }
 
-/* Gives the connection to the TLS port's handshake pool, or says why not. */
+/* Hands the connection to the TLS port's handshake pool, or responds with an error. */
 static void upgrade(struct stream *stream, struct span address) {
     struct status why = { .code = STATUS_OK };
     if (!rpc_conn_may_upgrade(stream->conn, address, &why)) {
@@ -57,7 +59,7 @@ static void upgrade(struct stream *stream, struct span address) {
     stream->is_given = true;
 }
 
-/* Takes one request at most. False: no more for now. */
+/* Handles at most one request. Returns false if no further request can be read now. */
 static bool take_request(struct stream *stream, struct reader *in) {
     struct net_conn *conn = stream->conn;
     struct span address = SPAN_EMPTY;
@@ -65,7 +67,7 @@ static bool take_request(struct stream *stream, struct reader *in) {
     if (http_state(stream->http) == HTTP_READY && http_is_upgrade(stream->http, &address)) {
         upgrade(stream, address);
         if (stream->is_given) {
-            return false; /* With what came too early: net ends it then. */
+            return false; /* If the client sent more bytes too early, net closes the connection. */
         }
     }
     stream->is_waiting = http_state(stream->http) == HTTP_READY && !handle(stream);
@@ -109,7 +111,7 @@ static void answered_cb(void *ctx) {
 static void expired_cb(struct net_conn *conn, const char *why) {
     (void)why;
     struct stream *stream = net_conn_user(conn);
-    if (http_state(stream->http) != HTTP_ANSWERING) { /* Whose time is its route's affair. */
+    if (http_state(stream->http) != HTTP_ANSWERING) { /* The route has its own timeout. */
         http_expire(stream->http);
         net_conn_finish(conn);
     }
@@ -144,7 +146,7 @@ static const struct net_conn_ops *accept_cb(void *ctx, struct net_conn *conn) {
         return NULL;
     }
     net_conn_set_user(conn, stream);
-    net_conn_limits(conn)->backlog_bytes_max = 1; /* One answer after the other. */
+    net_conn_limits(conn)->backlog_bytes_max = 1; /* One response at a time. */
     check_time(stream);
     return &ops;
 }
@@ -156,6 +158,6 @@ void http_stream_decline(struct net_conn *conn, const char *why) {
 }
 
 struct rpc_stream http_stream(const struct http_site *site) {
-    /* net hands ctx back as it is, and nobody changes the site. */
+    /* net only passes ctx back, so the site is never modified. */
     return (struct rpc_stream){ .ctx = (void *)(uintptr_t)site, .accept = accept_cb };
 }

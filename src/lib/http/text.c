@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A growable text buffer with a size limit. */
 #include "http/text.h"
 
 #include <stdarg.h>
@@ -12,7 +13,8 @@ void http_text_close(struct http_text *text) {
     *text = (struct http_text){ .bytes_max = text->bytes_max };
 }
 
-/* Makes room for len more bytes. */
+/* Ensures capacity for len more bytes. Returns false, and marks the text as failed, if it
+ * cannot. */
 static bool reserve(struct http_text *text, size_t len) {
     if (text->failed || len > text->bytes_max - text->len) {
         text->failed = true;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Text that grows on the heap up to a bound: what pages are made of. */
+/* A text buffer that grows on the heap up to a limit, for building response bodies. One owner
+ * thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -15,9 +16,9 @@ struct http_text {
     size_t bytes_max;
     bool failed;
 };
-/* Frees, and leaves it empty. */
+/* Frees the buffer and leaves it empty. */
 void http_text_close(struct http_text *text);
-/* Append; nothing is added to a text that has failed. */
+/* Both functions append. They do nothing once the text has failed. */
 void http_text_append(struct http_text *text, struct span s);
 void http_text_printf(struct http_text *text, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

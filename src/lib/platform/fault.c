@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Maps the statuses of KmsService to the platform's HTTP errors, and writes their JSON bodies. */
 #include "platform/fault.h"
 
 #include <stdio.h>
@@ -15,7 +16,7 @@ const struct platform_fault_text *platform_fault_text(enum platform_fault fault)
     return &texts[fault - PLATFORM_FINE - 1];
 }
 
-/* ---- How the runtime reads an answer ---- */
+/* ---- How the runtime interprets an error ---- */
 
 static bool holds(struct span text, const char *word) {
     size_t len = strlen(word);
@@ -87,9 +88,9 @@ void platform_fault_answer(struct http_exchange *x, enum platform_fault fault, c
     http_exchange_answer(x, &answer);
 }
 
-/* ---- Which fault it is ---- */
+/* ---- From status to fault ---- */
 
-/* The authority's sentence ends in the verdict's. */
+/* An authorization error's message ends with the text of its verdict. */
 static bool ends_in(const char *text, enum auth_verdict verdict) {
     const char *end = auth_verdict_text(verdict);
     size_t text_len = strlen(text);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses and validates the JSON fields of the platform's derive, put and delete calls. */
 #include "platform/fields.h"
 
 #include "base/hex.h"
@@ -6,7 +7,7 @@
 #include "base/secret_json.h"
 #include "base/text.h"
 
-/* Copies a string into the arena. False without memory. */
+/* Copies a string into the arena. Returns false if out of memory. */
 static bool take_text(const struct secret_json_member *member, struct arena *arena,
                       struct span *out) {
     uint8_t *text = arena_take(arena, member->text.len);
@@ -56,8 +57,7 @@ static enum platform_fault take_derive(const struct secret_json_member *members,
                                     : take_length(&members[2], &out->length);
 }
 
-/* What is longer than the store keeps anything is for ever: applications give such numbers for
- * that. */
+/* A TTL above the store's limit means no expiry: applications pass huge numbers for that. */
 static enum platform_fault take_ttl(const struct secret_json_member *member, uint64_t *out) {
     if (member->kind == SECRET_JSON_ABSENT) {
         return PLATFORM_FINE;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is inside the envelopes: the fields of requests, of which each call has an exact set, so that
- * the envelope of one is good for no other; and those of answers. Any thread. */
+/* The JSON fields of the platform's KMS calls. They arrive encrypted at the node's HTTP API, and
+ * in plain text at the agent. The node requires each call's exact set of fields, so that an
+ * envelope cannot be replayed as another kind of call. Any thread. */
 #pragma once
 
 #include "base/arena.h"
@@ -26,11 +27,11 @@ struct platform_fields {
     uint32_t length;
     struct span key;
     struct span value;
-    uint64_t ttl_ms; /* 0: for ever. */
+    uint64_t ttl_ms; /* 0: no expiry. */
 };
 
-/* Reads the plaintext of a call that has a body: PLATFORM_DERIVE, PLATFORM_PUT or PLATFORM_DELETE. What it gives
- * is copied into the arena. */
+/* Parses the decrypted body of PLATFORM_DERIVE, PLATFORM_PUT or PLATFORM_DELETE. The fields are
+ * copied into the arena. Returns PLATFORM_FINE, or the first fault found. */
 enum platform_fault platform_fields_read(enum platform_call_kind kind, struct span plain,
                                          struct arena *arena, struct platform_fields *out);
 /* The same for a request to the platform's runtime, which ignores unknown fields and does not accept a

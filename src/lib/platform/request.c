@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds the KmsService request for a call of the platform. */
 #include "platform/request.h"
 
 #include "base/record.h"
@@ -26,7 +27,7 @@ const char *platform_request_make(enum platform_call_kind kind,
         out->put.durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM;
         /* The node enforces this too, but the agent may send the request to an older release. */
         out->put.only_new = span_has_prefix(fields->key, SPAN_LIT(RECORD_WALLET_PREFIX));
-        out->put.or_same = out->put.only_new; /* Clients send it again when the answer was lost. */
+        out->put.or_same = out->put.only_new; /* Clients resend the write after a lost response. */
         return "Put";
     case PLATFORM_GET:
         novakms__v1__get_request__init(&out->get);

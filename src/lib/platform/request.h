@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a call of the HTTP API asks of KmsService. Any thread. */
+/* Translates the platform's KMS calls into KmsService requests. Any thread. */
 #pragma once
 
 #include "novakms/v1/kms.pb-c.h"
@@ -14,9 +14,9 @@ union platform_request {
     Novakms__V1__ListRequest list;
 };
 
-/* Lends s as a field of a request. */
+/* Returns a bytes field that borrows s. */
 ProtobufCBinaryData platform_request_data(struct span s);
-/* Fills *out, which lends from fields, and gives the name of its method. Not for PLATFORM_LIST. */
+/* Fills *out, which borrows from fields, and returns the method's name. Not for PLATFORM_LIST. */
 const char *platform_request_make(enum platform_call_kind kind,
                                   const struct platform_fields *fields,
                                   union platform_request *out);

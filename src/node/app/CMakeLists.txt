@@ -1,4 +1,4 @@
-# The trust roots of a production build: fixed here, whatever its environment says.
+# The trust roots of a production build: fixed here; the environment cannot change them.
 set(NOVA_KMS_CHAIN_ID 84532 CACHE STRING "Chain id of a production build")
 set(NOVA_KMS_APP_ID 49 CACHE STRING "KMS app id of a production build")
 set(NOVA_KMS_APP_REGISTRY 0x0f68E6e699f2E972998a1EcC000c7ce103E64cc8 CACHE STRING
@@ -7,7 +7,7 @@ set(NOVA_KMS_REGISTRY 0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7 CACHE STRING
   "KMSRegistry of a production build")
 set(NOVA_KMS_ODYN_URL http://127.0.0.1:18000 CACHE STRING "The enclave's Odyn, on loopback")
 
-# A wrong one would be found out only when the node starts.
+# Checks an option now. An invalid value would otherwise show only when the node starts.
 function(nova_require option pattern allowed)
   if(NOT "${${option}}" MATCHES "^${pattern}$")
     message(FATAL_ERROR "${option}=${${option}}: not allowed; it must be ${allowed}")
@@ -51,8 +51,8 @@ nova_program(nova-kms SOURCES main.c OLD_FOLDER src)
 target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
 target_link_libraries(nova-kms PRIVATE app nova_warnings)
 nova_accelerate(nova-kms)
-# The modules that every call goes through. None with development code: tools/production looks for that by
-# its functions' names, which inlining would hide.
+# Link-time optimization for the modules that every call goes through. None of them may contain development
+# code: tools/production detects such code by its function names, which inlining would hide.
 nova_optimize_together(nova-kms base crypto wire store auth keys net rpc service)
 target_link_options(nova-kms PRIVATE -pie)
 install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The command line of nova-kms. */
+/* Parses the command line and the environment of nova-kms, and starts the node. */
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
@@ -45,13 +45,13 @@ static void print_help(void) {
         "Runs a Nova KMS node (%s build).\n"
         "\n"
         "%s"
-        "  --rpc HOST:PORT   where the TLS port listens; port 0 takes a free one\n"
-        "  --http HOST:PORT  where the plain port of /health, /status and /metrics listens\n"
-        "  --check-config    check the environment, print what would be used, and exit\n"
-        "  --help            this text\n"
-        "  --version         the version\n"
+        "  --rpc HOST:PORT   listen address of the TLS port; port 0 picks a free port\n"
+        "  --http HOST:PORT  listen address of the plain HTTP port (/health, /status, /metrics)\n"
+        "  --check-config    validate the settings, print them, and exit\n"
+        "  --help            print this help\n"
+        "  --version         print the version\n"
         "\n"
-        "Exit codes: 0 stopped by SIGTERM, SIGINT or SIGQUIT, 1 failed, 2 wrong usage or "
+        "Exit codes: 0 stopped by SIGTERM, SIGINT or SIGQUIT, 1 failed, 2 invalid usage or "
         "configuration.\n"
         "\n"
         "Environment:\n",
@@ -97,10 +97,11 @@ static bool take_flag(struct command *command, int flag) {
     }
 }
 
-/* Names a flag that getopt refuses, without a value that may stand behind its "=" or its letter. */
+/* Reports a flag that getopt refused. A value attached to it is not printed, because it may be a
+ * secret. */
 static void refuse_flag(const char *text, int flag) {
     (void)fprintf(stderr, "nova-kms: %.*s %s\n", text[1] == '-' ? (int)strcspn(text, "=") : 2, text,
-                  flag == ':' ? "needs a value" : "is no flag, or takes no value");
+                  flag == ':' ? "needs a value" : "is not a known flag, or takes no value");
 }
 
 static bool parse_args(struct command *command, int argc, char **argv) {
@@ -117,7 +118,7 @@ static bool parse_args(struct command *command, int argc, char **argv) {
         at = optind;
     }
     if (optind < argc) {
-        (void)fprintf(stderr, "nova-kms: argument %d is no flag; see nova-kms --help\n", optind);
+        (void)fprintf(stderr, "nova-kms: argument %d is not a flag; see nova-kms --help\n", optind);
         return false;
     }
     if (command->args.dir != NULL && !command->args.is_dev) {
@@ -127,7 +128,7 @@ static bool parse_args(struct command *command, int argc, char **argv) {
     return true;
 }
 
-/* The flags' values first, then the environment's, then what --dev means. */
+/* Looks up a setting: flags first, then the environment, then the defaults of --dev. */
 static const char *get_variable(void *ctx, const char *name) {
     const struct command *command = ctx;
     if (command->rpc != NULL && strcmp(name, "NODE_RPC_LISTEN") == 0) {
@@ -138,13 +139,13 @@ static const char *get_variable(void *ctx, const char *name) {
     }
     bool is_proxy = strcasecmp(name, "https_proxy") == 0 || strcasecmp(name, "no_proxy") == 0;
     if (command->args.is_dev && is_proxy) {
-        return NULL; /* It has no peers, and must start whatever a shell's proxy looks like. */
+        return NULL; /* It has no peers, and must start whatever proxy the shell sets. */
     }
     const char *value = text_variable(name);
     if (value != NULL) {
         return value;
     }
-    /* A development node is for this machine alone, unless it is told otherwise. */
+    /* A development node listens on loopback by default. */
     if (command->args.is_dev && strcmp(name, "NODE_RPC_LISTEN") == 0) {
         return "127.0.0.1:8443";
     }
@@ -154,8 +155,7 @@ static const char *get_variable(void *ctx, const char *name) {
     return NULL;
 }
 
-/* Names a flag's value that is not allowed, and forgets it, so that the environment is checked all the
- * same. */
+/* Reports and clears an invalid address flag, so that the environment is still checked. */
 static bool check_address(const char *flag, const char **text) {
     struct config_address address;
     if (*text == NULL || config_parse_address(*text, &address).err == E_OK) {
@@ -169,8 +169,8 @@ static bool check_address(const char *flag, const char **text) {
     return false;
 }
 
-/* Any other variable may be another program's. */
-static void tell_slips(void) {
+/* Warns only about likely typos: any other unknown variable may belong to another program. */
+static void warn_of_typos(void) {
     for (char **variable = environ; *variable != NULL; variable++) {
         const struct span name = { (const uint8_t *)*variable, strcspn(*variable, "=") };
         const char *meant = config_meant(name);
@@ -181,14 +181,14 @@ static void tell_slips(void) {
     }
 }
 
-/* Reports everything that is wrong, flags and environment. */
+/* Reports all errors in the flags and the environment. */
 static bool load_config(struct command *command, struct node_config *config) {
     char errors[CONFIG_ERRORS_BYTES];
-    tell_slips();
+    warn_of_typos();
     bool good = check_address("--rpc", &command->rpc);
     good = check_address("--http", &command->http) && good;
     if (config_load(config, get_variable, command, errors).err != E_OK) {
-        (void)fprintf(stderr, "nova-kms: the configuration has wrong values:\n%s", errors);
+        (void)fprintf(stderr, "nova-kms: the configuration has invalid values:\n%s", errors);
         good = false;
     }
     struct status why = { 0 };
@@ -227,7 +227,7 @@ int node_main(int argc, char **argv, const char *version) {
         return fflush(stdout) == 0 ? NODE_EXIT_OK : NODE_EXIT_FAILED;
     }
     log_set_level((enum log_level)config.log_level);
-    /* A reader of the log that goes away must not take the node with it. */
+    /* The node must survive when the reader of its log exits. */
     if (signal(SIGPIPE, SIG_IGN) == SIG_ERR) {
         return NODE_EXIT_FAILED;
     }

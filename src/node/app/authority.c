@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Authorizes a worker's connections and calls against its cache of the registry, and applies the
+ * rate limits. */
 #include "app/authority.h"
 
 #include <inttypes.h>
@@ -20,27 +22,29 @@
 #define PENDING_COUNT_MAX 1024u
 #define MISS_LIFE_MS 2000u
 #define LOOKUP_TIMEOUT_MS 10000u
-/* A known wallet that comes back waits so long for a fresh answer; then the held one counts. */
+/* How long a known wallet that reconnects waits for a fresh registry result. After that the
+ * cached result applies. */
 #define REFRESH_WAIT_MS 1000u
 #define UNKNOWN_PER_MINUTE 6000u
 #define UNKNOWN_BURST 500u
-#define QUEUE_FULL "too many questions to the registry wait already"
+#define QUEUE_FULL "too many registry lookups are queued"
 #define LIMITER_WALLET_COUNT_MAX 8192u
-/* Of a member: replication calls once for each change or page, so this only stops a flood. */
+/* Per member. Replication makes one call per change or page, so this only stops a flood. */
 #define PEER_CALLS_PER_MINUTE 1200000u
 
-/* Somebody with a proved wallet. */
+/* A connection that has proved its wallet. */
 struct session {
-    struct service_caller caller; /* First: it is the context that net keeps. */
+    struct service_caller caller; /* Must be first: rpc keeps it as the session's context. */
     struct authority *authority;
     struct rpc_session *net;
-    struct session *prev; /* While it waits for the registry. */
+    struct session *prev; /* In the list of parked sessions. */
     struct session *next;
     uint64_t parked_at_ms;
-    uint64_t unproven_app_id; /* As which it is counted for lacking an enclave key; 0: it is not. */
+    /* The app for which it is counted as lacking an enclave key; 0: none. */
+    uint64_t unproven_app_id;
     bool is_parked;
     bool is_pinned;
-    bool is_fresh; /* A fresh answer was asked for; it need not be again. */
+    bool is_fresh; /* A refresh has been requested already. */
 };
 
 struct authority {
@@ -48,13 +52,13 @@ struct authority {
     struct auth_view *view;
     struct auth_limiter *limiter;
     struct auth_limiter *peer_limiter;
-    struct session *parked; /* Waiting for the registry, in no order. */
+    struct session *parked; /* Sessions that wait for the registry, unordered. */
     uv_timer_t timer;
     pthread_mutex_t stats_mutex; /* Guards stats. */
     struct auth_view_stats stats;
 };
 
-/* The registry's answer on its way from its thread to the worker's. */
+/* A lookup's result, passed from the registry's thread to the worker's. */
 struct answer {
     struct authority *authority;
     struct wallet wallet;
@@ -86,7 +90,7 @@ static void unpark(struct session *session) {
 
 static void judge(struct session *session);
 
-/* Judges again whoever waited for this wallet. */
+/* Authorizes the sessions that waited for this wallet. */
 static void resume_parked(struct authority *authority, const struct wallet *wallet) {
     for (struct session *at = authority->parked, *next = NULL; at != NULL; at = next) {
         next = at->next;
@@ -97,7 +101,7 @@ static void resume_parked(struct authority *authority, const struct wallet *wall
     }
 }
 
-/* On the worker's loop. Takes arg. */
+/* On the worker's loop. Takes ownership of arg. */
 static void take_answer(void *arg) {
     struct answer *answer = arg;
     struct authority *authority = answer->authority;
@@ -110,8 +114,7 @@ static void take_answer(void *arg) {
     free(answer);
 }
 
-/* On the registry's thread. Without memory, or a worker, the lookup counts as lost and times
- * out. */
+/* On the registry's thread. If the result cannot be posted to the worker, the lookup times out. */
 static void answer_cb(void *ctx, const struct wallet *wallet, const struct auth_facts *facts,
                       const struct status *why) {
     struct authority *authority = ctx;
@@ -132,7 +135,7 @@ static void answer_cb(void *ctx, const struct wallet *wallet, const struct auth_
     }
 }
 
-/* False when the registry's queue is full: then no answer comes. */
+/* Returns false if the registry's queue is full; no result arrives then. */
 static bool ask(struct authority *authority, const struct wallet *wallet,
                 enum registry_urgency urgency) {
     const struct registry_asker asker = { .answer_cb = answer_cb, .ctx = authority };
@@ -163,8 +166,8 @@ static void set_caller(struct session *session, const struct auth_decision *deci
     session->caller.is_kms_member = decision->app_id == session->authority->cfg.kms_app_id;
 }
 
-/* Asks the registry about every wallet that is due. Gives whether `wallet` was one of them, and its
- * answer will come. */
+/* Requests a refresh of every wallet that is due. Returns true if one was requested for
+ * `wallet`. */
 static bool refresh_due(struct authority *authority, const struct wallet *wallet) {
     struct wallet due[DUE_COUNT_MAX];
     size_t count = 0;
@@ -179,9 +182,9 @@ static bool refresh_due(struct authority *authority, const struct wallet *wallet
     return found;
 }
 
-/* The held answer permits the wallet. If it is not a fresh one, because the wallet had no
- * connection for a while, the session waits for the registry once more: a revoked wallet that
- * comes back would otherwise have its calls answered until the refresh arrives. */
+/* Admits a wallet that the cache permits. The cached result may be old if the wallet had no
+ * connection for a while. The session then waits for one refresh, so that a revoked wallet that
+ * reconnects is not served in the meantime. */
 static void admit(struct session *session, const struct auth_decision *decision) {
     struct authority *authority = session->authority;
     if (!session->is_pinned) {
@@ -222,12 +225,12 @@ static void look_up(struct session *session) {
         break;
     case AUTH_LOOKUP_BUSY:
         refuse(session, STATUS_RESOURCE_EXHAUSTED,
-               "too many unknown wallets connect at once; try again");
+               "too many unknown wallets are connecting at once; try again");
         break;
     }
 }
 
-/* Decides about a new session, or looks its wallet up. */
+/* Authorizes a new session, or starts a lookup of its wallet. */
 static void judge(struct session *session) {
     struct authority *authority = session->authority;
     struct auth_decision decision = { 0 };
@@ -293,7 +296,7 @@ static bool check_peer_limit(struct session *session, struct status *why,
                           retry_after_ms)) {
         return true;
     }
-    status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many calls of one member; try again in %u s",
+    status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many calls from one member; try again in %u s",
                (*retry_after_ms + 999) / 1000);
     return false;
 }
@@ -310,8 +313,8 @@ static bool check_limit(struct session *session, struct status *why, uint32_t *r
     return false;
 }
 
-/* The registry may have moved the wallet to another app while the call waited: its answer would be
- * of the old one. */
+/* The registry may have moved the wallet to another app while the call waited. The response
+ * would then contain the previous app's data. */
 static bool check_same_app(struct session *session, const struct auth_decision *decision,
                            bool is_recheck, struct status *why) {
     if (is_recheck && decision->app_id != session->caller.app_id) {
@@ -373,8 +376,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
                      uint32_t *retry_after_ms) {
     struct authority *authority = ctx;
     struct session *session = rpc_call_context(call);
-    /* Members are answered while the node serves no client: they need each other to become
-     * ready. */
+    /* Peer calls are served even out of service: members need each other to become ready. */
     bool is_peer_call = rpc_call_service(call) == &novakms__v1__peer_service__descriptor;
     enum auth_role role = is_peer_call ? AUTH_PEER : AUTH_CALLER;
     bool may_go_on = is_recheck ? service_readiness_allows(authority->cfg.readiness)
@@ -401,7 +403,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
         status_set(why, STATUS_UNAVAILABLE, "%s", decision.reason);
         return false;
     case AUTH_BUSY:
-    case AUTH_UNKNOWN: /* A pinned wallet's entry is not forgotten. */
+    case AUTH_UNKNOWN: /* A pinned wallet's entry is never evicted. */
         break;
     }
     status_set(why, STATUS_UNAVAILABLE, "the wallet is being looked up again; try again");
@@ -415,8 +417,8 @@ static bool is_serving_cb(void *ctx) {
 
 /* ---- The timer ---- */
 
-/* An answer that is late must not hold a session: a known wallet is judged by what is held, an
- * unknown one is refused. */
+/* A slow registry must not stall a session. A known wallet is authorized from the cache, and an
+ * unknown wallet is refused. */
 static void end_waits(struct authority *authority) {
     uint64_t now = now_ms(authority);
     for (struct session *at = authority->parked, *next = NULL; at != NULL; at = next) {
@@ -427,7 +429,7 @@ static void end_waits(struct authority *authority) {
             judge(at);
         } else if (waited_ms > LOOKUP_TIMEOUT_MS) {
             unpark(at);
-            refuse(at, STATUS_UNAVAILABLE, "the registry did not answer in time");
+            refuse(at, STATUS_UNAVAILABLE, "the registry did not respond in time");
         }
     }
 }
@@ -441,7 +443,7 @@ static void timer_cb(uv_timer_t *timer) {
     (void)pthread_mutex_unlock(&authority->stats_mutex);
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC init_view(struct authority *authority) {
     const struct authority_cfg *cfg = &authority->cfg;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The node's settings: the table of environment variables, and their parsing, validation and
+ * printing. */
 #include "app/config.h"
 
 #include <arpa/inet.h>
@@ -19,7 +21,7 @@
 #define MIB (UINT64_C(1) << 20)
 #define TIB (UINT64_C(1) << 40)
 #define DAY_MS UINT64_C(86400000)
-/* Room for a variable's longest value, NO_PROXY's. */
+/* Fits the longest value, that of NO_PROXY. */
 #define VALUE_TEXT_BYTES (NET_PROXY_EXCEPT_BYTES_MAX + 2)
 /* A value travels in one frame of 4 MiB with its key and field headers. */
 #define VALUE_BYTES_MAX (4 * MIB - 64 * KIB)
@@ -34,80 +36,89 @@
 
 static const struct config_row common_rows[] = {
     { "NODE_RPC_LISTEN", CONFIG_LISTEN, FIELD(rpc_listen), "0.0.0.0:8443", 0, 0,
-      "Where the TLS port listens (frames, and the HTTP shim). --rpc has precedence." },
+      "The listen address of the TLS port, which serves RPC and the HTTP pages. --rpc overrides "
+      "it." },
     { "NODE_HTTP_LISTEN", CONFIG_LISTEN, FIELD(http_listen), "0.0.0.0:8000", 0, 0,
-      "Where the plain port of the HTTP shim listens. --http has precedence." },
+      "The listen address of the plain HTTP port. --http overrides it." },
     { "NODE_HTTP_API", CONFIG_FLAG, FIELD(http_api), "true", 0, 0,
-      "Whether the plain port serves the HTTP API of earlier nodes. Applications that use no other "
-      "lose this node without it." },
+      "Whether the plain port serves the HTTP API of the Python and Rust nodes. Without it, "
+      "applications that use that API cannot use this node. In a build with NOVA_KMS_LEGACY=OFF it "
+      "is false and cannot be enabled." },
     { "NODE_REQUIRE_TEE_KEY", CONFIG_FLAG, FIELD(requires_tee_key), "false", 0, 0,
       "Whether an application's TLS connection must prove its enclave key (the registry's "
       "teePubkey) as well as its wallet. A takeover needs it." },
     { "NODE_URL", CONFIG_URL, FIELD(node_url), "", 0, 0,
-      "The URL that the registry must have for this node, for who wants that checked. Not set: the "
-      "registry's is taken. A development node's own URL." },
+      "If set, the node checks that the registry has this URL for it. Otherwise it accepts the "
+      "registered URL. For a development node, this is its own URL." },
     NUMBER("NODE_WORKERS", workers, "", 1, WORKERS_MAX,
-           "Request threads. Not set: one for each CPU, at most 8."),
+           "The number of request threads. If unset, one for each CPU, at most 8."),
     NUMBER("NODE_CONNECTIONS_MAX", connections_max, "4096", 1, 65536,
-           "Connections on the TLS port, over all workers, and on the plain port as many again."),
+           "The connection limit of the TLS port, over all workers. The plain port has a separate "
+           "limit of the same size."),
     { "LOG_LEVEL", CONFIG_LEVEL, FIELD(log_level), "INFO", 0, 0,
       "Lines below this level are not logged." },
     { "HELIOS_RPC_URL", CONFIG_URL, FIELD(helios_rpc_url), "http://127.0.0.1:18545", 0, 0,
-      "JSON-RPC of the light client." },
+      "The JSON-RPC URL of Helios, the enclave's Ethereum light client." },
     NUMBER("HELIOS_RPC_TIMEOUT_MS", helios_rpc_timeout_ms, "10000", 100, 60000,
            "How long one request to the light client may take. Raise it if the light client's "
            "upstream server is slow."),
     { "https_proxy", CONFIG_PROXY, FIELD(proxy), "", 0, 0,
-      "The proxy through which peers are reached, with CONNECT. HTTPS_PROXY counts when it is not "
-      "set. Not used with --dev." },
+      "The HTTP CONNECT proxy for connections to other nodes. If unset, HTTPS_PROXY is used. "
+      "Ignored with --dev." },
     { "no_proxy", CONFIG_NO_PROXY, FIELD(proxy), "", 0, 0,
-      "What is reached without it: names (with all below them), addresses, ranges (10.0.0.0/8) or "
-      "*, with :PORT if only that one. NO_PROXY counts when it is not set. Not used with --dev." },
+      "Hosts that bypass the proxy: domains (including their subdomains), addresses, ranges "
+      "(10.0.0.0/8) or *. Append :PORT to match only one port. If unset, NO_PROXY is used. Ignored "
+      "with --dev." },
     NUMBER("RATE_LIMIT_PER_MINUTE", rate_limit_per_minute, "60000", 0, 100000000,
-           "Calls a wallet may make in a minute. 0: no limit."),
-    NUMBER("MAX_VALUE_SIZE", value_bytes_max, "1048576", 1, VALUE_BYTES_MAX, "Bytes of one value."),
+           "The number of calls that a wallet may make per minute. 0 disables the limit."),
+    NUMBER("MAX_VALUE_SIZE", value_bytes_max, "1048576", 1, VALUE_BYTES_MAX,
+           "The maximum size of a value, in bytes."),
     NUMBER("MAX_APP_STORAGE", app_bytes_max, "10485760", 64 * KIB, TIB,
-           "Bytes one app may occupy: keys, values and bookkeeping."),
+           "The storage quota of one app, in bytes, including keys, values and overhead."),
     NUMBER("MAX_STORE_BYTES", store_bytes_max, "1073741824", MIB, TIB,
-           "Bytes all apps together may occupy. Lowered to what fits into the memory of the "
-           "machine or the control group; the default needs 3328 MiB."),
+           "The storage quota of all apps together, in bytes. The node lowers it to fit the memory "
+           "of the machine or the control group; the default needs 3328 MiB."),
     NUMBER("MAX_TOMBSTONES_PER_APP", tombstones_per_app_max, "200000", 1, 100000000,
-           "Deletes of one app that are remembered at once; further ones are refused."),
+           "The maximum number of tombstones (records of deleted keys) of one app. Further deletes "
+           "are refused."),
     NUMBER("TOMBSTONE_RETENTION_MS", tombstone_retention_ms, "86400000", 1000, 3650 * DAY_MS,
-           "How long a delete is remembered at least."),
+           "The minimum time for which a tombstone is kept."),
     NUMBER("MAX_CLOCK_SKEW_MS", clock_skew_max_ms, "5000", 100, 600000,
-           "How far clocks may differ, and this node's may step, before trust ends."),
+           "The largest difference between clocks, and the largest step of this node's clock, that "
+           "the node tolerates."),
     NUMBER("TLS_LIFETIME_SECONDS", tls_lifetime_s, "86400", 70, 86400,
-           "How long a TLS credential is valid; another one is made at half of that."),
+           "The lifetime of a TLS credential. The node renews it at half of that time."),
     NUMBER("READ_WAIT_MS", read_wait_ms, "1000", 0, 60000,
-           "How long a call waits for the writes its caller has made or seen."),
+           "How long a call waits for this node to receive the writes that its caller has made or "
+           "seen."),
     NUMBER("DRAIN_TIMEOUT_SECONDS", drain_timeout_s, "30", 0, 3600,
            "How long calls in flight may take after SIGTERM."),
     NUMBER("REGISTRY_REFRESH_SECONDS", registry_refresh_s, "10", 1, 3600,
-           "How often the members and all wallets in use are read again, together."),
+           "How often the node rereads the members and all wallets in use from the registry."),
     NUMBER("REGISTRY_CACHE_TTL_SECONDS", registry_cache_ttl_s, "180", 2, 86400,
-           "How long an answer of the registry counts while the registry cannot be read."),
+           "How long cached registry data stays valid while the registry cannot be read."),
     NUMBER("HEAD_STALL_SECONDS", head_stall_s, "30", 1, 3600,
-           "A chain head that has not moved for so long counts as unreadable."),
+           "The chain is treated as unreadable if its head has not advanced for this long."),
     NUMBER("HASH_CONFIRMATIONS", hash_confirmations, "3", 1, 1000,
-           "For how many blocks the master secret's hash, and the registration of who asks for the "
-           "secret, must have stood. A block is two seconds of the sequencer's word."),
+           "The number of block confirmations required for the master secret's hash, and for the "
+           "registration of a node that requests the secret. A block takes two seconds, and at "
+           "this depth only the sequencer vouches for it."),
     NUMBER("KMS_NODE_TICK_SECONDS", tick_s, "60", 1, 3600,
            "How often membership and the master secret's hash are checked."),
     NUMBER("DATA_SYNC_INTERVAL_SECONDS", data_sync_interval_s, "10", 1, 3600,
-           "How often every peer is asked for changes at the latest."),
+           "The longest interval between two pulls of changes from each peer."),
     NUMBER("PEER_CACHE_TTL_SECONDS", peer_cache_ttl_s, "180", 1, 86400,
-           "How long the list of peers counts."),
+           "How long the cached list of peers stays valid."),
     NUMBER("START_WAIT_SECONDS", start_wait_s, "30", 1, 3600,
-           "How long a starting node insists on the data of enough members before it serves with "
-           "what those have that can be reached."),
+           "How long a starting node waits for the data of enough members. After that it serves "
+           "with the data of the members that it can reach."),
 };
 
 struct config_rows config_rows(void) {
     return (struct config_rows){ common_rows, sizeof(common_rows) / sizeof(common_rows[0]) };
 }
 
-/* Appends a line to errors; what does not fit is cut, after the first dozens of mistakes. */
+/* Appends a line to errors. Text that does not fit, after dozens of errors, is cut off. */
 static void add_error(char errors[static CONFIG_ERRORS_BYTES], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -265,7 +276,7 @@ static RC parse_row(struct node_config *config, const struct config_row *row, co
     return ERR(BAD_CONFIG);
 }
 
-/* Reads what a variable holds, as people and their files write it. */
+/* Parses a variable's value, tolerating the quotes and white space of environment files. */
 static RC load_row(struct node_config *config, const struct config_row *row, const char *text) {
     char value[VALUE_TEXT_BYTES] = "";
     struct writer out = { (uint8_t *)value, 0, sizeof(value) - 1 };
@@ -313,14 +324,15 @@ static const char *allowed_text(const struct config_row *row, char text[static A
         fixed = NET_PROXY_URL_ALLOWED;
         break;
     case CONFIG_NO_PROXY:
-        fixed = "a list between commas or blanks, at most 2047 ASCII characters";
+        fixed = "a list separated by commas or spaces, at most 2047 ASCII characters";
         break;
     }
     (void)snprintf(text, ALLOWED_BYTES, "%s", fixed);
     return text;
 }
 
-/* The URLs that a node uses hold keys and passwords; its own stands in the registry, for everybody. */
+/* Hides most of a URL, because it may contain API keys or passwords. NODE_URL is public in the
+ * registry, so it is shown. */
 static const char *shown_url(const struct config_row *row, const char *url,
                              char shown[static URL_SHOWN_BYTES]) {
     bool is_public = row->offset == FIELD(node_url) && strpbrk(url, "@?#") == NULL;
@@ -332,7 +344,7 @@ static void row_error(const struct config_row *row, const char *name, const char
     char allowed[ALLOWED_BYTES];
     char value[LOG_PEER_TEXT_BYTES];
     char url[URL_SHOWN_BYTES];
-    /* With lines, it may be a whole file of variables. */
+    /* A value with line breaks may be a whole environment file, including secrets. */
     bool is_secret =
         row->type == CONFIG_SECRET || row->type == CONFIG_PROXY || strpbrk(text, "\r\n") != NULL;
     text = row->type == CONFIG_URL ? shown_url(row, text, url) : text;
@@ -341,7 +353,7 @@ static void row_error(const struct config_row *row, const char *name, const char
               allowed_text(row, allowed));
 }
 
-/* The other name a variable goes by, NULL when it has none. */
+/* Returns the variable's alternative name, or NULL. */
 static const char *other_name(const struct config_row *row) {
     if (row->type == CONFIG_PROXY) {
         return "HTTPS_PROXY";
@@ -368,15 +380,14 @@ static void load_rows(struct node_config *out, struct config_rows rows, config_g
     }
 }
 
-/* A value that is ignored would look as if it counted. */
+/* Refuses settings that the build fixes. Ignoring them would suggest that they had an effect. */
 static void refuse_rows(config_get_fn get, void *ctx, char errors[static CONFIG_ERRORS_BYTES]) {
     const struct config_rows fixed = config_build_fixed();
     for (size_t i = 0; i < fixed.count; i++) {
         const char *text = get(ctx, fixed.at[i].name);
         if (!is_blank(text)) {
             add_error(errors,
-                      "%s: not allowed; what a %s build trusts is fixed when it is built, and the "
-                      "environment may not change it: unset it\n",
+                      "%s: not allowed; a %s build fixes this setting at build time: unset it\n",
                       fixed.at[i].name, config_build_name());
         }
     }
@@ -397,11 +408,10 @@ static void check_legacy(const struct node_config *c, bool has_takeover_setting,
 static void check_chain(const struct node_config *c, char errors[static CONFIG_ERRORS_BYTES]) {
     char shown[URL_SHOWN_BYTES];
     if (!config_build_allows_rpc(c->helios_rpc_url)) {
-        add_error(
-            errors,
-            "HELIOS_RPC_URL=%s: not allowed; a %s build believes only the light client beside "
-            "it, on 127.0.0.1, ::1 or localhost\n",
-            url_show(c->helios_rpc_url, shown), config_build_name());
+        add_error(errors,
+                  "HELIOS_RPC_URL=%s: not allowed; a %s build trusts only a local light client, on "
+                  "127.0.0.1, ::1 or localhost\n",
+                  url_show(c->helios_rpc_url, shown), config_build_name());
     }
 }
 
@@ -421,8 +431,7 @@ static uint64_t cpu_count(void) {
     return count > WORKERS_MAX ? WORKERS_MAX : (uint64_t)count;
 }
 
-/* What one value says about another. */
-/* What is known would run out before it is read again. */
+/* Cached registry data must not expire before its next refresh. */
 static void check_refresh(const struct node_config *c, const char *ttl_name, uint64_t ttl_s,
                           char errors[static CONFIG_ERRORS_BYTES]) {
     if (c->registry_refresh_s >= ttl_s) {
@@ -456,7 +465,8 @@ static void check_together(const struct node_config *c, char errors[static CONFI
     check_refresh(c, "PEER_CACHE_TTL_SECONDS", c->peer_cache_ttl_s, errors);
     if (strcmp(c->rpc_listen.host, c->http_listen.host) == 0 && c->rpc_listen.port != 0 &&
         c->rpc_listen.port == c->http_listen.port) {
-        add_error(errors, "NODE_HTTP_LISTEN: not allowed; port %u is NODE_RPC_LISTEN's already\n",
+        add_error(errors,
+                  "NODE_HTTP_LISTEN: not allowed; port %u is already used by NODE_RPC_LISTEN\n",
                   (unsigned)c->http_listen.port);
     }
 }
@@ -494,8 +504,8 @@ void config_fit_memory(struct node_config *config, uint64_t memory_bytes) {
     }
 }
 
-/* Whether a character more, less or other makes one of the other. */
-static bool is_slip(struct span a, struct span b) {
+/* Returns true if a and b differ by one inserted, deleted or replaced character. */
+static bool is_typo(struct span a, struct span b) {
     size_t same = 0;
     while (same < a.len && same < b.len && a.ptr[same] == b.ptr[same]) {
         same++;
@@ -512,8 +522,8 @@ const char *config_meant(struct span name) {
     for (size_t i = 0; i < tables[0].count + tables[1].count; i++) {
         const struct config_row *row =
             i < tables[0].count ? &tables[0].at[i] : &tables[1].at[i - tables[0].count];
-        bool is_proxy = row->type == CONFIG_PROXY; /* http_proxy is another program's. */
-        if (!is_proxy && is_slip(name, span_str(row->name))) {
+        bool is_proxy = row->type == CONFIG_PROXY; /* http_proxy is not a typo. */
+        if (!is_proxy && is_typo(name, span_str(row->name))) {
             return row->name;
         }
     }
@@ -559,7 +569,7 @@ void config_print_help(FILE *out) {
     print_help_rows(config_build_rows(), out);
     const struct config_rows fixed = config_build_fixed();
     for (size_t i = 0; i < fixed.count; i++) {
-        (void)fprintf(out, "  %s\n      %s\n      Refused: this build fixes it, as %s.\n",
+        (void)fprintf(out, "  %s\n      %s\n      Cannot be set: this build fixes it as %s.\n",
                       fixed.at[i].name, fixed.at[i].help, fixed.at[i].default_text);
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node's configuration: one table of environment variables that feeds parsing, --help and the
- * check of the man page. Every wrong value is reported, all of them at once. One thread. */
+/* A node's configuration. One table of environment variables drives parsing, --help, and the
+ * test of the man page. All invalid values are reported together. One owner thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -23,10 +23,10 @@
 /* Where to listen. */
 struct config_address {
     char host[CONFIG_HOST_BYTES]; /* A numeric address, IPv4 or IPv6 without brackets. */
-    uint16_t port;                /* 0 takes a free one. */
+    uint16_t port;                /* 0 lets the system choose a port. */
 };
 
-/* Numbers are uint64_t, so that one row of the table describes any of them. */
+/* All numbers are uint64_t, so that one kind of row describes them. */
 struct node_config {
     struct config_address rpc_listen;
     struct config_address http_listen;
@@ -86,8 +86,8 @@ enum config_type {
     CONFIG_WALLET,
     CONFIG_SECRET,
     CONFIG_PATH,
-    CONFIG_PROXY,    /* A proxy's URL; the name counts in capitals too, if the other is not set. */
-    CONFIG_NO_PROXY, /* The exceptions, and the name, likewise. */
+    CONFIG_PROXY,    /* A proxy's URL. The upper-case name is the fallback. */
+    CONFIG_NO_PROXY, /* The proxy's exceptions, with the same fallback. */
 };
 
 /* One variable. */
@@ -95,7 +95,7 @@ struct config_row {
     const char *name;
     enum config_type type;
     size_t offset;            /* Of its field in struct node_config. */
-    const char *default_text; /* As it would stand in the environment; "" for not set. */
+    const char *default_text; /* As it would be written in the environment; "" means unset. */
     uint64_t min;             /* Of a number. */
     uint64_t max;             /* Of a number. */
     const char *help;
@@ -106,52 +106,53 @@ struct config_rows {
     size_t count;
 };
 
-/* Lends the tables: what every build has, and what only development builds read (empty in a
- * production build, whose trust roots are fixed when it is built). */
+/* Return the static tables: the settings of every build, and those that only development builds
+ * read. The second is empty in a production build, whose trust roots are fixed at build time. */
 struct config_rows config_rows(void);
 struct config_rows config_build_rows(void);
-/* "development" or "production". */
+/* Returns "development" or "production". */
 const char *config_build_name(void);
-/* Lends what this build fixes, as the rows' defaults; the environment may not even set it. Empty in
- * a development build. */
+/* Returns the settings that this build fixes, with their values as the defaults. Setting them in
+ * the environment is an error. Empty in a development build. */
 struct config_rows config_build_fixed(void);
-/* Whether members must speak TLS 1.3 with each other, as far as the TLS library can. */
+/* Returns true if connections between members require TLS 1.3. That needs a TLS library that has
+ * it. */
 bool config_build_needs_tls13(void);
-/* Whether the chain may be read from this URL, which is allowed otherwise. */
+/* Returns true if this build may read the chain from url, which has passed the general URL
+ * check. */
 bool config_build_allows_rpc(const char *url);
 
-/* Gives the value of a variable, or NULL. */
+/* Returns the value of a variable, or NULL. */
 typedef const char *(*config_get_fn)(void *ctx, const char *name);
 
-/* Fills *out from the variables, over the defaults. BAD_CONFIG when any value is wrong; errors then
- * holds one line for each, "NAME=value: what is allowed". Secrets are not repeated. */
+/* Fills *out from the defaults and the variables. BAD_CONFIG if any value is invalid; errors
+ * then has one line for each, which says what is allowed. It never contains a secret. */
 RC config_load(struct node_config *out, config_get_fn get, void *ctx,
                char errors[static CONFIG_ERRORS_BYTES]);
-/* Lowers store_bytes_max, if need be, until a node with memory_bytes cannot be killed for its data. */
+/* Lowers store_bytes_max if necessary, so that a full store cannot exhaust memory_bytes. */
 void config_fit_memory(struct node_config *config, uint64_t memory_bytes);
-/* The variable that somebody meant who set one with this name: another, which differs in one character.
- * NULL: none. */
+/* Returns the setting whose name differs from name by one character, or NULL. */
 const char *config_meant(struct span name);
-/* Fills config->custodians: those that this build names, or in a development build those of its file. On
- * error *why says what is wrong, a sentence for people. Errors are those of file_read_text. */
+/* Fills config->custodians from the build's list or, in a development build, from
+ * RECOVERY_CUSTODIANS. On error *why has a message. Returns the errors of file_read_text and
+ * custodians_read. */
 RC config_read_custodians(struct node_config *config, struct status *why);
-/* Sets what a flag gives. BAD_CONFIG when text is not HOST:PORT with a numeric host or
- * "localhost". */
+/* Parses HOST:PORT. BAD_CONFIG unless the host is a numeric address or "localhost". */
 RC config_parse_address(const char *text, struct config_address *out);
 #define CONFIG_ADDRESS_TEXT_BYTES (CONFIG_HOST_BYTES + 9)
-/* Writes "127.0.0.1:8443" or "[::1]:8443". Gives text. */
+/* Writes "127.0.0.1:8443" or "[::1]:8443". Returns text. */
 const char *config_address_text(const struct config_address *address,
                                 char text[static CONFIG_ADDRESS_TEXT_BYTES]);
-/* The host of an allowed URL, without port and brackets; "" for an empty one. */
+/* Writes the URL's host, without port and brackets; "" if the URL is empty or invalid. */
 void config_url_host(const char *url, char host[static CONFIG_URL_BYTES]);
-/* How the chain is read: each reader has a client of its own. config and stop are lent for that
- * client's life. */
+/* Returns the parameters for a chain client; each thread that reads the chain has its own. The
+ * client borrows config and stop. */
 struct registry_chain_cfg config_chain(const struct node_config *config, const atomic_bool *stop);
 /* Wipes the secrets. Accepts a closed config. */
 void config_close(struct node_config *config);
 
 /* Prints the variables, a paragraph each. */
 void config_print_help(FILE *out);
-/* Prints NAME=value for each, what the build fixes included, as --check-config shows them; never a
- * secret. */
+/* Prints NAME=value for every setting, including the fixed ones, for --check-config. It never
+ * prints a secret. */
 void config_print(const struct node_config *config, FILE *out);

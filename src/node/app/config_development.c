@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What only a development build reads from the environment. A production build has
- * config_production.c in its place. */
+/* The settings that only a development build reads from the environment. A production build
+ * links config_production.c instead. */
 #include <stddef.h>
 #include <string.h>
 
@@ -11,7 +11,8 @@
 
 static const struct config_row rows[] = {
     { "CHAIN_ID", CONFIG_NUMBER, FIELD(chain_id), "84532", 1, INT64_MAX,
-      "The chain whose registries count; wallet bindings name it." },
+      "The id of the chain that has the registries. The wallet signatures in TLS certificates "
+      "include it." },
     { "KMS_APP_ID", CONFIG_NUMBER, FIELD(kms_app_id), "49", 1, INT64_MAX,
       "The app whose instances are KMS nodes." },
     { "NOVA_APP_REGISTRY_ADDRESS", CONFIG_WALLET, FIELD(nova_app_registry),
@@ -20,17 +21,16 @@ static const struct config_row rows[] = {
       "0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7", 0, 0,
       "The contract that holds the master secret's hash." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), "http://127.0.0.1:18000", 0, 0,
-      "The enclave's Odyn; plain http on a loopback host." },
+      "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "MASTER_SECRET_HEX", CONFIG_SECRET, FIELD(master_secret), "", 0, 0,
-      "The master secret of nova-kms --dev. Not set: kept in the directory given with --dir, else "
-      "random at each start." },
+      "The master secret of nova-kms --dev. If unset, the secret is kept in the directory given "
+      "with --dir. Without --dir, it is random at each start." },
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,
-      "How far apart two equal answers of a stopped earlier node must be before its enclave may "
-      "end." },
+      "In a takeover, the minimum time between two identical snapshots of a stopped Python or Rust "
+      "node, after which its enclave may be shut down." },
     { "RECOVERY_CUSTODIANS", CONFIG_PATH, FIELD(custodians_path), "", 0, 0,
-      "A file that names the custodians of recovery shares, in the form of "
-      "src/node/keys/custodians.txt. Not "
-      "set: those of the build." },
+      "The file that lists the custodians of the recovery shares, in the format of "
+      "src/node/keys/custodians.txt. If unset, the build's list is used." },
 };
 
 struct config_rows config_build_rows(void) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A production build takes its trust roots from the build alone: the environment of an enclave is
- * its operator's to set. */
+/* The settings of a production build. Its trust roots are fixed at build time, because the
+ * operator of an enclave controls its environment. */
 #include <stddef.h>
 #include <string.h>
 
@@ -15,19 +15,23 @@
 
 static const struct config_row fixed[] = {
     { "CHAIN_ID", CONFIG_NUMBER, FIELD(chain_id), TEXT(NOVA_KMS_CHAIN_ID), 1, INT64_MAX,
-      "The chain whose registries count." },
+      "The id of the chain that has the registries. The wallet signatures in TLS certificates "
+      "include it." },
     { "KMS_APP_ID", CONFIG_NUMBER, FIELD(kms_app_id), TEXT(NOVA_KMS_APP_ID), 1, INT64_MAX,
       "The app whose instances are KMS nodes." },
     { "NOVA_APP_REGISTRY_ADDRESS", CONFIG_WALLET, FIELD(nova_app_registry), NOVA_KMS_APP_REGISTRY,
       0, 0, "The contract that lists apps." },
     { "KMS_REGISTRY_ADDRESS", CONFIG_WALLET, FIELD(kms_registry), NOVA_KMS_REGISTRY, 0, 0,
       "The contract that holds the master secret's hash." },
-    { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), NOVA_KMS_ODYN_URL, 0, 0, "The enclave's Odyn." },
+    { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), NOVA_KMS_ODYN_URL, 0, 0,
+      "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,
-      "How far apart two equal answers of a stopped earlier node must be before its enclave may "
-      "end." },
+      "In a takeover, the minimum time between two identical snapshots of a stopped Python or Rust "
+      "node, after which its enclave may be shut down." },
     { "RECOVERY_CUSTODIANS", CONFIG_PATH, FIELD(custodians_path), "src/node/keys/custodians.txt", 0,
-      0, "Who holds the recovery shares." },
+      0,
+      "The file that lists the custodians of the recovery shares, in the format of "
+      "src/node/keys/custodians.txt." },
 };
 
 struct config_rows config_build_rows(void) {
@@ -54,7 +58,7 @@ RC config_read_custodians(struct node_config *config, struct status *why) {
     return rc;
 }
 
-/* Whoever answers there is believed about the chain: it must be inside the enclave. */
+/* The node trusts this server's view of the chain, so the server must be inside the enclave. */
 bool config_build_allows_rpc(const char *url) {
     struct url_parts parts;
     /* In "127.0.0.1:80@host" the address is a user name. The parser knows that; refuse it anyway. */

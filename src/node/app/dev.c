@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Runs nova-kms --dev: creates the directory with its keys and registry file, and starts a node
+ * that needs no chain and no enclave. */
 #define _GNU_SOURCE /* F_OFD_SETLK */
 #include "app/dev.h"
 
@@ -43,7 +45,7 @@ struct dev {
     struct identity_keyfile app_key;
     const char *version;
     uint64_t chain_id;
-    struct dev_data *data; /* NULL: nothing is kept. */
+    struct dev_data *data; /* NULL: the data is not saved. */
 };
 
 static void path_of(const struct dev *dev, const char *name, char path[static PATH_MAX]) {
@@ -64,7 +66,7 @@ static RC io_error(struct status *why, const char *path, const char *what) {
 
 /* ---- The directory ---- */
 
-/* Makes a directory and those above it, like mkdir -p; new ones are for the owner alone. */
+/* Creates a directory and its parents, like mkdir -p, with mode 0700. */
 static RC make_dirs(char *path, struct status *why) {
     for (char *at = path + 1;; at++) {
         if (*at != '/' && *at != '\0') {
@@ -74,7 +76,7 @@ static RC make_dirs(char *path, struct status *why) {
         *at = '\0';
         bool made = mkdir(path, S_IRWXU) == 0 || errno == EEXIST;
         if (!made) {
-            return io_error(why, path, "made");
+            return io_error(why, path, "created");
         }
         *at = end;
         if (end == '\0') {
@@ -94,7 +96,7 @@ static RC default_dir(char dir[static DIR_BYTES], struct status *why) {
     }
     if (len < 0 || len >= DIR_BYTES) {
         status_set(why, STATUS_INVALID_ARGUMENT,
-                   "neither XDG_STATE_HOME nor HOME names a directory: give one with --dir");
+                   "neither XDG_STATE_HOME nor HOME names a directory: pass --dir");
         return ERR(BAD_CONFIG);
     }
     return OK;
@@ -142,7 +144,7 @@ static RC take_lock(struct dev *dev, struct status *why) {
         return ERR(EXISTS);
     }
     path_of(dev, "node.json", path);
-    (void)unlink(path); /* Of a node that did not end in order. */
+    (void)unlink(path); /* Left by a node that crashed. */
     return OK;
 }
 
@@ -167,8 +169,8 @@ static RC open_keys(struct dev *dev, struct status *why) {
     return open_key(&dev->app_key, path, why);
 }
 
-/* What the sample app has in an enclave: its wallet's key and a P-384 key, in the form that odyn-sim
- * takes. Gives the latter's public part, for the registry. */
+/* Writes the keys that the sample app would have in an enclave, in odyn-sim's format: its
+ * wallet's key and a P-384 key. Writes the public P-384 key to der, for the registry. */
 static RC make_app_odyn(const struct dev *dev, uint8_t der[static ENVELOPE_DER_BYTES],
                         struct status *why) {
     char path[PATH_MAX];
@@ -265,9 +267,9 @@ void dev_close(struct dev **dev) {
     *dev = NULL;
 }
 
-/* ---- The node in it ---- */
+/* ---- The node ---- */
 
-/* Whoever waits for node.json reads it at once. */
+/* The file appears atomically, because clients read it as soon as it exists. */
 static RC write_node_json(struct dev *dev, const char *rpc, const char *http, struct status *why) {
     char path[PATH_MAX];
     char wallet[WALLET_TEXT_BYTES];
@@ -303,7 +305,7 @@ static RC open_registry(struct dev *dev, struct registry **out, struct status *w
     return registry_file_init(out, &cfg, why);
 }
 
-/* KMS_APP_ID names the app for the chain's registry; the file names its own. */
+/* The registry file names its own KMS app id, which must match KMS_APP_ID. */
 static RC check_app_id(const struct node_config *config, const struct registry *source,
                        struct status *why) {
     if (source->kms_app_id == config->kms_app_id) {
@@ -315,8 +317,8 @@ static RC check_app_id(const struct node_config *config, const struct registry *
     return ERR(BAD_CONFIG);
 }
 
-/* The one of the configuration, or that of a directory that the user has named, or a new one. Gives
- * *secret. */
+/* Creates *secret, which the caller owns: from MASTER_SECRET_HEX, else from master.key in a
+ * directory given with --dir, else at random. */
 static RC choose_secret(struct dev *dev, const struct node_config *config, struct secret *secret,
                         struct status *why) {
     struct rc rc = secret_init(secret, KDF_MASTER_BYTES);
@@ -334,7 +336,7 @@ static RC choose_secret(struct dev *dev, const struct node_config *config, struc
         return random_bytes(secret->ptr, KDF_MASTER_BYTES);
     }
     char path[PATH_MAX];
-    struct identity_keyfile kept = { 0 }; /* As the wallets' keys it is 32 random bytes in hex. */
+    struct identity_keyfile kept = { 0 }; /* Like a wallet's key, it is 32 random bytes in hex. */
     _Static_assert(ETH_KEY_BYTES == KDF_MASTER_BYTES, "one kind of file for both");
     const bool is_new = is_missing(dev, "master.key", path);
     TRY(open_key(&kept, path, why));

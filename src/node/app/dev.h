@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The directory of a development node, and the node that lives in it:
- *   lock           held while a node runs
- *   node.key       the node's wallet, mode 0600
- *   app.key        the wallet of a sample application, mode 0600
- *   registry.json  the registry: KMS app with this node, sample app DEV_SAMPLE_APP_ID with app.key
- *   node.json      where the node serves; written when it does, removed when it ends
- *   master.key     the master secret, and
- *   data.backup    the data, if the directory was named (dev_data.h)
- * What is there already is used as it is. */
+/* A development node (nova-kms --dev) and its directory. Existing files are used as they are.
+ *
+ * lock: held while a node runs.
+ * node.key: the node's wallet key, mode 0600.
+ * app.key: the wallet key of a sample application, mode 0600.
+ * app.odyn: that application's enclave keys, for odyn-sim.
+ * registry.json: the KMS app with this node, and app DEV_SAMPLE_APP_ID with app.key.
+ * node.json: the node's addresses. Written when it serves, and removed when it exits.
+ * master.key, data.backup: the master secret and the data (dev_data.h). Only with --dir. */
 #pragma once
 
 #include "app/config.h"
@@ -17,12 +17,12 @@
 
 struct dev; /* Opaque. */
 
-/* Gives *out, NULL on error with a sentence in *why: opens or makes the directory (dir, or with
- * NULL the default) and its files. EXISTS when another node has it. */
+/* Opens or creates the directory and its files. dir is NULL for the default. The caller owns
+ * *out; on error it is NULL and *why has a message. EXISTS: another node runs in the directory. */
 RC dev_init(struct dev **out, const char *dir, const struct node_config *config,
             struct status *why);
-/* Takes *dev: frees, gives the lock back, sets NULL. Accepts a closed one. */
+/* Releases the lock, frees *dev and sets it to NULL. Accepts NULL. */
 void dev_close(struct dev **dev);
-/* Serves until it is stopped. Blocks. Prints one line to stdout when it serves. */
+/* Runs the node until a signal stops it. Prints one line to stdout when the node is ready. */
 RC dev_run(struct dev *dev, const struct node_config *config, const char *version,
            struct status *why);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Saves a development node's store to a file, and loads it at the next start. */
 #include "app/dev_data.h"
 
 #include <inttypes.h>
@@ -15,22 +16,23 @@
 #include "keys/backup.h"
 #include "service/backup.h"
 
-/* It looks so often whether something has changed, */
+/* How often to check for changes. */
 #define LOOK_MS 2000u
-/* and rests so many times as long as the last writing took: much data must not keep the disk busy. */
+/* After a write, pause this many times its duration, so that a large store does not keep the
+ * disk busy. */
 #define REST_FACTOR 20u
 #define CHUNK_BYTES_MAX (2 * BACKUP_BODY_BYTES_MAX)
 
 struct dev_data {
     char path[PATH_MAX];
-    char beside[PATH_MAX]; /* What is being written. */
+    char beside[PATH_MAX]; /* The temporary file. */
     const struct service_shared *shared;
     uv_loop_t *loop;
     uv_timer_t timer;
     uv_work_t work;
-    uint64_t written_last; /* The store's log ended there when it was written. */
-    uint64_t written_ms;   /* So long that took. */
-    struct status why;     /* Of the last writing that failed. */
+    uint64_t written_last; /* The end of the store's log at the last write. */
+    uint64_t written_ms;   /* The duration of the last write. */
+    struct status why;     /* Of the last failed write. */
 };
 
 static uint64_t now_unix_ms(const struct dev_data *data) {
@@ -44,7 +46,7 @@ static uint64_t log_last(const struct dev_data *data) {
     return last;
 }
 
-/* Whether the file has what the store has. It may have been cleaned away. */
+/* Returns true if the file is up to date. It may have been deleted. */
 static bool is_saved(const struct dev_data *data) {
     return log_last(data) == data->written_last &&
            (data->written_last == 0 || access(data->path, F_OK) == 0);
@@ -108,7 +110,7 @@ static void rest(struct dev_data *data) {
 static void work_cb(uv_work_t *work) {
     struct dev_data *data = work->data;
     struct rc rc = write_changes(data, &data->why);
-    data->written_ms += rc.err == E_OK ? 0 : LOOK_MS; /* A full disk is tried again, not at once. */
+    data->written_ms += rc.err == E_OK ? 0 : LOOK_MS; /* Back off after an error. */
 }
 
 static void after_work_cb(uv_work_t *work, int status) {
@@ -187,19 +189,19 @@ static RC read_end(struct dev_data *data, struct reading *reading, struct status
     AUTO(arena_close) struct arena arena = { 0 };
     arena_init(&arena, CHUNK_BYTES_MAX);
     if (!file->is_whole) {
-        return FAIL(why, MALFORMED, "%s is not whole", file->path);
+        return FAIL(why, MALFORMED, "%s is incomplete", file->path);
     }
     if (keys_backup(data->shared->keys, header->secret_hash,
                     (struct span){ header->id, sizeof(header->id) }, &reading->key)
             .err != E_OK) {
-        return FAIL(why, MALFORMED, "%s is of another master secret", file->path);
+        return FAIL(why, MALFORMED, "%s was encrypted with another master secret", file->path);
     }
     TRY(backup_file_read(file, file->count - 1, &arena, &chunk, why));
     TRY(backup_head_open(&reading->key, header, chunk.head, &reading->end));
     return stage(data, reading, why);
 }
 
-/* Under a name that is free, so that nothing is written over it. */
+/* Renames an unreadable file to an unused name, so that it is not overwritten. */
 static RC set_aside(const struct dev_data *data, const struct status *reason, struct status *why) {
     char aside[BACKUP_ASIDE_PATH_BYTES];
     struct rc rc = backup_file_set_aside(data->path, "unreadable", aside, why);
@@ -211,7 +213,7 @@ static RC set_aside(const struct dev_data *data, const struct status *reason, st
     return OK;
 }
 
-/* Whether the file is at fault, and not what is around it. */
+/* Returns true if the error lies in the file's content. */
 static bool is_unreadable(struct rc rc, const struct status *why) {
     bool is_over_limit = why->code == STATUS_RESOURCE_EXHAUSTED; /* A setting is at fault. */
     return (err_class(rc.err) == ERR_PEER && !is_over_limit) || rc.err == E_INVALID;
@@ -238,7 +240,7 @@ static RC read_file(struct dev_data *data, struct status *why) {
     return OK;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC dev_data_init(struct dev_data **out, const char *dir) {
     *out = NULL;
@@ -246,7 +248,7 @@ RC dev_data_init(struct dev_data **out, const char *dir) {
     ENSURE(data != NULL, NOMEM);
     int len = snprintf(data->path, sizeof(data->path), "%s/" DEV_DATA_NAME, dir);
     int beside_len = snprintf(data->beside, sizeof(data->beside), "%s/" DEV_DATA_NAME ".new", dir);
-    ASSERT(len > 0 && beside_len < PATH_MAX); /* dev.c leaves room for names. */
+    ASSERT(len > 0 && beside_len < PATH_MAX); /* dev.c limits the directory's length. */
     *out = data;
     return OK;
 }
@@ -262,7 +264,7 @@ RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct service_s
     data->loop = loop;
     struct rc rc = read_file(data, why);
     if (rc.err != E_OK) {
-        data->shared = NULL; /* What is there is not written over. */
+        data->shared = NULL; /* Do not overwrite the file at exit. */
         status_complete(why, rc);
         return rc;
     }

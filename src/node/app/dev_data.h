@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The data of a development node, in a backup's file (formats/backup.h) in its directory: read before the
- * node serves, written every few seconds when something has changed, and at the end. Each is written
- * beside the last one and takes its place when it is whole. On the node's controlling thread, but for the
- * writing itself. */
+/* Saves a development node's data in its directory, in the backup format (formats/backup.h). The
+ * file is read before the node serves. It is written every few seconds if the data has changed,
+ * and at exit. Each write goes to a temporary file, which then replaces the previous one. Call
+ * these functions on the controlling thread; periodic writes run on libuv's thread pool. */
 #pragma once
 
 #include <uv.h>
@@ -14,16 +14,16 @@
 
 struct dev_data; /* Opaque. */
 
-/* Gives *out, NULL on error; the file is in dir. NOMEM. */
+/* Creates the state for a file in dir. The caller owns *out; it is NULL on error. NOMEM. */
 RC dev_data_init(struct dev_data **out, const char *dir);
-/* Takes *data after dev_data_end: frees, sets NULL. Accepts a closed one. */
+/* Frees *data and sets it to NULL. Call it after dev_data_end. Accepts NULL. */
 void dev_data_close(struct dev_data **data);
 
-/* Fills the node's store, and keeps its file from now on. A file that cannot be read is given another
- * name, which the log has. QUOTA: the node's limits are too small for it; it stays as it is, and *why
- * names the limit. loop and shared are lent until dev_data_end. */
+/* Loads the file into the store, and starts saving changes. An unreadable file is renamed, and
+ * its new name is logged. QUOTA: the data exceeds the node's limits; the file is unchanged, and
+ * *why names the limit. loop and shared are borrowed until dev_data_end. */
 RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct service_shared *shared,
                   struct status *why);
-/* Writes what has changed. The node serves nobody any more, and loop has ended. Accepts data that did not
- * begin. IO with *why. */
+/* Saves the last changes. Call it after the node has stopped serving and the loop has ended.
+ * Does nothing if dev_data_begin has not succeeded. IO, with *why. */
 RC dev_data_end(struct dev_data *data, struct status *why);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The two threads that run the bootstrap state machine and its tasks. */
 #include "app/driver.h"
 
 #include <pthread.h>
@@ -18,14 +19,14 @@
 #define RETRY_MAX_MS 5000u
 #define TX_STUCK_MS 60000u
 
-/* The held one, former ones, one ahead of its hash, one that was just made or fetched, and one that
- * takes another's place. */
+/* The ring holds the former secrets and four more: the current one, one that awaits its hash on
+ * chain, one that was just generated or fetched, and a replacement. */
 _Static_assert(BOOTSTRAP_FORMER_COUNT_MAX + 4 <= KEYS_RING_COUNT_MAX, "the ring has room for all");
 
 struct driver {
     struct driver_cfg cfg;
     struct tasks *tasks;
-    /* The stepping thread's alone. */
+    /* Only the stepping thread uses these. */
     struct bootstrap bootstrap;
     enum bootstrap_state logged_state;
     struct bootstrap_hash held; /* Of the secret that the node uses; zero: none. */
@@ -35,12 +36,12 @@ struct driver {
     pthread_t step_thread;
     pthread_t work_thread;
     unsigned thread_count;
-    pthread_mutex_t mutex; /* Of everything below; never held while a task or a step runs. */
+    pthread_mutex_t mutex; /* Guards the fields below. Never held during a task or a step. */
     pthread_cond_t changed;
     bool is_stopping;
-    struct bootstrap_action queue[BOOTSTRAP_TASK_COUNT]; /* Oldest first, one of each task. */
+    struct bootstrap_action queue[BOOTSTRAP_TASK_COUNT]; /* Oldest first; at most one per task. */
     size_t queue_count;
-    bool has_result; /* The working thread waits until it was taken. */
+    bool has_result; /* The working thread waits until the result is consumed. */
     struct bootstrap_event result;
 };
 
@@ -76,7 +77,7 @@ static void *work_main(void *arg) {
 
 /* ---- The stepping thread ---- */
 
-/* A task that bootstrap has forgotten and starts again takes the place of the one still queued. */
+/* If bootstrap restarts a task that is still queued, the new action replaces the old one. */
 static void enqueue(struct driver *driver, const struct bootstrap_action *action) {
     (void)pthread_mutex_lock(&driver->mutex);
     size_t at = 0;
@@ -92,7 +93,7 @@ static void enqueue(struct driver *driver, const struct bootstrap_action *action
     (void)pthread_mutex_unlock(&driver->mutex);
 }
 
-/* The secret before is dropped only when nobody derives from it any more. */
+/* Switches to another secret. The previous one is dropped only after all workers have switched. */
 static void hold(struct driver *driver, const struct bootstrap_action *action, bool is_new) {
     const struct bootstrap_hash former = driver->held;
     struct cluster_secret secret = { .is_replaced = !bootstrap_hash_is_zero(&former),
@@ -105,7 +106,7 @@ static void hold(struct driver *driver, const struct bootstrap_action *action, b
     }
 }
 
-/* is_made_here: the pending secret is. The ring has it already, as all others. */
+/* is_made_here: this node generated the pending secret. All secrets are in the ring already. */
 static void change_secrets(struct driver *driver, const struct bootstrap_action *action,
                            bool is_made_here) {
     switch (action->kind) {
@@ -188,7 +189,7 @@ static void step(struct driver *driver, struct bootstrap_event *event) {
     struct rc rc = random_bytes((uint8_t *)&event->random, sizeof(event->random));
     ASSERT(rc.err == E_OK);
     bootstrap_step(&driver->bootstrap, event, &actions);
-    /* Out of service before anything is changed, in service only after. */
+    /* Leave service before changing anything, and enter it only afterwards. */
     struct status why;
     const char *reason = find_reason(&driver->bootstrap, &why);
     bool is_serving = bootstrap_is_serving(&driver->bootstrap);
@@ -207,11 +208,11 @@ static void step(struct driver *driver, struct bootstrap_event *event) {
 static void locked_wait_until(struct driver *driver, uint64_t at_ms) {
     struct timespec at = { .tv_sec = (time_t)(at_ms / 1000),
                            .tv_nsec = (long)(at_ms % 1000) * 1000000 };
-    /* Woken early or late, the loop looks again. */
+    /* The caller's loop tolerates early and late wake-ups. */
     (void)pthread_cond_timedwait(&driver->changed, &driver->mutex, &at);
 }
 
-/* Called with the lock, which is left meanwhile. */
+/* Called with the lock held; releases it during the step. */
 static void locked_step(struct driver *driver) {
     struct bootstrap_event event = { .is_tick = true };
     bool has_result = driver->has_result;
@@ -243,7 +244,7 @@ static void *step_main(void *arg) {
     return NULL;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC init_bootstrap(struct driver *driver) {
     const struct driver_cfg *cfg = &driver->cfg;

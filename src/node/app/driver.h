@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Becoming ready: drives bootstrap's decisions (docs/reference/architecture.md, "Becoming ready"). Two
- * threads of its own: one steps bootstrap and performs what it decides, so that time always passes
- * there; the other does the tasks, which wait for Odyn, the chain and other members. Nothing here
- * runs on a request loop. */
+/* Runs the bootstrap state machine (core/bootstrap), which takes a node on chain from its start
+ * to readiness. The driver has two threads. The stepping thread advances the state machine and
+ * applies its decisions; it never waits for the network, so timeouts always fire. The working
+ * thread executes the tasks, which wait for Odyn, the chain and other members. Nothing here runs
+ * on a request loop. */
 #pragma once
 
 #include "app/tasks.h"
@@ -10,33 +11,35 @@
 struct cluster_secret;
 struct driver; /* Opaque. */
 
-/* The functions run on the stepping thread. */
+/* All pointers are borrowed until driver_close. The callbacks run on the stepping thread. */
 struct driver_cfg {
-    const struct node_config *config; /* Lent until close, as peers. */
+    const struct node_config *config;
     const struct cluster_questions *peers;
-    struct registry_service *registry; /* Lent likewise, as keys. */
+    struct registry_service *registry;
     struct keys_ring *keys;
-    struct recovery *recovery; /* Lent likewise. NULL: no custodians bring a lost secret back. */
-    uint32_t poll_ms;          /* struct bootstrap_cfg's, as the next three; 0 is the default. */
+    struct recovery *recovery; /* NULL: no recovery from custodians' shares. */
+    uint32_t poll_ms; /* These four are as in struct bootstrap_cfg; 0 selects the default. */
     uint32_t retry_min_ms;
     uint32_t retry_max_ms;
     uint32_t tx_stuck_ms;
-    /* Why the node may not serve; NULL when it may. Called after each step. */
+    /* Called after each step with the reason why the node may not serve, or NULL if it may. */
     void (*reason_cb)(void *ctx, const char *reason);
-    /* Odyn has named this wallet, or another one than before. */
+    /* Called when Odyn first reports the wallet, and when the wallet changes. */
     void (*wallet_cb)(void *ctx, const struct wallet *wallet);
-    /* The registry has this URL for the node, or another one than before. Lent for the call. */
+    /* Called when the node's registered URL is first known or changes. url is borrowed during
+     * the call. */
     void (*url_cb)(void *ctx, const char *url);
-    /* The node uses this secret from now on. When this returns, what was made with the one before
-     * is wiped, and nobody derives from that one any more. */
+    /* The node must switch to this secret. Before the callback returns, it must wipe everything
+     * derived from the previous secret, and no thread may still use that secret. */
     void (*adopt_cb)(void *ctx, const struct cluster_secret *secret);
-    /* The secrets beside it are others now; lent for the call. */
+    /* Called when the former or pending secrets change. bootstrap is borrowed during the call. */
     void (*kept_cb)(void *ctx, const struct bootstrap *bootstrap);
     void *ctx;
 };
 
-/* Gives *out, NULL on error with a sentence in *why; starts the threads. BAD_CONFIG, NOMEM. */
+/* Creates a driver that the caller owns, and starts its threads. On error *out is NULL and *why
+ * has a message. BAD_CONFIG, NOMEM. */
 RC driver_init(struct driver **out, const struct driver_cfg *cfg, struct status *why);
-/* Takes *driver: cancels the call under way, which ends within about a second, stops the threads,
- * frees, sets NULL. Accepts a closed one. */
+/* Cancels the running task, which takes up to about a second. Then joins the threads, frees
+ * *driver and sets it to NULL. Accepts NULL. */
 void driver_close(struct driver **driver);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Signs, sends and tracks the transaction that publishes the master secret's hash. */
 #include "app/hash_tx.h"
 
 #include <inttypes.h>
@@ -13,14 +14,15 @@ static void forget(struct hash_tx *tx) {
     *tx = (struct hash_tx){ 0 };
 }
 
-/* Whether what is remembered is this node's, and sets this hash. */
+/* Returns true if the remembered transaction is from this wallet and sets this hash. */
 static bool is_of(const struct hash_tx *tx, const struct hash_tx_world *world,
                   const struct bootstrap_hash *secret_hash) {
     return tx->has_raw && wallet_equal(&tx->sender, &world->sender) &&
            bootstrap_hash_equal(&tx->secret_hash, secret_hash);
 }
 
-/* The oldest makes room: the dearer ones are likelier to be mined. */
+/* If the list is full, drops the oldest version: those with higher fees are more likely to be
+ * mined. */
 static void remember_version(struct hash_tx *tx) {
     if (tx->version_count == HASH_TX_VERSION_COUNT_MAX) {
         memmove(tx->versions[0], tx->versions[1],
@@ -31,7 +33,7 @@ static void remember_version(struct hash_tx *tx) {
     tx->version_count++;
 }
 
-/* The receipt of whichever version has one. */
+/* Finds the receipt of whichever version was mined. */
 static RC find_receipt(const struct hash_tx *tx, const struct hash_tx_world *world,
                        struct tx_receipt *out, struct status *why) {
     *out = (struct tx_receipt){ 0 };
@@ -41,7 +43,7 @@ static RC find_receipt(const struct hash_tx *tx, const struct hash_tx_world *wor
     return OK;
 }
 
-/* ---- Making one ---- */
+/* ---- Signing ---- */
 
 static uint64_t raised(uint64_t fee_wei) {
     return fee_wei + fee_wei / RAISE_DIVISOR + 1; /* Fees are at most HASH_TX_FEE_WEI_MAX. */
@@ -67,8 +69,7 @@ static RC set_fees(struct eip1559_tx *tx, const struct tx_state *state,
             greater(tx->max_fee_per_gas_wei, raised(replaced->tx.max_fee_per_gas_wei));
     }
     if (!fits || tx->max_fee_per_gas_wei > HASH_TX_FEE_WEI_MAX) {
-        return FAIL(why, TOO_BIG,
-                    "the fee for a unit of gas is above %" PRIu64 " wei, the most it may be",
+        return FAIL(why, TOO_BIG, "the gas price is above %" PRIu64 " wei, the maximum",
                     HASH_TX_FEE_WEI_MAX);
     }
     return OK;
@@ -101,7 +102,8 @@ static RC sign(struct hash_tx *tx, const struct hash_tx_world *world, const stru
     return OK;
 }
 
-/* A transaction with state's nonce; with is_dearer one that takes the place of the last version. */
+/* Signs a transaction with state's nonce. With is_dearer, it pays enough to replace the last
+ * version. */
 static RC make(struct hash_tx *tx, const struct hash_tx_world *world, const struct tx_state *state,
                bool is_dearer, struct status *why) {
     struct abi_call call;
@@ -167,7 +169,7 @@ RC hash_tx_send(struct hash_tx *tx, const struct hash_tx_world *world,
             TRY(find_receipt(tx, world, &receipt, why));
         }
         if (receipt.is_mined) {
-            return OK; /* It arrived after all; checking says how it ended. */
+            return OK; /* It was mined after all; hash_tx_check reports the result. */
         }
         begin(tx, world, &action->hash);
     }
@@ -194,8 +196,9 @@ RC hash_tx_check(struct hash_tx *tx, const struct hash_tx_world *world, enum boo
         return OK;
     }
     TRY(chain_tx_state(world->chain, &world->sender, &state, why));
-    /* With its nonce unused, whatever waits for that nonce is one of the versions. A server that
-     * cannot say whether one does is believed to have it, until it has waited for too long. */
+    /* While the nonce is unused, a pending transaction with that nonce is one of our versions.
+     * If the server cannot report pending transactions, assume that it has ours until the wait
+     * times out. */
     if (state.nonce == tx->tx.nonce && (!state.has_pending || state.pending_nonce > state.nonce)) {
         *out = BOOTSTRAP_TX_PENDING;
     }

@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The one transaction of a node: setMasterSecretHash. It is made once for a nonce; whatever happens
- * on the way, the same bytes are sent again, or the same nonce with a higher fee, so that at most
- * one of them can ever be mined. Blocks; the thread that owns chain and Odyn. */
+/* The only transaction that a node sends: setMasterSecretHash. A retry resends the same bytes,
+ * or uses the same nonce with a higher fee, so at most one version can be mined. The functions
+ * block. Call them on the thread that owns the chain and Odyn clients. */
 #pragma once
 
 #include "bootstrap/bootstrap.h"
 #include "odyn/odyn.h"
 #include "registry/chain_tx.h"
 
-/* Versions of one nonce that are remembered: any of them may be the one that is mined. */
+/* How many versions of one nonce are remembered. Any of them may be the one that is mined. */
 #define HASH_TX_VERSION_COUNT_MAX 16
-/* 1000 gwei, a hundred times what this chain has asked in its worst hours: above it somebody wants
- * the wallet's money. */
+/* 1000 gwei, a hundred times this chain's worst fees. A higher fee is treated as an attempt to
+ * drain the wallet. */
 #define HASH_TX_FEE_WEI_MAX UINT64_C(1000000000000)
 
-/* setMasterSecretHash uses about a third of it, and what is not used costs nothing. */
+/* setMasterSecretHash uses about a third of it, and unused gas costs nothing. */
 #define HASH_TX_GAS_MAX 300000
 
-/* Embedded; zero knows of none. */
+/* Embedded; zero means that there is no transaction yet. */
 struct hash_tx {
     bool has_raw;
     struct wallet sender;
@@ -25,25 +25,26 @@ struct hash_tx {
     struct eip1559_tx tx; /* data is not set. */
     struct odyn_raw_tx raw;
     uint64_t signed_at_ms;
-    bool is_underpriced; /* The server has another one of this nonce, which pays no less. */
+    bool is_underpriced; /* The server has another transaction with this nonce and no lower fee. */
     uint8_t versions[HASH_TX_VERSION_COUNT_MAX][TX_HASH_BYTES];
     size_t version_count;
 };
 
-/* What it is done with. Lent for the call. */
+/* The clients and parameters for a call. Borrowed during the call. */
 struct hash_tx_world {
     struct chain *chain;
     struct odyn *odyn;
-    struct wallet sender; /* Odyn's. */
+    struct wallet sender; /* The node's wallet. */
     struct wallet kms_registry;
     uint64_t chain_id;
     uint64_t now_ms;   /* Monotonic. */
-    uint64_t stuck_ms; /* A version older than this, which the server forgot, pays more. */
+    uint64_t stuck_ms; /* A version older than this is resent with a higher fee. */
 };
 
-/* Sends it, for BOOTSTRAP_SEND_TX. OK once the chain's server has it. */
+/* Sends the transaction, for BOOTSTRAP_SEND_TX. Returns OK once the chain's server has accepted
+ * it. On error *why may have a message. */
 RC hash_tx_send(struct hash_tx *tx, const struct hash_tx_world *world,
                 const struct bootstrap_action *action, struct status *why);
-/* What became of it, for BOOTSTRAP_CHECK_TX. */
+/* Sets *out to the transaction's state, for BOOTSTRAP_CHECK_TX. */
 RC hash_tx_check(struct hash_tx *tx, const struct hash_tx_world *world, enum bootstrap_tx *out,
                  struct status *why);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The parts of a running node, for this room's files only. */
+/* The state of a running node, shared by this module's files. Private to this module. */
 #pragma once
 
 #include <stdatomic.h>
@@ -21,7 +21,7 @@
 #include "service/kms.h"
 #include "service/node_service.h"
 
-/* What one worker serves. */
+/* The services of one worker thread. */
 struct node_worker {
     uv_loop_t *loop;
     struct service_kms *kms;
@@ -40,7 +40,7 @@ struct node {
 
     struct keys_ring *keys;
     struct service_clock clock;
-    atomic_bool is_step_dated; /* The clock stepped, and the chain has its new date. */
+    atomic_bool is_step_dated; /* The clock has stepped, and the chain confirms the new time. */
     struct service_readiness readiness;
     struct service_kv *kv;
     struct consensus *consensus;
@@ -56,18 +56,18 @@ struct node {
     atomic_bool is_data_held;
     struct registry_service *registry;
     uint32_t registry_refresh_ms;
-    uint64_t registry_failed_count;   /* When it was looked at last. */
-    struct registry_members *members; /* Where the watch reads them to. */
-    uint64_t members_at_ms;           /* As of when those are that the cluster has. */
-    uint64_t hard_refusal_count; /* Records refused for the hard bounds, when looked at last, */
-    uint64_t hard_refusal_at_ms; /* and when there were some. */
+    uint64_t registry_failed_count;   /* At the last check. */
+    struct registry_members *members; /* The watch timer's copy of the member list. */
+    uint64_t members_at_ms;      /* The time of the list that was last passed to the cluster. */
+    uint64_t hard_refusal_count; /* Records refused for the hard limits, at the last check. */
+    uint64_t hard_refusal_at_ms; /* When that count last grew. */
 
     struct node_post post;
     struct rpc_server *server;
     bool has_running_workers;
-    struct node_worker workers[RPC_WORKER_IDX_COUNT]; /* The plain port's too. */
-    uint32_t worker_count;                            /* Those that were made. */
-    uint32_t key_count;                               /* Apps whose keys each of them keeps. */
+    struct node_worker workers[RPC_WORKER_IDX_COUNT]; /* Including the plain port's. */
+    uint32_t worker_count;                            /* Initialized so far. */
+    uint32_t key_count;                               /* How many apps' keys each worker caches. */
 
     struct http_node http;
     struct http_site site;
@@ -80,60 +80,61 @@ struct node {
     uv_timer_t collect_timer;
     uv_timer_t renew_timer;
     uv_timer_t drain_timer;
-    uint64_t drain_at_ms; /* When the signal came. */
+    uint64_t drain_at_ms; /* When the stop signal arrived. */
     uv_async_t drained;
     struct signals signals;
 
     uv_work_t renew_work;
     bool renewing;
-    bool renew_again; /* What is being made will be of a former wallet. */
+    bool renew_again; /* The renewal in progress is out of date: repeat it. */
     uint32_t renew_failure_count;
-    struct tls_config *renewed; /* What the work made, or NULL with renew_why. */
+    struct tls_config *renewed; /* The renewal's result, or NULL with renew_why. */
     struct status renew_why;
     uint64_t not_after_unix_s; /* Of the credential in use. */
 
-    struct wallet wallet;                /* The node's; zero while Odyn has not named one. */
+    struct wallet wallet;                /* Zero until Odyn has reported it. */
     char host[CONFIG_URL_BYTES];         /* For the certificate. */
-    char renewed_host[CONFIG_URL_BYTES]; /* The same, as the credential being made has it. */
+    char renewed_host[CONFIG_URL_BYTES]; /* The renewal's copy of host. */
 
     /* On chain only. */
     struct driver *driver;
     struct cluster *cluster;
     struct share *share;
-    struct odyn_lease signer_odyn; /* Open while a credential is being made. */
+    struct odyn_lease signer_odyn; /* Open while a credential is being created. */
     uv_async_t named;
-    pthread_mutex_t chain_mutex; /* Of the rest. */
+    pthread_mutex_t chain_mutex; /* Guards the fields below. */
     pthread_cond_t chain_changed;
-    struct wallet named_wallet;             /* By Odyn, on its way to the controlling thread, */
-    char named_url[AUTH_URL_BYTES_MAX + 1]; /* and by the registry. */
+    struct wallet named_wallet;             /* From Odyn, for the controlling thread. */
+    char named_url[AUTH_URL_BYTES_MAX + 1]; /* From the registry, likewise. */
     uint32_t changing_count; /* Workers that still derive from the former master secret. */
 };
 
-/* Moves a gate, and logs when that changes what the node says of itself. */
+/* Fails a readiness check with reason, or passes it if reason is NULL. Logs if the node's
+ * overall state changes. Any thread. */
 void node_set_gate(struct node *node, enum service_gate gate, const char *reason);
 uint64_t node_unix_ms(const struct node *node);
 
-/* Makes a credential and a TLS configuration of it. Blocks. Gives *out. */
+/* Creates a credential and a TLS configuration for it. The caller owns *out. Blocks. */
 RC node_tls_make(struct node *node, struct tls_config **out, struct status *why);
-/* The credential has to be made, or made anew at once: the wallet is known, or is another one. */
+/* Replaces the credential at once, because the wallet or the host is new. The node is out of
+ * service until then. */
 void node_tls_renew(struct node *node);
-/* The credential's dates are of a clock that has stepped since: it is made anew, and counts until
- * then. */
+/* Replaces the credential after a clock step. The current one stays in use until then. */
 void node_tls_redate(struct node *node);
-/* Starts to renew the credential at half of its life. */
+/* Schedules the credential's renewal at half of its lifetime. */
 void node_tls_watch(struct node *node, struct tls_config *in_use);
 
-/* Looks at the clocks and at the registry's member list, now and from now on. */
+/* Starts the periodic checks of the clock, the registry and the store's memory. */
 void node_watch_start(struct node *node);
-/* Takes what expired out of the store, now and then. */
+/* Starts the periodic garbage collection of the store. */
 void node_collect_start(struct node *node);
 
-/* A node on chain: what becomes ready while it runs. The gates are closed in init; prepare makes
- * what the workers use; start begins, and may be called once the workers run; stop ends it, before
- * the loop and the workers do. */
+/* The lifecycle of the parts that only a node on chain has. init marks the readiness checks as
+ * failing. prepare creates what the workers use. start begins the bootstrap, once the workers
+ * run. stop ends it, before the loop and the workers stop. */
 void node_on_chain_init(struct node *node);
 RC node_on_chain_prepare(struct node *node);
 RC node_on_chain_start(struct node *node);
 void node_on_chain_stop(struct node *node);
-void node_on_chain_free(struct node *node); /* What the workers used. */
+void node_on_chain_free(struct node *node); /* Frees what the workers used. */
 void node_on_chain_close(struct node *node);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The entry point of nova-kms. */
 #include "app/start.h"
 
 int main(int argc, char **argv) {

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Creates the modules of a node, runs the controlling thread's event loop, drains on a signal,
+ * and shuts everything down in order. */
 #include "app/node.h"
 
 #include <inttypes.h>
@@ -15,7 +17,8 @@
 #include "service/moment.h"
 
 #define WRITER_COUNT_MAX REPLICA_KNOWN_COUNT_MAX
-/* Changes that digests can do without: what is written while a member answers and is pulled from. */
+/* How many recent changes a digest can exclude: those written while a comparison with a member
+ * is in progress. */
 #define RECENT_COUNT_MAX 8192u
 #define NAMESPACE_COUNT_MAX 65536u
 #define REGISTRY_QUEUE_COUNT_MAX 8192u
@@ -24,21 +27,22 @@
 #define PULL_MARGIN_MS 10000u
 #define PULL_BACKOFF_MIN_MS 100u
 #define PULL_BACKOFF_MAX_MS 3000u
-/* Blocks behind most others at which a node does not serve. They read the head every
- * REGISTRY_REFRESH_SECONDS, and call a head unreadable after HEAD_STALL_SECONDS. */
+/* A node that is this many blocks behind most members does not serve. Members read the chain's
+ * head every REGISTRY_REFRESH_SECONDS, and treat it as unreadable after HEAD_STALL_SECONDS. */
 #define HEAD_LAG_MAX 120u
-/* A member that was not heard for so many intervals does not count for QUORUM; nor sooner than
- * after VOTER_SILENCE_MS. */
+/* A member that is silent for this many sync intervals, and for at least VOTER_SILENCE_MS, does
+ * not count for QUORUM. */
 #define VOTER_SILENCE_INTERVALS 3
 #define VOTER_SILENCE_MS 5000u
-/* How long a node that stops waits for the others to have its writes; at most half of
+/* How long a stopping node waits for the others to fetch its writes; at most half of
  * DRAIN_TIMEOUT_SECONDS. */
 #define HAND_OVER_MS_MAX 5000u
 #define HAND_OVER_LOOK_MS 20u
-/* Replication may exceed the quotas by this much before the node leaves service: two halves of a
- * cluster that were cut off from each other may each have been full. */
+/* Replication may exceed the quotas by this factor before the node leaves service: both sides of
+ * a network partition may have been full. */
 #define HARD_BYTES_FACTOR 2u
-/* Beyond MAX_STORE_BYTES an eighth of it is kept for this many apps that hold little. */
+/* In addition to MAX_STORE_BYTES, an eighth of it is reserved for this many apps that store
+ * little. */
 #define RESERVE_PART 8u
 #define SHARE_COUNT 1024u
 /* Conditional writes: see struct consensus_cfg. */
@@ -50,7 +54,7 @@
 #define PROPOSAL_COUNT_MAX 8192u
 #define PROPOSAL_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-/* ---- Making the parts ---- */
+/* ---- Creating the modules ---- */
 
 static RC make_store(struct node *node) {
     const struct node_config *config = node->cfg->config;
@@ -123,7 +127,7 @@ static RC make_consensus(struct node *node) {
     return consensus_init(&node->consensus, &cfg);
 }
 
-/* A node of its own has no other member: it has all data from the beginning. */
+/* A development node is the only member, so it has all data from the start. */
 static RC be_alone(struct node *node) {
     struct replica_now now;
     const struct replica_member self = { .wallet = node->wallet,
@@ -198,7 +202,7 @@ static struct service_waits *waits_cb(void *ctx, const uv_loop_t *loop) {
     return service_kms_waits(node->workers[idx].kms);
 }
 
-/* A development node has no chain to read: whoever has its key owns it. */
+/* A development node has no KMSRegistry, so its own wallet acts as the owner. */
 static void make_backup_service(struct node *node) {
     const struct backup_service_cfg cfg = {
         .shared = &node->shared,
@@ -217,7 +221,7 @@ static void make_backup_service(struct node *node) {
     }
 }
 
-/* Takes *source on success. */
+/* Takes ownership of *source on success. */
 static RC make_registry(struct node *node, struct registry **source) {
     const struct node_config *config = node->cfg->config;
     uint32_t refresh_ms = (uint32_t)config->registry_refresh_s * 1000;
@@ -310,7 +314,7 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
     return peer_service_init(&node->workers[worker_idx].peer, &cfg);
 }
 
-/* Where little memory can be locked, workers keep fewer apps' keys ready: half of it is theirs. */
+/* Sizes the workers' key caches to at most half of the memory that can still be locked. */
 static void fit_keys(struct node *node) {
     size_t left_bytes = lock_limit_left_bytes();
     size_t share_bytes = left_bytes / 2 / ((size_t)node->cfg->config->workers + 1);
@@ -318,7 +322,7 @@ static void fit_keys(struct node *node) {
     if (node->key_count < SERVICE_KEYS_PER_WORKER) {
         LOG(WARN, "node.memory",
             "locked_kib=%zu keys_per_worker=%" PRIu32
-            " of=%u reason=\"this process may lock no more memory (ulimit -l)\"",
+            " of=%u reason=\"the locked-memory limit is too low (ulimit -l)\"",
             left_bytes / 1024, node->key_count, SERVICE_KEYS_PER_WORKER);
     }
 }
@@ -428,7 +432,7 @@ static RC make_server(struct node *node) {
     if (conn_count_max < cfg.conn_count_max) {
         LOG(WARN, "node.connections",
             "max=%" PRIu32 " NODE_CONNECTIONS_MAX=%" PRIu32
-            " reason=\"the system gives no more descriptors (ulimit -n)\"",
+            " reason=\"the file descriptor limit is too low (ulimit -n)\"",
             conn_count_max, cfg.conn_count_max);
     }
     node->http = (struct http_node){ .status = node->status,
@@ -447,7 +451,7 @@ static RC make_server(struct node *node) {
     node->has_running_workers = true;
     TRY(rpc_server_listen_plain(node->server, node->why));
     if (node->cfg->is_on_chain) {
-        return OK; /* It listens once the wallet has signed for its TLS key. */
+        return OK; /* The TLS port opens once the wallet has signed the TLS key. */
     }
     TRY(rpc_server_listen(node->server, node->why));
     node_tls_watch(node, tls);
@@ -478,7 +482,7 @@ static bool is_handed_over(const struct node *node) {
     return is_drained;
 }
 
-/* The second half: connections end, the members' too. */
+/* The second phase of draining: closes all connections, including the members'. */
 static void drain_server(struct node *node) {
     uint64_t timeout_ms = node->cfg->config->drain_timeout_s * 1000;
     uint64_t spent_ms = clock_mono_ms() - node->drain_at_ms;
@@ -491,8 +495,8 @@ static void drain_server(struct node *node) {
                      drain_done_cb, node);
 }
 
-/* The first half: no client's call begins any more, and the members fetch what only this node
- * has. */
+/* The first phase of draining: new client calls are refused, while the members fetch the writes
+ * that only this node has. */
 static void drain_cb(uv_timer_t *timer) {
     struct node *node = timer->data;
     uint64_t spent_ms = clock_mono_ms() - node->drain_at_ms;
@@ -572,7 +576,7 @@ static RC start(struct node *node, struct registry **source) {
     return node->cfg->is_on_chain ? node_on_chain_start(node) : OK;
 }
 
-/* ---- The end ---- */
+/* ---- Shutdown ---- */
 
 static void close_handle_cb(uv_handle_t *handle, void *arg) {
     (void)arg;
@@ -586,7 +590,7 @@ static void close_loop(struct node *node) {
         return;
     }
     while (node->renewing) {
-        (void)uv_run(&node->loop, UV_RUN_ONCE); /* The work uses the node: wait for it. */
+        (void)uv_run(&node->loop, UV_RUN_ONCE); /* The renewal uses the node: wait for it. */
     }
     uv_walk(&node->loop, close_handle_cb, NULL);
     (void)uv_run(&node->loop, UV_RUN_DEFAULT);
@@ -610,8 +614,8 @@ static void close_server(struct node *node) {
     rpc_server_close(&node->server);
     registry_service_close(&node->registry);
     legacy_close(node);
-    /* Requests used its threads, and its threads tell the services of changes: so it goes
-     * between. */
+    /* After the server, whose requests use the cluster's threads, and before the services, which
+     * those threads notify. */
     node_on_chain_free(node);
     for (uint32_t i = 0; i < node->worker_count; i++) {
         service_kms_close(&node->workers[i].kms);
@@ -630,7 +634,7 @@ static void end_data(struct node *node) {
     }
 }
 
-/* Gives what node_run returns. */
+/* Returns the result of node_run. */
 static struct rc close_node(struct node *node) {
     node->phase = NODE_STOPPED;
     node_on_chain_stop(node);

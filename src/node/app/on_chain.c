@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node on chain: what its driver decides, done to the running node. */
+/* The parts that only a node on chain has. It creates them, and applies the driver's decisions
+ * (wallet, URL, master secret) to the running node. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,7 +42,7 @@ static void url_cb(void *ctx, const char *url) {
     (void)uv_async_send(&node->named);
 }
 
-/* One worker's part of a change. */
+/* One worker's switch to another master secret. */
 struct change {
     struct node *node;
     struct service_kms *kms;
@@ -59,8 +60,8 @@ static void change_worker(void *arg) {
     (void)pthread_mutex_unlock(&node->chain_mutex);
 }
 
-/* Returns once no worker derives from another master secret. What is posted always runs, and the
- * workers outlive the driver: there is no other end to wait for. */
+/* Returns once every worker has switched. The wait needs no timeout: a posted callback always
+ * runs, and the workers outlive the driver. */
 static void change_workers(struct node *node, const uint8_t *hash) {
     struct change changes[RPC_WORKER_IDX_COUNT];
     node->changing_count = node->worker_count;
@@ -77,8 +78,8 @@ static void change_workers(struct node *node, const uint8_t *hash) {
     (void)pthread_mutex_unlock(&node->chain_mutex);
 }
 
-/* The gate is closed, so no call begins. A call that ran when it closed has ended before its worker
- * changed over; so after that nothing sealed with the former keys reaches the store. */
+/* The node is out of service, so no call begins. A call that was running has ended before its
+ * worker switches. After that, nothing encrypted with the previous keys can reach the store. */
 static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct node *node = ctx;
     struct cluster_secret adopted = *secret;
@@ -102,9 +103,9 @@ static void kept_cb(void *ctx, const struct bootstrap *bootstrap) {
     service_status_set_kept(node->status, &kept);
 }
 
-/* ---- On the thread that gives the secret away ---- */
+/* ---- On the thread that sends the master secret to members ---- */
 
-/* An answer on its way to the worker whose call it is. */
+/* A response, passed to the worker that owns the call. */
 struct shared {
     struct peer_service *peer;
     uint64_t id;
@@ -117,7 +118,7 @@ static void take_shared(void *arg) {
     free(shared);
 }
 
-/* Without memory, or a worker, the call ends with its deadline. */
+/* If the response cannot be posted to the worker, the call times out. */
 static void answer_cb(void *ctx, const struct share_question *ask,
                       const struct share_answer *answer) {
     struct node *node = ctx;
@@ -148,7 +149,7 @@ static bool take_wallet(struct node *node, const struct wallet *wallet) {
     (void)service_kv_lock(node->kv);
     replica_set_wallet(node->replica, wallet);
     service_kv_unlock(node->kv, false);
-    node->members_at_ms = 0; /* The list is to be looked at again, by whom it leaves out. */
+    node->members_at_ms = 0; /* The member list must be filtered again for the new wallet. */
     LOG(INFO, "identity.wallet", "wallet=%s", wallet_format(wallet, text));
     return true;
 }
@@ -168,7 +169,7 @@ static bool take_url(struct node *node, const char *url) {
     return true;
 }
 
-/* The credential has both in it. */
+/* The TLS credential names both the wallet and the host. */
 static void named_cb(uv_async_t *async) {
     struct node *node = async->data;
     char url[sizeof(node->named_url)];
@@ -198,7 +199,7 @@ void node_on_chain_init(struct node *node) {
         node_set_gate(node, SERVICE_GATE_BOOTSTRAP, "the node is becoming ready");
         node_set_gate(node, SERVICE_GATE_REPLICA,
                       "the other members' data has not been fetched yet");
-        node_set_gate(node, SERVICE_GATE_IDENTITY, "the TLS credential has not been made yet");
+        node_set_gate(node, SERVICE_GATE_IDENTITY, "the TLS credential has not been created yet");
     }
 }
 
@@ -279,7 +280,7 @@ void node_on_chain_close(struct node *node) {
     (void)pthread_mutex_destroy(&node->chain_mutex);
 }
 
-/* ---- The whole ---- */
+/* ---- Running on chain ---- */
 
 static RC open_source(const struct node_config *config, const atomic_bool *stop,
                       struct registry **out, struct status *why) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Posts callbacks to a worker's loop, guarded against the server's shutdown. */
 #include "app/post.h"
 
 void node_post_init(struct node_post *post) {

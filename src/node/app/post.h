@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The way to a worker's loop that stays safe while the server comes and goes: the registry's thread
- * and the store's listeners may signal at any time. Any thread. */
+/* Lets other threads run a function on a worker's loop. It is safe before the server exists and
+ * after it closes, because the registry's thread and the store's listeners may post at any time.
+ * Any thread. */
 #pragma once
 
 #include <pthread.h>
@@ -10,15 +11,17 @@
 /* Embedded. */
 struct node_post {
     pthread_mutex_t mutex;
-    struct rpc_server *server; /* NULL before it exists and once it closes. Guarded. */
+    /* NULL before the server exists and once it closes. Guarded by mutex. */
+    struct rpc_server *server;
 };
 
-/* Without a server. */
+/* Initializes post without a server. */
 void node_post_init(struct node_post *post);
-/* When no thread signals any more. */
+/* Call it when no thread posts any more. */
 void node_post_close(struct node_post *post);
-/* Posts go to this server from now on, lent until the next call; NULL: nowhere. Waits for a post
- * that is under way. */
+/* Directs posts to server, which is borrowed until the next call. NULL refuses posts. Waits for
+ * a post in progress. */
 void node_post_set(struct node_post *post, struct rpc_server *server);
-/* Runs fn(arg) on the worker's loop. False when there is no server, or its worker has ended. */
+/* Schedules fn(arg) on the worker's loop. Returns false if there is no server, the worker has
+ * exited, or memory runs out. */
 bool node_post_run(void *post, uint32_t worker_idx, void (*fn)(void *arg), void *arg);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Installs the node's signal handlers, and decides which signals stop it. */
 #define _GNU_SOURCE /* sigabbrev_np */
 #include "app/signals.h"
 
@@ -8,12 +9,12 @@
 #include "base/log.h"
 
 enum meaning {
-    ORDER, /* To end; the second one at once. */
-    /* Of an end that comes: the terminal, the power or the CPU time goes. It may come again, from the
-     * shell or each second, and does not mean more then. */
-    NEWS,
-    NOTHING,
-    NOT_OURS,
+    STOP_REQUEST, /* A request to stop. A second one stops the node at once. */
+    /* A warning that the terminal, the power or the CPU time is about to be lost. The shell or
+     * the kernel may repeat it, which adds no urgency. */
+    STOP_WARNING,
+    IGNORED,
+    UNHANDLED,
 };
 
 static enum meaning meaning_of(int signum) {
@@ -21,11 +22,11 @@ static enum meaning meaning_of(int signum) {
     case SIGTERM:
     case SIGINT:
     case SIGQUIT:
-        return ORDER;
+        return STOP_REQUEST;
     case SIGHUP:
     case SIGPWR:
     case SIGXCPU:
-        return NEWS;
+        return STOP_WARNING;
     case SIGUSR1:
     case SIGUSR2:
     case SIGALRM:
@@ -33,9 +34,9 @@ static enum meaning meaning_of(int signum) {
     case SIGPROF:
     case SIGIO:
     case SIGSTKFLT:
-        return NOTHING;
+        return IGNORED;
     default:
-        return signum >= SIGRTMIN && signum <= SIGRTMAX ? NOTHING : NOT_OURS;
+        return signum >= SIGRTMIN && signum <= SIGRTMAX ? IGNORED : UNHANDLED;
     }
 }
 
@@ -47,17 +48,18 @@ const char *signals_name(int signum) {
 static void signal_cb(uv_signal_t *handle, int signum) {
     struct signals *signals = handle->data;
     enum meaning meaning = meaning_of(signum);
-    if (meaning == NOTHING) {
-        LOG_LIMITED(WARN, "node.signal", "signal=%d name=%s ignored: SIGTERM ends a node", signum,
-                    signals_name(signum));
+    if (meaning == IGNORED) {
+        LOG_LIMITED(WARN, "node.signal", "signal=%d name=%s ignored: send SIGTERM to stop the node",
+                    signum, signals_name(signum));
         return;
     }
-    bool is_again = meaning == ORDER && signals->is_ordered;
-    signals->is_ordered = signals->is_ordered || meaning == ORDER;
+    bool is_again = meaning == STOP_REQUEST && signals->is_stop_requested;
+    signals->is_stop_requested = signals->is_stop_requested || meaning == STOP_REQUEST;
     signals->end_cb(signals->ctx, signum, is_again);
 }
 
-/* By who has started the node (nohup), or what was loaded into it (a profiler): that stays. */
+/* Returns true if the parent (nohup) or a preloaded library (a profiler) has set the
+ * disposition, which is then kept. */
 static bool is_taken(int signum) {
     struct sigaction action;
     return sigaction(signum, NULL, &action) != 0 || action.sa_handler != SIG_DFL;
@@ -65,7 +67,7 @@ static bool is_taken(int signum) {
 
 static RC watch_one(struct signals *signals, uv_loop_t *loop, int signum) {
     enum meaning meaning = meaning_of(signum);
-    if (meaning == NOT_OURS || (meaning != ORDER && is_taken(signum))) {
+    if (meaning == UNHANDLED || (meaning != STOP_REQUEST && is_taken(signum))) {
         return OK;
     }
     uv_signal_t *handle = &signals->handles[signum];
@@ -75,8 +77,9 @@ static RC watch_one(struct signals *signals, uv_loop_t *loop, int signum) {
     return OK;
 }
 
-/* They come from writing, to a file that may not grow or to a terminal from the background: the log has
- * errors for that, and a node does not end or stop for its log. */
+/* Writes cause these signals: to a closed pipe, past the file size limit, or to a terminal from
+ * the background. The log handles the write errors, and a node must not exit or pause because of
+ * its log. */
 static void ignore_those_of_writes(void) {
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN);
@@ -92,7 +95,7 @@ RC signals_watch(struct signals *signals, uv_loop_t *loop,
     for (int signum = 1; signum < SIGNALS_COUNT_MAX; signum++) {
         TRY(watch_one(signals, loop, signum));
     }
-    (void)sigemptyset(&none); /* Who has started us may have blocked some. */
+    (void)sigemptyset(&none); /* The parent may have blocked some signals. */
     ENSURE(pthread_sigmask(SIG_SETMASK, &none, NULL) == 0, IO);
     return OK;
 }
@@ -100,7 +103,7 @@ RC signals_watch(struct signals *signals, uv_loop_t *loop,
 void signals_leave(void) {
     for (int signum = 1; signum < SIGNALS_COUNT_MAX; signum++) {
         enum meaning meaning = meaning_of(signum);
-        if (meaning == NEWS || meaning == NOTHING) {
+        if (meaning == STOP_WARNING || meaning == IGNORED) {
             (void)signal(signum, SIG_IGN);
         }
     }

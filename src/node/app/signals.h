@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What each signal means to a node. What only this node holds is lost when it ends without handing that
- * over, so no signal ends it by accident: those that announce or order an end begin an orderly one, and
- * those that mean nothing here are logged. Faults (SIGSEGV and its like) end it at once, and SIGSTOP and
- * SIGTSTP stop it until SIGCONT, as any program. Controlling thread only. */
+/* The node's signal handling. Writes that only this node holds are lost if it exits without
+ * handing them over, so no signal terminates it by accident. Signals that request or announce a
+ * stop begin a graceful shutdown. Signals without a meaning here are logged and ignored. As in
+ * any program, faults such as SIGSEGV terminate the node at once, and SIGSTOP and SIGTSTP pause
+ * it until SIGCONT. Controlling thread only. */
 #pragma once
 
 #include <stdbool.h>
@@ -16,16 +17,18 @@
 /* Embedded; its handles are closed with the loop's others. */
 struct signals {
     uv_signal_t handles[SIGNALS_COUNT_MAX];
-    bool is_ordered;
-    /* The node is to end. is_again: somebody has ordered it twice, and will not wait. */
+    bool is_stop_requested;
+    /* Called when the node should stop. is_again: this is the second request, so stop at once. */
     void (*end_cb)(void *ctx, int signum, bool is_again);
     void *ctx;
 };
 
-/* Before there are other threads, which inherit the mask. IO. */
+/* Installs the handlers. Call it before other threads start, because they inherit the signal
+ * mask. IO. */
 RC signals_watch(struct signals *signals, uv_loop_t *loop,
                  void (*end_cb)(void *ctx, int signum, bool is_again), void *ctx);
-/* After the loop: the process ends, and what does not order that cannot change its exit code. */
+/* Call it after the loop has ended. From then on only a request to stop can change the exit
+ * code. */
 void signals_leave(void);
-/* SIGTERM is "TERM"; "?" for those without a name. */
+/* Returns "TERM" for SIGTERM, and "?" for a signal without a name. */
 const char *signals_name(int signum);

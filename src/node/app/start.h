@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From the command line to a running node. start_development.c and start_production.c implement
- * node_start; a build has one of them. */
+/* The steps from the command line to a running node. start_development.c and start_production.c
+ * both implement node_start, and a build links one of them. */
 #pragma once
 
 #include "app/config.h"
@@ -12,16 +12,15 @@ struct node_args {
     const char *version;
 };
 
-/* Runs the node. Gives the process's exit code; errors were printed to stderr. */
+/* Runs the node. Prints errors to stderr, and returns the process's exit code. */
 int node_start(const struct node_args *args, struct node_config *config);
-/* Runs a node on chain, as it is deployed. Blocks. On error *why says in a sentence what was
- * wrong. */
+/* Runs a node on chain, as it is deployed. Blocks. On error *why has a message. */
 RC node_run_on_chain(const struct node_args *args, const struct node_config *config,
                      struct status *why);
-/* What --help says of flags that not every build has. */
+/* Returns the part of --help that depends on the build. */
 const char *node_start_help(void);
-/* Whether this build has --dev. */
+/* Returns true if this build has --dev. */
 bool node_start_allows_dev(void);
 
-/* The program: parses flags and environment, and starts the node. Gives the exit code. */
+/* Parses the flags and the environment, and runs the node. Returns the exit code. */
 int node_main(int argc, char **argv, const char *version);

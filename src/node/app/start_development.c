@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A development build runs on chain too; nova-kms --dev is one process, a local wallet, a registry
- * file, no chain and no Odyn. */
+/* Starts a development build. With --dev the node is a single process with a local wallet and a
+ * registry file, and needs no chain and no Odyn. Without --dev it runs on chain. */
 #include <stdio.h>
 
 #include "app/dev.h"
@@ -11,9 +11,9 @@
 #include "base/secret.h"
 
 const char *node_start_help(void) {
-    return "  --dev             a node for development: a local wallet, a registry file, on "
-           "loopback\n"
-           "  --dir DIR         its files; default $XDG_STATE_HOME/nova-kms-dev, or\n"
+    return "  --dev             run a development node on loopback, with a local wallet and "
+           "registry\n"
+           "  --dir DIR         its directory; default $XDG_STATE_HOME/nova-kms-dev, or\n"
            "                    ~/.local/state/nova-kms-dev\n";
 }
 
@@ -31,7 +31,8 @@ static RC run_dev(const struct node_args *args, const struct node_config *config
 int node_start(const struct node_args *args, struct node_config *config) {
     if (secret_harden_process().err != E_OK) {
         LOG(WARN, "node.harden",
-            "locked_kib_max=%zu: copies of keys in other memory could reach the swap; raise the "
+            "locked_kib_max=%zu: copies of keys in other memory could be swapped to disk; raise "
+            "the "
             "limit (ulimit -l unlimited)",
             lock_limit_left_bytes() / 1024);
     }

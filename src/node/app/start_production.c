@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A production build has no development code: no local signer, no registry file, no secret from the
- * environment. */
+/* Starts a production build, which has no development code: no local signer, no registry file,
+ * and no secret from the environment. */
 #include <stdio.h>
 
 #include "app/node.h"

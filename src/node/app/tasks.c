@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Executes the tasks of the bootstrap state machine: blocking calls to Odyn, the chain and other
+ * members. */
 #include "app/tasks.h"
 
 #include <inttypes.h>
@@ -17,21 +19,22 @@ struct tasks {
     struct tasks_cfg cfg;
     struct chain *chain;
     struct odyn_lease odyn;
-    atomic_bool is_cancelled; /* Lent to chain. */
+    atomic_bool is_cancelled; /* The chain client's stop flag. */
     struct hash_tx tx;
     struct registry_members *others; /* As of the last MEMBERSHIP. */
     bool has_others;
-    struct registry_members *probed; /* Some that are listed and not followed. */
-    struct wallet wallet;            /* As of the last IDENTITY. */
+    /* Scratch list, such as of listed members that are not followed. */
+    struct registry_members *probed;
+    struct wallet wallet; /* As of the last IDENTITY. */
     struct cluster_survey survey;
-    /* What an event lends. */
+    /* Storage that events point into. */
     uint8_t tee_pubkey[ENVELOPE_DER_BYTES];
     struct auth_facts facts;
     struct status verdict;
     struct status why;
 };
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC open_chain(struct tasks *tasks, struct status *why) {
     const struct node_config *config = tasks->cfg.config;
@@ -83,8 +86,8 @@ static RC ask_identity(struct tasks *tasks, struct wallet *wallet, struct envelo
     return odyn_encryption_key(tasks->odyn.client, key, &tasks->why);
 }
 
-/* An Odyn that has restarted names another wallet or key. The client holds on to the first ones, so
- * a new client takes its place: this process is then another member, if the registry says so. */
+/* After a restart Odyn reports another wallet or key. A client pins the first ones, so it is
+ * replaced. This process is then a different member, if the registry lists it. */
 static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
     struct envelope_public key;
     struct rc rc = ask_identity(tasks, &out->wallet, &key);
@@ -110,7 +113,8 @@ static RC do_generate(struct tasks *tasks, struct bootstrap_hash *out) {
 
 /* ---- Chain ---- */
 
-/* With those that the registry still lists at this node's URL: its own earlier starts. */
+/* Removes this node from the list, and its previous incarnations, which the registry still lists
+ * at the same URL. */
 static void drop_self(struct registry_members *members, const struct wallet *self,
                       const char *url) {
     size_t kept = 0;
@@ -124,8 +128,8 @@ static void drop_self(struct registry_members *members, const struct wallet *sel
     members->count = kept;
 }
 
-/* Whether others can dial this node at its registered URL, and it is NODE_URL, for who sets that to
- * be sure. */
+/* Returns true if the registered URL is one that peers can dial, and equals NODE_URL if that is
+ * set. */
 static bool is_own_url(const struct tasks *tasks) {
     const char *told = tasks->cfg.config->node_url;
     const char *url = tasks->facts.instance.url;
@@ -133,7 +137,7 @@ static bool is_own_url(const struct tasks *tasks) {
     return url_target(url, target).err == E_OK && (told[0] == '\0' || url_equal(told, url));
 }
 
-/* What is awaited of the registry, or wrong with its entry for this node. */
+/* Writes tasks->verdict: what the node is waiting for, or what is wrong with its registry entry. */
 static void explain_entry(struct tasks *tasks, enum auth_verdict verdict) {
     const char *told = tasks->cfg.config->node_url;
     const char *url = tasks->facts.instance.url;
@@ -158,8 +162,8 @@ static void explain_entry(struct tasks *tasks, enum auth_verdict verdict) {
     }
 }
 
-/* When the list cannot be read, maybe for its length, the former one goes on counting: a member stays one
- * by its own entry. */
+/* If the list cannot be read, for example because it is too long, the previous list stays in
+ * use. The node's membership depends only on its own entry. */
 static RC read_others(struct tasks *tasks) {
     struct status why;
     struct rc rc = registry_service_members(tasks->cfg.registry, tasks->probed, &why);
@@ -176,15 +180,15 @@ static RC read_others(struct tasks *tasks) {
     return tasks->has_others ? OK : rc;
 }
 
-/* Whom to ask: the list may have changed since, by who was heard or has come. */
+/* Updates the list of members to ask, which may have changed since the last task. */
 static RC refresh_others(struct tasks *tasks) {
     TRY(read_others(tasks));
     drop_self(tasks->others, &tasks->wallet, tasks->facts.instance.url);
     return OK;
 }
 
-/* The registry may list more than a node follows. One that lives among the others hears of this node by
- * being asked, whatever it answers. */
+/* The registry may list more instances than a node follows. Contacting some of the rest tells
+ * any live node among them that this node exists. Their responses do not matter. */
 static void probe_others(struct tasks *tasks) {
     const struct cluster_questions *peers = tasks->cfg.peers;
     const struct bootstrap_hash none = { 0 };
@@ -192,16 +196,16 @@ static void probe_others(struct tasks *tasks) {
     struct status why;
     if (registry_service_others(tasks->cfg.registry, tasks->probed) > 0) {
         struct rc rc = peers->ask(peers->ctx, tasks->probed, &none, &answers, &why);
-        (void)rc.err; /* They are asked again in their next turn. */
+        (void)rc.err; /* They are probed again in their next turn. */
     }
 }
 
-/* The node's own entry, and the others as the registry's thread has read them. They count only for a
- * member: a refusal does not wait for their list. */
+/* Reads the node's own entry, and then the member list from the registry's thread. Only a
+ * permitted node needs the list, so a refusal does not wait for it. */
 static RC do_membership(struct tasks *tasks, struct bootstrap_membership *out) {
     const struct node_config *config = tasks->cfg.config;
     struct auth_facts *facts = &tasks->facts;
-    bool is_confirmed = false; /* Who asks for the secret has to be: its holder looks. */
+    bool is_confirmed = false; /* Unused here: the member that sends the secret checks it. */
     TRY(chain_read_instance(tasks->chain, &tasks->wallet, facts, &is_confirmed, &tasks->why));
     enum auth_verdict verdict = auth_judge(facts, AUTH_PEER, config->kms_app_id);
     explain_entry(tasks, verdict);
@@ -279,7 +283,8 @@ static RC do_send(struct tasks *tasks, const struct bootstrap_action *action,
 
 /* ---- The secret ---- */
 
-/* Whether no member that answers has it, so that it needs custodians: says so. */
+/* Returns true if no reachable member has the secret, so that custodians must recover it. Sets
+ * tasks->why to that. */
 static bool is_lost(struct tasks *tasks, const struct bootstrap_hash *wanted) {
     const struct cluster_questions *peers = tasks->cfg.peers;
     const struct recovery_round round = { .members = tasks->others,
@@ -306,8 +311,8 @@ static RC check_own_version(struct tasks *tasks) {
                 auth_verdict_text(AUTH_VERDICT_VERSION_DEPRECATED));
 }
 
-/* While it waits for custodians, members are only asked whether one has it, as long as none does: those that
- * are dead would take long to give nothing. */
+/* While the node waits for custodians, it only surveys the members until one has the secret. A
+ * fetch from dead members would take long and bring nothing. */
 static RC do_fetch(struct tasks *tasks, const struct bootstrap_hash *wanted,
                    struct bootstrap_event *event) {
     struct recovery *recovery = tasks->cfg.recovery;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Does what bootstrap asks for: the calls of Odyn, the chain and other members. Each task blocks,
- * within the bounds of those. One owner thread. */
+/* Executes the tasks that bootstrap requests: calls to Odyn, the chain and other members. Each
+ * task blocks, within the timeouts of those clients. One owner thread. */
 #pragma once
 
 #include "app/config.h"
@@ -14,24 +14,25 @@
 struct tasks; /* Opaque. */
 
 struct tasks_cfg {
-    const struct node_config *config; /* Lent until close, as peers. */
+    const struct node_config *config; /* All pointers here are borrowed until tasks_close. */
     const struct cluster_questions *peers;
-    struct registry_service *registry; /* Has the other members; lent likewise. */
-    struct keys_ring *keys;            /* Gets the secrets that are made here; lent likewise. */
-    struct recovery *recovery;         /* As struct driver_cfg's. */
+    struct registry_service *registry; /* Supplies the other members. */
+    struct keys_ring *keys;            /* Receives the secrets that this node generates. */
+    struct recovery *recovery;         /* As in struct driver_cfg. */
     uint64_t tx_stuck_ms;
 };
 
-/* Gives *out, NULL on error with a sentence in *why. Connects to nobody. BAD_CONFIG, NOMEM. */
+/* Creates the state, which the caller owns. Opens no connection. On error *out is NULL and *why
+ * has a message. BAD_CONFIG, NOMEM. */
 RC tasks_init(struct tasks **out, const struct tasks_cfg *cfg, struct status *why);
-/* Takes *tasks: wipes, frees, sets NULL. Accepts a closed one. */
+/* Frees *tasks and sets it to NULL. Accepts NULL. */
 void tasks_close(struct tasks **tasks);
-/* The task under way and later ones end soon, as far as they wait for Odyn or the chain. Any
- * thread, until tasks_close. */
+/* Makes the current and all later tasks stop waiting for Odyn and the chain. Any thread, until
+ * tasks_close. */
 void tasks_cancel(struct tasks *tasks);
 
-/* Does a START action, and fills the event of its end but for time and random number. What the
- * event lends is valid until the next call. The secret that GENERATE or FETCH names is in the
- * ring. */
+/* Executes a START action, and fills its completion event except for the time and the random
+ * number. The event's pointers are valid until the next call. After GENERATE or FETCH, the
+ * secret is in the ring. */
 void tasks_do(struct tasks *tasks, const struct bootstrap_action *action,
               struct bootstrap_event *event);

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The node's TLS credential and its renewal. */
+/* Creates the node's TLS credential, and renews it in the background. */
 
 #include "app/internal.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "identity/credential.h"
 
-/* A client that pins the certificate, with a TLS stack that allows no skew and a clock that is a
- * little behind, would find it not yet valid. */
+/* Without backdating, a client that pins the certificate, allows no skew and has a slightly slow
+ * clock would find it not yet valid. */
 #define BACKDATE_S 60u
-/* After a first failure; doubles with each, up to RETRY_MAX_MS. */
+/* The first retry delay. It doubles up to RETRY_MAX_MS. */
 #define RETRY_MIN_MS 500u
 #define RETRY_MAX_MS 30000u
 
@@ -18,8 +18,9 @@ static uint64_t verify_now_unix_s(void *ctx) {
     return node_unix_ms(node) / 1000;
 }
 
-/* While the clock is being judged after a step, a peer may have the right date already. If it has not,
- * it hears what is wrong here. */
+/* Returns a second time at which a peer's certificate may be valid, or 0. While a clock step
+ * awaits confirmation, a peer may have the new time already. *why gets the reason why this node
+ * is out of service, for the peer. */
 static uint64_t verify_other_unix_s(void *ctx, struct status *why) {
     struct node *node = ctx;
     int64_t step_ms = service_clock_step_ms(&node->clock);
@@ -55,13 +56,14 @@ static RC make_with(struct node *node, const struct identity_signer *signer,
     };
     struct rc rc = tls_config_server(out, &server);
     if (rc.err != E_OK) {
-        status_set(why, STATUS_INTERNAL, "the TLS configuration cannot be made: %s",
+        status_set(why, STATUS_INTERNAL, "the TLS configuration cannot be created: %s",
                    err_text(rc.err));
     }
     return rc;
 }
 
-/* What connections to other members use, with the credential of this one. */
+/* Creates the client configuration for connections to other members, with the server's
+ * credential. */
 static RC make_client(struct node *node, struct tls_config *server, struct tls_config **out) {
     const struct node_config *config = node->cfg->config;
     const struct tls_client_cfg client = {
@@ -88,8 +90,8 @@ static RC make_by_odyn(struct node *node, struct odyn *odyn, struct tls_config *
     return rc;
 }
 
-/* On chain each credential is made with a client of its own: it signs as the wallet that Odyn has
- * now, and the driver's client belongs to another thread. */
+/* On chain, each credential is signed through a new Odyn client. It signs with Odyn's current
+ * wallet, and the driver's client belongs to another thread. */
 RC node_tls_make(struct node *node, struct tls_config **out, struct status *why) {
     if (!node->cfg->is_on_chain) {
         return make_with(node, &node->cfg->signer, out, why);
@@ -127,7 +129,7 @@ static void say_without(struct node *node) {
     bool has_none = node->not_after_unix_s == 0;
     if (has_none || node_unix_ms(node) / 1000 >= node->not_after_unix_s) {
         struct status why = node->renew_why;
-        status_lead(&why, "the TLS credential could not be %s: ", has_none ? "made" : "renewed");
+        status_lead(&why, "the TLS credential could not be %s: ", has_none ? "created" : "renewed");
         node_set_gate(node, SERVICE_GATE_IDENTITY, why.text);
     }
 }
@@ -141,7 +143,7 @@ static bool open_port(struct node *node) {
     return node->rc.err == E_OK;
 }
 
-/* For the connections to other members. */
+/* Updates the credential of the connections to other members. */
 static RC renew_client(struct node *node) {
     if (!node->cfg->is_on_chain) {
         return OK;
@@ -161,7 +163,7 @@ static bool is_of_wallet(const struct node *node) {
 static void finish_renewal(struct node *node) {
     if (!is_of_wallet(node)) {
         status_set(&node->renew_why, STATUS_FAILED_PRECONDITION,
-                   "Odyn signed with another wallet than it named");
+                   "Odyn signed with a different wallet than it reported");
         retry_later(node);
         return;
     }
@@ -215,8 +217,8 @@ static void renew_cb(uv_timer_t *timer) {
 }
 
 void node_tls_renew(struct node *node) {
-    node_set_gate(node, SERVICE_GATE_IDENTITY, "the TLS credential of the wallet is being made");
-    node->not_after_unix_s = 0; /* The one in use is of no wallet that counts. */
+    node_set_gate(node, SERVICE_GATE_IDENTITY, "the wallet's TLS credential is being created");
+    node->not_after_unix_s = 0; /* The credential in use is out of date. */
     service_status_set_tls(node->status, 0);
     if (node->renewing) {
         node->renew_again = true;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the controlling thread looks at again and again: the clocks, the registry, the store. */
+/* The periodic work of the controlling thread: it checks the clock, the registry and the store's
+ * memory, updates the readiness checks, and collects garbage. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -8,17 +9,17 @@
 #include "base/log.h"
 #include "service/moment.h"
 
-/* Until the node serves it looks often, so that it starts quickly. */
+/* Check often until the node serves, so that it starts quickly. */
 #define WATCH_STARTING_MS 20u
-#define WATCH_BECOMING_READY_MS 250u /* On chain that takes longer, minutes even. */
+#define WATCH_BECOMING_READY_MS 250u /* On chain the start can take minutes. */
 #define WATCH_MS 1000u
 #define COLLECT_MS 100u
-#define STEP_MOVES_MS_MAX 1000 /* While members are compared with it. */
-/* A member that was heard so lately lives. */
+#define STEP_MOVES_MS_MAX 1000 /* Drift allowed while the step is compared with members. */
+/* A member that has responded within this time is alive. */
 #define LIVING_MS 60000u
-#define COLLECT_STEP 64u /* In one section under the store's lock. */
+#define COLLECT_STEP 64u /* Per hold of the store's lock. */
 #define COLLECT_STEP_MAX 1000u
-/* Refused records are asked for again within the backoff of pulls. */
+/* Longer than the pull backoff, within which refused records are requested again. */
 #define HARD_REFUSAL_HOLD_MS 10000u
 
 void node_set_gate(struct node *node, enum service_gate gate, const char *reason) {
@@ -37,11 +38,11 @@ uint64_t node_unix_ms(const struct node *node) {
     return service_clock_unix_ms(&node->clock, clock_mono_ms());
 }
 
-/* Whether the date after a step is the chain's, and that of most members that were heard lately. A
- * restart would believe it as much: it takes the date as it is, if the chain has it. */
+/* Returns true if the chain and most recently heard members confirm the time after a clock step.
+ * A restart would trust it no less: it accepts any time that the chain confirms. */
 static bool is_step_confirmed(struct node *node) {
     if (!node->cfg->is_on_chain) {
-        return true; /* Nobody else is there. */
+        return true; /* There is nothing to compare with. */
     }
     const struct service_clock_witness chain = {
         .mono_ms = node->members->as_of_mono_ms,
@@ -76,13 +77,13 @@ static void watch_clock(struct node *node) {
     struct status why;
     status_set(&why, STATUS_UNAVAILABLE,
                "the clock stepped by more than MAX_CLOCK_SKEW_MS (%" PRIu64
-               " ms): the node waits until the chain and most members have the same date",
+               " ms): the node is waiting until the chain and most members confirm the new time",
                node->cfg->config->clock_skew_max_ms);
     node_set_gate(node, SERVICE_GATE_CLOCK, why.text);
 }
 
-/* A registry that cannot be read is a gate only once what is held is too old; until then it is a
- * line in the log, one for each look that found failures. */
+/* An unreadable registry takes the node out of service only when the cached data is too old.
+ * Until then, each check that finds new failures logs one line. */
 static void watch_failures(struct node *node) {
     struct registry_service_stats stats = { 0 };
     registry_service_stats(node->registry, &stats);
@@ -104,8 +105,9 @@ static bool is_member(const struct node *node) {
     return false;
 }
 
-/* Whom the registry's thread should follow before others, when it lists more than a node can. Who counts for
- * QUORUM is among them also when it is cut off for long: if it were missing, it would count as stopped. */
+/* Tells the registry's thread which members to prefer if the registry lists more than a node can
+ * follow. Voters are included even after a long partition, because a voter that is missing from
+ * the list would count as stopped. */
 static void tell_living(struct node *node) {
     struct wallet living[REPLICA_MEMBER_COUNT_MAX + VOTER_COUNT_MAX];
     struct replica_now now;
@@ -145,23 +147,24 @@ static void watch_members(struct node *node) {
     }
 }
 
-/* What peers send may pass the quotas, but not this. */
+/* Replicated records may exceed the quotas, but not the hard limits. */
 static void watch_memory(struct node *node) {
     struct store_stats stats = { 0 };
     service_kv_stats(node->kv, &stats);
     uint64_t count = stats.refused_counts[STORE_REFUSED_HARD_BYTES] +
                      stats.refused_counts[STORE_REFUSED_WRITERS];
     uint64_t now_ms = clock_mono_ms();
-    bool is_other_store = count < node->hard_refusal_count; /* It counts from 0. */
+    bool is_other_store = count < node->hard_refusal_count; /* A reset store counts from 0. */
     if (is_other_store) {
         node->hard_refusal_count = count;
     }
     if (count != node->hard_refusal_count) {
         node->hard_refusal_count = count;
         node->hard_refusal_at_ms = now_ms;
-        node_set_gate(node, SERVICE_GATE_MEMORY,
-                      "the node has no memory for what other members hold: raise MAX_STORE_BYTES "
-                      "and the memory on all of them, or delete data");
+        node_set_gate(
+            node, SERVICE_GATE_MEMORY,
+            "the node has too little memory for the other members' data: raise MAX_STORE_BYTES "
+            "and the memory on all of them, or delete data");
     } else if (now_ms - node->hard_refusal_at_ms > HARD_REFUSAL_HOLD_MS) {
         node_set_gate(node, SERVICE_GATE_MEMORY, NULL);
     }

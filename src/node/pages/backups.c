@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the cluster's last backup in /metrics and on the status page. */
 #include "pages/backups.h"
 
 #include <stdio.h>

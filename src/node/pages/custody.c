@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the custodians and the state of a recovery in /status, in /metrics and on the status
+ * page. */
 #include "pages/custody.h"
 
 #include <inttypes.h>
@@ -8,7 +10,7 @@
 #include "pages/html.h"
 #include "pages/samples.h"
 
-/* "16 ", and a name with each character escaped. */
+/* Holds a name in which every character is escaped. */
 #define NAME_BYTES (2 * CUSTODIAN_NAME_BYTES)
 #define LINE_BYTES (128 + CUSTODIAN_COUNT_MAX * (CUSTODIAN_NAME_BYTES + 8))
 
@@ -49,7 +51,7 @@ json_t *http_recovery_object(const struct recovery_view *view) {
 
 /* ---- /metrics ---- */
 
-/* As a label's value: what Prometheus reads in another way stands behind a backslash. */
+/* Escapes quotes and backslashes for a Prometheus label value. */
 static const char *escape_label(const char *name, char out[static NAME_BYTES]) {
     size_t len = 0;
     for (; *name != '\0'; name++) {
@@ -65,9 +67,10 @@ static const char *escape_label(const char *name, char out[static NAME_BYTES]) {
 void http_write_recovery(const struct recovery_view *view, struct http_text *body) {
     const struct http_sample samples[] = {
         { "recovery_custodians", "gauge",
-          "Who has a share of the master secret; 0: when all nodes end, it is lost.",
+          "Custodians of the master secret. With 0, it is lost if all nodes stop.",
           view->custodians->count },
-        { "recovery_waiting", "gauge", "Whether nobody has the master secret but the custodians.",
+        { "recovery_waiting", "gauge",
+          "Whether the node is waiting for the custodians' shares of the master secret.",
           view->is_waiting },
         { "recovery_data_held", "gauge",
           "Whether data is missing and awaits a restore, so that only keys are served.",
@@ -75,7 +78,7 @@ void http_write_recovery(const struct recovery_view *view, struct http_text *bod
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
     http_metric_head(body, "recovery_share_fetched", "gauge",
-                     "Whether the custodian has proved that he can open his share.");
+                     "Whether the custodian has proved that they can decrypt their share.");
     for (uint32_t i = 0; i < view->custodians->count && !view->is_waiting; i++) {
         char name[NAME_BYTES];
         http_text_printf(
@@ -84,9 +87,9 @@ void http_write_recovery(const struct recovery_view *view, struct http_text *bod
     }
 }
 
-/* ---- For people ---- */
+/* ---- The summary on the status page ---- */
 
-/* Appends to a text that has room for all. */
+/* Appends text, which must fit. */
 static void add(struct writer *line, const char *text) {
     struct rc rc = write_span(line, span_str(text));
     ASSERT(rc.err == E_OK);
@@ -118,7 +121,7 @@ const char *http_recovery_line(const struct recovery_view *view, struct arena *a
                    view->custodians->needed, view->custodians->count);
     add(&line, lead);
     if (!view->is_waiting &&
-        !view->is_data_held) { /* Else the records of who has fetched are missing. */
+        !view->is_data_held) { /* Otherwise the records of fetched shares are missing. */
         add_missing(view, &line);
     }
     bytes[line.len] = '\0';

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who holds the recovery shares, on the node's pages. Any thread. */
+/* Reports the custodians of the recovery shares, and the state of a recovery, on the node's
+ * pages. Any thread. */
 #pragma once
 
 #include <jansson.h>
@@ -9,11 +10,11 @@
 #include "pages/front.h"
 #include "recovery/recovery.h"
 
-/* "recovery" in /status. Gives a new object; NULL when memory is out. */
+/* Returns "recovery" of /status, which the caller owns; NULL if out of memory. */
 json_t *http_recovery_object(const struct recovery_view *view);
-/* Its part of /metrics. */
+/* Appends the recovery metrics to body. */
 void http_write_recovery(const struct recovery_view *view, struct http_text *body);
-/* One line for people, safe in HTML; taken from the arena. */
+/* Returns a one-line summary as HTML, in the arena. */
 const char *http_recovery_line(const struct recovery_view *view, struct arena *arena);
 /* Appends what the top of the status page says about recovery, if anything: that there are no custodians, who
  * has submitted a share, or that data must be restored; with the next command. collector_url may be empty. */

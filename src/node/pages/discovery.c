@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds /metrics/targets, from which Prometheus discovers the members. */
 #include "pages/discovery.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Renders the HTML status page. */
 #include "pages/front.h"
 
 #include <inttypes.h>
@@ -13,17 +14,17 @@
 #include "pages/tee_key.h"
 
 #define REFRESH_S 30
-/* What is fetched sooner than this is the ordinary course. */
+/* A shorter replication lag is normal. */
 #define LAG_WORTH_A_LOOK_MS 10000
 
-/* The page in the making. */
+/* The page being rendered. */
 struct page {
     const struct http_front *front;
     struct arena *arena;
     struct http_text *out;
 };
 
-/* How something is: its class in the style sheet, and a word or two. */
+/* A state: its CSS class and its label. */
 struct state {
     const char *class;
     const char *text;
@@ -99,7 +100,7 @@ static struct state state_of(const struct http_front *front, const struct http_m
                              : (struct state){ "good", "in service" };
 }
 
-/* NULL: the registry lists no such member. */
+/* Returns NULL if the registry lists no such member. */
 static const struct auth_instance *instance_of(const struct http_front *front,
                                                const struct wallet *wallet) {
     for (size_t i = 0; i < front->instance_count; i++) {
@@ -110,7 +111,7 @@ static const struct auth_instance *instance_of(const struct http_front *front,
     return NULL;
 }
 
-/* url leads to the member's own page; NULL: it is this one. */
+/* url links to the member's own status page; it is NULL for this node. */
 static void write_first_cells(struct page *page, const char *name, const char *url,
                               const char *remark, struct state state) {
     PRINT(page, "<tr class=\"%s\"><td>", state.class);
@@ -144,18 +145,19 @@ static void write_self(struct page *page) {
     const char *name = now->url[0] == '\0' ? wallet_format(&now->wallet, wallet) : now->url;
     write_first_cells(page, name, NULL, "this node", state_of_self(page->front));
     write_cell(page, "Lag", DASH);
-    write_cell(page, "Heard", DASH);
+    write_cell(page, "Last seen", DASH);
     write_build(page, &now->wallet);
 }
 
-/* Whether so much is missing for so long that it is no longer the ordinary course. */
+/* Returns the CSS class for a replication lag. */
 static const char *class_of_lag(uint64_t lag_ms) {
     return lag_ms >= LAG_WORTH_A_LOOK_MS ? "warn" : "";
 }
 
 static void write_member(struct page *page, const struct http_member *member) {
     const struct replica_view *view = &member->view;
-    uint64_t now_ms = page->front->now_ms; /* It may have been heard since the page was begun. */
+    /* The member may have responded after now_ms was read. */
+    uint64_t now_ms = page->front->now_ms;
     uint64_t silence_ms = now_ms > view->heard_ms ? now_ms - view->heard_ms : 0;
     const struct auth_instance *instance = instance_of(page->front, &view->wallet);
     bool has_url = instance != NULL && instance->url[0] != '\0';
@@ -171,13 +173,14 @@ static void write_member(struct page *page, const struct http_member *member) {
               html_duration(page->arena, view->lag_ms));
     }
     if (page->front->recovery->is_waiting && is_reachable(page->front, member)) {
-        write_cell(page, "Heard", "Recently");
+        write_cell(page, "Last seen", "Recently");
     } else if (view->heard_ms == 0) {
-        write_cell(page, "Heard", is_replicating(page->front) ? "Never" : DASH);
+        write_cell(page, "Last seen", is_replicating(page->front) ? "Never" : DASH);
     } else if (silence_ms < JUST_NOW_MS) {
-        write_cell(page, "Heard", "Just now");
+        write_cell(page, "Last seen", "Just now");
     } else {
-        PRINT(page, "<td data-name=\"Heard\">%s ago</td>", html_duration(page->arena, silence_ms));
+        PRINT(page, "<td data-name=\"Last seen\">%s ago</td>",
+              html_duration(page->arena, silence_ms));
     }
     write_build(page, &view->wallet);
 }
@@ -185,7 +188,7 @@ static void write_member(struct page *page, const struct http_member *member) {
 static void write_members(struct page *page) {
     PRINT(page,
           "<h2>Members</h2>\n<div class=\"card\"><table><thead><tr><th>Member</th><th>State</th>"
-          "<th>Lag</th><th>Heard</th><th>Build</th></tr></thead><tbody>\n");
+          "<th>Lag</th><th>Last seen</th><th>Build</th></tr></thead><tbody>\n");
     write_self(page);
     for (size_t i = 0; i < page->front->other_count; i++) {
         write_member(page, &page->front->others[i]);
@@ -195,7 +198,7 @@ static void write_members(struct page *page) {
 
 /* ---- At a glance ---- */
 
-/* With the class of what it says. */
+/* class is the CSS class of the value. */
 static void write_fact_as(struct page *page, const char *class, const char *name, const char *value,
                           const char *more) {
     PRINT(page, "<div class=\"%s\"><dt>%s</dt><dd>%s<small>%s</small></dd></div>\n", class, name,
@@ -240,7 +243,7 @@ static void write_cluster_facts(struct page *page) {
     }
     if (lag_count == 0) {
         write_fact(page, "Replication lag", "None",
-                   reachable_count == front->other_count ? "all changes are here"
+                   reachable_count == front->other_count ? "up to date"
                                                          : "behind reachable members");
         return;
     }
@@ -272,7 +275,7 @@ static void write_facts(struct page *page) {
     PRINT(page, "</dl>\n");
 }
 
-/* ---- Instances that nobody stopped ---- */
+/* ---- Silent instances ---- */
 
 static void write_silent(struct page *page) {
     const struct http_front *front = page->front;
@@ -281,8 +284,9 @@ static void write_silent(struct page *page) {
     }
     PRINT(page,
           "<h2>Silent instances</h2>\n<div class=\"card note\"><p>The registry lists %s instance%s "
-          "that nobody has heard for a while. Each start of a node is a new instance; an old one "
-          "stays until the owner of the app stops it:</p>\n<pre>%s</pre></div>\n",
+          "that this node has not heard from for a while. Every start of a node registers a new "
+          "instance. The old instance stays listed until the app's owner stops "
+          "it:</p>\n<pre>%s</pre></div>\n",
           html_count(page->arena, front->silent_count), front->silent_count == 1 ? "" : "s",
           ESCAPE(page, front->silent_stop));
 }
@@ -323,7 +327,7 @@ static void write_node(struct page *page) {
     write_about(page, "Version", ESCAPE(page, front->cfg->version));
     write_about(page, "Running for", html_duration(page->arena, now->uptime_ms));
     if (now->tls_not_after_unix_s != 0) {
-        write_about(page, "TLS identity until", html_date(page->arena, now->tls_not_after_unix_s));
+        write_about(page, "Certificate expires", html_date(page->arena, now->tls_not_after_unix_s));
     }
     if (front->cfg->development.secret != NULL) {
         write_development(page);
@@ -346,7 +350,7 @@ static void write_node(struct page *page) {
 
 /* ---- The page ---- */
 
-/* What a visitor wants to know first. */
+/* The page's title and first sentence. */
 struct headline {
     const char *class;
     const char *colour; /* Of the icon. */
@@ -362,17 +366,17 @@ static struct headline headline_of(struct page *page) {
     }
     if (front->recovery->is_data_held) {
         return (struct headline){ "bad", "b3473d", "Data is missing",
-                                  "Applications get their derived keys here. Reads and writes of "
+                                  "This node serves derived keys. Reads and writes of "
                                   "stored data are refused until it is restored." };
     }
     if (front->recovery->is_taking_over) {
         return (
             struct headline){ "warn", "9a6209", "Takeover in progress",
-                              "Applications get their derived keys here. Stored data is served "
+                              "This node serves derived keys. Stored data is served "
                               "when the takeover from the Python and Rust nodes has finished." };
     }
     return (struct headline){ "good", "2f7d5c", "In service",
-                              "Applications get their keys and their data here." };
+                              "This node serves derived keys and stored data." };
 }
 
 static void write_start(struct page *page) {
@@ -423,9 +427,9 @@ void http_front_fields(char out[static HTTP_FRONT_FIELDS_BYTES]) {
     ASSERT(len > 0 && len < HTTP_FRONT_FIELDS_BYTES);
 }
 
-/* ---- Who wants it ---- */
+/* ---- Content negotiation ---- */
 
-/* Takes the next of a list. False at its end. */
+/* Consumes the next media type of an Accept header. Returns false at the end. */
 static bool next_type(struct reader *list, struct span *type) {
     if (list->len == 0) {
         return false;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The page for people, at "/": the node and its cluster at a glance. No script, nothing from
- * elsewhere, and whatever others have a say in is escaped. Any thread. */
+/* The HTML status page at "/": the node and its cluster at a glance. It has no scripts and loads
+ * no external resources. All text that others can influence is escaped. Any thread. */
 #pragma once
 
 #include "base/arena.h"
@@ -11,32 +11,32 @@
 #include "registry/registry.h"
 #include "service/status.h"
 
-/* What it shows. Everything is lent. */
+/* The page's data. All pointers are borrowed during the call. */
 struct http_front {
     const struct service_status_cfg *cfg;
     const struct service_snapshot *now;
     const struct recovery_view *recovery;
     const struct recovery_peers *peers;
-    struct store_stats own_records; /* Of the cluster's namespace, which is no application's. */
+    struct store_stats own_records; /* Of the cluster's own namespace. */
     uint64_t now_ms;                /* Monotonic. */
     uint64_t store_bytes_max;
     struct service_last_backup last_backup;
-    const struct auth_instance *instances; /* As the registry has the members. */
+    const struct auth_instance *instances; /* The members, from the registry. */
     size_t instance_count;
-    const struct http_member *others; /* The members beside this node. */
+    const struct http_member *others; /* The other members, from replication. */
     size_t other_count;
-    uint64_t silent_count; /* As http_silent_read gives them. */
+    uint64_t silent_count; /* This and silent_stop are from http_silent_read. */
     const char *silent_stop;
 };
 
 /* Appends the page to out. */
 void http_front_write(const struct http_front *front, struct arena *arena, struct http_text *out);
 
-/* Room for the header fields that go with it. */
+/* The size of the page's response headers. */
 #define HTTP_FRONT_FIELDS_BYTES 512
-/* Writes them, each with its line end: above all, what a browser may load. */
+/* Writes the page's headers, each with CRLF. They include the Content-Security-Policy. */
 void http_front_fields(char out[static HTTP_FRONT_FIELDS_BYTES]);
 
-/* Whether the client would rather see that page than JSON: it names HTML, and not JSON before it.
- * accept is the value of its header field, or empty. */
+/* Returns true if the client prefers the HTML page: its Accept header lists HTML, and does not
+ * list JSON before it. accept may be empty. */
 bool http_front_is_wanted(struct span accept);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The status page's style sheet. It is inlined, and the Content-Security-Policy names its hash. */
 #include "pages/front_style.h"
 
 /* clang-format off */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How the page for people looks. */
+/* The style sheet of the status page. */
 #pragma once
 
 extern const char http_front_style[];

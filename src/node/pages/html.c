@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Escapes and formats values for the status page. */
 #include "pages/html.h"
 
 #include <inttypes.h>
@@ -67,8 +68,7 @@ const char *html_bytes(struct arena *arena, uint64_t bytes) {
     static const char *const units[] = { "bytes", "KiB", "MiB", "GiB", "TiB" };
     char *out = arena_take(arena, SMALL_BYTES);
     size_t unit = 0;
-    uint64_t tenths =
-        bytes < UINT64_MAX / 10 ? bytes * 10 : UINT64_MAX - 1024; /* Or as much as fits. */
+    uint64_t tenths = bytes < UINT64_MAX / 10 ? bytes * 10 : UINT64_MAX - 1024; /* Saturates. */
     while (tenths >= 10240 && unit + 1 < sizeof(units) / sizeof(units[0])) {
         tenths = (tenths + 512) / 1024;
         unit++;

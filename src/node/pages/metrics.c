@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds /metrics: the metrics of the process, store, network and authorization, followed by
+ * those from the other files of this module. */
 #include "pages/metrics.h"
 
 #include <inttypes.h>
@@ -24,26 +26,26 @@ static void write_node(const struct http_node *node, const struct service_snapsh
           now->is_operator },
         { "cluster_instances", "gauge", "Members of the cluster in the registry.",
           now->member_count },
-        { "former_secrets", "gauge",
-          "Master secrets that were in use before the present one, and are kept.",
+        { "former_secrets", "gauge", "Previous master secrets that the node still holds.",
           now->kept.former_count },
         { "tls_not_after_seconds", "gauge",
-          "Unix time until which the TLS credential counts; 0: there is none.",
+          "Unix time at which the TLS credential expires; 0 if there is none.",
           now->tls_not_after_unix_s },
         { "tls_lifetime_seconds", "gauge", "TLS_LIFETIME_SECONDS.", cfg->tls_lifetime_s },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
-    http_metric_head(body, "unix_time_seconds", "gauge", "The date that the node goes by.");
+    http_metric_head(body, "unix_time_seconds", "gauge", "The node's current Unix time.");
     http_text_printf(body, "nova_kms_unix_time_seconds %" PRIu64 ".%03" PRIu64 "\n",
                      now->unix_ms / 1000, now->unix_ms % 1000);
-    http_metric_head(body, "gate_closed", "gauge", "Whether that keeps the node out of service.");
+    http_metric_head(body, "gate_closed", "gauge",
+                     "Whether this readiness check keeps the node out of service.");
     for (unsigned gate = 0; gate < SERVICE_GATE_COUNT; gate++) {
         http_text_printf(body, "nova_kms_gate_closed{gate=\"%s\"} %d\n", service_gate_name(gate),
                          (int)service_readiness_is_closed(cfg->readiness, gate));
     }
 }
 
-/* What cannot be read is left out. */
+/* Values that cannot be read are left out. */
 static void write_process(struct http_text *body) {
     struct process_usage process;
     process_read_usage(&process);
@@ -51,10 +53,11 @@ static void write_process(struct http_text *body) {
     http_text_printf(body, "nova_kms_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n",
                      process.cpu_us / 1000000, process.cpu_us % 1000000);
     const struct http_sample samples[] = {
-        { "memory_resident_bytes", "gauge", "Memory of this process.", process.resident_bytes },
-        { "memory_available_bytes", "gauge", "What the machine could still give.",
+        { "memory_resident_bytes", "gauge", "Resident memory of this process.",
+          process.resident_bytes },
+        { "memory_available_bytes", "gauge", "Available memory of the machine.",
           process.available_bytes },
-        { "memory_total_bytes", "gauge", "What the machine has.", process.total_bytes },
+        { "memory_total_bytes", "gauge", "Total memory of the machine.", process.total_bytes },
     };
     for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
         if (samples[i].value > 0) {
@@ -70,11 +73,11 @@ static void write_store(const struct http_node *node, const struct service_snaps
     const struct http_sample samples[] = {
         { "store_namespaces", "gauge", "Apps that have records.", store->namespace_count },
         { "store_keys", "gauge", "Keys that hold a value.", store->key_count },
-        { "store_tombstones", "gauge", "Deletes that are remembered.", store->tombstone_count },
+        { "store_tombstones", "gauge", "Tombstones of deleted keys.", store->tombstone_count },
         { "store_expired_keys", "gauge", "Expired values that are not collected yet.",
           store->expired_count },
         { "store_bytes", "gauge", "Memory charged to quotas.", store->bytes },
-        { "store_app_bytes_peak", "gauge", "The same of the app that uses most.",
+        { "store_app_bytes_peak", "gauge", "Memory charged to the app that uses most.",
           store->app_bytes_peak },
         { "store_limit_bytes", "gauge", "MAX_STORE_BYTES.", cfg->total_bytes_max },
         { "store_app_limit_bytes", "gauge", "MAX_APP_STORAGE.", cfg->app_bytes_max },
@@ -94,8 +97,7 @@ static void write_store(const struct http_node *node, const struct service_snaps
 }
 
 static void write_calls(const struct rpc_stats *net, struct http_text *body) {
-    http_metric_head(body, "calls_total", "counter",
-                     "Calls that ended, by method and status code.");
+    http_metric_head(body, "calls_total", "counter", "Completed calls, by method and status code.");
     for (size_t i = 0; i < net->method_count; i++) {
         for (uint32_t code = 0; code < RPC_STATUS_COUNT; code++) {
             if (code == STATUS_OK || net->methods[i].count[code] > 0) {
@@ -119,7 +121,7 @@ static void write_latency(const struct rpc_method_stats *method, struct http_tex
 
 static void write_net(const struct rpc_stats *net, struct http_text *body) {
     const struct http_sample samples[] = {
-        { "calls_in_flight", "gauge", "Calls that have not ended.", net->calls_in_flight },
+        { "calls_in_flight", "gauge", "Calls in progress.", net->calls_in_flight },
         { "connections", "gauge", "Open connections on the TLS port.", net->conn_count },
         { "plain_connections", "gauge", "Open connections on the plain port.",
           net->plain_conn_count },
@@ -139,14 +141,14 @@ static void write_net(const struct rpc_stats *net, struct http_text *body) {
           net->buffered_bytes },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
-    http_metric_head(body, "handshakes_total", "counter", "TLS handshakes that ended, by how.");
+    http_metric_head(body, "handshakes_total", "counter", "Finished TLS handshakes, by result.");
     for (size_t i = 0; i < RPC_HANDSHAKE_COUNT; i++) {
         http_text_printf(body, "nova_kms_handshakes_total{result=\"%s\"} %" PRIu64 "\n",
                          rpc_handshake_names[i], net->handshakes[i]);
     }
     write_calls(net, body);
     http_metric_head(body, "call_duration_seconds", "histogram",
-                     "Time from a request's arrival to its answer.");
+                     "Time from a request's arrival to its response.");
     for (size_t i = 0; i < net->method_count; i++) {
         write_latency(&net->methods[i], body);
     }
@@ -172,30 +174,28 @@ static void write_auth(const struct http_node *node, struct http_text *body) {
     registry_service_stats(node->registry, &registry);
     registry_service_silent(node->registry, &silent);
     const struct http_sample samples[] = {
-        { "auth_entries", "gauge", "Wallets known, over all workers.", view.entry_count },
-        { "auth_pinned_entries", "gauge", "Of those, wallets with an open connection.",
+        { "auth_entries", "gauge", "Wallets in the authorization cache, summed over workers.",
+          view.entry_count },
+        { "auth_pinned_entries", "gauge", "Cached wallets with an open connection.",
           view.pinned_count },
-        { "auth_misses", "gauge", "Refused wallets that are remembered.", view.miss_count },
+        { "auth_misses", "gauge", "Refused wallets in the negative cache.", view.miss_count },
         { "auth_pending_lookups", "gauge", "Unknown wallets being looked up.", view.pending_count },
-        { "auth_busy_total", "counter", "Lookups of unknown wallets refused for their budget.",
+        { "auth_busy_total", "counter", "Lookups of unknown wallets refused by the rate limit.",
           view.busy_count },
-        { "auth_unreadable_total", "counter", "Answers that the registry could not be read.",
-          view.unreadable_count },
+        { "auth_unreadable_total", "counter",
+          "Lookups that failed because the registry was unreadable.", view.unreadable_count },
         { "registry_silent_instances", "gauge",
-          "Instances of the KMS that the registry lists and that were not heard for 10 minutes.",
-          silent.count },
-        { "registry_reads_total", "counter", "Reads of the registry, of many wallets each.",
+          "Registered KMS instances that have been silent for 10 minutes.", silent.count },
+        { "registry_reads_total", "counter", "Batched reads of the registry.",
           registry.read_count },
-        { "registry_queued_questions", "gauge", "Questions to the registry that wait.",
-          registry.queued_count },
-        { "registry_lookups_total", "counter", "Questions put to the registry.",
-          registry.lookup_count },
-        { "registry_reused_answers_total", "counter", "Questions answered from a fresh answer.",
+        { "registry_queued_questions", "gauge", "Queued registry lookups.", registry.queued_count },
+        { "registry_lookups_total", "counter", "Registry lookups.", registry.lookup_count },
+        { "registry_reused_answers_total", "counter", "Lookups served from a recent result.",
           registry.reused_count },
         { "registry_failed_reads_total", "counter", "Reads of the registry that failed.",
           registry.failed_count },
-        { "registry_refused_questions_total", "counter", "Questions refused: too many at once.",
-          registry.refused_count },
+        { "registry_refused_questions_total", "counter",
+          "Lookups refused because the queue was full.", registry.refused_count },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
     write_revocations(&view, body);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The routes of the node's pages, and the JSON of /health and /status. */
 #include "pages/pages.h"
 
 #include <stdlib.h>
@@ -66,7 +67,7 @@ static json_t *former_array(const struct service_kept *kept) {
     return array;
 }
 
-/* The guide's "node" object and more. */
+/* Returns "node" of /status: the fields of the platform's deployment guide, and more. */
 static json_t *node_object(const struct http_node *node, const struct service_snapshot *now) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     char wallet[WALLET_TEXT_BYTES];
@@ -110,7 +111,7 @@ static void write_status(const struct http_node *node, const struct service_snap
 
 /* ---- Routes ---- */
 
-/* Answers with the body, which it takes. */
+/* Responds with body, and frees it. */
 static void answer_with(struct http_exchange *x, const struct http_answer *answer,
                         struct http_text *body) {
     struct http_answer whole = *answer;
@@ -119,7 +120,7 @@ static void answer_with(struct http_exchange *x, const struct http_answer *answe
         whole = (struct http_answer){
             .code = 500,
             .content_type = JSON_TYPE,
-            .body = SPAN_LIT("{\"error\":\"no memory is left for the page\"}\n"),
+            .body = SPAN_LIT("{\"error\":\"out of memory while building the page\"}\n"),
         };
     }
     http_exchange_answer(x, &whole);
@@ -160,7 +161,7 @@ static void handle_status(void *ctx, struct http_exchange *x) {
     answer_page(x, 200, JSON_TYPE, &body);
 }
 
-/* ---- The page for people ---- */
+/* ---- The status page ---- */
 
 struct instances {
     struct auth_instance *at;
@@ -174,7 +175,8 @@ static bool copy_instance(void *ctx, const struct auth_instance *instance) {
     return out->count < REGISTRY_MEMBER_COUNT_MAX;
 }
 
-/* Gives the members, as the registry and as replication know them. False: no memory. */
+/* Copies the members from the registry and from replication into the arena. Returns false if out
+ * of memory. */
 static bool read_cluster(const struct http_node *node, struct arena *arena,
                          struct http_front *front) {
     struct instances instances = { .at = arena_take(arena, REGISTRY_MEMBER_COUNT_MAX *
@@ -267,7 +269,7 @@ void http_node_routes(struct http_node *node, struct http_site *site) {
         { "/", handle_front, false },
         { "/health", handle_health, true },
         { "/health/live", handle_live, true },
-        { "/status", handle_status, true }, /* Applications ask before they call. */
+        { "/status", handle_status, true }, /* Applications poll it. */
         { "/metrics", handle_metrics, false },
         { "/metrics/targets", handle_targets, false },
     };

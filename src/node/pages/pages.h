@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pages of one node: /health, /health/live, /status, /metrics, /metrics/targets. Any thread. */
+/* The node's public pages: the status page at /, /health, /health/live, /status, /metrics and
+ * /metrics/targets. Any thread. */
 #pragma once
 
 #include <jansson.h>
@@ -14,25 +15,25 @@
 #include "service/kms_methods.h"
 #include "service/status.h"
 
-/* How the master secret travelled. */
+/* Counts of master secret transfers to and from this node. */
 struct http_secret_stats {
     uint64_t given_count;
     uint64_t refused_count;
     uint64_t give_failed_count;
     uint64_t fetched_count;
     uint64_t fetch_failed_count;
-    /* A member's URL. Empty: the secret is this node's. */
+    /* The URL of the member that supplied the secret; empty if none did. */
     char fetched_from[AUTH_URL_BYTES_MAX + 1];
 };
 
-/* Everything is lent while pages are served. */
+/* The sources of the pages. All pointers are borrowed while pages are served. */
 struct http_node {
     struct service_status *status;
     const struct service_shared *shared;
     const struct rpc_server *server;
     struct registry_service *registry;
     struct recovery *recovery;
-    /* Sums up the workers' views. */
+    /* Sums the statistics of all workers. */
     void (*auth_stats)(void *ctx, struct auth_view_stats *out);
     void (*secret_stats)(void *ctx, struct http_secret_stats *out);
     /* Hooks of the legacy modules; either may be NULL. legacy_status returns a new reference to the
@@ -41,11 +42,11 @@ struct http_node {
     void (*legacy_metrics)(void *ctx, struct http_text *body);
     void *ctx;
     uint64_t (*now_ms)(void);       /* Monotonic. */
-    struct http_recent status_page; /* The caller's to init and to close. */
+    struct http_recent status_page; /* The caller initializes and closes it. */
 };
 
-/* One page at most. */
+/* The size limit of a page. */
 #define HTTP_PAGE_BYTES_MAX ((size_t)1024 * 1024)
 
-/* Adds the pages of node, which is lent, to site. */
+/* Adds the pages' routes to site, which borrows node. */
 void http_node_routes(struct http_node *node, struct http_site *site);

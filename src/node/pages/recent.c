@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A cache that limits how often a page is rebuilt. */
 #include "pages/recent.h"
 
 #include "pages/pages.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A page that many ask for, and that strangers may ask for as often as they like: a number of times a
- * second it is made anew, and copied for everybody after that. Any thread. */
+/* A cache for a page that unauthenticated clients can request without limit. The page is rebuilt
+ * at most HTTP_RECENT_PER_SECOND_MAX times per second, and further requests get a copy. Any
+ * thread. */
 #pragma once
 
 #include <pthread.h>
@@ -12,16 +13,16 @@
 /* Embedded. */
 struct http_recent {
     pthread_mutex_t mutex;
-    struct http_text text; /* The last one that was made. */
+    struct http_text text; /* The latest version of the page. */
     uint64_t second_began_ms;
-    uint32_t made_count; /* In that second. */
+    uint32_t made_count; /* Rebuilds in that second. */
 };
 
 void http_recent_init(struct http_recent *recent);
-/* When nobody asks any more. Accepts a zeroed one. */
+/* Frees the cache, which must no longer be in use. Accepts a zeroed cache. */
 void http_recent_close(struct http_recent *recent);
-/* Whether a copy will do: appends it to out. Otherwise the caller makes the page anew, and keeps it
- * with http_recent_keep. */
+/* If this second's rebuilds are used up, appends the cached page to out and returns true.
+ * Otherwise the caller builds the page and passes it to http_recent_keep. */
 bool http_recent_copy(struct http_recent *recent, uint64_t now_ms, struct http_text *out);
-/* Copies page. */
+/* Stores a copy of page. */
 void http_recent_keep(struct http_recent *recent, const struct http_text *page);

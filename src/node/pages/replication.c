@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the members and replication in /status and /metrics. */
 #include "pages/replication.h"
 
 #include <inttypes.h>
@@ -20,7 +21,7 @@ bool http_member_read(const struct http_node *node, size_t idx, struct http_memb
     return is_there;
 }
 
-/* Why no write can be acknowledged with QUORUM here; empty when it can. */
+/* Sets *why to the reason why QUORUM writes cannot succeed here; it is empty if they can. */
 static void read_quorum(const struct http_node *node, struct status *why) {
     (void)service_kv_lock(node->shared->kv);
     (void)replica_can_agree(node->shared->replica, why);
@@ -121,7 +122,7 @@ json_t *http_cluster_object(const struct http_node *node, const struct service_s
 
 /* ---- /metrics ---- */
 
-/* One of several values of a metric. */
+/* One labelled value of a metric. */
 struct labelled {
     const char *label;
     uint64_t value;
@@ -140,10 +141,9 @@ static void write_pairs(struct http_text *body, const char *name, const char *he
                 sizeof((const struct labelled[]){ __VA_ARGS__ }) / sizeof(struct labelled))
 
 static void write_results(const struct replica_stats *stats, struct http_text *body) {
-    WRITE_PAIRS(body, "replication_pulls_total", "Pulls from members, by how they ended.",
+    WRITE_PAIRS(body, "replication_pulls_total", "Pulls from members, by result.",
                 { "ok", stats->pull_ok_count }, { "failed", stats->pull_failed_count });
-    WRITE_PAIRS(body, "replication_digests_total",
-                "Comparisons of data with a member, by what they found.",
+    WRITE_PAIRS(body, "replication_digests_total", "Digest comparisons with a member, by result.",
                 { "equal", stats->digest_ok_count }, { "different", stats->digest_mismatch_count });
 }
 
@@ -152,30 +152,30 @@ static void write_counts(const struct replica_stats *stats, bool in_service,
     const struct http_sample samples[] = {
         { "replication_in_service", "gauge",
           "Whether this node has the data of enough members to serve.", in_service },
-        { "replication_members", "gauge", "Members beside this node that count for QUORUM.",
+        { "replication_members", "gauge", "Other members that count for QUORUM.",
           stats->other_count },
-        { "replication_members_reachable", "gauge", "Of those, whose last pull ended well.",
+        { "replication_members_reachable", "gauge", "Other members whose last pull succeeded.",
           stats->reachable_count },
-        { "replication_dropped_pages_total", "counter", "Answers of members that were void.",
+        { "replication_dropped_pages_total", "counter", "Replication pages that were discarded.",
           stats->dropped_page_count },
         { "replication_records_total", "counter", "Records received from members.",
           stats->record_count },
-        { "replication_applied_records_total", "counter", "Of those, what changed something.",
-          stats->applied_count },
-        { "replication_received_bytes_total", "counter", "Keys and sealed bytes received.",
+        { "replication_applied_records_total", "counter",
+          "Received records that changed the store.", stats->applied_count },
+        { "replication_received_bytes_total", "counter", "Bytes of keys and ciphertext received.",
           stats->byte_count },
         { "replication_forged_records_total", "counter",
-          "Records that do not open under their app's key and name.", stats->forged_count },
-        { "replication_repairs_total", "counter", "Pulls of everything after a difference.",
+          "Received records that failed authentication.", stats->forged_count },
+        { "replication_repairs_total", "counter", "Full pulls after a digest mismatch.",
           stats->repair_count },
-        { "replication_restored_total", "counter", "Records that were lost here and came back.",
-          stats->restored_count },
-        { "replication_digest_alarms_total", "counter", "Differences that survived their repair.",
-          stats->digest_alarm_count },
-        { "replication_resets_total", "counter", "Times this node dropped its data to begin again.",
-          stats->reset_count },
-        { "replication_resets_given_total", "counter", "Times a member was told to.",
-          stats->reset_given_count },
+        { "replication_restored_total", "counter",
+          "Records that this node had lost and received again.", stats->restored_count },
+        { "replication_digest_alarms_total", "counter",
+          "Digest mismatches that persisted after a repair.", stats->digest_alarm_count },
+        { "replication_resets_total", "counter",
+          "Times this node dropped its data to synchronize from scratch.", stats->reset_count },
+        { "replication_resets_given_total", "counter",
+          "Times this node told a member to drop its data.", stats->reset_given_count },
         { "durability_resets_total", "counter",
           "Times this node began to serve without the data of enough members.",
           stats->durability_reset_count },
@@ -195,14 +195,14 @@ static void write_lag(const struct http_node *node, struct http_text *body) {
     }
     const struct http_sample samples[] = {
         { "replication_lag_records", "gauge",
-          "Log positions not pulled yet, from the member where most are missing.", count },
+          "Log positions not pulled yet; the maximum over all members.", count },
         { "replication_member_alarms", "gauge",
-          "Members of whom a record is refused for good, or whose data differs after a repair.",
+          "Members with a permanently refused record, or whose data differs after a repair.",
           alarm_count },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
     http_metric_head(body, "replication_lag_seconds", "gauge",
-                     "Since when changes of some member are not here.");
+                     "How long this node has been behind a member; the maximum over all members.");
     http_text_printf(body, "nova_kms_replication_lag_seconds %" PRIu64 ".%03" PRIu64 "\n",
                      lag_ms / 1000, lag_ms % 1000);
 }
@@ -213,7 +213,7 @@ static void write_durability(const struct service_durability_stats *stats, struc
                                         atomic_load(&stats->failed_count) };
     http_write_samples(body, &failed, 1);
     http_metric_head(body, "durability_wait_seconds", "histogram",
-                     "How long writes waited for acknowledgements that came.");
+                     "Time that successful writes waited for acknowledgements.");
     http_write_histogram(body,
                          &(struct http_histogram){ .name = "durability_wait_seconds",
                                                    .label = "",
@@ -239,7 +239,7 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
         { "conditional_writes_enabled", "gauge",
           "Whether this node has data, a voter set, and no member of an older release.", is_on },
         { "conditional_writes_available", "gauge",
-          "Whether they are enabled and this node reaches a majority of the voters.",
+          "Whether conditional writes are enabled and this node reaches a majority of the voters.",
           is_on && no_quorum.code == STATUS_OK },
         { "conditional_retries_total", "counter", "Voting rounds that ended without a result.",
           stats.retry_count },
@@ -256,10 +256,12 @@ static void write_conditional(const struct http_node *node, struct http_text *bo
 static void write_secrets(const struct http_node *node, struct http_text *body) {
     struct http_secret_stats stats = { 0 };
     node->secret_stats(node->ctx, &stats);
-    WRITE_PAIRS(body, "secret_requests_total", "Members that asked for the master secret.",
+    WRITE_PAIRS(body, "secret_requests_total",
+                "Members' requests for the master secret, by result.",
                 { "given", stats.given_count }, { "refused", stats.refused_count },
                 { "failed", stats.give_failed_count });
-    WRITE_PAIRS(body, "secret_fetches_total", "Times a member was asked for the master secret.",
+    WRITE_PAIRS(body, "secret_fetches_total",
+                "This node's requests for the master secret, by result.",
                 { "ok", stats.fetched_count }, { "failed", stats.fetch_failed_count });
 }
 

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes metrics in Prometheus's text format. */
 #include "pages/samples.h"
 
 #include <inttypes.h>
 
-/* Names, methods, codes and reasons are ours: none needs escaping. */
+/* Names and help texts are constants that need no escaping. */
 void http_metric_head(struct http_text *body, const char *name, const char *type,
                       const char *help) {
     http_text_printf(body, "# HELP nova_kms_%s %s\n# TYPE nova_kms_%s %s\n", name, help, name,
@@ -17,7 +18,7 @@ void http_write_samples(struct http_text *body, const struct http_sample *sample
     }
 }
 
-/* "1.002003" */
+/* Writes, for example, "1.002003". */
 static void write_seconds(struct http_text *body, uint64_t value, uint32_t units_per_second) {
     int digit_count = units_per_second == 1000 ? 3 : 6;
     http_text_printf(body, "%" PRIu64 ".%0*" PRIu64, value / units_per_second, digit_count,

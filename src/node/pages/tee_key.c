@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the applications that connect without proof of their enclave key. */
 #include "pages/tee_key.h"
 
 #include <inttypes.h>

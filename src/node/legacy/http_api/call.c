@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A signed call: nonce, envelope, the work, and the sealed and signed answer. */
+/* An authenticated call from admission to response: consumes its nonce, has Odyn decrypt the
+ * request, runs it, and has Odyn encrypt and sign the response. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 #define PROOF_FIELD "x-kms-response-signature: "
 #define PROOF_FIELD_BYTES (sizeof(PROOF_FIELD) + HTTP_API_PROOF_SIGNATURE_BYTES + 2)
 
-/* ---- The end ---- */
+/* ---- Ending a call ---- */
 
 static void end_call(struct http_api_call *call) {
     http_api_callers_leave(call);
@@ -59,7 +60,7 @@ static struct odyn_job_cfg job_of(struct http_api_call *call,
                                   .ctx = call };
 }
 
-/* refused: what it means that Odyn does not take what it was given. */
+/* Fails the call after an Odyn error. refused is the fault to report if Odyn rejected the input. */
 static void fail_at_odyn(struct http_api_call *call, struct rc rc, const struct status *why,
                          enum platform_fault refused) {
     enum platform_fault fault = rc.err == E_INVALID ? refused
@@ -71,7 +72,7 @@ static void fail_at_odyn(struct http_api_call *call, struct rc rc, const struct 
     http_api_call_fail(call, fault, NULL);
 }
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 
 static void answer_if_done(struct http_api_call *call) {
     if (call->encrypting != NULL || call->signing != NULL) {
@@ -107,7 +108,7 @@ static void encrypted_cb(void *ctx, const struct odyn_done *done) {
     answer_if_done(call);
 }
 
-/* Without a proof the client takes the answer for none. */
+/* The client rejects a response without a signature. */
 static void signed_cb(void *ctx, const struct odyn_done *done) {
     struct http_api_call *call = ctx;
     call->signing = NULL;
@@ -143,7 +144,7 @@ void http_api_call_answer(struct http_api_call *call, struct span plain) {
     http_api_steps_run(call, plain.len, encrypt_and_sign);
 }
 
-/* ---- The begin ---- */
+/* ---- The request ---- */
 
 static enum platform_fault take_fields(struct http_api_call *call) {
     enum platform_fault fault =
@@ -163,7 +164,7 @@ static void work(struct http_api_call *call) {
     http_api_work(call);
 }
 
-/* It is lent only until the job's callback returns. */
+/* Copies the plaintext, which is valid only during the job's callback. */
 static enum platform_fault keep_plain(struct http_api_call *call, const struct odyn_plain *plain) {
     if (!http_api_callers_reserve(call, 2 * plain->len)) { /* The fields are copies too. */
         return PLATFORM_FAULT_BUSY;
@@ -207,7 +208,7 @@ static bool has_body(const struct http_api_call *call) {
 
 static enum platform_fault check_envelope(struct http_api_call *call) {
     const struct span registered = { call->who.tee_pubkey, call->who.tee_pubkey_len };
-    if (!has_body(call)) { /* But its answer needs the key. */
+    if (!has_body(call)) { /* The response is still encrypted to the registered key. */
         return registered.len == 0 ? PLATFORM_FAULT_SENDER : PLATFORM_FINE;
     }
     enum platform_fault fault = http_api_envelope_open(&call->body, registered, &call->ciphertext);

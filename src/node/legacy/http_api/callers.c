@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who calls, as the authority judges him; and what he has used: nonces and envelopes count once. */
+/* Tracks the callers of the HTTP API: their authorization, their memory use, and the nonces and
+ * envelopes that they have used, which must not be accepted twice. */
 #include <utlist.h>
 
 #include "crypto/random.h"
 #include "http_api/internal.h"
 
-/* Wallets, and apps that write, that are known at once. */
+/* How many wallets, and how many writing apps, are tracked at once. */
 #define CALLER_COUNT_MAX 8192u
 #define APP_COUNT_MAX 4096u
 #define CALLS_PER_CALLER_MAX 256u
-/* What all calls together hold, and one caller's. */
+/* The memory of all calls together, and of one caller's calls. */
 #define HELD_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define HELD_PER_CALLER_BYTES_MAX (HELD_BYTES_MAX / 4)
-/* Used nonces of one caller that always have room; and the room that larger tables share. */
+/* Each caller may always use the small size for its used nonces. Larger tables share the second
+ * limit. */
 #define NONCE_SMALL_BYTES ((size_t)32 * 1024)
 #define NONCE_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* Envelopes of an app's writes that are remembered, at least; and the room of all apps. Where it is
- * short, the app that wrote longest ago is forgotten. */
+/* The minimum number of write envelopes remembered per app, and the memory for all apps. Above
+ * that limit, the app that wrote least recently is forgotten. */
 #define ENVELOPE_COUNT 65536u
 #define ENVELOPE_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
@@ -30,7 +32,7 @@ static struct http_api_caller *caller_of(struct auth_node *node) {
     return (struct http_api_caller *)(void *)node;
 }
 
-/* It has no calls. */
+/* The caller must have no calls. */
 static void forget(struct http_api_caller *caller) {
     struct http_api *api = caller->api;
     rpc_caller_close(&caller->net);
@@ -39,7 +41,7 @@ static void forget(struct http_api_caller *caller) {
     auth_table_remove(&api->callers, &caller->node);
 }
 
-/* All its nonces are too old to be used again. */
+/* Returns true if the caller has no calls and all its nonces have expired. */
 static bool is_idle(const struct http_api_caller *caller) {
     return caller->calls == NULL &&
            now_ms(caller->api) - caller->used_at_ms > HTTP_API_NONCE_LIFE_MS;
@@ -75,18 +77,18 @@ static enum platform_fault fault_of_judgement(const struct status *why) {
                                                  : PLATFORM_FAULT_REGISTRY;
 }
 
-/* Its calls end with the reason, and the next one has it judged anew. */
+/* Fails the caller's calls. Its next call is authorized again. */
 static void refuse(struct http_api_caller *caller, const struct status *why) {
     enum platform_fault fault = fault_of_judgement(why);
     caller->is_admitted = false;
     rpc_caller_close(&caller->net);
     for (struct http_api_call *call = caller->calls, *next = NULL; call != NULL; call = next) {
         next = call->next;
-        call->is_working = false; /* Nobody has its request any more. */
+        call->is_working = false; /* KmsService no longer refers to the request. */
         http_api_call_fail(call, fault, NULL);
     }
     if (caller->calls == NULL && caller->net == NULL && http_api_seen_bytes(&caller->nonces) == 0) {
-        forget(caller); /* A stranger. */
+        forget(caller); /* It was never admitted. */
     }
 }
 
@@ -155,7 +157,7 @@ bool http_api_callers_reserve(struct http_api_call *call, size_t bytes) {
 
 void http_api_callers_refuse(struct http_api *api) {
     struct status why = { 0 };
-    status_set(&why, STATUS_UNAVAILABLE, "%s", "the node has another identity");
+    status_set(&why, STATUS_UNAVAILABLE, "%s", "the node's wallet has changed");
     for (struct auth_node *node = api->caller_list.head, *next = NULL; node != NULL; node = next) {
         next = node->next;
         refuse(caller_of(node), &why);
@@ -176,7 +178,8 @@ void http_api_callers_stop(struct http_api *api) {
 
 /* ---- Nonces ---- */
 
-/* A nonce that was used stays noted until it is too old: for one turn at least. */
+/* Rotates the tables. A used nonce is remembered for at least one rotation, which outlasts its
+ * validity. */
 static void turn_nonces(struct http_api_caller *caller) {
     struct http_api *api = caller->api;
     uint64_t age_ms = now_ms(api) - caller->turned_at_ms;
@@ -218,7 +221,7 @@ static struct http_api_app *app_of(struct auth_node *node) {
     return (struct http_api_app *)(void *)node;
 }
 
-/* The table's keys are wallets; an app's id stands in the first bytes of one. */
+/* The table is keyed by wallet, so an app id is stored in a wallet's first bytes. */
 static struct wallet app_name(uint64_t app_id) {
     struct wallet name = { 0 };
     memcpy(name.bytes, &app_id, sizeof(app_id));
@@ -269,7 +272,7 @@ enum platform_fault http_api_callers_use_envelope(const struct http_api_call *ca
     return rc.err == E_OK ? PLATFORM_FINE : PLATFORM_FAULT_NO_MEMORY;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC http_api_callers_init(struct http_api *api) {
     uint8_t key[SIPHASH_KEY_BYTES];

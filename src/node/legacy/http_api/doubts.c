@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Accounts the CPU time that unauthenticated requests cost, per client address and in total. */
 #include "http_api/doubts.h"
 
-/* What an address may cost at once, and for how long in each second; and all of them. */
+/* Burst and refill rate in microseconds: per address, and for all addresses together. */
 #define ADDRESS_US_MAX 50000u
 #define ADDRESS_US_PER_S 10000u
 #define ALL_US_MAX 500000u
 #define ALL_US_PER_S 100000u
-/* A caller asks every few seconds, or was idle for a night. */
+/* How long an address stays trusted after it has authenticated. This covers an application that
+ * is idle overnight. */
 #define PROVEN_MS (24u * 3600 * 1000)
 
 static void forgive(struct http_api_doubt *doubt, uint32_t us_per_s, uint64_t now_ms) {

@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Anybody can send requests that prove nothing, and looking at one costs as much as looking at a good one. So
- * each address has a time for those, and all together have one; past it, requests take turns
- * (http_route.is_doubted). Whoever has proved a wallet from an address lately is spared what others do.
+/* Limits the CPU time that unauthenticated clients can consume. An invalid request costs as much
+ * to check as a valid one. Each client address therefore has a time budget for requests that
+ * fail to authenticate, and all addresses share another. Over budget, requests must wait for
+ * their turn (http_site.is_doubted). An address that has recently authenticated is exempt from
+ * the shared budget.
  *
- * One owner thread. Bounded: addresses share slots by their hash. */
+ * One owner thread. Memory is bounded, because addresses are hashed into slots. */
 #pragma once
 
 #include "base/siphash.h"
 
 #define HTTP_API_DOUBTS_SLOT_COUNT 4096u
 
-/* Time that was spent for nothing, less what was forgiven since. */
+/* A leaky bucket of the time spent on unauthenticated requests. */
 struct http_api_doubt {
     uint64_t at_ms;
-    uint64_t proven_at_ms; /* 0: never. */
+    uint64_t proven_at_ms; /* The last successful authentication; 0: never. */
     uint32_t spent_us;
 };
 
@@ -23,13 +25,13 @@ struct http_api_doubts {
     struct http_api_doubt slots[HTTP_API_DOUBTS_SLOT_COUNT];
 };
 
-/* Where an address has its slot. */
+/* Returns the address's slot. */
 uint32_t http_api_doubts_slot(const struct siphash_key *key, struct span address);
-/* Whether a request from there has to wait for its turn. */
+/* Returns true if a request from that slot is over budget. */
 bool http_api_doubts_has(struct http_api_doubts *doubts, uint32_t slot, uint64_t now_ms);
-/* A request has taken that long, and has not proved yet who sends it. */
+/* Charges the time of a request whose sender is not authenticated yet. */
 void http_api_doubts_add(struct http_api_doubts *doubts, uint32_t slot, uint32_t spent_us,
                          uint64_t now_ms);
-/* Now it has: the time is given back. */
+/* Refunds that time once the sender is authenticated. */
 void http_api_doubts_take_back(struct http_api_doubts *doubts, uint32_t slot, uint32_t spent_us,
                                uint64_t now_ms);

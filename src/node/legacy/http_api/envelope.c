@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses and writes the JSON envelope around an encrypted request or response. */
 #include "http_api/envelope.h"
 
 #include "base/auth_facts.h"
@@ -23,7 +24,7 @@ RC http_api_body_read(struct span text, struct http_api_body *out, size_t *at) {
     return OK;
 }
 
-/* Hex needs no escapes, and nobody writes it with some. */
+/* Hex needs no JSON escapes, and no client uses any. */
 static bool is_hex(const struct secret_json_member *member, uint8_t *out, size_t len) {
     return !member->is_escaped && hex_decode(member->text, out, len).err == E_OK;
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Percent-decoding and query parsing for the key names in URLs. */
 #include "http_api/form.h"
 
 #include "base/hex.h"
@@ -55,7 +56,7 @@ bool http_api_form_field(struct span query, const char *name, struct span *value
     return is_found;
 }
 
-/* How long the character is that stands at the begin; 0: it is none. */
+/* Returns the length of the first UTF-8 character, or 0 if it is invalid. */
 static size_t character_len(struct span text) {
     for (size_t len = 1; len <= 4 && len <= text.len; len++) {
         if (span_is_utf8((struct span){ text.ptr, len })) {

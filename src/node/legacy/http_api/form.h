@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keys of stored values as they stand in a URL (https://url.spec.whatwg.org/#urlencoded-parsing).
- * Any thread. */
+/* Decodes the key names in URLs (https://url.spec.whatwg.org/#urlencoded-parsing). Any thread. */
 #pragma once
 
 #include "base/bytes.h"
 
-/* Decodes a piece of a path or query: %XX, and "+" for a space; a percent without two digits stands
- * for itself. out has text.len bytes. Gives how many were written; they may be no UTF-8. */
+/* Decodes %XX, and "+" as a space, in part of a path or query. A "%" without two hex digits is
+ * kept. out must hold text.len bytes. Returns the length of the result, which may not be UTF-8. */
 size_t http_api_form_decode(struct span text, uint8_t *out);
 
-/* Lends the raw value of the query's last field of that name (names are decoded too). False: it has
- * none. */
+/* Finds the last query parameter with that name, comparing decoded names. *value borrows its
+ * undecoded value. Returns false if there is none. */
 bool http_api_form_field(struct span query, const char *name, struct span *value);
 
-/* Room for len bytes in http_api_form_repair. */
+/* The output size that http_api_form_repair needs for len bytes. */
 #define HTTP_API_FORM_REPAIRED_BYTES(len) (3 * (len))
-/* Copies text, each byte of it that is no UTF-8 as U+FFFD: what the nodes before did for queries.
- * Gives how many bytes were written. */
+/* Copies text and replaces each byte of invalid UTF-8 with U+FFFD, as the Python and Rust nodes
+ * do for queries. Returns the length of the result. */
 size_t http_api_form_repair(struct span text, uint8_t *out);

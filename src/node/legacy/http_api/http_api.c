@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The paths, and what is checked before it is known who calls. */
+/* The routes of the HTTP API, the checks that precede authorization, and the module's lifecycle. */
 #include "http_api/http_api.h"
 
 #include <inttypes.h>
@@ -18,14 +18,14 @@
 #define DATA_PATH "/kms/data/"
 #define TICK_MS 1000u
 #define ASK_TIMEOUT_MS 5000u
-/* Clients wait for 10 s, and must hear from us before that what to do. */
+/* Clients time out after 10 s, and must get an error that they can act on before that. */
 #define CALL_TIMEOUT_MS 8000u
-/* A call's memory, its envelope and its answer's. */
+/* A call's memory, including both envelopes. */
 #define ARENA_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
-/* What is wrong before anybody looks at who asks is said in plain text. */
+/* Errors that are found before authentication are sent as plain text. */
 static void answer_text(struct http_exchange *x, unsigned code, const char *text) {
     const struct http_answer answer = {
         .code = code,
@@ -84,7 +84,7 @@ static bool is_json_type(const struct http_exchange *x) {
     return len == prefix_len + 4 || text[len - 5] == '+';
 }
 
-/* False: it was answered. */
+/* Returns false if it has responded with an error. */
 static bool take_body(struct http_api_call *call) {
     size_t at = 0;
     char text[128];
@@ -101,7 +101,8 @@ static bool take_body(struct http_api_call *call) {
     return true;
 }
 
-/* The key of /kms/data/KEY or /kms/data?key=KEY. False: it was answered. */
+/* Reads the key of /kms/data/KEY or /kms/data?key=KEY. Returns false if it has responded with an
+ * error. */
 static bool take_key(struct http_api_call *call) {
     const struct http_request *request = http_exchange_request(call->x);
     struct span raw = { request->path.ptr + strlen(DATA_PATH),
@@ -130,14 +131,14 @@ static bool take_key(struct http_api_call *call) {
     return true;
 }
 
-/* False: it was answered. */
+/* Returns false if it has responded with an error. */
 static bool is_ready(const struct http_api *api, struct http_exchange *x) {
     if (!api->is_stopped && service_readiness_admits(api->cfg.readiness) && api->has_key) {
         return true;
     }
     struct status why;
     if (service_readiness_reason(api->cfg.readiness, &why)) {
-        status_set(&why, STATUS_UNAVAILABLE, "it waits for its enclave's keys");
+        status_set(&why, STATUS_UNAVAILABLE, "it is waiting for its enclave's keys");
     }
     status_lead(&why, "%s: ", platform_fault_text(PLATFORM_FAULT_NOT_READY)->text);
     platform_fault_answer(x, PLATFORM_FAULT_NOT_READY, why.text);
@@ -149,7 +150,7 @@ static struct span field_of(const struct http_exchange *x, const char *name) {
     return http_exchange_field(x, name, &value).err == E_OK ? value : SPAN_EMPTY;
 }
 
-/* FINE: wallet has signed it. */
+/* On PLATFORM_FINE, *wallet has signed the request. */
 static enum platform_fault check_proof(struct http_api_call *call, struct wallet *wallet) {
     const struct http_api *api = call->api;
     uint64_t now_ms = uv_now(api->cfg.loop);
@@ -174,14 +175,14 @@ static void gone_cb(void *ctx) {
     http_api_call_drop(call);
 }
 
-/* Until it is known who calls. */
+/* Charges the time spent so far to the client's address. Admission refunds it. */
 static void doubt(struct http_api_call *call) {
     struct http_api *api = call->api;
     call->doubt_us = (uint32_t)(clock_mono_us() - call->began_us);
     http_api_doubts_add(&api->doubts, call->doubt_slot, call->doubt_us, uv_now(api->cfg.loop));
 }
 
-/* In the order of the nodes before. */
+/* The checks run in the same order as on the Python and Rust nodes. */
 static void begin_call(struct http_api_call *call) {
     struct wallet wallet = { 0 };
     struct http_exchange *x = call->x;
@@ -246,7 +247,7 @@ static void handle_nodes(void *ctx, struct http_exchange *x) {
     }
 }
 
-/* Nonces are for all, and cost nothing worth waiting for. */
+/* Only /kms/ is limited. Nonces are cheap, and every client needs them. */
 static bool is_doubted(void *ctx, const struct http_request *request) {
     struct http_api *api = ctx;
     uint32_t slot = http_api_doubts_slot(&api->hash_key, request->address);
@@ -273,7 +274,7 @@ void http_api_routes(struct http_api *api, struct http_site *site) {
     site->doubt_ctx = api;
 }
 
-/* ---- What Odyn names ---- */
+/* ---- The node's wallet and key, from Odyn ---- */
 
 static void named_cb(void *ctx, const struct odyn_done *done) {
     struct http_api *api = ctx;
@@ -311,7 +312,7 @@ static void ask_names(struct http_api *api) {
     }
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void tick_cb(uv_timer_t *timer) {
     struct http_api *api = timer->data;
@@ -360,7 +361,7 @@ void http_api_stop(struct http_api *api) {
     api->is_stopped = true;
     odyn_job_cancel(&api->asking);
     http_api_callers_stop(api);
-    while (api->steps != NULL) { /* Those whose caller is not known yet. */
+    while (api->steps != NULL) { /* Calls that have no caller yet. */
         http_api_call_drop(api->steps);
     }
     close_handle((uv_handle_t *)&api->timer);

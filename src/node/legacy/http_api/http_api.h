@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP/JSON API of today's applications (docs/developers/http-api.md), on the plain port: /nonce,
- * /kms/derive, /kms/data and /nodes. A request's proof and envelope are checked here; what it asks
- * for is a call of KmsService, made for its wallet (rpc_caller_open), with the rules and limits of all
- * calls. Everything is on the plain worker's loop, and nothing blocks. */
+/* The HTTP/JSON API of the Python and Rust nodes (docs/developers/http-api.md), on the plain
+ * port: /nonce, /kms/derive, /kms/data and /nodes. This module checks a request's signature and
+ * envelope, and then calls KmsService on behalf of its wallet (rpc_caller_open). The rules and
+ * limits of all other calls therefore apply. Everything runs on the plain worker's loop, and
+ * nothing blocks. */
 #pragma once
 
 #include "http/exchange.h"
@@ -13,26 +14,28 @@
 
 struct http_api; /* Opaque. */
 
-/* Everything is lent until http_api_close. */
+/* All pointers are borrowed until http_api_close. */
 struct http_api_cfg {
     uv_loop_t *loop; /* The plain worker's. */
     struct rpc_server *server;
     struct odyn_pool *pool;
     const struct service_shared *shared;
     struct service_readiness *readiness;
-    struct service_status *status; /* The members, for /nodes. */
-    bool is_off;                   /* The paths are there and say that it is turned off. */
+    struct service_status *status; /* Supplies the members for /nodes. */
+    bool is_off;                   /* The routes exist, but respond that the API is turned off. */
 };
 
-/* Gives *out, NULL on error. Before the worker runs. NOMEM, IO. */
+/* Creates the API, which the caller owns; *out is NULL on error. Call it before the worker runs.
+ * NOMEM, IO. */
 RC http_api_init(struct http_api **out, const struct http_api_cfg *cfg);
-/* Adds its paths. */
+/* Adds the API's routes to site. */
 void http_api_routes(struct http_api *api, struct http_site *site);
-/* On the loop: another pool (lent as in init), because Odyn has another wallet or key. Calls under way
- * end with an error that passes, and the former pool is not used any more. */
+/* Switches to another borrowed Odyn pool, because Odyn has a new wallet or key. Calls in flight
+ * fail with a transient error, and the previous pool is no longer used. On the loop's thread. */
 void http_api_set_pool(struct http_api *api, struct odyn_pool *pool);
-/* On the loop, or when it does not run any more; before the pool and the server close: ends its calls,
- * without answers. */
+/* Drops all calls without a response. Call it before the pool and the server close: on the
+ * loop's thread, or while the loop is not running. */
 void http_api_stop(struct http_api *api);
-/* Takes *api once the loop has closed its handles: wipes, frees, sets NULL. Accepts a closed one. */
+/* Wipes and frees *api, and sets it to NULL. The loop must have closed the API's handles.
+ * Accepts NULL. */
 void http_api_close(struct http_api **api);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /kms/data: all keys of an app. KmsService gives them in pages; one is asked for in a turn of the
- * loop, so that nobody waits for a long list. */
+/* GET /kms/data: lists all keys of an app. KmsService returns them in pages. One page is fetched
+ * per loop iteration, so that a long list does not delay other requests. */
 #include <stdlib.h>
 
 #include "http_api/internal.h"
@@ -9,11 +9,11 @@
 #define KEY_COUNT_MAX 100000u
 /* The other limit is the size of the response, in which each key adds two quotes and a comma. */
 #define KEY_FRAME_BYTES 3u
-/* Nobody gives a value this key. That it has none is proven first, and with that, that no
- * acknowledged write is missing here. */
+/* A key that no application uses. A list first reads it with proven absence, which shows that
+ * this node misses no acknowledged write. */
 #define NOBODYS_KEY "\xffnova/list"
 
-/* A key takes so many times its size until the answer has left. */
+/* Until the response is sent, a key occupies this many times its size. */
 #define HELD_FACTOR 12u
 
 struct page {
@@ -87,7 +87,7 @@ static int compare_time(const void *a, const void *b) {
     return (left < right) - (left > right);
 }
 
-/* What was written last comes first. */
+/* Responds with the keys, most recently written first. */
 static void answer_list(struct http_api_call *call) {
     const struct http_api_list *list = call->list;
     struct listed *all = arena_take(&call->arena, (list->count + 1) * sizeof(*all));
@@ -161,7 +161,7 @@ static void take_page(struct http_api_call *call, const ProtobufCMessage *answer
 }
 
 static void take_proof(struct http_api_call *call, const ProtobufCMessage *answer) {
-    (void)answer; /* None; or a value that somebody has given the key all the same. */
+    (void)answer; /* NULL, unless an application did store a value under that key. */
     queue_up(call);
 }
 

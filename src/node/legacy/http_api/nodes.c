@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /nodes: the members, for people. The registry's entry of each, and what this node hears of
+/* GET /nodes: lists the members, with each one's registry entry and whether this node reaches
  * it. */
 #include <stdlib.h>
 
@@ -79,11 +79,11 @@ static char *write_nodes(const struct members *members) {
         json_t *node = json_pack(
             "{s:s,s:o,s:o}", "operator", wallet_format(&member->wallet, wallet), "instance",
             instance_of(member), "connection", connection_of(members, &member->wallet));
-        (void)json_array_append_new(operators, node); /* Without memory it is missing, */
+        (void)json_array_append_new(operators, node); /* Out of memory, the member is left out. */
     }
     json_t *root =
         json_pack("{s:o,s:I}", "operators", operators, "count", (json_int_t)members->count);
-    char *text = root == NULL ? NULL : json_dumps(root, JSON_COMPACT); /* or all of it. */
+    char *text = root == NULL ? NULL : json_dumps(root, JSON_COMPACT); /* NULL if out of memory. */
     json_decref(root);
     return text;
 }

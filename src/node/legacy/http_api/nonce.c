@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Creates and verifies stateless nonces. */
 #include "http_api/nonce.h"
 
 #include <mbedtls/md.h>
@@ -9,7 +10,8 @@
 #define SAID_BYTES (TIME_BYTES + HTTP_API_NONCE_RANDOM_BYTES)
 #define MAC_BYTES 16
 #define NONCE_BYTES (SAID_BYTES + MAC_BYTES)
-/* Longer ones are not ours; whether they are base64 decides what is said of them. */
+/* The longest text that is decoded. Whether a foreign nonce is valid base64 decides its error
+ * message. */
 #define TEXT_BYTES_MAX 256
 
 static RC mac(const struct secret *key, const uint8_t *said, uint8_t out[static SHA256_BYTES]) {

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Verifies the wallet signature of a request, and formats the signature of a response. */
 #include "http_api/proof.h"
 
 #include "base/hex.h"
 
-/* Nonces are of this node and short, as are the numbers. */
+/* Enough, because nonce and timestamp are validated before the text is built. */
 #define TEXT_BYTES_MAX 256
 #define V_LEGACY 27u
 /* From here on v is 35 + 2 * chain id + parity (EIP-155). */
 #define V_CHAIN 35u
 
-/* The parts, which have room. */
+/* Concatenates parts, which must fit into text. */
 static struct span join(const struct span *parts, size_t count, char *text, size_t bytes) {
     struct writer w = { (uint8_t *)text, 0, bytes };
     for (size_t i = 0; i < count; i++) {

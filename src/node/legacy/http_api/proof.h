@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How an application's instance proves its wallet: it signs a nonce of this node. And how the node
- * proves its own in an answer. Any thread. */
+/* Proof of possession in the HTTP API. An application's instance proves its wallet by signing a
+ * nonce of this node. The node proves its own wallet by signing each response. Any thread. */
 #pragma once
 
 #include "base/wallet.h"
@@ -8,10 +8,10 @@
 #include "http_api/nonce.h"
 #include "platform/fault.h"
 
-/* Off the node's clock, either way. */
+/* How far a request's timestamp may differ from the node's clock. */
 #define HTTP_API_PROOF_SKEW_S 120u
 
-/* The header fields as they came; ptr is NULL where one is missing. */
+/* The request's headers, as received. ptr is NULL for a missing header. */
 struct http_api_proof {
     struct span signature;
     struct span nonce;
@@ -21,23 +21,24 @@ struct http_api_proof {
 
 struct http_api_proof_cfg {
     struct http_api_nonce_cfg nonce;
-    const struct wallet *node; /* Who is asked. */
+    const struct wallet *node; /* This node's wallet. */
     uint64_t now_unix_s;
 };
 
-/* FINE: *wallet has signed, and the nonce is this node's and fresh; *nonce_id is to be remembered as
- * used, once the registry knows the wallet. Otherwise the first check that fails, in their order. */
+/* Returns PLATFORM_FINE if *wallet has signed the request with a fresh nonce of this node.
+ * Record *nonce_id as used once the registry has authorized the wallet. Otherwise returns the
+ * fault of the first check that fails. */
 enum platform_fault http_api_proof_check(const struct http_api_proof_cfg *cfg,
                                          const struct http_api_proof *proof, struct wallet *wallet,
                                          uint64_t *nonce_id);
 
-/* Room for the text that the node signs about an answer. */
+/* The size of the text that the node signs for a response. */
 #define HTTP_API_PROOF_ANSWER_BYTES (17 + 2 + 2 * ETH_SIGNATURE_BYTES + 1 + WALLET_TEXT_BYTES)
-/* Writes that text. signature is the request's, as it came and was checked. Gives its span. */
+/* Writes and returns that text. signature is the request's verified signature, as received. */
 struct span http_api_proof_answer_text(struct span signature, const struct wallet *node,
                                        char text[static HTTP_API_PROOF_ANSWER_BYTES]);
-/* Room for a signature as today's applications read it: 0x, lower case, v 0 or 1. */
+/* The size of a signature as the platform's runtime reads it: 0x, lower-case hex, v 0 or 1. */
 #define HTTP_API_PROOF_SIGNATURE_BYTES (2 + 2 * ETH_SIGNATURE_BYTES + 1)
-/* Writes it. Gives text. */
+/* Formats the signature in that way. Returns text. */
 const char *http_api_proof_signature_text(const struct eth_signature *signature,
                                           char text[static HTTP_API_PROOF_SIGNATURE_BYTES]);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the JSON of successful responses without leaving copies of keys or values. */
 #include "http_api/result.h"
 
 #include <inttypes.h>
@@ -7,7 +8,7 @@
 #include "base/hex.h"
 #include "base/secret_json.h"
 
-/* An escape for one byte. */
+/* The longest JSON escape of one byte. */
 #define ESCAPED_BYTES 6u
 #define FRAME_BYTES 256u
 #define NUMBER_BYTES 21u
@@ -23,7 +24,7 @@ static RC write_text(struct writer *w, const char *name, struct span text) {
     return secret_json_write_string(w, text);
 }
 
-/* Base64 in quotes, written where it stands: it is a key or a value. */
+/* Writes quoted base64 directly into w, so that no copy of a key or value remains. */
 static RC write_bytes(struct writer *w, const char *name, struct span bytes) {
     TRY(write_span(w, span_str(name)));
     TRY(write_u8(w, '"'));

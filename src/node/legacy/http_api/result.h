@@ -4,15 +4,15 @@
 
 #include "platform/fields.h"
 
-/* An answer's fields; those that its kind has. */
+/* A response's fields; only those of its kind are used. */
 struct http_api_result {
     uint64_t app_id;
-    struct span name;  /* The path of a derived key; the key of a value. */
-    struct span bytes; /* The derived key; the value. */
+    struct span name;  /* The derivation path, or the record's key. */
+    struct span bytes; /* The derived key, or the record's value. */
     uint64_t updated_unix_ms;
-    const struct span *keys; /* Of a list. Those that are no UTF-8 are left out. */
+    const struct span *keys; /* Of a list. Keys that are not UTF-8 are left out. */
     size_t key_count;
 };
-/* Gives the plaintext in the arena. NOMEM. */
+/* Writes the JSON into the arena. NOMEM. */
 RC http_api_result_write(enum platform_call_kind kind, const struct http_api_result *result,
                          struct arena *arena, struct span *out);

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A set of 64-bit ids in two generations of open-addressing hash tables. */
 #include "http_api/seen.h"
 
 #include <stdlib.h>
 
 #define SLOT_COUNT_MIN 16u
 
-/* 0 marks a free slot: it shares the place of another number. */
+/* 0 marks a free slot, so id 0 is stored as 1. */
 static uint64_t stored(uint64_t id) {
     return id == 0 ? 1 : id;
 }
 
-/* Where the number is, or the free slot where it belongs. The table has one. */
+/* Returns the id's slot, or the free slot where it belongs. The table always has a free slot. */
 static size_t find(const struct http_api_seen_table *table, uint64_t id) {
     size_t mask = table->slot_count - 1;
     size_t at = (size_t)id & mask;
@@ -24,7 +25,7 @@ static bool has(const struct http_api_seen_table *table, uint64_t id) {
     return table->slot_count > 0 && table->slots[find(table, id)] != 0;
 }
 
-/* At most half of the slots are in use, so that they are found soon. */
+/* The load factor stays at or below one half. */
 static size_t wanted_count(const struct http_api_seen_table *table) {
     if (table->slot_count == 0) {
         return SLOT_COUNT_MIN;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What was used once and must not be again: 64-bit numbers that are random, or keyed hashes, in two
- * tables that take turns. The older one is forgotten when its turn comes, as a whole. One owner. */
+/* A set of used ids, for replay protection. Ids must be random or keyed hashes. The set has two
+ * generations, and a rotation forgets the older one as a whole. One owner thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -17,14 +17,14 @@ struct http_api_seen {
     struct http_api_seen_table before;
 };
 
-/* Frees. Accepts an empty one. */
+/* Frees the tables. Accepts an empty set. */
 void http_api_seen_close(struct http_api_seen *seen);
 bool http_api_seen_has(const struct http_api_seen *seen, uint64_t id);
-/* Adds what it does not have yet. NOMEM, and then nothing changes. */
+/* Adds id to the current generation. On NOMEM nothing changes. */
 RC http_api_seen_add(struct http_api_seen *seen, uint64_t id);
-/* The next turn: what was added before the last one is forgotten. */
+/* Rotates: forgets the ids that were added before the previous rotation. */
 void http_api_seen_turn(struct http_api_seen *seen);
-/* The memory it holds. */
+/* Returns the size of the tables. */
 size_t http_api_seen_bytes(const struct http_api_seen *seen);
-/* By how much the next http_api_seen_add makes that grow; 0 mostly. */
+/* Returns the bytes by which the next http_api_seen_add grows the set; usually 0. */
 size_t http_api_seen_growth(const struct http_api_seen *seen);

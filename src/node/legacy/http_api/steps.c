@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a large value costs is done in steps, one in each turn of the loop: everybody else on the port is
- * served between two of them, however many large calls there are. */
+/* Spreads the work of large calls over loop iterations, one step per iteration. Other clients of
+ * the port are served between two steps, however many large calls there are. */
 #include <utlist.h>
 
 #include "http_api/internal.h"
@@ -11,7 +11,7 @@ static void idle_cb(uv_idle_t *idle) {
     struct http_api *api = idle->data;
     struct http_api_call *call = api->steps;
     http_api_steps_leave(call);
-    call->step(call); /* It may be over after this. */
+    call->step(call); /* This may free the call. */
 }
 
 void http_api_steps_init(struct http_api *api) {
@@ -33,7 +33,7 @@ void http_api_steps_run(struct http_api_call *call, size_t bytes,
 
 void http_api_steps_leave(struct http_api_call *call) {
     struct http_api *api = call->api;
-    if (call->step_prev == NULL) { /* The first one's is the last one. */
+    if (call->step_prev == NULL) { /* In a utlist, even the first element has a prev. */
         return;
     }
     DL_DELETE2(api->steps, call, step_prev, step_next);

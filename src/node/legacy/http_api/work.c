@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a request asks for, as a call of KmsService, and what that gives. */
+/* Executes a decrypted request as a KmsService call, and converts the response. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "http_api/internal.h"
 
-/* Answers of KmsService: a value, or a page of keys. */
+/* The largest response of KmsService: a value, or a page of keys. */
 #define ANSWER_BYTES_MAX ((size_t)8 * 1024 * 1024)
-/* A value takes so many times its size until its answer has left: in base64, in hex and again in the
- * connection's buffer. */
+/* Until the response is sent, a value occupies this many times its size: in base64, in hex, and
+ * in the connection's buffer. */
 #define VALUE_FACTOR 4u
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 void http_api_work_answer(struct http_api_call *call, const struct http_api_result *result) {
     struct span plain = SPAN_EMPTY;
@@ -81,7 +81,7 @@ static void ended_cb(void *ctx, const ProtobufCMessage *answer, const struct sta
                      const struct rpc_error_details *details) {
     struct http_api_call *call = ctx;
     call->is_working = false;
-    if (call->x == NULL) { /* The client has gone meanwhile. */
+    if (call->x == NULL) { /* The client has disconnected. */
         http_api_call_drop(call);
     } else if (answer != NULL || (call->kind == PLATFORM_LIST && why->code == STATUS_NOT_FOUND)) {
         call->take(call, answer);
@@ -109,7 +109,7 @@ void http_api_work_ask(struct http_api_call *call, const char *method,
     };
     call->take = take;
     call->is_working = true;
-    rpc_caller_call(call->caller->net, &ask); /* The call may be over after this. */
+    rpc_caller_call(call->caller->net, &ask); /* This may free the call. */
 }
 
 /* ---- Requests ---- */
@@ -126,7 +126,7 @@ void http_api_work(struct http_api_call *call) {
         return;
     }
     uint64_t value_bytes_max = call->api->cfg.shared->value_bytes_max;
-    if (call->fields.value.len > value_bytes_max) { /* KmsService has another sentence for it. */
+    if (call->fields.value.len > value_bytes_max) { /* This API has its own message. */
         char detail[64];
         (void)snprintf(detail, sizeof(detail), "Value size exceeds limit %" PRIu64,
                        value_bytes_max);

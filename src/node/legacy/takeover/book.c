@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Stores the takeover's bookkeeping as records in the cluster's own namespace, and computes the
+ * data loss that the owner is asked to accept. */
 #include "takeover/book.h"
 
 #include <stdio.h>
@@ -20,7 +22,7 @@
     (64 + AUTH_URL_BYTES_MAX + AUTH_TEE_PUBKEY_BYTES_MAX + TAKEOVER_NOTE_BYTES + \
      TAKEOVER_FINDINGS_BYTES_MAX)
 
-/* ---- Texts in entries: a length of two bytes, and they ---- */
+/* ---- Strings in entries: a two-byte length, then the bytes ---- */
 
 static RC write_part(struct writer *w, struct span part) {
     TRY(write_u16(w, (uint16_t)part.len));

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The client side of the Python and Rust nodes' protocol: probing with GET /status, and signed,
+ * encrypted requests to POST /sync. */
 #include "takeover/client.h"
 
 #include <inttypes.h>
@@ -15,35 +17,36 @@
 #include "takeover/web.h"
 
 #define PROBE_TIMEOUT_MS 3000u
-/* All data of an earlier node, which seals it first. */
+/* Long enough for an old node to encrypt and send all its data. */
 #define SYNC_TIMEOUT_MS 60000u
 #define PAGE_BYTES_MAX 65536u
-#define ENVELOPE_BYTES 1024u /* But for the sealed text. */
-/* A snapshot in hex, its text, and what is made of it. */
+#define ENVELOPE_BYTES 1024u /* The size of an envelope without its ciphertext. */
+/* Holds a snapshot in hex, its plaintext, and the copies made on the way. */
 #define ARENA_BYTES_MAX ((size_t)64 * 1024 * 1024)
 #define FIELD_BYTES 192
 
 struct takeover_client {
     struct takeover_client_cfg cfg;
     struct takeover_web *web;
-    struct arena arena; /* Of one call. */
+    struct arena arena; /* Reset for each call. */
     struct takeover_request probes[TAKEOVER_WEB_COUNT_MAX];
 };
 
-/* ---- Who is an earlier node ---- */
+/* ---- Identifying old nodes ---- */
 
 static bool is_true(const struct secret_json_member *member) {
     return span_equal(member->text, SPAN_LIT("true"));
 }
 
-/* Reads members of an object, which the text is. */
+/* Reads the named members. Returns false if text is not a JSON object. */
 static bool read_object(struct span text, struct secret_json_member *members, size_t count) {
     struct secret_json_object object = { .members = members, .member_count = count };
     struct reader r = { text.ptr, text.len };
     return span_is_utf8(text) && secret_json_read(&r, &object).err == E_OK && object.is_object;
 }
 
-/* Its page /status, if that is of the wallet which the registry has. One of ours names its writers there. */
+/* Reads a member's /status, unless it names another wallet than the registered one. Only new
+ * nodes have "writers" there. */
 static void take_status(struct span text, const struct wallet *wallet, struct takeover_about *out) {
     struct secret_json_member top[] = { { .name = "node" }, { .name = "data_store" } };
     struct secret_json_member node[] = { { .name = "tee_wallet" },
@@ -61,7 +64,8 @@ static void take_status(struct span text, const struct wallet *wallet, struct ta
     out->has_secret = is_true(&node[3]);
 }
 
-/* The two answers that tell. A TLS port of ours that is published itself answers 404 too. */
+/* Classifies a member by its responses to an upgrade request and to /status. A new node whose
+ * TLS port is published directly also answers the upgrade with 404. */
 static void judge(const struct auth_instance *member, const struct takeover_request answers[2],
                   struct takeover_about *out) {
     const struct span page = { answers[1].answer, answers[1].answer_len };
@@ -81,7 +85,7 @@ static void probe_some(struct takeover_client *client, const struct auth_instanc
     struct takeover_request *requests = client->probes;
     for (size_t i = 0; i < count; i++) {
         struct rc rc = url_target(members[i]->url, bases[i]);
-        (void)rc.err; /* "" leads nowhere. */
+        (void)rc.err; /* An empty URL makes the request fail. */
         const struct takeover_request ask = { .base = bases[i],
                                               .timeout_ms = PROBE_TIMEOUT_MS,
                                               .answer_bytes_max = PAGE_BYTES_MAX };
@@ -110,7 +114,7 @@ void takeover_client_probe(struct takeover_client *client,
 
 /* ---- POST /sync ---- */
 
-/* One conversation with a member. */
+/* One exchange with a member. */
 struct talk {
     struct takeover_client *client;
     const struct auth_instance *member;
@@ -124,7 +128,7 @@ static void talk_close(struct talk *talk) {
     takeover_enclave_close(&talk->enclave);
 }
 
-/* Beyond the sentence that a status has: what the node says itself. */
+/* Sets *why to the HTTP status and the old node's own error message. */
 static RC refuse(struct status *why, const struct takeover_request *r) {
     struct secret_json_member message = { .name = "message" };
     char text[LOG_PEER_TEXT_BYTES] = "";
@@ -132,12 +136,12 @@ static RC refuse(struct status *why, const struct takeover_request *r) {
         message.kind == SECRET_JSON_STRING) {
         (void)log_peer_text(message.text, text);
     }
-    status_set(why, STATUS_UNAVAILABLE, "it answers %u%s%s to %s", r->code,
+    status_set(why, STATUS_UNAVAILABLE, "it responded %u%s%s to %s", r->code,
                text[0] == '\0' ? "" : " ", text, r->path);
     return r->code == 500 ? ERR(IO) : ERR(DENIED);
 }
 
-/* Gives the answer in the arena. */
+/* Sends the request, and copies the response body into the arena. */
 static RC exchange(const struct talk *talk, struct takeover_request *r, struct span *answer) {
     struct takeover_client *client = talk->client;
     r->base = talk->base;
@@ -158,7 +162,7 @@ static RC exchange(const struct talk *talk, struct takeover_request *r, struct s
     return rc;
 }
 
-/* Makes the fields that prove who asks, for a nonce of the member. */
+/* Fetches a nonce from the member, and writes the headers that authenticate this node. */
 static RC prove(struct talk *talk, char fields[4][FIELD_BYTES]) {
     struct takeover_request ask = { .path = "/nonce",
                                     .timeout_ms = PROBE_TIMEOUT_MS,
@@ -183,7 +187,7 @@ static RC prove(struct talk *talk, char fields[4][FIELD_BYTES]) {
     return OK;
 }
 
-/* Whether the member has signed the answer to this request. */
+/* Verifies that the member has signed its response to this request. */
 static RC check_proof(const struct talk *talk, const char *said) {
     struct eth_signature signature;
     struct wallet signer = { 0 };
@@ -193,7 +197,7 @@ static RC check_proof(const struct talk *talk, const char *said) {
     if (hex_decode(span_str(said), signature.bytes, sizeof(signature.bytes)).err != E_OK ||
         eth_recover_message(signed_text, &signature, &signer).err != E_OK ||
         !wallet_equal(&signer, &talk->member->wallet)) {
-        return FAIL(talk->why, BAD_AUTH, "its answer is not signed by the registered wallet");
+        return FAIL(talk->why, BAD_AUTH, "its response is not signed by the registered wallet");
     }
     return OK;
 }
@@ -205,12 +209,13 @@ static RC open_answer(const struct talk *talk, struct span answer, struct span *
     size_t at = 0;
     if (http_api_body_read(answer, &body, &at).err != E_OK ||
         http_api_envelope_open(&body, registered, &sealed) != PLATFORM_FINE) {
-        return FAIL(talk->why, BAD_AUTH, "its answer is not sealed by the registered key");
+        return FAIL(talk->why, BAD_AUTH, "its response is not encrypted with the registered key");
     }
     return takeover_enclave_decrypt(talk->enclave, &sealed, registered, plain, talk->why);
 }
 
-/* hash: of the secret that both hold; NULL: it is asked for. */
+/* hash identifies the master secret that both nodes hold. It is NULL in the request for that
+ * secret. */
 static RC post(struct talk *talk, const char *plain, const uint8_t *hash, struct span *answer) {
     struct takeover_client *client = talk->client;
     const struct span receiver = { talk->member->tee_pubkey, talk->member->tee_pubkey_len };
@@ -254,7 +259,7 @@ static RC begin(struct takeover_client *client, const struct auth_instance *memb
     return takeover_enclave_open(&talk->enclave, &cfg, why);
 }
 
-/* ---- What is asked for ---- */
+/* ---- Requests ---- */
 
 static RC take_secret(struct takeover_client *client, struct span answer,
                       const struct envelope_key *key, const uint8_t *hash, struct status *why) {
@@ -264,8 +269,7 @@ static RC take_secret(struct takeover_client *client, struct span answer,
     TRY(takeover_open_secret(answer, key, secret.ptr));
     keccak256((struct span){ secret.ptr, secret.len }, found);
     if (!span_equal((struct span){ found, sizeof(found) }, (struct span){ hash, sizeof(found) })) {
-        return FAIL(why, BAD_AUTH,
-                    "the secret that it gives has another hash than the one on chain");
+        return FAIL(why, BAD_AUTH, "its master secret does not match the hash on chain");
     }
     keys_ring_add(client->cfg.keys, secret.ptr, found);
     return OK;
@@ -323,7 +327,7 @@ RC takeover_client_snapshot(struct takeover_client *client, const struct auth_in
     return rc;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC takeover_client_init(struct takeover_client **out, const struct takeover_client_cfg *cfg) {
     *out = NULL;

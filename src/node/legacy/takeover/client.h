@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a member asks of earlier nodes: who is one, the master secret, and all data. Blocks, within bounds of
- * its own; one owner thread. Answers are believed when the member's registered wallet has signed them and its
- * registered key sealed them. On error *why is one sentence. */
+/* The requests that this node makes to old (Python and Rust) nodes: it identifies them, and
+ * fetches the master secret and all data. A response is trusted only if the member's registered
+ * wallet has signed it and its registered key has encrypted it. Calls block, with timeouts. One
+ * owner thread. On error *why has a message. */
 #pragma once
 
 #include <stdatomic.h>
@@ -12,43 +13,43 @@
 #include "service/clock.h"
 #include "takeover/record.h"
 
-/* A snapshot passes through the enclave's runtime, which opens no more. */
+/* A snapshot is decrypted by the enclave's runtime, which accepts no more than this. */
 #define TAKEOVER_SNAPSHOT_BYTES_MAX ((size_t)5 * 1024 * 1024)
 
 struct takeover_client; /* Opaque. */
 
-/* Everything is lent until close. */
+/* All pointers are borrowed until takeover_client_close. */
 struct takeover_client_cfg {
     const struct net_proxy *proxy;
     const char *odyn_url;
     struct keys_ring *keys;
     const struct service_clock *clock;
-    const atomic_bool *stop; /* Once true, calls end within a second. */
+    const atomic_bool *stop; /* Once it is true, calls return within a second. */
 };
 
-/* Gives *out, NULL on error. Connects to nobody. NOMEM. */
+/* Creates a client that the caller owns; *out is NULL on error. Opens no connection. NOMEM. */
 RC takeover_client_init(struct takeover_client **out, const struct takeover_client_cfg *cfg);
-/* Takes *client: frees, sets NULL. Accepts a closed one. */
+/* Frees *client and sets it to NULL. Accepts NULL. */
 void takeover_client_close(struct takeover_client **client);
 
 enum takeover_kind {
-    TAKEOVER_SILENT, /* It does not answer, or as neither. */
-    TAKEOVER_NEW,    /* It takes connections of members. */
-    TAKEOVER_OLD,    /* It is an earlier node. */
+    TAKEOVER_SILENT, /* It does not respond, or not as a KMS node. */
+    TAKEOVER_NEW,    /* A new node: it accepts peer connections. */
+    TAKEOVER_OLD,    /* An old (Python or Rust) node. */
 };
-/* What a member says of itself to anybody. None of it is authenticated: it may delay a takeover, but must
- * never help to finish it. */
+/* What a member reports about itself in public. None of it is authenticated: it may delay a
+ * takeover, but must never help to finish it. */
 struct takeover_about {
     enum takeover_kind kind;
-    bool serves;     /* Of an old node: it serves applications. */
-    bool has_secret; /* Of an old node. */
+    bool serves;     /* Old nodes only: it serves applications. */
+    bool has_secret; /* Old nodes only. */
 };
-/* Asks all of them, and fills one of about for each. */
+/* Probes count members, and fills about[i] for members[i]. */
 void takeover_client_probe(struct takeover_client *client,
                            const struct auth_instance *const *members, size_t count,
                            struct takeover_about *about);
 
-/* Adds the master secret with that hash to the ring, if the member has it. */
+/* Fetches the master secret with that hash from the member, and adds it to the key ring. */
 RC takeover_client_fetch(struct takeover_client *client, const struct auth_instance *member,
                          const uint8_t hash[static KEYS_HASH_BYTES], struct status *why);
 
@@ -58,8 +59,9 @@ RC takeover_client_mark(struct takeover_client *client, const struct auth_instan
                         const uint8_t hash[static KEYS_HASH_BYTES],
                         const struct takeover_marker *marker, struct status *why);
 
-/* Gives *text, for takeover_snapshot_open, lent until the next call. hash: of the secret that both hold.
- * TOO_BIG: the member has more than it can ever give away. */
+/* Fetches the member's snapshot. *text is the input of takeover_snapshot_open, and is valid
+ * until the next call. hash identifies the master secret that both nodes hold. TOO_BIG: the
+ * member has more data than a snapshot can carry. */
 RC takeover_client_snapshot(struct takeover_client *client, const struct auth_instance *member,
                             const uint8_t hash[static KEYS_HASH_BYTES], struct span *text,
                             struct status *why);

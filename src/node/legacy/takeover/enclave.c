@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Blocking calls to Odyn: each call runs a private event loop until its job has finished. */
 #include "takeover/enclave.h"
 
 #include <stdlib.h>
 
 #define JOB_TIMEOUT_MS 20000u
-#define WAKE_MS 200u /* So soon it sees that it is to stop. */
+#define WAKE_MS 200u /* How often a waiting call checks the stop flag. */
 
 struct takeover_enclave {
     struct takeover_enclave_cfg cfg;
@@ -13,10 +14,10 @@ struct takeover_enclave {
     struct odyn_pool *line;
     struct wallet wallet;
     struct envelope_public key;
-    bool is_done; /* Of the job under way; and what it came to: */
+    bool is_done; /* The current job has finished, with the result below. */
     struct rc rc;
     struct status why;
-    struct odyn_done done; /* What it lends is in the arena. */
+    struct odyn_done done; /* Its spans point into the arena. */
 };
 
 /* ---- One job ---- */
@@ -50,7 +51,7 @@ static struct odyn_job_cfg begin(struct takeover_enclave *e) {
     return (struct odyn_job_cfg){ .timeout_ms = JOB_TIMEOUT_MS, .done_cb = done_cb, .ctx = e };
 }
 
-/* started: what starting it gave. */
+/* Waits for the job. started is the result of starting it. */
 static RC finish(struct takeover_enclave *e, struct rc started, struct odyn_job **job,
                  struct status *why) {
     TRY(started);
@@ -102,10 +103,10 @@ const struct envelope_public *takeover_enclave_key(const struct takeover_enclave
     return &e->key;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void wake_cb(uv_timer_t *timer) {
-    (void)timer; /* uv_run returns. */
+    (void)timer; /* It only makes uv_run return. */
 }
 
 static RC ask_names(struct takeover_enclave *e, struct status *why) {

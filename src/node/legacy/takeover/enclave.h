@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the enclave's keys do for one conversation: odyn/pool.h, for a thread that waits. Opened
- * anew for each, because its wallet and key may be others then. One owner thread. */
+/* Signs, encrypts and decrypts with the enclave's keys: a blocking wrapper around odyn/pool.h.
+ * Open a new one for each exchange with an old node, because the enclave's wallet and key may
+ * have changed. One owner thread. */
 #pragma once
 
 #include <stdatomic.h>
@@ -10,20 +11,22 @@
 
 struct takeover_enclave; /* Opaque. */
 
-/* Gives *out, NULL on error; it knows the wallet and the key then. stop and arena are lent until close; what
- * is made lies in the arena. CLOSED: stop is set; what odyn_pool.h has. */
+/* Parameters of takeover_enclave_open. stop and arena are borrowed until takeover_enclave_close.
+ * Results are allocated in the arena. */
 struct takeover_enclave_cfg {
     const char *odyn_url;
     const atomic_bool *stop;
     struct arena *arena;
-    size_t plain_bytes_max; /* Of what is opened. */
+    size_t plain_bytes_max; /* The largest plaintext to decrypt. */
 };
+/* Connects to Odyn and fetches the enclave's wallet and key. The caller owns *out; it is NULL on error.
+ * This function and the three jobs below return CLOSED once stop is set, or an error of odyn/pool.h. */
 RC takeover_enclave_open(struct takeover_enclave **out, const struct takeover_enclave_cfg *cfg,
                          struct status *why);
-/* Takes *enclave, sets NULL. Accepts a closed one. */
+/* Frees *enclave and sets it to NULL. Accepts NULL. */
 void takeover_enclave_close(struct takeover_enclave **enclave);
 
-/* Lend, until close. */
+/* The enclave's wallet and public key. Both are valid until takeover_enclave_close. */
 const struct wallet *takeover_enclave_wallet(const struct takeover_enclave *enclave);
 const struct envelope_public *takeover_enclave_key(const struct takeover_enclave *enclave);
 

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Counts a takeover's lost and conflicting records by application and reason, and serializes the
+ * counts. */
 #include "takeover/findings.h"
 
 const char *takeover_reason_name(enum takeover_reason reason) {

@@ -23,7 +23,7 @@ const char *takeover_reason_name(enum takeover_reason reason);
 #define TAKEOVER_FINDINGS_BYTES_MAX (1 + TAKEOVER_FINDING_COUNT_MAX * (8 + 1 + 4))
 
 struct takeover_finding {
-    uint64_t app_id; /* 0: not a valid app id, or one of the apps for which there was no room. */
+    uint64_t app_id; /* 0: an invalid app id, or the apps that did not fit into the table. */
     enum takeover_reason reason;
     uint32_t record_count;
 };
@@ -41,7 +41,7 @@ void takeover_findings_add(struct takeover_findings *findings, uint64_t app_id,
 uint64_t takeover_findings_losses(const struct takeover_findings *findings,
                                   struct takeover_findings *out);
 
-/* TOO_BIG. */
+/* Appends the stored form to w. TOO_BIG. */
 RC takeover_findings_write(const struct takeover_findings *findings, struct writer *w);
-/* MALFORMED, TRUNCATED. */
+/* Reads the stored form. MALFORMED, TRUNCATED. */
 RC takeover_findings_read(struct reader *r, struct takeover_findings *out);

@@ -66,10 +66,12 @@ static const char *note_of(const struct takeover_watched *watched, const struct 
         return "some of its records cannot be migrated";
     }
     if (member->is_current) {
-        return member->phase == TAKEOVER_DONE ? "all that it had is here: its enclave may end" : "";
+        return member->phase == TAKEOVER_DONE
+                   ? "all its data has arrived: its enclave may be shut down"
+                   : "";
     }
     if (watched->about.kind == TAKEOVER_SILENT) {
-        return "it does not answer: if its enclave has ended, stop its instance on chain";
+        return "it does not respond: if its enclave has exited, stop its instance on chain";
     }
     if (watched->about.kind == TAKEOVER_OLD && !watched->about.has_secret) {
         return "it reports that it has no master secret, and gives no snapshot";

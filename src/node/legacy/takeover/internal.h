@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the takeover's files share; not for other rooms. */
+/* State that the takeover's files share. Private to this module. */
 #pragma once
 
 #include <pthread.h>
@@ -9,14 +9,14 @@
 #include "takeover/stage.h"
 #include "takeover/takeover.h"
 
-/* Whom a secret came from. */
+/* The old node that supplied a master secret. */
 struct takeover_taken {
-    uint8_t hash[KEYS_HASH_BYTES]; /* All zero: there was none. */
-    bool is_first;                 /* No other node like this one can have it, and data. */
+    uint8_t hash[KEYS_HASH_BYTES]; /* All zero: no old node did. */
+    bool is_first;                 /* No other new node can have the secret, or any data. */
     struct auth_instance giver;
 };
 
-/* An earlier node, as this node follows it. */
+/* An old node whose progress this node follows. */
 struct takeover_watched {
     struct takeover_member member;
     struct takeover_progress progress;
@@ -24,10 +24,10 @@ struct takeover_watched {
     uint64_t marker_count; /* Of the last marker that this node wrote there; 0: none. */
 };
 
-/* Of the takeover's own thread. */
+/* State that only the takeover's thread uses. */
 struct takeover_rounds {
     struct takeover_client *client;
-    uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret that kept uses. */
+    uint8_t hash[KEYS_HASH_BYTES]; /* Of the master secret that kept uses. */
     struct takeover_kept kept;
     struct takeover_book book;
     struct registry_members *members;
@@ -45,22 +45,23 @@ struct takeover {
     struct cluster_questions questions;
     atomic_bool is_stopping;
 
-    /* Of the thread that asks the questions. */
+    /* Only the driver's working thread uses these, through `questions`. */
     struct takeover_client *client;
     struct registry_members *listed;
     struct takeover_about about[REGISTRY_MEMBER_COUNT_MAX];
-    uint64_t waits_since_ms; /* For a member that should come first; 0: it does not. */
+    /* Since when it waits for a member that should go first; 0: not waiting. */
+    uint64_t waits_since_ms;
 
     pthread_t thread;
     bool has_thread;
     struct takeover_rounds *rounds;
 
-    pthread_mutex_t mutex; /* Of the rest. */
+    pthread_mutex_t mutex; /* Guards the fields below. */
     pthread_cond_t changed;
     struct wallet wallet;
-    uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use. */
+    uint8_t hash[KEYS_HASH_BYTES]; /* Of the master secret in use. */
     struct takeover_taken taken;
-    struct takeover_book book; /* As read last. */
+    struct takeover_book book; /* The latest copy. */
     bool was_under_way;        /* When the book was read. */
     bool has_accepted;         /* The owner has accepted a loss, which is not in the book yet. */
     uint8_t accepted[TAKEOVER_LOSS_ID_BYTES];
@@ -79,8 +80,8 @@ void takeover_follow(struct takeover *takeover, struct takeover_watched *watched
 
 RC takeover_rounds_init(struct takeover *takeover);
 void takeover_rounds_close(struct takeover *takeover);
-/* Does what is to be done now, while data is held back for a takeover. is_ready: this node has what the others
- * have, and can take data in. */
+/* Runs one round of a takeover that is under way. is_ready: this node has caught up with the
+ * other new nodes, and can import data. */
 void takeover_round(struct takeover *takeover, bool is_ready);
 /* Writes the owner's acceptance, if there is one, and copies the book for other threads. */
 void takeover_read_book(struct takeover *takeover, bool is_under_way);

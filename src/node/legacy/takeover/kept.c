@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encrypts, writes, reads and deletes the takeover's records in the replicated store. */
 #include "takeover/kept.h"
 
 #include <inttypes.h>
@@ -46,7 +47,7 @@ RC takeover_kept_put(struct takeover_kept *kept, const struct takeover_write *wr
         kept->last = written.stamp;
     } else if (written.refusal != STORE_REFUSED_NONE) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
-                   "app %" PRIu64 " has no room for its data (%s): raise the limits of all nodes",
+                   "app %" PRIu64 " exceeds a storage limit (%s): raise the limits of all nodes",
                    auth_app_is_taken(write->app_id) ? write->app_id & ~AUTH_APP_ID_TAKEN
                                                     : write->app_id,
                    store_refusal_name(written.refusal));

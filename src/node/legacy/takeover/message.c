@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds the requests of the old nodes' POST /sync, and decrypts the master secret in their
+ * response. */
 #include "takeover/message.h"
 
 #include <inttypes.h>
@@ -100,7 +102,7 @@ const char *takeover_ask_secret(const struct wallet *self, const struct envelope
 
 /* ---- The secret ---- */
 
-/* As it travels. */
+/* The encrypted master secret in an old node's response. */
 struct encrypted_secret {
     struct envelope_public sender;
     uint8_t nonce[AES_GCM_NONCE_BYTES];

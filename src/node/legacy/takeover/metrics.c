@@ -44,7 +44,7 @@ void takeover_write_metrics(struct takeover *takeover, struct http_text *body) {
           number_of(status, "is_blocked") },
         { "takeover_records", "gauge", "Records in the old nodes' latest snapshots, summed.",
           sum_of(old_nodes, "records") },
-        { "takeover_unmigratable_records", "gauge", "Of those, records that cannot be migrated.",
+        { "takeover_unmigratable_records", "gauge", "Records of old nodes that cannot be migrated.",
           number_of(json_object_get(status, "loss"), "records") },
         { "takeover_wallet_conflicts", "gauge", "Wallets that are kept under a conflict name.",
           sum_of(json_object_get(status, "wallet_conflicts"), "records") },

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The state machine that follows an old node from ACTIVE to DONE or LOST. */
 #include "takeover/progress.h"
 
 #include "base/err.h"

@@ -8,43 +8,45 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TAKEOVER_PHASE_MAP(X)                                                          \
-    X(ACTIVE, "active")   /* The registry lists it: applications use it. */            \
-    X(STOPPED, "stopped") /* It does not any more; what it has may not all be here. */ \
-    X(DONE, "done")       /* It is: the enclave may end. */                            \
+#define TAKEOVER_PHASE_MAP(X)                                                           \
+    X(ACTIVE, "active")   /* The registry lists it: applications use it. */             \
+    X(STOPPED, "stopped") /* Stopped on chain; some of its data may be missing here. */ \
+    X(DONE, "done")       /* All its data is here: the enclave may be shut down. */     \
     X(LOST, "lost")       /* It is stopped and silent. The owner must accept that. */
 #define TAKEOVER_PHASE_ENUM(name, text) TAKEOVER_##name,
 enum takeover_phase { TAKEOVER_PHASE_MAP(TAKEOVER_PHASE_ENUM) TAKEOVER_PHASE_COUNT };
 #undef TAKEOVER_PHASE_ENUM
-/* "stopped" */
+/* Returns, for example, "stopped". */
 const char *takeover_phase_name(enum takeover_phase phase);
 
-/* One that does not answer, or goes on serving, is waited for so many times as long as two answers are apart. */
+/* A stopped node that does not respond, or that keeps serving, is waited for this many times
+ * settle_ms. */
 #define TAKEOVER_PATIENCE 5u
 
-/* Embedded; zero is one that was just found. */
+/* Embedded; zero is a node that was just found. */
 struct takeover_progress {
     enum takeover_phase phase;
-    uint64_t stopped_ms; /* When this was seen; */
-    uint64_t heard_ms;   /* when it answered last; */
+    uint64_t stopped_ms; /* When this node saw the stop on chain. */
+    uint64_t heard_ms;   /* When the old node last responded. */
     uint64_t
-        same_since_ms; /* when the first of its latest answers was asked for, which are all the same. 0:
-                             * there is none. */
+        /* When the first of the current run of identical snapshots was requested. 0: there is no
+         * such run. */
+        same_since_ms;
 };
 
-/* The registry lists it, or not. */
+/* Records whether the registry lists the node as active. */
 void takeover_progress_list(struct takeover_progress *progress, bool is_listed, uint64_t now_ms);
 
 struct takeover_answer {
     uint64_t asked_ms;
-    uint64_t settle_ms; /* How far apart two answers must be. */
-    bool is_heard;      /* It answers at all, */
-    bool is_whole;      /* with all that it has, */
-    bool is_same;       /* in which nothing is new since the last time, */
-    bool is_safe;       /* and which more than this node has now. */
-    bool serves;        /* It takes applications' writes. */
+    uint64_t settle_ms; /* The minimum time between two identical snapshots. */
+    bool is_heard;      /* The node responded. */
+    bool is_whole;      /* It returned a complete snapshot. */
+    bool is_same;       /* The snapshot has no change since the previous one. */
+    bool is_safe;       /* Another new node, if there is one, has the staged data. */
+    bool serves;        /* The node accepts applications' writes. */
 };
-/* It was asked for all that it has. */
+/* Records the outcome of a snapshot request, and advances the phase. */
 void takeover_progress_answer(struct takeover_progress *progress,
                               const struct takeover_answer *answer, uint64_t now_ms);
 static inline bool takeover_phase_is_over(enum takeover_phase phase) {

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses the old nodes' snapshots, orders the versions of a key, and serializes records for the
+ * staging area. */
 #include "takeover/record.h"
 
 #include <stdlib.h>
@@ -66,11 +68,11 @@ bool takeover_record_is_gone(const struct takeover_record *record, uint64_t now_
         return record->is_dropped ||
                now_unix_ms > record->updated_unix_ms + TAKEOVER_DELETED_KEEP_MS;
     }
-    /* The sum wraps there too. */
+    /* The sum may wrap, as it does on the old nodes. */
     return record->ttl_ms != 0 && now_unix_ms > record->updated_unix_ms + record->ttl_ms;
 }
 
-/* ---- Our own form ---- */
+/* ---- The staged form ---- */
 
 enum { LIVE, DELETED, DROPPED };
 
@@ -144,7 +146,7 @@ static size_t count_members(struct span object) {
     return count;
 }
 
-/* Of one writer twice, in two spellings, the greater count. */
+/* If a writer occurs twice, in two spellings, keeps the greater count. Returns the new length. */
 static size_t join_same(struct takeover_count *clock, size_t count) {
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
@@ -157,7 +159,7 @@ static size_t join_same(struct takeover_count *clock, size_t count) {
     return kept;
 }
 
-/* {"0x<wallet>":2}; nothing is an empty one. */
+/* Reads a version vector, {"0x<wallet>":2}. An absent member is an empty vector. */
 static RC take_clock(const struct secret_json_member *member, struct arena *arena,
                      struct takeover_record *out) {
     struct secret_json_member name;
@@ -166,8 +168,8 @@ static RC take_clock(const struct secret_json_member *member, struct arena *aren
         return OK;
     }
     ENSURE(member->kind == SECRET_JSON_OTHER && member->text.ptr[0] == '{', MALFORMED);
-    size_t room = count_members(member->text);
-    struct takeover_count *clock = arena_take(arena, room * sizeof(*clock));
+    size_t count_max = count_members(member->text);
+    struct takeover_count *clock = arena_take(arena, count_max * sizeof(*clock));
     ENSURE(clock != NULL, NOMEM);
     struct reader in = { member->text.ptr, member->text.len };
     size_t count = 0;

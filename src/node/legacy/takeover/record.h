@@ -1,43 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Records of earlier nodes, which answer with all of them at once: how they are read, and which of two
- * versions of a key stays. Pure; any thread. */
+/* The records of the old (Python and Rust) nodes, which return all their data in one snapshot.
+ * This file parses snapshots and decides which of two versions of a key wins. Pure. Any thread. */
 #pragma once
 
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/wallet.h"
 
-/* Nonce and tag around a value. */
+/* The nonce and tag of an encrypted value. */
 #define TAKEOVER_OVERHEAD_BYTES 28u
 #define TAKEOVER_VALUE_BYTES_MAX (1048576u + 128u)
 #define TAKEOVER_DELETED_KEEP_MS UINT64_C(86400000)
 /* An old node refuses a record whose timestamp is further ahead of its own clock. */
 #define TAKEOVER_SKEW_MS 15000u
 
-/* A part of a version: how often a node has written the key. */
+/* An entry of a version vector: how often a node has written the key. */
 struct takeover_count {
     struct wallet writer;
     uint64_t count;
 };
 
 struct takeover_record {
-    struct span key;   /* UTF-8; other lengths than ours too, 0 among them. */
-    struct span value; /* Nonce, ciphertext, tag. Empty when it is deleted. */
+    struct span key;   /* UTF-8. It may be empty, or longer than this store allows. */
+    struct span value; /* Nonce, ciphertext, tag. Empty for a tombstone. */
     bool is_deleted;
     /* The node had this version, and it has expired or vanished since. Implies is_deleted. */
     bool is_dropped;
     uint64_t updated_unix_ms;
-    uint64_t ttl_ms;                    /* 0: for ever. */
-    const struct takeover_count *clock; /* By writer, growing, each once. */
+    uint64_t ttl_ms; /* 0: no expiry. */
+    /* The version vector: sorted by writer, without duplicates. */
+    const struct takeover_count *clock;
     size_t clock_count;
 };
 
-/* How one version stands to another. */
+/* How one version vector relates to another. */
 enum takeover_order {
     TAKEOVER_SAME,
     TAKEOVER_OLDER,
     TAKEOVER_NEWER,
-    TAKEOVER_CONCURRENT, /* Neither of its writers knew of the other. */
+    TAKEOVER_CONCURRENT, /* Neither writer knew of the other version. */
 };
 enum takeover_order takeover_record_compare(const struct takeover_record *record,
                                             const struct takeover_record *other);
@@ -49,20 +50,22 @@ bool takeover_record_replaces(const struct takeover_record *record,
  * dropped version is later than its own copy on another node. */
 bool takeover_record_is_later(const struct takeover_record *record,
                               const struct takeover_record *other);
-/* Whether an earlier node would not know of it any more. */
+/* Returns true if the record has expired, or is a tombstone that an old node would have
+ * collected. */
 bool takeover_record_is_gone(const struct takeover_record *record, uint64_t now_unix_ms);
 
-/* Records in our own form: the same bytes on every node. */
+/* Returns the size of the record's staged form, which is the same bytes on every node. */
 size_t takeover_record_bytes(const struct takeover_record *record);
-/* TOO_BIG. */
+/* Appends the staged form to w. TOO_BIG. */
 RC takeover_record_write(const struct takeover_record *record, struct writer *w);
-/* Lends from packed and the arena. MALFORMED, TRUNCATED, NOMEM. */
+/* Reads the staged form. *out borrows from packed and the arena. MALFORMED, TRUNCATED, NOMEM. */
 RC takeover_record_read(struct span packed, struct arena *arena, struct takeover_record *out);
 
-/* An answer with records, lent: {"status":"ok","data":{"<app id>":[record,..]}}. */
+/* A cursor over a snapshot, whose text it borrows: {"status":"ok","data":{"<app
+ * id>":[record,..]}}. */
 struct takeover_snapshot {
     struct reader apps;
-    struct reader records; /* Of this app: */
+    struct reader records; /* The remaining records of app_id. */
     uint64_t app_id;
 };
 /* MALFORMED, TRUNCATED, TOO_BIG: the text is no snapshot. That includes a delta, which has the same "data"

@@ -16,7 +16,7 @@
 /* For all versions of one key, encrypted and decrypted. Only what is used is allocated. */
 #define ARENA_BYTES_MAX ((size_t)384 * 1024 * 1024)
 
-/* ---- Who is who ---- */
+/* ---- Old and new nodes ---- */
 
 static const struct auth_instance *find_listed(const struct takeover_rounds *r,
                                                const struct wallet *wallet) {
@@ -45,7 +45,7 @@ struct others {
         bool is_reachable;
     } at[REPLICA_MEMBER_COUNT_MAX];
     size_t count;
-    bool is_first; /* None of those that serve was registered before this node. */
+    bool is_first; /* No serving new node was registered before this one. */
 };
 
 static void read_others(const struct takeover *t, const struct auth_instance *self,
@@ -78,9 +78,9 @@ static bool is_new_node(const struct others *others, const struct wallet *wallet
     return false;
 }
 
-/* ---- Whom to ask ---- */
+/* ---- Choosing the instances to probe ---- */
 
-/* Returns NULL if there is no room. */
+/* Returns NULL if the table is full. */
 static struct takeover_watched *watch(struct takeover_rounds *r,
                                       const struct auth_instance *instance) {
     struct takeover_watched *watched = find_watched(r, &instance->wallet);
@@ -160,7 +160,7 @@ static void probe(struct takeover *t, const struct auth_instance *self, const st
         if (watched == NULL) {
             (void)snprintf(note, TAKEOVER_NOTE_BYTES,
                            "silent instances: %zu, such as %" PRIu64
-                           "; stop those on chain that have ended",
+                           "; if they have exited, stop them on chain",
                            ++silent_count, instance->id);
             continue;
         }
@@ -171,7 +171,7 @@ static void probe(struct takeover *t, const struct auth_instance *self, const st
     }
 }
 
-/* ---- The end ---- */
+/* ---- Finishing ---- */
 
 static void log_findings(const struct takeover_findings *findings) {
     for (size_t i = 0; i < findings->count; i++) {
@@ -368,7 +368,7 @@ void takeover_round(struct takeover *t, bool is_ready) {
     }
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC takeover_rounds_init(struct takeover *t) {
     t->rounds = calloc(1, sizeof(*t->rounds));

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The questions of a node that becomes ready, where earlier nodes may have the answer. Of several nodes like
- * this one, the one that was registered first gets the secret from them: it founds the cluster, as if it had
- * made the secret, and the others get it from there. */
+/* Wraps the queries that a starting node sends to its peers, so that they reach old nodes too.
+ * Among several new nodes, the one that was registered first fetches the master secret from an
+ * old node. It founds the new cluster as if it had generated the secret, and the others fetch
+ * the secret from it. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/random.h"
 #include "takeover/internal.h"
 
-/* Fills takeover->about for each of members. Gives whether one is an earlier node. */
+/* Fills t->about for each member. Returns true if any of them is an old node. */
 static bool probe(struct takeover *t, const struct registry_members *members) {
     const struct auth_instance *at[REGISTRY_MEMBER_COUNT_MAX];
     bool has_old = false;
@@ -21,7 +22,8 @@ static bool probe(struct takeover *t, const struct registry_members *members) {
     return has_old;
 }
 
-/* Adds earlier nodes to what the others have said. is_same: the one that is asked for is the cluster's. */
+/* Adds the old nodes to the counts in *out. is_same: the wanted secret is the cluster's, so an
+ * old node that has a secret has that one. */
 static void add_old_nodes(struct takeover *t, const struct registry_members *members, bool is_same,
                           struct bootstrap_peers *out) {
     if (!probe(t, members)) {
@@ -36,8 +38,8 @@ static void add_old_nodes(struct takeover *t, const struct registry_members *mem
     }
 }
 
-/* A node that has no secret makes one when nobody else has any: earlier ones that have set no hash yet do that
- * within their minute. */
+/* A node generates a master secret only if no member has one. Old nodes count too: one that has
+ * a secret but has not published its hash yet does so within a minute. */
 static RC ask(void *ctx, const struct registry_members *members, const struct bootstrap_hash *held,
               struct bootstrap_peers *out, struct status *why) {
     struct takeover *t = ctx;
@@ -49,7 +51,7 @@ static RC ask(void *ctx, const struct registry_members *members, const struct bo
     return OK;
 }
 
-/* While an earlier node has the secret, it is not lost. */
+/* The master secret is not lost while an old node has it. */
 static RC survey(void *ctx, const struct registry_members *members, struct cluster_survey *survey,
                  struct status *why) {
     struct takeover *t = ctx;
@@ -67,7 +69,7 @@ static RC snapshot(void *ctx, const struct registry_members *members, struct sta
 
 /* ---- The secret ---- */
 
-/* This node's entry; NULL: the list does not have it yet. */
+/* Returns this node's registry entry, or NULL if the member list does not have it yet. */
 static const struct auth_instance *find_self(struct takeover *t, struct status *why) {
     (void)pthread_mutex_lock(&t->mutex);
     const struct wallet self = t->wallet;
@@ -80,11 +82,12 @@ static const struct auth_instance *find_self(struct takeover *t, struct status *
             return &t->listed->at[i];
         }
     }
-    status_set(why, STATUS_UNAVAILABLE, "the list of members does not have this node yet");
+    status_set(why, STATUS_UNAVAILABLE, "the member list does not include this node yet");
     return NULL;
 }
 
-/* Whether it is for another node to ask the earlier ones. It is not waited for without end. */
+/* Returns true if another new node should contact the old nodes first. The wait ends after
+ * patience_ms. */
 static bool waits_for_first(struct takeover *t, const struct registry_members *members,
                             const struct auth_instance *self, struct status *why) {
     const struct auth_instance *first = NULL;
@@ -99,13 +102,13 @@ static bool waits_for_first(struct takeover *t, const struct registry_members *m
     uint64_t now_ms = clock_mono_ms();
     t->waits_since_ms = t->waits_since_ms == 0 ? now_ms : t->waits_since_ms;
     status_set(why, STATUS_UNAVAILABLE,
-               "%s was registered before this node, and gets it from an earlier node first",
+               "%s was registered before this node, and fetches the secret from an old node first",
                wallet_format(&first->wallet, wallet));
     return now_ms - t->waits_since_ms < t->cfg.patience_ms;
 }
 
-/* Whether no node like this one can have the secret, and data with it. One that is silent may be one, unless it
- * is of another version. */
+/* Returns true if no other new node can have the master secret, and therefore data. A silent
+ * instance may be such a node, unless it runs another version. */
 static bool is_first(const struct takeover *t, const struct registry_members *members,
                      const struct auth_instance *self) {
     bool is_first = true;
@@ -118,7 +121,8 @@ static bool is_first(const struct takeover *t, const struct registry_members *me
     return is_first;
 }
 
-/* Nobody who gets the secret from here serves data before all of it is here, and nobody can get it sooner. */
+/* Withholds data before the secret is fetched. Every node that gets the secret from this one
+ * then also withholds data until the takeover has finished. */
 static RC hold_data(const struct takeover *t, const uint8_t *hash) {
     uint8_t id[REPLICA_HOLD_BYTES] = REPLICA_HOLD_TAKEOVER;
     const size_t name_len = strlen(REPLICA_HOLD_TAKEOVER);
@@ -139,7 +143,7 @@ static void note_taken(struct takeover *t, const uint8_t *hash, const struct aut
     (void)pthread_mutex_unlock(&t->mutex);
 }
 
-/* Asks earlier nodes until one gives it. */
+/* Asks one old node after the other until one supplies the master secret. */
 static RC fetch_from_old_node(struct takeover *t, const struct registry_members *members,
                               const struct bootstrap_hash *wanted, struct status *why) {
     char wallet[WALLET_TEXT_BYTES];
@@ -161,7 +165,7 @@ static RC fetch_from_old_node(struct takeover *t, const struct registry_members 
             note_taken(t, wanted->bytes, member, is_only);
             LOG(INFO, "takeover.secret", "from=%s first=%d", wallet, (int)is_only);
         } else {
-            status_lead(why, "earlier node %s: ", wallet);
+            status_lead(why, "old node %s: ", wallet);
         }
     }
     return rc;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The last step of a takeover: chooses one version of each staged key and writes it to the
+ * application's namespace. */
 #include "takeover/settle.h"
 
 #include "crypto/eth.h"

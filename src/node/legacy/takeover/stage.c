@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Copies the old nodes' snapshots into the staging area, and reads and clears that area. */
 #include "takeover/stage.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The takeover in /status, for the operator who moves. */
+/* Builds the "takeover" object of /status, from which an operator follows the migration. */
 #include <stdlib.h>
 
 #include "base/hex.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The takeover's lifecycle, its thread, and the state that this thread shares with the others. */
 #include "takeover/takeover.h"
 
 #include <inttypes.h>
@@ -9,7 +10,7 @@
 #include "base/log.h"
 #include "takeover/internal.h"
 
-/* So often a round begins while two answers are that far apart. */
+/* Rounds per settle_ms. */
 #define ROUNDS_PER_SETTLE 6u
 
 /* ---- The secret ---- */
@@ -46,7 +47,8 @@ void takeover_giver(struct takeover *takeover, char url[static AUTH_URL_BYTES_MA
 
 /* ---- The thread ---- */
 
-/* Whether data is held back for a takeover; is_ready: as takeover_round has it. */
+/* Returns true if data is withheld for a takeover. Sets *is_ready, the argument of
+ * takeover_round. */
 static bool is_under_way(const struct takeover *t, bool *is_ready) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     struct status why;
@@ -58,7 +60,7 @@ static bool is_under_way(const struct takeover *t, bool *is_ready) {
     return is_held;
 }
 
-/* False: it is to stop. */
+/* Returns false if the thread is to stop. */
 static bool wait_for_round(struct takeover *t) {
     uint64_t at_ms = clock_mono_ms() + t->cfg.settle_ms / ROUNDS_PER_SETTLE;
     const struct timespec at = { .tv_sec = (time_t)(at_ms / 1000),
@@ -123,7 +125,7 @@ bool takeover_accept(struct takeover *takeover, struct span id) {
     return is_accepted;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC init_sync(struct takeover *t) {
     pthread_condattr_t attr;

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Taking over a running cluster of earlier nodes (docs/operators/takeover.md). Their KMS is the same app with the same
- * master secret, so they are members, but speak another protocol and know nothing of ours. This node gets the
- * secret from one of them, serves keys at once, and data when no earlier node is left and all that they had
- * is here. No data is written back to them. Any thread, _init and _close on one. */
+/* The takeover migrates a running cluster of old (Python and Rust) nodes to new (C) nodes; see
+ * docs/operators/takeover.md. Old and new nodes are instances of the same KMS app and share its
+ * master secret, so all are members. But the old nodes speak another protocol.
+ *
+ * A new node fetches the master secret from an old node and serves derived keys at once. It
+ * serves stored data when no old node is left and all their data has arrived. No data is written
+ * back to the old nodes.
+ *
+ * Any thread may call these functions; call takeover_init and takeover_close on the same thread. */
 #pragma once
 
 #include <jansson.h>
@@ -15,43 +20,45 @@
 
 struct takeover; /* Opaque. */
 
-/* Everything is lent until close. */
+/* All pointers are borrowed until takeover_close. */
 struct takeover_cfg {
     const struct service_shared *shared;
-    const struct cluster_questions *peers; /* Of the members that are like this node. */
+    const struct cluster_questions *peers; /* Queries the other new nodes. */
     const struct net_proxy *proxy;
     const char *odyn_url;
-    uint32_t patience_ms;  /* For a member that should come first. */
-    uint32_t settle_ms;    /* How far apart two equal answers of a stopped node must be. */
+    uint32_t patience_ms;  /* How long to wait for a new node that should go first. */
+    uint32_t settle_ms;    /* The minimum time between two identical snapshots of a stopped node. */
     bool requires_tee_key; /* NODE_REQUIRE_TEE_KEY. No takeover begins without it. */
-    /* What the replica says of held data has changed. On the takeover's thread. */
+    /* Called on the takeover's thread when the replica stops withholding data. */
     void (*changed)(void *ctx);
     void *ctx;
 };
 
-/* Gives *out, NULL on error. NOMEM. */
+/* Creates a takeover that the caller owns; *out is NULL on error. NOMEM. */
 RC takeover_init(struct takeover **out, const struct takeover_cfg *cfg);
-/* Starts its thread. registry has the members; lent until takeover_stop. NOMEM. */
+/* Starts the thread. registry supplies the members, and is borrowed until takeover_stop. NOMEM. */
 RC takeover_start(struct takeover *takeover, struct registry_service *registry);
-/* What waits for members ends within about a second. */
+/* Makes all requests to members return within about a second. */
 void takeover_cancel(struct takeover *takeover);
-/* After that: ends the thread. Nobody asks its questions any more. Accepts one that was not started. */
+/* Joins the thread. Call it after takeover_cancel, when takeover_questions is no longer in use.
+ * Accepts a takeover that was not started. */
 void takeover_stop(struct takeover *takeover);
-/* Takes *takeover: frees, sets NULL. Accepts a closed one. */
+/* Frees *takeover and sets it to NULL. Accepts NULL. */
 void takeover_close(struct takeover **takeover);
 
-/* This node's wallet. */
+/* Sets this node's wallet. */
 void takeover_set_wallet(struct takeover *takeover, const struct wallet *wallet);
 
-/* The same questions as cfg.peers has, asked of earlier nodes too where others do not do. Lent until
- * close. */
+/* Returns queries like cfg.peers that fall back to old nodes when no new node has the answer.
+ * Valid until takeover_close. */
 const struct cluster_questions *takeover_questions(const struct takeover *takeover);
-/* Before the secret is adopted: says how, if it came from an earlier node. */
+/* Call it before the node adopts a master secret. If the secret came from an old node, this sets
+ * secret->is_new to whether this node is the first new node. */
 void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret);
-/* Writes the URL of the earlier node that gave the secret in use; "": none did. */
+/* Writes the URL of the old node that supplied the master secret in use, or "" if none did. */
 void takeover_giver(struct takeover *takeover, char url[static AUTH_URL_BYTES_MAX + 1]);
 
-/* Copies what is known of the earlier nodes; gives whether the takeover is under way. */
+/* Copies the latest bookkeeping to *out. Returns true if a takeover is under way. */
 bool takeover_view(struct takeover *takeover, struct takeover_book *out);
 /* Returns true if the takeover cannot finish until KMSRegistry's owner accepts a loss. Writes its id and a
  * summary. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Blocking HTTPS requests from this node to other members, with libcurl. */
 #include "takeover/web.h"
 
 #include <stdio.h>
@@ -92,13 +93,13 @@ static RC take_response(struct takeover_request *r, const struct http_client_res
         return response->rc;
     }
     if (err == E_TIMEOUT) {
-        return FAIL(&r->why, TIMEOUT, "no complete answer within %u ms", r->timeout_ms);
+        return FAIL(&r->why, TIMEOUT, "no complete response within %u ms", r->timeout_ms);
     }
     if (err != E_OK) {
         return FAIL(&r->why, UNAVAILABLE, "%s", response->summary);
     }
     if (response->status == 502 || response->status == 504) {
-        return FAIL(&r->why, UNAVAILABLE, "the web server before it does not reach it");
+        return FAIL(&r->why, UNAVAILABLE, "its reverse proxy cannot reach it");
     }
     r->code = response->status;
     return OK;
@@ -127,7 +128,7 @@ void takeover_request_close(struct takeover_request *request) {
     request->answer_len = 0;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC takeover_web_init(struct takeover_web **out, const struct takeover_web_cfg *cfg) {
     *out = NULL;

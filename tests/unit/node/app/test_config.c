@@ -76,7 +76,7 @@ static struct value_row value_rows[] = {
     { "no_proxy", "no_proxy", "localhost,127.0.0.1", NULL },
     { "no_proxy_lines", "NO_PROXY", "localhost\n127.0.0.1\n", NULL },
     { "no_proxy_control", "NO_PROXY", "a\x02",
-      "NO_PROXY=a\\x02: not allowed; it must be a list between commas or blanks, at most 2047 "
+      "NO_PROXY=a\\x02: not allowed; it must be a list separated by commas or spaces, at most 2047 "
       "ASCII characters\n" },
     { "listen", "NODE_RPC_LISTEN", "127.0.0.1:0", NULL },
     { "listen_localhost", "NODE_RPC_LISTEN", "localhost:1", NULL },
@@ -113,7 +113,7 @@ static struct value_row value_rows[] = {
       "REGISTRY_REFRESH_SECONDS=10: not allowed; it must be less than PEER_CACHE_TTL_SECONDS "
       "(10)\n" },
     { "same_port", "NODE_HTTP_LISTEN", "0.0.0.0:8443",
-      "NODE_HTTP_LISTEN: not allowed; port 8443 is NODE_RPC_LISTEN's already\n" },
+      "NODE_HTTP_LISTEN: not allowed; port 8443 is already used by NODE_RPC_LISTEN\n" },
 #ifndef NOVA_KMS_CHAIN_ID
     { "wallet", "KMS_REGISTRY_ADDRESS", "0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7", NULL },
     { "wallet_short", "KMS_REGISTRY_ADDRESS", "0x6a",

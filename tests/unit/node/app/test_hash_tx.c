@@ -238,9 +238,7 @@ static void test_limits(void **state) {
     send_ok();
     send_ok();
     assert_err(hash_tx_send(&tx, &world, &action, &why), TOO_BIG);
-    assert_string_equal(why.text,
-                        "the fee for a unit of gas is above 1000000000000 wei, the most it "
-                        "may be");
+    assert_string_equal(why.text, "the gas price is above 1000000000000 wei, the maximum");
     (void)setup(state);
     world_state.state.base_fee_wei = HASH_TX_FEE_WEI_MAX / 4 + 1;
     assert_err(hash_tx_send(&tx, &world, &action, &why), TOO_BIG);

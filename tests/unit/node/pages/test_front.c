@@ -168,7 +168,7 @@ static void test_healthy(void **state) {
     const char *page = write_page(&world);
     assert_has(page, "<h1 class=\"good\">In service</h1>");
     assert_has(page, "3 of 3");
-    assert_has(page, "<dd>None<small>all changes are here</small>");
+    assert_has(page, "<dd>None<small>up to date</small>");
     assert_has(page, "<dd>1" THIN "234<small>of 1 application</small>");
     assert_has(page, "2.0 KiB<small>of 1.0 MiB</small>");
     assert_has(page, "https://1.example/<small>this node</small>");
@@ -269,7 +269,7 @@ static void test_nothing_is_green_while_data_is_missing(void **state) {
     assert_has(page, "novakmsctl restore FILE");
     assert_has(page, "novakmsctl recovery resume");
     assert_null(strstr(page, "class=\"good"));
-    assert_null(strstr(page, "all changes are here"));
+    assert_null(strstr(page, "up to date"));
     http_text_close(&world.out);
     world.recovery.is_data_held = false;
     world.recovery.is_taking_over = true;

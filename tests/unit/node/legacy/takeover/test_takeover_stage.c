@@ -537,7 +537,7 @@ static void test_no_room(void **state) {
     assert_int_equal(rc.err, E_QUOTA);
     assert_true((uint64_t)i * FIXTURE_VALUE_MAX > 2 * fixture_store_cfg().app_bytes_max);
     assert_err(takeover_settle(&w.kept, &w.settled, &why), QUOTA);
-    assert_non_null(strstr(why.text, "app 7 has no room"));
+    assert_non_null(strstr(why.text, "app 7 exceeds a storage limit"));
     const uint32_t first = 0;
     assert_ok(takeover_kept_delete(&w.kept, APP, (struct span){ (const uint8_t *)&first, 4 }));
     assert_int_equal(settle(&w), 1);
