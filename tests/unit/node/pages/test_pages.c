@@ -135,6 +135,7 @@ static void open_replica(struct site *site) {
                                             .consensus = consensus_fixture_open(5000),
                                             .clock = &site->clock,
                                             .durability_stats = &site->durability_stats };
+    assert_ok(keys_ring_init(&site->shared.keys));
     service_durability_count(&site->durability_stats, 2, true);
     service_durability_count(&site->durability_stats, 20000, true);
     service_durability_count(&site->durability_stats, 0, false);
@@ -212,6 +213,7 @@ static void close_site(struct site *site) {
     service_status_close(&site->status);
     service_status_close(&site->status);
     consensus_close(&site->shared.consensus);
+    keys_ring_close(&site->shared.keys);
     replica_close(&site->replica);
     service_kv_close(&site->kv);
     service_readiness_close(&site->readiness);
