@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Executes the application, with the agent's socket in its environment. */
 #define _GNU_SOURCE /* environ, execvpe */
 #include "agent/application.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Creates and locks the agent's Unix socket, opens its ports, and checks who connects. */
 #define _GNU_SOURCE /* accept4, struct ucred */
 #include "agent/listeners.h"
 
@@ -192,8 +193,8 @@ RC agent_listeners_init(struct agent_listeners *listeners, const struct agent_op
 }
 
 void agent_listeners_close(struct agent_listeners *listeners) {
-    if (!agent_listeners_are_lost(
-            listeners)) { /* Otherwise the path may be another agent's by now. */
+    /* A lost path may be another agent's by now. */
+    if (!agent_listeners_are_lost(listeners)) {
         (void)unlink(listeners->path);
     }
     for (size_t i = 0; i < AGENT_LISTENER_COUNT; i++) {

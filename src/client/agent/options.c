@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* novakms-agent's table of options, and its --help. */
 #include "agent/options.h"
 
 #include <stdio.h>

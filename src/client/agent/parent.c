@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The supervisor process: starts the agent and the application, and handles signals. */
 #include "agent/parent.h"
 
 #include <errno.h>

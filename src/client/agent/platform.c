@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Translates /v1/kms/ requests to calls of the cluster, and their results back to HTTP. */
 #include "agent/platform.h"
 
 #include "agent/platform_http.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The origin check and the response format of the platform port's routes. */
 #include "agent/platform_http.h"
 
 #include "wire/grpc.h"

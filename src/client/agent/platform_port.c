@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tracks and limits the HTTP connections of the platform port. */
 #include "agent/platform_port.h"
 
 #include <unistd.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Forwards the application's gRPC calls to the cluster. */
 #include "agent/relay.h"
 
 #include "base/clock.h"

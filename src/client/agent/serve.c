@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The agent process: sets up the gRPC server and the client, and accepts connections. */
 #include "agent/serve.h"
 
 #include <poll.h>

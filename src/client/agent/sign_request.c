@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses the JSON requests to sign a message or an EIP-1559 transaction. */
 #include "agent/sign_request.h"
 
 #include "base/hex.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The agent's client of the cluster: opening, probing, and forwarding calls within limits. */
 #include "agent/upstream.h"
 
 #include <inttypes.h>

@@ -418,7 +418,7 @@ novakms_channel_service(struct novakms *client,
                         const struct ProtobufCServiceDescriptor *descriptor) {
     struct status why = { 0 };
     client_dev_follow(client);
-    /* Servers that the registry gives come and go, and its list is read for novakms's own calls. */
+    /* Discovered servers change, and only the library's own calls refresh the member list. */
     if (client->finds_servers || client->members.is_chain ||
         client_refresh(client, &why).err != E_OK) {
         return NULL;

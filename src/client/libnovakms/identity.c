@@ -12,9 +12,9 @@
 /* Adapts the program's sign_cb to an identity_signer. */
 static RC sign_by_program(void *ctx, struct span text, struct eth_signature *out) {
     struct client_identity *identity = ctx;
-    const struct novakms_span lent = { text.ptr, text.len };
+    const struct novakms_span span = { text.ptr, text.len };
     uint8_t signature[NOVAKMS_SIGNATURE_BYTES] = { 0 };
-    ENSURE(identity->sign_cb(identity->sign_data, lent, signature) == 0, UNAVAILABLE);
+    ENSURE(identity->sign_cb(identity->sign_data, span, signature) == 0, UNAVAILABLE);
     _Static_assert(sizeof(out->bytes) == NOVAKMS_SIGNATURE_BYTES, "r, s, v");
     memcpy(out->bytes, signature, sizeof(signature));
     return OK;
@@ -37,11 +37,12 @@ static RC sign_by_odyn(void *ctx, struct span text, struct eth_signature *out) {
 static RC encrypt_by_odyn(void *ctx, struct span text, const struct envelope_public *receiver,
                           struct identity_tee_proof *out, struct status *why) {
     struct client_identity *identity = ctx;
-    struct odyn_encrypted sealed;
+    struct odyn_encrypted encrypted;
     TRY(report(identity, odyn_encryption_key(identity->odyn, &out->key, why), why));
-    TRY(report(identity, odyn_encrypt(identity->odyn, text, receiver, &sealed, why), why));
-    memcpy(out->nonce, sealed.nonce, sizeof(out->nonce));
-    return span_copy((struct span){ sealed.bytes, sealed.len }, out->sealed, sizeof(out->sealed));
+    TRY(report(identity, odyn_encrypt(identity->odyn, text, receiver, &encrypted, why), why));
+    memcpy(out->nonce, encrypted.nonce, sizeof(out->nonce));
+    return span_copy((struct span){ encrypted.bytes, encrypted.len }, out->sealed,
+                     sizeof(out->sealed));
 }
 
 static RC use_odyn(struct client_identity *identity, const char *url, struct status *why) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and caches the list of nodes from the registry, and checks servers against it. */
 #include "libnovakms/members.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The client's decisions about retries and about refreshing the member list. */
 #include "libnovakms/policy.h"
 
 /* The head start doubles, so that a slow network does not make a client connect to every node. */

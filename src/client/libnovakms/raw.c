@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Calls of arbitrary methods, and accessors for novakmsctl and novakms-agent. */
 #include "libnovakms/raw.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Calls of BackupService, and the signatures that authorize them. */
 #include "novakmsctl/backup_call.h"
 
 #include <inttypes.h>

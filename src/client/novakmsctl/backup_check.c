@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Sends the chunks of a backup file to a node for verification. */
 #include "novakmsctl/backup_check.h"
 
 #include "novakmsctl/backup_pipeline.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Opens, locks and replaces backup files without losing an earlier backup. */
 #define _GNU_SOURCE /* mkostemp, secure_getenv */
 #include "novakmsctl/backup_path.h"
 

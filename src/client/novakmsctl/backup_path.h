@@ -25,8 +25,8 @@ struct ctl_destination {
     bool is_device;   /* The backup is not known to be stored anywhere, as with /dev/null. */
     int stream_fd;    /* If is_stream. */
     bool is_part_odd; /* PATH.part holds something that is not a backup. */
-    char
-        kept[BACKUP_ASIDE_PATH_BYTES]; /* The new name of the old file; empty if it was not kept. */
+    /* The new name of the old file; empty if it was not kept. */
+    char kept[BACKUP_ASIDE_PATH_BYTES];
 };
 
 /* Opens the destination and locks it. suffix is appended to the name, unless that names a stream. Blocks

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Paces pipelined BackupService calls and adapts their window. */
 #include "novakmsctl/backup_pipeline.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The batch command: parses the items, calls the node and prints the results. */
 #include "novakmsctl/batch.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The certificate command: writes a TLS credential and the node's certificate as PEM. */
 #include "novakmsctl/certificate.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The commands for keys, values and status, and the dispatch of all commands. */
 #include "novakmsctl/commands.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses --if-version, and formats versions. */
 #include "novakmsctl/condition.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The recovery fetch command: downloads, checks and saves a custodian's share. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

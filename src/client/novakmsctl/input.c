@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a whole file or standard input, up to a limit. */
 #include "novakmsctl/input.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Loads a custodian's age identity, and decrypts shares and challenges with it. */
 #define _GNU_SOURCE /* pipe2, environ */
 #include "novakmsctl/key.h"
 

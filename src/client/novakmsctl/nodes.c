@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Opens one client per node and calls the nodes individually. */
 #include "novakmsctl/nodes.h"
 
 #include <stdio.h>

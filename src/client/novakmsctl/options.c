@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* novakmsctl's tables of commands and options, its --help and its usage errors. */
 #include "novakmsctl/options.h"
 
 #include <inttypes.h>

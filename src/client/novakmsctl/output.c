@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes results and errors as text or JSON, and maps errors to exit codes. */
 #include "novakmsctl/output.h"
 
 #include <ctype.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The recovery status and recovery resume commands, and helpers for fetch and give. */
 #include "novakmsctl/recovery.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the text file of a custodian's share. */
 #include "novakmsctl/share_file.h"
 
 #include <string.h>

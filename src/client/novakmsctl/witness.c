@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Cross-checks the cluster, its members and one node through two JSON-RPC servers. */
 #include "novakmsctl/witness.h"
 
 #include <inttypes.h>

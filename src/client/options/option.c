@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses options and environment variables from a table. */
 #include "options/option.h"
 
 #include <stdio.h>

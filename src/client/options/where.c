@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Validates the options that select nodes, and turns them into a client configuration. */
 #include "options/where.h"
 
 #include "base/text.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The byte queue of a connection, and its accounting against a memory budget. */
 #include "net/buffer.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Connects to a target as a state machine: name lookup, TCP, proxy tunnel, then the TLS probe. */
 #include "net/dial.h"
 
 #include <errno.h>

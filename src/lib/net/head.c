@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses the status line of an HTTP response and finds the end of its head. */
 #include "net/head.h"
 
 static RC fail(struct status *why, struct rc rc, const char *what) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Opens listening TCP sockets. */
 #include "net/listen.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses proxy settings, matches no_proxy entries, and writes and reads CONNECT messages. */
 #include "net/proxy.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Threads that run a libuv loop, and their priorities in Linux's scheduler. */
 #define _GNU_SOURCE /* pthread_setname_np, SCHED_BATCH */
 #include "net/thread.h"
 

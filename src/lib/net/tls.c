@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* One TLS session: drives mbedTLS over byte buffers and verifies the peer's wallet binding. */
 #include "net/tls.h"
 
 #include <arpa/inet.h>

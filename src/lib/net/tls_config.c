@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds the mbedTLS configurations of servers, clients and carriers. */
 #include <stdlib.h>
 
 #include <mbedtls/pk.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Counts a peer's handshake records, to reject expensive certificate chains early. */
 #include "net/tls_guard.h"
 
 /* RFC 8446, sections 5.1 and 4: type, version, length; then the message's type and length. */

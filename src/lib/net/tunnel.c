@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The socket I/O of an HTTP CONNECT exchange with a proxy. */
 #include "net/tunnel.h"
 
 #include <errno.h>

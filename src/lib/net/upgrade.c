@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Probes who terminates TLS at a URL, and asks a reverse proxy for a tunnel to the node. */
 #include "net/upgrade.h"
 
 #include <errno.h>

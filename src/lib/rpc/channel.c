@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A client channel: its queue of calls, their deadlines, and reconnection. */
 #include "rpc/channel.h"
 
 #include <stdlib.h>

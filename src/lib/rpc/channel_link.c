@@ -382,8 +382,8 @@ RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire) {
         .limits = NET_CONN_LIMITS_DEFAULT,
     };
     cfg.limits.handshake_timeout_ms = c->cfg.handshake_timeout_ms;
-    cfg.limits.idle_timeout_ms =
-        0; /* The server closes idle connections; keepalive finds dead ones. */
+    /* The server closes idle connections; keepalive finds dead ones. */
+    cfg.limits.idle_timeout_ms = 0;
     /* One frame, and what a read may bring beyond it. */
     cfg.limits.input_bytes_max = c->cfg.frame_bytes_max + CHANNEL_READ_BYTES;
     /* Answers are always read: two sides that both wait for the other to read would wait forever.

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The HTTP/2 server on one connection: nghttp2 callbacks, flow control and timeouts. */
 #include "rpc/h2.h"
 
 #include <stdlib.h>

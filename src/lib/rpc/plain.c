@@ -147,8 +147,8 @@ static void on_listener(uv_poll_t *handle, int status, int events) {
         if (fd < 0 && listen_goes_on(errno)) {
             continue;
         }
-        if (fd <
-            0) { /* Out of descriptors or memory: it stays in the kernel's queue for a while. */
+        /* Out of descriptors or memory: the connection stays in the kernel's queue. */
+        if (fd < 0) {
             LOG_LIMITED(WARN, "http.accept", "reason=\"%s\"",
                         uv_strerror(uv_translate_sys_error(errno)));
             stop_listening(plain);

@@ -153,7 +153,7 @@ static struct link *new_link(struct rpc_pool *pool, struct net_conn *conn) {
 
 static void conn_left(struct rpc_pool *pool);
 
-/* Gives the link a worker, which counts it from then on. */
+/* Assigns the link to a worker. */
 static RC place(struct rpc_pool *pool, struct link *link) {
     ENSURE(link != NULL, NOMEM);
     TRY(placement_add(pool->server->placement, rpc_session_wallet(&link->session), &link->placed));

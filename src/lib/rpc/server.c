@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Creates, starts, drains and closes the RPC server and its threads. */
 #include "rpc/server.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Functions on the RPC server's state that any of its threads may call. */
 #include "rpc/shared.h"
 
 struct tls_config *server_tls_ref(struct rpc_server *server) {

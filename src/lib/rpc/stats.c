@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Sums the per-thread counters of the RPC server for the metrics. */
 #include "rpc/shared.h"
 
 const struct histogram_scale rpc_latency_scale = {
