@@ -10,6 +10,7 @@ import select
 import shlex
 import subprocess
 from pathlib import Path
+from typing import Any
 
 import harness
 from harness import ROOT, Node
@@ -31,7 +32,7 @@ class Reader:
             (self.clone / name).symlink_to(target)
         self.dir = Path(shell(ENTER + "pwd", self.clone).strip())
 
-    def run(self, script: str, **env: object) -> str:
+    def run(self, script: str, **env: Any) -> str:
         return shell(script, self.dir, **{"CLONE": self.clone, **env})
 
     def visit(self) -> dict[str, object]:
