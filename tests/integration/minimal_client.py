@@ -186,7 +186,7 @@ def is_node(der):
 
 
 def enter(where, context):
-    """The node's own TLS, whether it answers there itself or a web server does ("Who ends TLS")."""
+    """The node's own TLS, whether it answers there itself or a web server does ("Reverse proxies")."""
     stream = unchecked("http/1.1").wrap_socket(socket.create_connection(where, timeout=30))
     if is_node(stream.getpeercert(binary_form=True)):
         stream.close()
