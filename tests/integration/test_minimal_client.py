@@ -97,7 +97,8 @@ def test_the_documents_messages_are_those_of_proto():
     """Section 15 of docs/reference/protocol.md, whatever its white space."""
     def words(text):
         return re.findall(r"\w+|[{}=;]", text)
-    section = (harness.ROOT / "docs/reference/protocol.md").read_text().split("\n## 15. ")[1].split("\n## ")[0]
+    page = (harness.ROOT / "docs/reference/protocol.md").read_text()
+    section = page.split("\n## 15. ")[1].split("\n## ")[0]
     listed = words("".join(s for s in section.splitlines(True) if s.startswith("    ")))
     protos = []
     for name in ("frame", "kms", "node"):
