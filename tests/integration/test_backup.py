@@ -150,7 +150,7 @@ def test_who_may_not_take_one(cluster: Cluster, backup: pathlib.Path, taker: tup
         done = ctl(node, "backup", tmp_path / "backup", *words)
         assert done.returncode == PERMISSION and reason in done.stderr, done.stderr
     done = ctl(node, "restore", backup, "--identity", taker[0], "--app-id", SAMPLE_APP, "--yes")
-    assert done.returncode == PERMISSION and "is not KMSRegistry's owner's" in done.stderr
+    assert done.returncode == PERMISSION and "was not made by KMSRegistry's owner" in done.stderr
 
 
 def test_named_keys_come_back_while_data_is_served(chain: Chain, cluster: Cluster,
@@ -367,7 +367,7 @@ def test_an_interrupted_backup_goes_on(node: Node, tmp_path: pathlib.Path) -> No
     part.write_bytes(whole[:len(whole) // 2])
     done = dev(node, "backup", file)
     assert done.returncode == DONE
-    assert "restarting the backup: the backup was begun on another node" in done.stderr
+    assert "restarting the backup: the backup was started on another node" in done.stderr
     assert file.read_bytes()[:100] != whole[:100]
 
 
@@ -377,7 +377,7 @@ def test_files_that_are_no_whole_backup(node: Node, tmp_path: pathlib.Path) -> N
     whole = file.read_bytes()
     for data, reason in ((whole[:-1], "is incomplete"), (b"text", "is not a backup of Nova KMS"),
                          (whole[:-1] + bytes([whole[-1] ^ 1]), "the backup is damaged"),
-                         (whole[:48] + bytes(32) + whole[80:], "is of another master secret")):
+                         (whole[:48] + bytes(32) + whole[80:], "made with a different master secret")):
         file.write_bytes(data)
         done = dev(node, "restore", file, "--app-id", 1001, "--yes")
         assert done.returncode != DONE and reason in done.stderr, done.stderr

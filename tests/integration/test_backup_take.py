@@ -150,7 +150,7 @@ def test_a_second_run_is_refused(source: Node, tmp_path: pathlib.Path) -> None:
     with open(tmp_path / "backup.part", "wb") as part:
         fcntl.flock(part, fcntl.LOCK_EX)
         done = dev(source, "backup", tmp_path / "backup")
-    assert done.returncode == OTHER and "another process works on" in done.stderr
+    assert done.returncode == OTHER and "another process is writing" in done.stderr
     assert names(tmp_path) == ["backup.part"]
 
 
@@ -199,7 +199,7 @@ def test_check_finds_all_damage(source: Node, tmp_path: pathlib.Path) -> None:
             (b"".join(parts[:3] + [parts[4], parts[3]] + parts[5:]), "damaged at chunk 2"),
             (b"".join(parts[:3] + [other[3]] + parts[4:]), "damaged at chunk 2"),
             (b"".join(parts[:-1]), "it has no end"), (good + b"x", "1 bytes follow its end"),
-            (flip(good, 48), "of another master secret"), (b"", "is not a backup")):
+            (flip(good, 48), "different master secret"), (b"", "is not a backup")):
         done = check(source, data)
         assert done.returncode == OTHER and reason in done.stderr, (reason, done.stderr)
     key = tmp_path / "unknown.key"

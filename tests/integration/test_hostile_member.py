@@ -169,13 +169,13 @@ def noise(self, request):
 LIES = [  # And what the asker says of it.
     (lambda self, request: None, r"\?\[31mno\?line"),
     (other_key, "its key is not the one in the registry"),
-    (short_nonce, "fields of wrong sizes"),
+    (short_nonce, "fields of the wrong size"),
     (noise, "Odyn"),
-    (lambda self, request: self.sealed(request), "the secret that it sealed has another hash"),
+    (lambda self, request: self.sealed(request), "the secret in its envelope has another hash"),
     (lambda self, request: self.sealed(request, nonce="00" * 32), "not made for this request"),
     (lambda self, request: self.sealed(request, to=self.wallet.text[2:]), "names other wallets"),
     (lambda self, request: self.sealed(request, hash="00" * 32), "names another hash"),
-    (lambda self, request: self.sealed(request, secret="00"), "another form"),
+    (lambda self, request: self.sealed(request, secret="00"), "is malformed"),
 ]
 
 

@@ -27,7 +27,7 @@ NEEDED, COUNT = 3, 5
 DATA_CALLS: tuple[tuple[str, dict[str, Any]], ...] = (
     ("Get", {"key": b"wallet"}), ("Put", {"key": b"wallet", "value": b"new"}),
     ("Delete", {"key": b"wallet"}), ("List", {}), ("BatchGet", {"keys": [b"wallet"]}))
-LOST = "the cluster's data was lost: restore a backup, or say that there is none"
+LOST = "the cluster's data was lost: restore a backup, or resume without one"
 NOBODY = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 PATHS = b"wallet", b"storage", b"k" * 100
 
@@ -169,11 +169,11 @@ def test_a_stranger_has_nothing_of_it(cluster: Cluster, custodians: list[Custodi
                                       keys: list[bytes]) -> None:
     stranger = Wallet()
     with cluster.nodes[0].connect() as conn:
-        with fails(NOT_FOUND, "is no custodian"):
+        with fails(NOT_FOUND, "is not a custodian"):
             ask(conn, "FetchShare", recipient=NOBODY)
         with fails(PERMISSION_DENIED, "proof"):
             ask(conn, "ConfirmShare", recipient=custodians[-1].recipient, proof=b"1" * 32)
-        with fails(FAILED_PRECONDITION, "this node waits for no shares"):
+        with fails(FAILED_PRECONDITION, "this node is not waiting for shares"):
             custodians[0].give(cluster.nodes[0])
         with fails(PERMISSION_DENIED, "signature"):
             ask(conn, "Resume", hold_id=b"1" * 16, signature=stranger.sign(b"x"))
@@ -273,7 +273,7 @@ def test_a_wrong_share_is_named_at_once(collector: LiveNode, custodians: list[Cu
     first, second = custodians[:2]
     with fails(INVALID_ARGUMENT, "share 1: it is not the one that its text names"):
         first.give(collector, share=bytes([first.share[0] ^ 1]) + first.share[1:])
-    with fails(INVALID_ARGUMENT, "share 1: its text is another share's"):
+    with fails(INVALID_ARGUMENT, "share 1: its text belongs to another share"):
         first.give(collector, share=second.share, text=second.text)
     assert [c.was_wrong for c in recovery_of(collector).custodians] == [True] + [False] * 4
 
@@ -412,7 +412,7 @@ def test_only_the_owner_ends_that(chain: Chain, cluster: Cluster, keys: list[byt
                 assert "is not ready for data yet" in error.message
                 return False
         node.eventually("it serves data", is_done)
-        with fails(FAILED_PRECONDITION, "holds no data back"):
+        with fails(FAILED_PRECONDITION, "is not awaiting a restore"):
             resume(signed)
     for other in living(cluster):
         other.eventually("it serves data", lambda n=other: not recovery_of(n).is_data_held)

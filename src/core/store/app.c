@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The store's namespaces, one per application: found by hash, and listed in the order of their
+ * ids. */
 #include <stdlib.h>
 
 #include <utlist.h>
 
 #include "store/state.h"
 
-/* Apps are hashed because their ids come from others; the two halves of an app's own key are hashes
- * of its id with these marks, which no app id of 8 bytes can equal. */
+/* App ids come from outside, so they are hashed with a secret key. The mark separates the uses of
+ * the hash: 0 for the bucket, 1 and 2 for the halves of the app's own key, 3 for the tree
+ * priority. */
 static uint64_t hash_app(const struct store *s, uint64_t app_id, uint8_t mark) {
     uint8_t in[9];
     memcpy(in, &app_id, sizeof(app_id));
@@ -28,7 +31,7 @@ static int compare_ids(const struct tree_node *a, const struct tree_node *b) {
     return (x > y) - (x < y);
 }
 
-/* The last whose id is not greater, or NULL. */
+/* Returns the last app whose id is not greater than app_id, or NULL. */
 static struct app *app_up_to(const struct store *s, uint64_t app_id) {
     const struct app wanted = { .app_id = app_id };
     const struct tree_node *found = tree_up_to(s->apps_by_id, &wanted.by_id, compare_ids);
@@ -42,7 +45,7 @@ const struct app *app_after(const struct store *s, uint64_t app_id) {
 
 struct app *app_find(const struct store *s, uint64_t app_id) {
     if (s->recent_app != NULL && s->recent_app->app_id == app_id) {
-        return s->recent_app; /* As in a log, where many come in a row; spares the hash. */
+        return s->recent_app; /* Changes often come in runs; skip the hash. */
     }
     struct app *app = *bucket_for(s, app_id);
     while (app != NULL && app->app_id != app_id) {
@@ -51,7 +54,7 @@ struct app *app_find(const struct store *s, uint64_t app_id) {
     return app;
 }
 
-/* Into the order of ids, which the tree finds and the list gives. */
+/* Inserts the app into the list ordered by id. The tree finds the position. */
 static void link_app(struct store *s, struct app *app) {
     struct app *before = app_up_to(s, app->app_id);
     DL_APPEND_ELEM(s->first_app, before, app);

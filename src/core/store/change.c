@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The only code that modifies the store's records. It keeps the hash table, the key index, the
+ * change log, the expiry trees and the totals consistent with each other. */
 #include <stdlib.h>
 
 #include "store/state.h"
@@ -11,7 +13,7 @@ static const uint8_t *writer_of(const struct store *s, const struct record *r) {
     return s->writers.at[r->writer].id;
 }
 
-/* ---- Sums and trees: what stands for a record elsewhere, out and in ---- */
+/* ---- Totals and expiry trees ---- */
 
 static uint64_t *count_of(struct sums *sums, const struct record *r) {
     if ((r->flags & RECORD_TOMBSTONE) != 0) {
@@ -43,7 +45,7 @@ static struct store_digest share_of(const struct store *s, const struct record *
     return in_digest(r) ? digest_of(r, writer_of(s, r)) : none;
 }
 
-/* Into the sums of its app, and of all. */
+/* Adds a record to the totals of its app and of the store. */
 static void account(struct store *s, const struct record *r) {
     struct store_digest d = share_of(s, r);
     add(&r->app->sums, r, d);
@@ -56,7 +58,7 @@ static void unaccount(struct store *s, const struct record *r) {
     take(&s->sums, r, d);
 }
 
-/* Which tree a timed record waits in, and until when. */
+/* Returns the tree in which a timed record waits. */
 static struct tree_node **waits_in(struct store *s, const struct record *r) {
     return r->ciphertext_len > 0 ? &s->expiring : &s->dying;
 }
@@ -68,9 +70,9 @@ static uint64_t due_unix_ms(const struct store *s, const struct record *r) {
     return record_unix_ms(r) + s->cfg.tombstone_retention_ms;
 }
 
-/* ---- Replacing what a key holds ---- */
+/* ---- Replacing a record ---- */
 
-/* What a change needs and can fail to get. */
+/* The resources that a change acquires before it modifies anything. */
 struct parts {
     struct app *app;
     struct record *record;
@@ -89,7 +91,7 @@ static struct record *make_record(struct app *app, uint64_t hash, struct span ke
     return r;
 }
 
-/* An overwrite of a record that is in no cache would wait for each of these in turn. */
+/* Without this, overwriting a cold record would take these cache misses one after another. */
 static void prefetch_neighbours(const struct record *r) {
     __builtin_prefetch(r->older, 1);
     __builtin_prefetch(r->newer, 1);
@@ -140,7 +142,8 @@ static void give_parts_back(struct store *s, struct parts *p) {
     app_drop_if_empty(s, p->app);
 }
 
-/* Takes the old version of r out of all sums and trees but the table and the index. */
+/* Removes the old version of r from the totals, the log and the expiry trees. It stays in the hash
+ * table and the index. */
 static void detach(struct store *s, struct record *r) {
     unaccount(s, r);
     log_remove(&s->log, r);
@@ -232,7 +235,7 @@ RC change_apply(struct store *s, const struct change *c) {
     return OK;
 }
 
-/* ---- What time does ---- */
+/* ---- Expiry and collection ---- */
 
 void change_empty(struct store *s, struct record *r, uint64_t now_unix_ms) {
     ASSERT(r->ciphertext_len > 0);

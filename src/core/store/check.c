@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* store_check: everything that must hold between calls. */
+/* store_check: asserts all invariants of the store's data structures. For tests. */
 #include "store/state.h"
 
-/* What the walk over the log finds. */
+/* Totals computed by walking the log. */
 struct walk {
     struct sums sums;
     uint64_t record_count;
@@ -90,7 +90,7 @@ static void check_equal(const struct sums *a, const struct sums *b) {
     ASSERT(a->expired_count == b->expired_count);
 }
 
-/* Its places: in the order of ids, and in the heap. */
+/* Checks the app's position in the list by id and in the heap. */
 static void check_place(const struct store *s, const struct app *app) {
     size_t idx = app->heap_idx;
     ASSERT(app_find(s, app->app_id) == app);
@@ -102,7 +102,7 @@ static void check_place(const struct store *s, const struct app *app) {
     ASSERT(idx == 0 || app_charge(s, s->heap[(idx - 1) / 2]) >= app_charge(s, app));
 }
 
-/* The sums that are kept are what a walk over all records and apps gives. */
+/* Checks the running totals against a walk over all records and apps. */
 static void check_apps(const struct store *s, struct walk *walk) {
     uint64_t app_count = 0;
     uint64_t record_count = 0;
@@ -127,7 +127,7 @@ static void check_apps(const struct store *s, struct walk *walk) {
         is_recent_there = is_recent_there || app == s->recent_app;
     }
     ASSERT(is_recent_there);
-    walk->sums.digest = all.digest; /* Of each app the index was walked. */
+    walk->sums.digest = all.digest; /* check_index has verified each app's digest. */
     check_equal(&all, &walk->sums);
     check_equal(&all, &s->sums);
     ASSERT(record_count == walk->record_count);

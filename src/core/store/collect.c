@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Garbage collection in the store: frees expired values, and removes dead records that every member
+ * has seen. */
 #include "store/state.h"
 
 size_t collect_expired(struct store *s, uint64_t now_unix_ms, size_t step_max) {
@@ -13,7 +15,8 @@ size_t collect_expired(struct store *s, uint64_t now_unix_ms, size_t step_max) {
     return step_count;
 }
 
-/* Removes r if every vector covers it, or puts it off. Returns whether it is gone. */
+/* Removes r if every version vector covers it, otherwise postpones it. Returns true if it was
+ * removed. */
 static bool collect_one(struct store *s, struct record *r, uint64_t now_unix_ms,
                         const uint64_t *meet) {
     if (meet[r->writer] < r->hlc) {

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replicas compare sums, so the hash has a fixed key. It finds faults of the protocol between nodes
- * that trust each other; it is no defence against somebody who makes collisions. */
+/* Digests with which replicas compare their contents. All replicas must compute the same sums, so
+ * the hash has a fixed key. Digests detect protocol bugs between nodes that trust each other; they
+ * do not resist deliberate collisions. */
 #include <endian.h>
 
 #include "store/state.h"
 
-/* A bijection of 64 bits in which every bit of the input moves every bit of the output: two rounds
- * of multiply and fold, the constants odd and without pattern. */
+/* A 64-bit bijection with full avalanche: two rounds of xor-shift and multiplication by odd
+ * constants. */
 static uint64_t mix(uint64_t x) {
     x = (x ^ x >> 32) * UINT64_C(0xd6e8feb86659fd93);
     x = (x ^ x >> 29) * UINT64_C(0xa0761d6478bd642f);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Orders the store's tombstones and expiring values by the time at which the collector must examine
+ * them. */
 #include "store/state.h"
 
 static int compare_due(const struct tree_node *a, const struct tree_node *b) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The apps as a heap: none is charged more than the one above it, so the one with the most is at the
- * top. A write moves its app by a place or two, and mostly by none. */
+/* A max-heap of the apps by quota charge, so that store_stats finds the largest app in O(1). A
+ * write rarely moves its app, and then by one or two places. */
 #include <stdlib.h>
 
 #include "store/state.h"
@@ -21,7 +21,7 @@ static void rise(struct store *s, struct app *app) {
     place(s, idx, app);
 }
 
-/* Of the two below idx the one with more; app_count when there is none. */
+/* Returns the child of idx with the greater charge, or app_count if idx is a leaf. */
 static size_t greater_below(const struct store *s, size_t idx) {
     size_t left = 2 * idx + 1;
     size_t right = left + 1;

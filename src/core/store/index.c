@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The B+ tree that orders one app's keys. index.h describes the node layout. */
 #include "store/index.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Siblings with no more entries than this together become one. Less than full, so that the next
- * insert does not split them again. */
+/* Siblings are merged if together they have at most this many entries. It is less than a full node,
+ * so that the next insert does not split them again. */
 #define MERGE_FILL(max) ((max)*3 / 4)
-/* A longer shared prefix than before is worth reading all keys again from this many bytes on. */
+/* The common prefix must grow by this many bytes to justify rereading all keys of a node. */
 #define SKIP_GAIN 4
 #define POOL_KEPT INDEX_HEIGHT_MAX
 #define CACHE_LINE_BYTES 64
 
-/* The way from the root to a leaf: in each node the entry taken. */
+/* One level of a path from the root to a leaf. */
 struct step {
     struct index_node *node;
     unsigned idx;
@@ -40,7 +41,7 @@ static struct record *record_at(const struct index_node *n, unsigned idx) {
     return n->is_leaf ? n->at.leaf.records[idx] : n->at.inner.records[idx];
 }
 
-/* Zeros stand for what a short key does not have, so equal slices say nothing about order. */
+/* Short keys are padded with zeros, so equal slices do not determine the order. */
 static uint64_t slice_of(struct span key, size_t skip) {
     uint64_t slice = 0;
     size_t len = key.len > skip ? key.len - skip : 0;
@@ -67,13 +68,13 @@ static void set_skip(struct index_node *n, size_t skip) {
     }
 }
 
-/* What the first and the last key share, all between them share. */
+/* The prefix common to the first and the last key is common to all keys between them. */
 static size_t shared_by_all(const struct index_node *n) {
     return shared_len(record_key(record_at(n, 0)), record_key(record_at(n, n->count - 1U)),
                       INDEX_PREFIX_BYTES);
 }
 
-/* Makes room for a key that does not share the prefix. */
+/* Shortens the node's common prefix if the key does not share it. */
 static void admit(struct index_node *n, struct span key) {
     size_t shared = shared_len((struct span){ n->prefix, n->skip }, key, n->skip);
     if (shared < n->skip) {
@@ -81,7 +82,7 @@ static void admit(struct index_node *n, struct span key) {
     }
 }
 
-/* How many of the node's keys are not greater than key. */
+/* Returns the number of keys in the node that are not greater than key. */
 static unsigned count_up_to(const struct index_node *n, struct span key) {
     struct span head = { key.ptr, key.len < n->skip ? key.len : n->skip };
     int order = span_compare(head, (struct span){ n->prefix, n->skip });
@@ -204,7 +205,7 @@ static void unlink_node(struct index_node *n) {
 
 /* ---- Insert ---- */
 
-/* The search in a node is short, but would wait for its cache lines one after the other. */
+/* Without this, the binary search would miss the node's cache lines one after another. */
 static void prefetch_node(const struct index_node *n) {
     const uint8_t *start = (const uint8_t *)n;
     for (size_t at = 0; at < offsetof(struct index_node, at) + sizeof(n->at.leaf.slices);
@@ -213,7 +214,8 @@ static void prefetch_node(const struct index_node *n) {
     }
 }
 
-/* Fills path[0..height); the last step's idx is how many keys of the leaf are not greater. */
+/* Fills path[0..height). The last step's idx is the number of keys in the leaf that are not greater
+ * than key. */
 static void descend(const struct index *index, struct span key,
                     struct step path[static INDEX_HEIGHT_MAX]) {
     struct index_node *n = index->root;
@@ -229,7 +231,7 @@ static void descend(const struct index *index, struct span key,
     }
 }
 
-/* Tells the nodes above that the least record of path[level].node may be another. */
+/* Updates the ancestors after the smallest record of path[level].node may have changed. */
 static void fix_least(struct step *path, size_t level) {
     for (; level > 0; level--) {
         struct index_node *above = path[level - 1].node;
@@ -253,8 +255,8 @@ static void gain_skip(struct index_node *n) {
     }
 }
 
-/* Splits a full node, in which idx is to be filled next. Keys that come in order leave full nodes
- * behind. Returns the new node, after n. */
+/* Splits a full node before an insert at idx, and returns the new right sibling. Ascending inserts
+ * leave full nodes behind. */
 static struct index_node *split(struct index_pool *pool, struct index_node *n, unsigned idx) {
     struct index_node *added = take(pool, n->is_leaf);
     unsigned at = idx == n->count && n->next == NULL ? n->count : n->count / 2U;
@@ -316,7 +318,7 @@ void index_insert(struct index *index, struct index_pool *pool, struct record *r
 
 /* ---- Remove ---- */
 
-/* Makes one of two neighbours if they are empty enough. */
+/* Merges two neighbours if their entries fit within MERGE_FILL. */
 static bool absorb(struct index_node *n, struct index_node *next, struct index_pool *pool) {
     if (n->count + next->count > MERGE_FILL(count_max(n))) {
         return false;
@@ -329,7 +331,7 @@ static bool absorb(struct index_node *n, struct index_node *next, struct index_p
     return true;
 }
 
-/* Joins path[level].node with a neighbour under the same parent. Returns whether it did. */
+/* Merges path[level].node with a sibling. Returns true if it did. */
 static bool merge(struct step *path, size_t level, struct index_pool *pool) {
     struct index_node *above = path[level - 1].node;
     struct index_node **children = above->at.inner.children;
@@ -440,7 +442,7 @@ static void check_node(const struct index_node *n, const struct record *before) 
     }
 }
 
-/* Checks a level, and that the nodes below are just its children in their order. */
+/* Checks one level, and that the level below consists of exactly its children, in order. */
 static size_t check_level(const struct index_node *n) {
     const struct index_node *below = n->is_leaf ? NULL : n->at.inner.children[0];
     const struct record *before = NULL;

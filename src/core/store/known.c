@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The version vector as others see it: covers, copy, join, compact, and the floor's question. */
+/* The store's version vector ("known") and garbage-collection horizon ("floor"): queries, copies
+ * for peers, joins and compaction. */
 #include "store/state.h"
 
 static bool id_is_zero(const uint8_t *id) {
@@ -102,8 +103,8 @@ const uint8_t *store_writer(const struct store *s) {
 
 /* What joining a vector adds. */
 struct added {
-    size_t listed_count; /* Entries of the vector, or of the floor; */
-    size_t writer_count; /* writers that nothing names yet. */
+    size_t listed_count; /* New entries in the version vector or the floor. */
+    size_t writer_count; /* New entries in the table of writers. */
 };
 
 static RC check_entry(const struct store *s, const struct store_known_entry *e,
@@ -132,7 +133,8 @@ static RC check_vector(const struct store *s, const struct store_known *peer, ui
     return OK;
 }
 
-/* Room for what is added. Our own writer has its place in the vector before it has written. */
+/* Reserves space for the new entries. The caller counts the local writer in the version vector even
+ * before its first write. */
 static RC make_room(struct store *s, const struct added *added, size_t listed_count) {
     struct writers *w = &s->writers;
     if (added->listed_count > 0 && (listed_count + added->listed_count > w->listed_count_max ||

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pages of keys in order. */
+/* store_list: pages of an app's live records in key order. */
 #include "store/state.h"
 
 static struct record *next_in_range(struct index_place *place, struct span prefix) {

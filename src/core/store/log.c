@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The store's change log: a linked list of records, with anchors for seeking (log.h). */
 #include "store/log.h"
 
 #include <stdlib.h>
@@ -57,7 +58,8 @@ void log_append(struct log *log, struct record *r) {
     }
 }
 
-/* Hands r's anchor to the next record, which keeps the distance to the anchor after it. */
+/* Moves r's anchor to the next record, so that the distance to the following anchor does not
+ * grow. */
 static void pass_anchor(struct log *log, struct record *r) {
     size_t idx = anchor_above(log, r->position) - 1;
     r->flags &= (uint8_t)~RECORD_ANCHOR;
@@ -70,7 +72,7 @@ static void pass_anchor(struct log *log, struct record *r) {
     memmove(&log->anchors[idx], &log->anchors[idx + 1],
             (log->anchor_count - idx) * sizeof(log->anchors[0]));
     if (r->newer == NULL) {
-        log->unanchored_count = LOG_ANCHOR_SPACING; /* The stretch before it may be full. */
+        log->unanchored_count = LOG_ANCHOR_SPACING; /* The previous span may be full. */
     }
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The change log: every record once, in the order of its latest change here. A linked list, so that
- * a change moves its record to the end in O(1), with an anchor at least every LOG_ANCHOR_SPACING
- * records, so that a reader finds its position without a walk from either end. Internal. */
+/* The change log, from which peers pull: every record appears once, in the order of its latest
+ * local change. It is a linked list, so a change moves its record to the end in O(1). A sorted
+ * array points to an anchor record at least every LOG_ANCHOR_SPACING records, so a reader finds a
+ * position without walking the list. Internal to the store. */
 #pragma once
 
 #include "store/record.h"
@@ -23,10 +24,11 @@ struct log {
     size_t unanchored_count; /* Records appended since the last anchor. */
 };
 
-/* Frees the anchors; the records belong to others. */
+/* Frees the anchors, but not the records. */
 void log_close(struct log *log);
-/* Gives r the next position. Cannot fail: without memory for an anchor, reads get slower. */
+/* Appends r at the next position. Cannot fail: if an anchor cannot be allocated, reads get
+ * slower. */
 void log_append(struct log *log, struct record *r);
 void log_remove(struct log *log, struct record *r);
-/* The oldest record whose position is greater than `since`, or NULL. */
+/* Returns the oldest record whose position is greater than `since`, or NULL. */
 struct record *log_seek(const struct log *log, uint64_t since);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The join: the greater stamp of a key stays. */
+/* Merges records from other replicas into the store. For each key, the greater stamp wins. */
 #include "store/state.h"
 
 static bool writer_is_none(const struct store_stamp *stamp) {
@@ -31,8 +31,8 @@ static RC check_shape(const struct store *s, const struct store_remote *r) {
     return OK;
 }
 
-/* A value that came without its bytes must have expired by this clock too: until then this replica
- * would deny what others still serve. */
+/* A value that arrives without its bytes must have expired by the local clock too. Otherwise this
+ * replica would report a key as missing that other replicas still serve. */
 static RC check_time(const struct store *s, const struct store_remote *r, uint64_t now_unix_ms) {
     ENSURE(!store_hlc_is_future(r->stamp.hlc, now_unix_ms, s->cfg.clock_skew_ms), FUTURE);
     bool emptied = !r->tombstone && r->ciphertext.len == 0;
@@ -61,9 +61,9 @@ static struct rc refuse(struct store *s, struct store_merged *out, enum store_re
     return rc;
 }
 
-/* Whether the winner's writer had not seen the loser. It had, if it replaced the loser or what is
- * greater; and a loser that was dead and old may have been collected where the winner was
- * written. */
+/* Returns true if the winner was written without knowledge of the loser. It is no conflict if the
+ * winner replaced the loser or something newer, or if the loser is dead and old enough to have been
+ * collected on the winner's replica. */
 static bool is_conflict(const struct store *s, const struct store_stamp *winner_replaced,
                         const struct store_stamp *winner, const struct store_record *loser) {
     if (store_writer_is_ballot(winner->writer) || /* A majority ordered it. */
@@ -75,7 +75,7 @@ static bool is_conflict(const struct store *s, const struct store_stamp *winner_
     return !mortal || age_ms < s->cfg.tombstone_retention_ms;
 }
 
-/* Compares with what is here. Returns whether r is to be applied. */
+/* Compares r with the stored record. Returns true if r must be applied. */
 static bool wins(struct store *s, const struct store_remote *r, const struct record *here,
                  struct store_merged *out) {
     if (here == NULL) {
@@ -95,7 +95,7 @@ static bool wins(struct store *s, const struct store_remote *r, const struct rec
                                       .ttl_ms = r->ttl_ms,
                                       .state = r->tombstone ? STORE_TOMBSTONE : STORE_LIVE };
         out->outcome = STORE_MERGE_OLDER;
-        /* What the vector covers has been here, and was counted then if it had to be. */
+        /* A covered record was merged before, and any conflict was counted then. */
         out->conflict =
             !store_covers(s, &r->stamp) && is_conflict(s, &shown.replaced, &shown.stamp, &loser);
         return false;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What reads records: get, and pages of the change log. */
+/* Reads from the store: single records, and pages of the change log. */
 #include "store/state.h"
 
 static struct store_stamp stamp_at(const struct store *s, uint64_t hlc, uint32_t writer) {

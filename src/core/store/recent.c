@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The latest changes, as far as digests go. From them follows what the digests would be for a member
- * that does not know of the latest writes yet, so that two nodes can be compared while both write. */
+/* Remembers how the latest changes affected the digests. Subtracting them yields the digests of a
+ * member that does not have those writes yet, so two nodes can be compared while both accept
+ * writes. */
 #include <stdlib.h>
 
 #include "store/state.h"
@@ -56,7 +57,8 @@ size_t recent_count(const struct recent *recent) {
     return recent->count < recent->count_max ? (size_t)recent->count : recent->count_max;
 }
 
-/* Of a writer that is not listed, this node knows only what is old enough to be known everywhere. */
+/* Writers without an entry are skipped: what this node covers of them is old enough to be
+ * everywhere. */
 bool recent_reaches(const struct store *s, const uint64_t *known) {
     const struct writers *w = &s->writers;
     for (uint32_t idx = 1; idx <= w->used_count; idx++) {
@@ -94,8 +96,9 @@ static struct store_app_digest *find(struct store_app_digest *digests, size_t co
     return low < count && digests[low].app_id == app_id ? &digests[low] : NULL;
 }
 
-/* What this node's own vector does not cover either came with a pass that its sender's death has ended.
- * The others take it from here by its position: it is everywhere, and in no vector. */
+/* A change that the local version vector does not cover either is not subtracted. It arrived in a
+ * pull that was cut short when its sender crashed. Other nodes pull it from here by log position,
+ * so every node has it although no vector covers it. */
 void recent_take_back(const struct store *s, const uint64_t *known,
                       struct store_app_digest *digests, size_t count) {
     for (size_t i = 0; i < recent_count(&s->recent); i++) {

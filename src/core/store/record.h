@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One record and what hangs on it. The header holds the key and stays where it is for as long as
- * the key is known, so that the table, the index and the log can point at it; the body is replaced
- * by every write. That makes two allocations, and an overwrite touches no neighbour but the log's.
- * Internal to the room. */
+/* The memory layout of a record. The header holds the key and never moves, so the hash table, the
+ * index and the change log can point to it. The body holds the value, and a write replaces it. An
+ * overwrite therefore touches only the record's neighbours in the log. Internal to the store. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,35 +21,35 @@ enum {
 
 struct record {
     struct app *app;
-    struct record *older; /* The log. */
+    struct record *older; /* Neighbours in the change log. */
     struct record *newer;
     uint64_t position;
     uint64_t replaced_hlc;
     uint32_t replaced_writer; /* 0 for none. */
-    /* From here to the key is what a look-up reads: close together, for the sake of the cache. */
-    uint32_t writer; /* An index into the writers. */
+    /* A lookup reads the fields from here to the key, so they are adjacent in the cache. */
+    uint32_t writer; /* An index into struct writers. */
     uint64_t hlc;
     uint8_t *body;
     uint32_t ciphertext_len;
     uint16_t key_len;
     uint8_t flags;
-    struct record *chain; /* In an overfull bucket of the table. */
+    struct record *chain; /* Overflow chain of a full hash bucket. */
     uint64_t hash;
     /* key_len bytes of key follow. */
 };
 
-/* The start of the body of a record that dies by itself: a tombstone, or a value with a ttl. */
+/* The start of the body of a tombstone or of a value with a TTL. */
 struct timed {
     struct tree_node due; /* In the store's tree `expiring` or `dying`. */
     uint64_t due_unix_ms;
     uint64_t ttl_ms; /* 0 for a tombstone. */
     struct record *record;
-    /* Sealed bytes follow. */
+    /* The ciphertext follows. */
 };
 
-#define RECORD_BUCKET_BYTES 32 /* 2.5 to a bucket of 64 bytes, and the segments. */
-#define RECORD_INDEX_BYTES 48  /* Where the index is at its emptiest. */
-#define RECORD_MALLOC_BYTES 32 /* Headers and rounding, of the record and of its body. */
+#define RECORD_BUCKET_BYTES 32 /* 2.5 records per 64-byte bucket, plus the segments. */
+#define RECORD_INDEX_BYTES 48  /* At the index's lowest occupancy. */
+#define RECORD_MALLOC_BYTES 32 /* malloc's overhead for the header and the body. */
 _Static_assert(sizeof(struct record) + sizeof(struct timed) + RECORD_BUCKET_BYTES +
                        RECORD_INDEX_BYTES + RECORD_MALLOC_BYTES <=
                    STORE_RECORD_BYTES,
@@ -81,7 +80,7 @@ static inline uint64_t record_unix_ms(const struct record *r) {
 static inline uint64_t record_ttl_ms(const struct record *r) {
     return (r->flags & RECORD_TIMED) != 0 ? record_timed(r)->ttl_ms : 0;
 }
-/* 48 bits of milliseconds and ten years cannot overflow. 0 when it never expires. */
+/* Returns 0 if the record never expires. 48 bits of milliseconds plus ten years cannot overflow. */
 static inline uint64_t record_expires_unix_ms(const struct record *r) {
     uint64_t ttl_ms = record_ttl_ms(r);
     return ttl_ms == 0 ? 0 : record_unix_ms(r) + ttl_ms;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Compares and advances hybrid logical clock timestamps, and tags writer ids (stamp.h). */
 #include "store/stamp.h"
 
 #include <string.h>

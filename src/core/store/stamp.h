@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When and by whom a write was made: (hybrid logical clock, writer). Stamps are totally ordered,
- * and grow along causality: a write's stamp is greater than that of the record it replaces and than
- * any its caller has seen (docs/reference/protocol.md, section 9). Pure, any thread. */
+/* Operations on the timestamps of writes. A stamp (base/store_types.h) is a hybrid logical clock
+ * value and the writer, which is the incarnation of the node that made the write. Stamps are
+ * totally ordered and respect causality: a write's stamp is greater than that of the record it
+ * replaces, and than any stamp its caller has seen (docs/reference/protocol.md, section 9). Pure,
+ * any thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,15 +12,15 @@
 #include "base/err.h"
 #include "base/store_types.h"
 
-/* Order by hlc, then by the writer's bytes: <0, 0, >0. No stamp is below every stamp. */
+/* Compares by hlc, then by writer, and returns <0, 0 or >0. STORE_STAMP_NONE is the lowest. */
 int store_stamp_compare(const struct store_stamp *a, const struct store_stamp *b);
 
-/* Least clock value that is not before now_unix_ms and is greater than `after`. FUTURE, and *out
- * untouched, when it is more than skew_ms ahead of now: such a stamp would be refused by the peers.
- * INVALID when now_unix_ms is over STORE_UNIX_MS_MAX. */
+/* Computes the lowest clock value that is not before now_unix_ms and is greater than `after`.
+ * FUTURE if that is more than skew_ms ahead of now, because peers would refuse it; *out is then
+ * unchanged. INVALID if now_unix_ms is over STORE_UNIX_MS_MAX. */
 RC store_hlc_next(uint64_t now_unix_ms, uint64_t after, uint64_t skew_ms, uint64_t *out);
 
-/* Whether hlc's milliseconds are more than skew_ms ahead of now_unix_ms. */
+/* Returns true if hlc is more than skew_ms ahead of now_unix_ms. */
 bool store_hlc_is_future(uint64_t hlc, uint64_t now_unix_ms, uint64_t skew_ms);
 
 /* A node has two writer ids. Its incarnation stamps plain writes. Its ballot writer stamps the results of

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the parts of the store share. Internal to the room. */
+/* The store's data structures, and the functions that its source files share. store.h defines the
+ * terms. Internal to the store. */
 #pragma once
 
 #include "store/index.h"
@@ -9,11 +10,11 @@
 #include "store/table.h"
 #include "store/writers.h"
 
-/* What records come to: those of one app, or of all. */
+/* Running totals over the records of one app, or of all apps. */
 struct sums {
     struct store_digest digest;
     uint64_t bytes;
-    uint64_t dead_bytes; /* Of these: of records without a value. */
+    uint64_t dead_bytes; /* The part of `bytes` in records without a value. */
     uint64_t key_count;
     uint64_t tombstone_count;
     uint64_t expired_count;
@@ -21,16 +22,17 @@ struct sums {
 
 /* One namespace. Exists while it holds a record of any state. */
 struct app {
-    struct app *chain; /* The store's bucket. */
-    struct app *prev;  /* The store's list, by app id. */
+    struct app *chain; /* Next in the same hash bucket. */
+    struct app *prev;  /* Neighbours in the order of app ids. */
     struct app *next;
     struct tree_node by_id;
     size_t heap_idx;
     uint64_t app_id;
     struct sums sums;
-    struct siphash_key key; /* Its own, so that one app's collisions say nothing about another's. */
+    /* Per app, so that one app's collisions reveal nothing about another's. */
+    struct siphash_key key;
     struct table table;
-    struct index index; /* Records with sealed bytes, by key. */
+    struct index index; /* The records that have a value, by key. */
 };
 
 _Static_assert(sizeof(struct app) + TABLE_SEGMENT_BYTES + sizeof(void *) +
@@ -38,39 +40,39 @@ _Static_assert(sizeof(struct app) + TABLE_SEGMENT_BYTES + sizeof(void *) +
                    STORE_NAMESPACE_BYTES,
                "the totals charge what a namespace costs");
 
-/* A change of what a key holds, for as long as members may not know of it. */
+/* A change to a record, remembered while other members may not have it yet. */
 struct recent_change {
     uint64_t app_id;
-    struct store_digest gained; /* By its app's digest. */
+    struct store_digest gained; /* What the change added to its app's digest. */
     uint64_t hlc;
-    uint32_t writer; /* An index, in use for as long as it is remembered. */
+    uint32_t writer; /* An index into struct writers, referenced while the change is remembered. */
 };
 
 struct recent {
-    struct recent_change *at; /* A ring. */
+    struct recent_change *at; /* A ring buffer. */
     uint32_t count_max;
-    uint64_t count; /* Ever. */
+    uint64_t count; /* Changes added in total. */
 };
 
 struct store {
     struct store_cfg cfg;
-    struct siphash_key app_key; /* Places apps, and makes their own keys. */
-    struct app **apps;          /* Buckets; as many as namespace_count_max asks for. */
+    struct siphash_key app_key; /* Hashes app ids, and derives the apps' hash keys. */
+    struct app **apps;          /* Hash buckets, sized for namespace_count_max. */
     size_t app_mask;
     struct app *first_app;
     struct tree_node *apps_by_id;
     struct app **heap; /* All apps: heap.c. */
     size_t heap_count_max;
-    struct app *recent_app; /* The last one changed, or NULL: the next is probably the same. */
+    struct app *recent_app; /* Cache of the app changed last, or NULL. */
     uint64_t app_count;
     struct writers writers;
     struct log log;
     struct recent recent;
     struct index_pool index_pool;
-    struct tree_node *expiring; /* Values that expire, by when their bytes can go. */
-    struct tree_node *dying;    /* Tombstones and emptied values, by when to look at them. */
-    struct sums sums;           /* Of all apps' records. */
-    uint64_t last_hlc;          /* The latest stamp given by us. */
+    struct tree_node *expiring; /* Values with a TTL, by the time their bytes can be freed. */
+    struct tree_node *dying;    /* Dead records, by the time of the next collection attempt. */
+    struct sums sums;           /* Totals over all apps. */
+    uint64_t last_hlc;          /* The latest stamp issued locally. */
     uint64_t conflict_count;
     uint64_t mixed_count;
     uint64_t emptied_count;
@@ -80,17 +82,18 @@ struct store {
 
 /* ---- app.c ---- */
 
-/* NULL when the app holds nothing. */
+/* Returns NULL if the app has no records. */
 struct app *app_find(const struct store *s, uint64_t app_id);
-/* Makes it; it is not there yet. NOMEM. */
+/* Creates a namespace that does not exist yet. NOMEM. */
 RC app_open(struct store *s, uint64_t app_id, struct app **out);
-/* Frees it if it holds nothing. Accepts NULL. */
+/* Frees the namespace if it has no records. Accepts NULL. */
 void app_drop_if_empty(struct store *s, struct app *app);
-/* The first with a greater id, or NULL. */
+/* Returns the first namespace with a greater id, or NULL. */
 const struct app *app_after(const struct store *s, uint64_t app_id);
-/* Of a key, for the app's table. */
+/* Hashes a key for the app's table. */
 uint64_t app_hash(const struct app *app, struct span key);
-/* As app_bytes_max counts it: what is dead only beyond its allowance. */
+/* Returns the bytes charged against app_bytes_max: dead records count only beyond
+ * dead_bytes_free. */
 static inline uint64_t store_charge(const struct store *s, uint64_t bytes, uint64_t dead_bytes) {
     uint64_t free_bytes = s->cfg.dead_bytes_free;
     return bytes - (dead_bytes < free_bytes ? dead_bytes : free_bytes);
@@ -98,31 +101,31 @@ static inline uint64_t store_charge(const struct store *s, uint64_t bytes, uint6
 static inline uint64_t app_charge(const struct store *s, const struct app *app) {
     return store_charge(s, app->sums.bytes, app->sums.dead_bytes);
 }
-/* Of all apps, as the limits count them. */
+/* Returns the bytes charged against the total limits. */
 static inline uint64_t store_bytes(const struct store *s) {
     return s->sums.bytes + s->app_count * STORE_NAMESPACE_BYTES;
 }
 
-/* ---- heap.c: which app its limit counts most for ---- */
+/* ---- heap.c: the apps by charge ---- */
 
-/* Makes room for one more. NOMEM. */
+/* Reserves space for one more app. NOMEM. */
 RC heap_reserve(struct store *s);
-/* The app is the last of the store's app_count. */
+/* Adds an app that app_count already includes. */
 void heap_add(struct store *s, struct app *app);
-/* The store counts one less then. */
+/* Removes an app, and decrements app_count. */
 void heap_remove(struct store *s, struct app *app);
-/* Its charge may not be what it was any more. */
+/* Restores the heap order after the app's charge has changed. */
 void heap_settle(struct store *s, struct app *app, uint64_t former_charge);
 
 /* ---- change.c: the only code that alters records ---- */
 
-/* A version of a record, checked, about to replace what its key holds. */
+/* A validated version of a record, about to replace the current one. */
 struct change {
     uint64_t app_id;
-    struct app *app; /* What app_find and table_find give for it, so that nobody looks twice; */
-    struct record *record; /* or NULL. */
+    struct app *app;       /* The result of app_find, to avoid a second lookup; or NULL. */
+    struct record *record; /* The result of table_find, or NULL. */
     struct span key;
-    uint64_t hash; /* Of the key, when there is an app. */
+    uint64_t hash; /* The key's hash, if `app` is set. */
     struct span ciphertext;
     struct store_stamp stamp;
     struct store_stamp replaced;
@@ -130,36 +133,36 @@ struct change {
     bool tombstone;
 };
 
-/* Whether a record of new_bytes has room in the place of `here`, which may be NULL like its app, below
- * hard_bytes_max. */
+/* Returns true if replacing `here` with a record of new_bytes stays within hard_bytes_max. `here`
+ * and `app` may be NULL. */
 bool change_fits(const struct store *s, const struct app *app, const struct record *here,
                  uint64_t new_bytes);
-/* Puts c in the place of what its key holds, and at the end of the log. QUOTA when the writers are
- * full, NOMEM; then nothing has changed. */
+/* Replaces the key's record with c, and moves it to the end of the log. QUOTA if the table of
+ * writers is full; NOMEM. Changes nothing on error. */
 RC change_apply(struct store *s, const struct change *c);
-/* Frees the sealed bytes of an expired value. Without memory for that it stays as it is, and is due
- * again a little later. */
+/* Frees the ciphertext of an expired value. If realloc fails, the value is kept and retried
+ * later. */
 void change_empty(struct store *s, struct record *r, uint64_t now_unix_ms);
-/* Moves a record in `dying` to a later look. */
+/* Postpones the collection of a record in `dying`. */
 void change_postpone(struct store *s, struct record *r, uint64_t at_unix_ms);
-/* Frees a record, and its app if that was its last. */
+/* Frees a record, and its namespace if that is then empty. */
 void change_remove(struct store *s, struct record *r);
 
-/* Fills *out from r, sealed bytes and all. */
+/* Fills *out from r. Key and ciphertext are borrowed. */
 void record_show(const struct store *s, const struct record *r, uint64_t now_unix_ms,
                  struct store_record *out);
 
-/* ---- due.c: the order by time ---- */
+/* ---- due.c: records ordered by due time ---- */
 
 void due_insert(struct tree_node **root, struct timed *t, uint64_t due_unix_ms);
 void due_remove(struct tree_node **root, struct timed *t);
 bool due_contains(const struct tree_node *root, const struct timed *t);
-/* The first that is due, or NULL. */
+/* Returns the earliest record if it is due, otherwise NULL. */
 struct record *due_first(struct tree_node *root, uint64_t now_unix_ms);
 
 /* ---- collect.c ---- */
 
-/* Frees expired values' bytes, at most step_max of them. Returns how many it looked at. */
+/* Frees the bytes of at most step_max expired values. Returns how many it examined. */
 size_t collect_expired(struct store *s, uint64_t now_unix_ms, size_t step_max);
 
 /* ---- known.c ---- */
@@ -171,22 +174,23 @@ bool known_is_unissued(const struct store *s, const struct store_stamp *stamp);
 
 /* NOMEM. */
 RC recent_init(struct recent *recent, uint32_t count_max);
-/* Accepts a zeroed or closed one. */
+/* Accepts a zeroed or closed ring. */
 void recent_close(struct recent *recent);
-/* All writers are forgotten, too. */
+/* Empties the ring without releasing its writers, for a caller that resets those too. */
 void recent_clear(struct recent *recent);
 /* Forgets all changes as if newer ones had displaced them. The writers stay valid. */
 void recent_forget(struct store *s);
 void recent_add(struct store *s, const struct recent_change *change);
-/* How many are remembered. */
+/* Returns the number of remembered changes. */
 size_t recent_count(const struct recent *recent);
-/* Whether every change that `known` (by writer's index) does not cover is remembered. */
+/* Returns true if every change that `known` (indexed by writer) does not cover is still
+ * remembered. */
 bool recent_reaches(const struct store *s, const uint64_t *known);
-/* Takes such changes out of the digests, which are by app id, growing. */
+/* Subtracts those changes from the digests, which are sorted by app id. */
 void recent_take_back(const struct store *s, const uint64_t *known,
                       struct store_app_digest *digests, size_t count);
 
 /* ---- digest.c ---- */
 
-/* What a record adds to its namespace's digest. */
+/* Returns a record's contribution to its namespace's digest. */
 struct store_digest digest_of(const struct record *r, const uint8_t *writer);

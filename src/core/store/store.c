@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The store's life and its figures. */
+/* Creates, resets and frees the store, and reports its statistics. */
 #include "store/store.h"
 
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #define NAMESPACE_COUNT_MAX (1U << 24)
 #define WRITER_COUNT_MIN 2
 #define WRITER_COUNT_MAX (1U << 20)
-/* Room to add the bounds to one another without a thought of overflow. */
+/* Small enough that sums of the limits cannot overflow. */
 #define BYTES_MAX (UINT64_C(1) << 48)
 
 static bool is_zero(const uint8_t *bytes, size_t len) {
@@ -60,7 +60,7 @@ RC store_init(struct store **out, const struct store_cfg *cfg) {
     return OK;
 }
 
-/* Frees all records and apps, and leaves the store as after store_init but for its counters. */
+/* Frees all records and apps. Only the counters then differ from a new store. */
 static void drop_all(struct store *s) {
     struct record *r = s->log.oldest;
     while (r != NULL) {

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The linear hash table that finds an app's records by key (table.h). */
 #include "store/table.h"
 
 #include <stdlib.h>
 
-/* Buckets moved by one insert or removal. One keeps up; two catch up after a failure, and let a
- * table shrink as fast as it empties. */
+/* The most buckets split or merged by one insert or removal. One would keep pace; two catch up
+ * after a failed allocation, and let the table shrink as fast as it empties. */
 #define STEPS_MAX 2
 #define BUCKET_COUNT_MAX (UINT32_C(1) << 31) /* Tags pick the bucket. */
 
 _Static_assert(sizeof(struct table_bucket) == 64, "a bucket is a cache line");
 
-/* 2.5 records a bucket on average: 4 of 5 buckets that are due to be split do not overflow. */
+/* The target is 2.5 records per bucket. Then 4 of 5 buckets have not overflowed when they are
+ * split. */
 static bool is_crowded(const struct table *t) {
     return 2 * t->record_count > 5 * t->bucket_count && t->bucket_count < BUCKET_COUNT_MAX;
 }
@@ -38,7 +40,7 @@ static unsigned placed_count(const struct table_bucket *b) {
     return b->count < TABLE_BUCKET_RECORDS ? b->count : TABLE_BUCKET_RECORDS;
 }
 
-/* First of those that found no place, or NULL. Chains of other records mean nothing. */
+/* Returns the link to the first overflow record. `chain` is undefined in the other slots. */
 static struct record **overflow_of(struct table_bucket *b) {
     return &b->records[TABLE_BUCKET_RECORDS - 1]->chain;
 }
@@ -55,7 +57,7 @@ static void add(struct table_bucket *b, uint32_t tag, struct record *r) {
     b->count++;
 }
 
-/* Takes a record that found no place out of its bucket, and returns it. */
+/* Removes the first overflow record from the bucket, and returns it. */
 static struct record *pop_overflow(struct table_bucket *b) {
     struct record **overflow = overflow_of(b);
     struct record *r = *overflow;
@@ -93,13 +95,13 @@ static void drop(struct table_bucket *b, const struct record *r) {
         return;
     }
     if (idx == TABLE_BUCKET_RECORDS - 1) {
-        rest->chain = r->chain; /* It carries the others now. */
+        rest->chain = r->chain; /* The chain now starts at `rest`. */
     }
     b->tags[idx] = (uint32_t)rest->hash;
     b->records[idx] = rest;
 }
 
-/* Gives all records of a bucket to the buckets they belong to now. */
+/* Redistributes all records of a bucket under the current mask. */
 static void spread(struct table *t, struct table_bucket *from) {
     struct table_bucket old = *from;
     *from = (struct table_bucket){ 0 };
@@ -176,7 +178,7 @@ static bool add_segment(struct table *t) {
     return t->segments[idx] != NULL;
 }
 
-/* Adds a bucket and moves to it what is its own. */
+/* Adds a bucket, and splits the bucket that held its records. */
 static bool grow(struct table *t) {
     size_t added = t->bucket_count;
     if (added % TABLE_SEGMENT_BUCKETS == 0 && !add_segment(t)) {
@@ -193,7 +195,7 @@ static bool grow(struct table *t) {
 #pragma GCC diagnostic pop
 #endif
 
-/* Puts the last bucket back to the one it was split from. */
+/* Merges the last bucket back into the one it was split from. */
 static void shrink(struct table *t) {
     size_t last = t->bucket_count - 1;
     t->bucket_count--;
@@ -207,7 +209,7 @@ static void shrink(struct table *t) {
     }
 }
 
-/* Starts fetching what the next insert may split, so that it need not wait for it. */
+/* Prefetches the bucket that the next insert may split. */
 static void prefetch_next(const struct table *t) {
     size_t round_mask = t->bucket_count > t->mask ? t->mask : t->mask >> 1;
     __builtin_prefetch(bucket_at(t, t->bucket_count & round_mask), 1);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The intrusive treap that orders the store's apps and timed records (tree.h). */
 #include "store/tree.h"
 
 #include "base/err.h"
 
-/* Divides `rest` into what is below node and what is above, as node's children. */
+/* Splits the subtree `rest` around node, and makes the two halves its children. */
 static void split(struct tree_node *rest, struct tree_node *node, tree_compare_cb compare) {
     struct tree_node **below = &node->left;
     struct tree_node **above = &node->right;

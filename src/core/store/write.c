@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clients' writes: checked, stamped, applied. */
+/* Client writes to the store: validates them, checks the quotas, assigns a stamp and applies
+ * them. */
 #include "store/state.h"
 
-/* Expired values that a write over quota looks at before it gives up. */
+/* The most expired values that a write tries to free before it is refused for a quota. */
 #define PRESSURE_STEPS 32
 
 static struct rc refuse(struct store_written *out, enum store_refusal refusal, struct rc rc) {
@@ -38,9 +39,9 @@ static uint64_t max_u64(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-/* Greater than everything the new stamp must follow: our last, what the caller saw, what it
- * replaces, and also everything collected, because this key may have had a tombstone that is
- * forgotten here and not yet everywhere. */
+/* The new stamp must be greater than the last local stamp, the caller's `seen` and the replaced
+ * record. It must also exceed the garbage-collection horizon, because the key may have a tombstone
+ * that was collected here but not yet on every replica. */
 static RC next_stamp(const struct store *s, const struct store_write *w, const struct record *r,
                      struct store_written *out) {
     uint64_t own_hlc = max_u64(s->last_hlc, r == NULL ? 0 : r->hlc);
@@ -55,7 +56,7 @@ static RC next_stamp(const struct store *s, const struct store_write *w, const s
     return OK;
 }
 
-/* Which bound stops a record of new_bytes that takes the place of r (or of nothing). */
+/* Returns the quota that is exceeded if a record of new_bytes replaces r, which may be NULL. */
 static enum store_refusal over_bytes(const struct store *s, const struct app *app,
                                      const struct record *r, uint64_t new_bytes,
                                      bool is_tombstone) {

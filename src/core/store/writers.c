@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The store's table of writers, with the version vector and the garbage-collection horizon
+ * (writers.h). */
 #include "store/writers.h"
 
 #include <stdlib.h>
@@ -62,10 +64,10 @@ void writers_reset(struct writers *w, const uint8_t own[static STORE_WRITER_BYTE
 
 uint32_t writers_find(const struct writers *w, const uint8_t id[static STORE_WRITER_BYTES]) {
     if (w->own_idx != 0 && id_equal(w->at[w->own_idx].id, id)) {
-        return w->own_idx; /* The most frequent by far; spares the hash. */
+        return w->own_idx; /* By far the most frequent; skip the hash. */
     }
     if (w->recent_idx != 0 && id_equal(w->at[w->recent_idx].id, id)) {
-        return w->recent_idx; /* As in a log, where many come in a row. */
+        return w->recent_idx; /* Changes often come in runs. */
     }
     uint32_t idx = *bucket_for(w, id);
     while (idx != 0 && !id_equal(w->at[idx].id, id)) {
@@ -83,7 +85,8 @@ static bool grow_scratch(uint64_t **scratch, size_t slots) {
     return true;
 }
 
-/* Twice the room, as often as starts of nodes have left lasting records under new writers. */
+/* Doubles the capacity. Each restart of a node adds a writer, which stays as long as its records
+ * do. */
 static bool grow(struct writers *w) {
     uint32_t slot_count = 2 * w->slot_count;
     size_t slots = (size_t)slot_count + 1;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encodes, decodes, encrypts and decrypts the header, chunks and records of a backup file
+ * (backup.h). */
 #include "formats/backup.h"
 
 #include "crypto/random.h"
 
-/* With the version behind it, in two bytes. */
+/* Followed by the version, in two bytes. */
 #define MAGIC "NovaKMS backup"
 
 #define FLAG_LATE 1u
@@ -19,7 +21,7 @@ _Static_assert(sizeof(MAGIC) - 1 + 2 + BACKUP_ID_BYTES + BACKUP_HASH_BYTES == BA
                "the header has nothing else");
 
 static void must(struct rc rc) {
-    ASSERT(rc.err == E_OK); /* There is room: its size is a constant. */
+    ASSERT(rc.err == E_OK); /* The buffer's size is a constant that fits. */
 }
 
 /* ---- The header ---- */
@@ -102,7 +104,7 @@ void backup_frame_write(struct span head, size_t body_len, uint8_t out[static BA
     must(write_span(&w, head));
 }
 
-/* out has room for the nonce before plain and the tag behind it. */
+/* Writes the nonce, the ciphertext and the tag to out. */
 static RC seal(const struct xaes_key *key, struct span aad, struct span plain, uint8_t *out) {
     TRY(random_bytes(out, XAES_NONCE_BYTES));
     xaes_seal(key, out, aad, plain, out + XAES_NONCE_BYTES);

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Backups of the data. This is the design; docs/operators/backup.md has the format, byte by byte.
+/* The encoding of backup files. docs/operators/backup.md specifies it byte by byte.
  *
- * A backup is a file of chunks, each sealed inside a node, so that the file may lie anywhere. Each file
- * has a key of its own, from the master secret and a random id (keys/backup.h). A chunk is a sealed
- * head and a sealed body with records; a head names the one before it, and a last chunk without a body
- * says that the file is whole, when it was, and how much it holds.
+ * A backup is a header followed by chunks. The node encrypts each chunk, so the file can be kept on
+ * untrusted storage. Each file has its own key, derived from the master secret and a random id
+ * (node/keys/backup.h). A chunk has an encrypted head and an encrypted body of records. Each head
+ * contains the tag of the previous head. A final chunk without a body marks the file as complete,
+ * and gives its date and record counts.
  *
- * A node fills chunks from its change log, in short sections under the store's lock, as it answers
- * pulls (take.h). The last head is the cursor from which it continues the file. The file ends where the
- * log did, so it holds the whole store as it was at that moment, whatever was written meanwhile; a key
- * that changed after its record was read stands in a later chunk once more.
+ * The node fills chunks from its change log in short critical sections, as it does for pulls
+ * (node/backup/take.h). The last head is the cursor from which it continues. The file ends at the
+ * end of the log, so it holds the whole store as of that moment despite concurrent writes. A key
+ * that changed after it was read appears again in a later chunk.
  *
- * A restore reads the file from its last chunk to its first, and writes nothing until all are verified
- * (bring.h). A development node's own file is the
- * same, written and read by itself.
+ * A restore reads the chunks from last to first, and writes nothing until all are verified
+ * (node/backup/bring.h). A development node keeps its data in a file of the same format.
  *
- * This header has the encoding. Pure, any thread; programs without keys can read headers and frames. */
+ * Pure, any thread. Programs without the key can read headers and frames. */
 #pragma once
 
 #include "base/bytes.h"
@@ -63,39 +63,41 @@ RC backup_header_read(struct span file, struct backup_header *out, struct status
 /* ---- Chunks ---- */
 
 #define BACKUP_HEAD_PLAIN_BYTES (8 + 1 + XAES_TAG_BYTES + BACKUP_WRITER_BYTES + 6 * 8)
-/* What sealing adds: the nonce before it, the tag behind it. */
+/* What encryption adds: the nonce before the ciphertext and the tag after it. */
 #define BACKUP_SEAL_BYTES (XAES_NONCE_BYTES + XAES_TAG_BYTES)
 #define BACKUP_HEAD_BYTES (BACKUP_HEAD_PLAIN_BYTES + BACKUP_SEAL_BYTES)
-/* Of the body's length and the head. */
+/* A frame is the body's length followed by the head. */
 #define BACKUP_FRAME_BYTES (4 + BACKUP_HEAD_BYTES)
-/* Of a sealed body; a file with a longer one is damaged. A chunk has some 100 KiB, or one record. */
+/* Limit of an encrypted body; a longer one means damage. A chunk normally holds at most about 100
+ * KiB, or a single record. */
 #define BACKUP_BODY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 struct backup_head {
     uint64_t number; /* From 0. */
-    bool is_late; /* Some of its records changed since the backup began: their keys may stand in an
-                      * earlier chunk too. */
-    bool is_end;  /* There is no body, and nothing follows. */
-    uint8_t previous[XAES_TAG_BYTES];    /* The tag of the head before it; zeros for the first. */
-    uint8_t writer[BACKUP_WRITER_BYTES]; /* Whose log it was read from, */
-    uint64_t next;                       /* up to where, */
-    uint64_t last;                       /* and where that ended when the backup began. */
+    /* Some records changed after the backup began, so their keys may also be in an earlier
+     * chunk. */
+    bool is_late;
+    bool is_end;                         /* There is no body, and nothing follows. */
+    uint8_t previous[XAES_TAG_BYTES];    /* Tag of the previous head; zero for the first. */
+    uint8_t writer[BACKUP_WRITER_BYTES]; /* The incarnation whose log was read. */
+    uint64_t next;                       /* The log position reached. */
+    uint64_t last;                       /* The end of the log when the backup began. */
     uint64_t begun_unix_ms;
-    uint64_t unix_ms;   /* When the chunk was read, */
-    uint64_t app_count; /* and what the node held then. */
+    uint64_t unix_ms;   /* When the chunk was read. */
+    uint64_t app_count; /* This and record_count: the node's totals at that time. */
     uint64_t record_count;
 };
 
-/* A chunk as it stands in a file. Lends. */
+/* An encrypted chunk. The spans are borrowed. */
 struct backup_chunk {
     struct span head; /* BACKUP_HEAD_BYTES */
-    struct span body; /* Empty: the end. */
+    struct span body; /* Empty in the final chunk. */
 };
-/* Reads the next chunk. TRUNCATED when it is not whole, TOO_BIG: the file is damaged. */
+/* Reads the next chunk. TRUNCATED: it is incomplete. TOO_BIG: the file is damaged. */
 RC backup_chunk_read(struct reader *r, struct backup_chunk *out);
-/* Writes what stands before a body: its length, and the head. */
+/* Writes the frame that precedes a body. */
 void backup_frame_write(struct span head, size_t body_len, uint8_t out[static BACKUP_FRAME_BYTES]);
-/* The tag by which the next head names this one. */
+/* Returns the head's tag, which the next head repeats. */
 static inline const uint8_t *backup_head_tag(struct span head) {
     return head.ptr + head.len - XAES_TAG_BYTES;
 }
@@ -103,8 +105,8 @@ static inline const uint8_t *backup_head_tag(struct span head) {
 /* How far a file has been written or read. Zero is its start. */
 struct backup_position {
     bool has_head;
-    struct backup_head head;     /* Of the last chunk, */
-    uint8_t tag[XAES_TAG_BYTES]; /* and the tag of that head. */
+    struct backup_head head;     /* The head of the last chunk. */
+    uint8_t tag[XAES_TAG_BYTES]; /* That head's tag. */
 };
 static inline void backup_position_set(struct backup_position *position,
                                        const struct backup_head *head, struct span encrypted_head) {
@@ -117,22 +119,23 @@ static inline uint64_t backup_position_count(const struct backup_position *posit
     return position->has_head ? position->head.number + 1 : 0;
 }
 
-/* Seals a head, with a random nonce. IO. */
+/* Encrypts a head with a random nonce. IO. */
 RC backup_head_seal(const struct xaes_key *key, const struct backup_header *header,
                     const struct backup_head *head, uint8_t out[static BACKUP_HEAD_BYTES]);
-/* BAD_AUTH: it is not of this file, or was changed. MALFORMED. */
+/* Decrypts a head. BAD_AUTH: it belongs to another file, or was modified. TRUNCATED, MALFORMED. */
 RC backup_head_open(const struct xaes_key *key, const struct backup_header *header,
                     struct span ciphertext, struct backup_head *out);
-/* Seals a body, which is bound to its sealed head. out has room for BACKUP_SEAL_BYTES more than plain.
- * IO. */
+/* Encrypts a body, with its encrypted head as associated data. out has plain.len +
+ * BACKUP_SEAL_BYTES bytes. IO. */
 RC backup_body_seal(const struct xaes_key *key, struct span head, struct span plain, uint8_t *out);
-/* Opens a body; out has room for its length. Gives *plain in out. BAD_AUTH, TRUNCATED. */
+/* Decrypts a body into out, which is as large as the body. *plain points into out. BAD_AUTH,
+ * TRUNCATED. */
 RC backup_body_open(const struct xaes_key *key, const struct backup_chunk *chunk, uint8_t *out,
                     struct span *plain);
 
 /* ---- Records ---- */
 
-/* The most that a record needs beside its key and its value, in any version. */
+/* The largest size of a record without its key and value, in any version. */
 #define BACKUP_RECORD_BYTES_MAX (2 + 4 + 8 + 8 + 1 + 2 * (8 + STORE_WRITER_BYTES))
 
 struct backup_record {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds the texts that are signed to take, permit and restore backups (backup_claim.h). */
 #include "formats/backup_claim.h"
 
 #include <inttypes.h>

@@ -30,15 +30,15 @@ struct backup_wanted {
 /* What a restore signature covers. */
 struct backup_terms {
     uint8_t id[BACKUP_ID_BYTES];     /* The file's id. Only for BACKUP_RESTORE_1. */
-    uint8_t file[BACKUP_HASH_BYTES]; /* The hash of its header and last head, */
-    uint64_t taken_unix_s;           /* and what that head says. */
+    uint8_t file[BACKUP_HASH_BYTES]; /* The hash of the header and the last head. */
+    uint64_t taken_unix_s;           /* This and the two counts are from that head. */
     uint64_t app_count;
     uint64_t record_count;
     uint64_t app_id;  /* 0: a full restore. */
     size_t key_count; /* Of a selective restore, like the next two. */
     bool has_prefix;
     uint8_t selection[BACKUP_HASH_BYTES];
-    uint8_t hold[BACKUP_HOLD_BYTES]; /* Of a full restore. */
+    uint8_t hold[BACKUP_HOLD_BYTES]; /* For a full restore: the id of the data loss. */
     bool is_salvage;
     uint64_t nonce;
 };
@@ -53,7 +53,7 @@ struct backup_claim {
     enum backup_right right;
     uint64_t chain_id;
     struct wallet kms_registry;
-    struct wallet wallet;      /* Of PERMIT: who may take backups. */
+    struct wallet wallet;      /* For BACKUP_PERMIT: the wallet that may take backups. */
     struct backup_terms terms; /* Of a restore. */
     uint64_t until_unix_s;
 };

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes backup files on disk: locking, locating chunks, appending and atomic
+ * publishing. */
 #include "formats/backup_file.h"
 
 #include <errno.h>
@@ -34,7 +36,7 @@ static RC read_at(const struct backup_file *file, uint64_t place, uint8_t *out, 
         if (n < 0 && errno == EINTR) {
             continue;
         }
-        errno = n == 0 ? ENODATA : errno; /* It was longer a moment ago. */
+        errno = n == 0 ? ENODATA : errno; /* The file has shrunk. */
         ENSURE(n > 0, IO);
         out += n;
         len -= (size_t)n;
@@ -56,7 +58,7 @@ static RC write_at(const struct backup_file *file, uint64_t place, struct span i
     return OK;
 }
 
-/* ---- Where its chunks are ---- */
+/* ---- Locating chunks ---- */
 
 static RC note_chunk(struct backup_file *file, uint64_t chunk_len) {
     if (file->count == file->place_count_max) {
@@ -76,7 +78,7 @@ static uint64_t chunk_len_at(const struct backup_file *file, size_t idx) {
     return (idx + 1 < file->count ? file->places[idx + 1] : file->len) - file->places[idx];
 }
 
-/* Up to the first that is not there whole. */
+/* Stops at the first incomplete chunk. */
 static RC find_chunks(struct backup_file *file, uint64_t size) {
     uint8_t bytes[4];
     while (!file->is_whole && size - file->len >= BACKUP_FRAME_BYTES) {
@@ -92,7 +94,7 @@ static RC find_chunks(struct backup_file *file, uint64_t size) {
     return OK;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 /* Returns false if another process holds the lock, or has renamed the file since it was opened here:
  * writing to it would then destroy a published backup. */
@@ -113,7 +115,7 @@ RC backup_file_lock(struct backup_file *file, const char *path, struct status *w
     if (file->fd < 0) {
         rc = fail_io(file, "written", why);
     } else if (!take_lock(file)) {
-        rc = FAIL(why, EXISTS, "another process works on %s", file_shown(path, shown));
+        rc = FAIL(why, EXISTS, "another process is writing %s", file_shown(path, shown));
     }
     if (rc.err != E_OK) {
         backup_file_close(file);
@@ -202,7 +204,7 @@ RC backup_file_add(struct backup_file *file, struct span chunks, struct status *
         struct backup_chunk chunk;
         size_t before = r.len;
         if (file->is_whole || backup_chunk_read(&r, &chunk).err != E_OK) {
-            return FAIL(why, MALFORMED, "the node's answer is no part of a backup");
+            return FAIL(why, MALFORMED, "the node's response is not a valid part of a backup");
         }
         TRY(note_chunk(file, before - r.len));
     }
@@ -251,7 +253,7 @@ static bool sync_directory(const char *path) {
 RC backup_file_publish(const struct backup_file *file, const char *path, struct status *why) {
     TRY(backup_file_sync(file, why));
     if (rename(file->path, path) != 0 || !sync_directory(path)) {
-        return fail_io(file, "put in its place", why);
+        return fail_io(file, "moved into place", why);
     }
     return OK;
 }

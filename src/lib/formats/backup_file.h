@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A backup as a file on a disk, for whoever writes it chunk by chunk and reads it from its end. Any
- * thread; one owner. All errors have a *why that names the path. */
+/* A backup file on disk. It is written chunk by chunk, and its chunks can be read in any order. Any
+ * thread; one owner. Every error sets *why to a message that names the path. */
 #pragma once
 
 #include <limits.h>
@@ -10,15 +10,15 @@
 
 /* Embedded; zero is closed. */
 struct backup_file {
-    const char *path; /* Lent. */
+    const char *path; /* Borrowed. */
     int fd;
     struct backup_header header;
-    uint64_t len;  /* Up to the end of its last whole chunk; what is behind that does not count. */
-    uint64_t size; /* Of the file on disk, including anything after len. */
-    uint64_t *places; /* Where its chunks begin. */
+    uint64_t len;     /* The end of the last complete chunk. Bytes after it are ignored. */
+    uint64_t size;    /* Of the file on disk, including anything after len. */
+    uint64_t *places; /* The offset of each chunk. */
     size_t count;
     size_t place_count_max;
-    bool is_whole; /* The last one is its end. */
+    bool is_whole; /* The last chunk is the end marker. */
 };
 
 /* Opens a file for reading, and finds its chunks. It takes no lock: a published file is never changed.
@@ -35,8 +35,8 @@ RC backup_file_begin(struct backup_file *file, const struct backup_header *heade
                      struct status *why);
 void backup_file_close(struct backup_file *file);
 
-/* Adds whole chunks, as a node gives them. MALFORMED: they are none. IO: what is written does not
- * count. NOMEM. */
+/* Appends complete chunks, as a node returns them. MALFORMED: the bytes are not chunks. IO: any
+ * bytes written are ignored. NOMEM. */
 RC backup_file_add(struct backup_file *file, struct span chunks, struct status *why);
 /* Reads a chunk into the arena. IO, NOMEM. */
 RC backup_file_read(const struct backup_file *file, size_t idx, struct arena *arena,

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and parses the text file that accompanies a custodian's share (share_text.h). */
 #include "formats/share_text.h"
 
 #include <inttypes.h>
@@ -116,7 +117,7 @@ static RC read_field(enum field field, struct span value, struct share_text *out
     return ERR(INVALID);
 }
 
-/* "share-2-sha256" is 2; anything else 0. */
+/* Returns 2 for "share-2-sha256", and 0 for a name of another form. */
 static uint32_t digest_number(struct span name) {
     for (uint32_t i = 1; i <= CUSTODIAN_COUNT_MAX; i++) {
         char wanted[32];
@@ -128,7 +129,7 @@ static uint32_t digest_number(struct span name) {
     return 0;
 }
 
-/* What was read: a bit for each field, and behind these for each digest. */
+/* Parser state. `seen` has one bit per field, followed by one per digest. */
 struct reading {
     struct share_text *out;
     uint32_t seen;
@@ -138,8 +139,7 @@ struct reading {
 static RC note(struct reading *r, uint32_t bit, struct rc rc, struct span name) {
     if (rc.err != E_OK || (r->seen >> bit & 1U) != 0) {
         return FAIL(r->why, MALFORMED, "text: its \"%.*s\" %s", (int)name.len,
-                    (const char *)name.ptr,
-                    rc.err != E_OK ? "cannot be read" : "stands there twice");
+                    (const char *)name.ptr, rc.err != E_OK ? "cannot be read" : "appears twice");
     }
     r->seen |= 1U << bit;
     return OK;
@@ -178,7 +178,7 @@ static RC check(const struct reading *r) {
     uint32_t digests = r->seen >> FIELD_COUNT;
     if (t->number < 1 || t->number > t->count || t->needed < 2 || t->needed > t->count ||
         digests != (1U << t->count) - 1) {
-        return FAIL(r->why, MALFORMED, "text: its numbers do not fit together");
+        return FAIL(r->why, MALFORMED, "text: its numbers are inconsistent");
     }
     return OK;
 }

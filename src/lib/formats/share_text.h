@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The text that belongs to a custodian's share (docs/operators/recovery.md, "Formats"): for a person in twenty years,
- * who has nothing but Debian, and for the node that the share is given to. No secret is in it. Any thread. */
+/* The text file that accompanies a custodian's share (docs/operators/recovery.md, "Formats"). It
+ * tells a person how to recover the secret with standard Debian tools, even decades later, and
+ * tells a node which cluster and list of custodians the share belongs to. It contains no secret.
+ * Any thread. */
 #pragma once
 
 #include "base/status.h"
@@ -23,10 +25,11 @@ struct share_text {
     uint8_t digests[CUSTODIAN_COUNT_MAX][SHA256_BYTES]; /* Of the shares, by number. */
 };
 
-/* Appends it; custodian is his name. TOO_BIG: SHARE_TEXT_BYTES_MAX is enough. */
+/* Appends the text to out; `custodian` is the custodian's name. TOO_BIG if out is too small;
+ * SHARE_TEXT_BYTES_MAX is enough. */
 RC share_text_write(const struct share_text *text, const char *custodian, struct writer *out);
-/* Reads the fields, and leaves out what is between them. As editors and mails leave it. MALFORMED with a
- * sentence that names the field. */
+/* Parses the fields and ignores other lines. Tolerates the changes that editors and mail programs
+ * make. MALFORMED, with a message that names the field. */
 RC share_text_read(struct span in, struct share_text *out, struct status *why);
 /* Returns true if both texts describe the same shares: those of one secret and one list of custodians. */
 bool share_text_same_list(const struct share_text *a, const struct share_text *b);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Restores a backup into a store in three phases: stage the chunks, check the staged records, and
+ * apply them. The header describes the design. */
 #include "backup/bring.h"
 
 #include <inttypes.h>
@@ -28,11 +30,11 @@ struct backup_bring {
     uint8_t writer[STORE_WRITER_BYTES]; /* Derived from the file's id. */
 
     struct store *staged;
-    uint64_t left_count;              /* Parts. */
+    uint64_t left_count;              /* Parts not staged yet. */
     uint64_t next_number;             /* Chunks below this number are not staged yet. */
     uint8_t next_tag[XAES_TAG_BYTES]; /* Of the next chunk's head. */
     uint64_t staged_last;             /* Where the staging log ended after the last chunk. */
-    uint64_t staged_hlc;              /* The greatest. */
+    uint64_t staged_hlc;              /* The greatest staged hlc. */
 
     uint64_t position;     /* In the staging log: checked or applied up to here. */
     uint64_t growth_bytes; /* What applying adds to the store. */
@@ -44,7 +46,7 @@ struct backup_bring {
     struct backup_tally tally;
 };
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC open_staging(struct backup_bring *bring, const struct backup_header *header) {
     uint8_t hash[SHA256_BYTES];
@@ -336,8 +338,8 @@ static RC check_selection(const struct backup_bring *bring, const struct backup_
                : FAIL(why, NOT_FOUND, "the backup has no value of app %" PRIu64, wanted->app_id);
 }
 
-/* A shortened version vector covers every old timestamp, whoever wrote it. The store then takes an old record
- * that it lacks for one that was deleted and collected. */
+/* A compacted version vector covers every old timestamp, whoever wrote it. The store then treats an
+ * old record that it lacks as deleted and collected. */
 static RC check_not_shortened(const struct store *s, const struct store_record *record,
                               uint64_t now_unix_ms, struct status *why) {
     const struct store_stamp any_writer = { .hlc = record->stamp.hlc };
@@ -544,7 +546,7 @@ static RC apply_record(struct backup_bring *bring, struct store *s,
 
 /* Frees a staged value, so that the node never holds all data twice. */
 static void release(struct backup_bring *bring, const struct store_record *record) {
-    uint8_t key[STORE_KEY_BYTES_MAX]; /* The store must not have lent it. */
+    uint8_t key[STORE_KEY_BYTES_MAX]; /* store_merge must not get a key borrowed from the store. */
     struct store_merged merged;
     struct store_remote tombstone = { .app_id = record->app_id,
                                       .key = { key, record->key.len },

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Verifies the chunks of a backup in file order, without restoring them (check.h). */
 #include "backup/check.h"
 
 static RC check_link(const struct backup_position *position, const struct backup_head *head) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The replicated tombstone that marks the latest timestamp of restored records (horizon.h). */
 #include "backup/horizon.h"
 
 #include "base/auth_rules.h"

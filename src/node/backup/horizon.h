@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* No version vector covers restored records, nor those that a reset has kept. A client that has read one
- * shows its timestamp with the next call, and the node would wait in vain to cover it. A replicated
- * tombstone therefore marks the latest such timestamp, until the shortened vectors cover that time.
- * Pure. The caller holds the store's lock. */
+/* Keeps clients from waiting for restored records. No version vector covers a restored record, or
+ * one that a reset has kept. A client that has read such a record presents its timestamp with the
+ * next call, and the node would wait in vain to cover it. A replicated tombstone therefore marks
+ * the latest such timestamp, until the compacted version vectors cover that time. Pure. The caller
+ * holds the store's lock. */
 #pragma once
 
 #include "store/store.h"

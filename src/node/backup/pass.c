@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Verifies the signatures that authorize taking and restoring backups (pass.h). */
 #include "backup/pass.h"
 
 #include <inttypes.h>
@@ -89,8 +90,8 @@ RC backup_pass_restore(const struct backup_signed *given, const struct backup_ju
     claim->until_unix_s = given->until_unix_s;
     TRY(check_date("signature", given->until_unix_s, BACKUP_PASS_S_MAX, judge, why));
     struct rc rc = check_owner(claim, given->signature, judge, why);
-    return rc.err != E_DENIED
-               ? rc
-               : FAIL(why, DENIED,
-                      "signature: is not KMSRegistry's owner's for this backup and this selection");
+    return rc.err != E_DENIED ? rc
+                              : FAIL(why, DENIED,
+                                     "signature: was not made by KMSRegistry's owner for this "
+                                     "backup and this selection");
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who may take and restore backups: KMSRegistry's owner, and for taking them the wallets that the owner
- * permits. Each signs a one-line personal message (EIP-191); docs/operators/backup.md lists the texts. No program
- * signs such a text for an unauthenticated client (identity/signer.h). Any thread. */
+/* Authorizes backups and restores. KMSRegistry's owner may do both, and may permit other wallets to
+ * take backups. Each signs a one-line personal message (formats/backup_claim.h). No program signs
+ * such a text on behalf of an unauthenticated client (identity/signer.h). Any thread. */
 #pragma once
 
 #include "base/wallet.h"
 #include "crypto/eth.h"
 #include "formats/backup_claim.h"
 
-/* A signature, and the expiry that its text has. */
+/* A signature, and the expiry in the signed text. */
 struct backup_signed {
     uint64_t until_unix_s;
     struct span signature;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the store's change log into encrypted backup chunks (take.h). */
 #include "backup/take.h"
 
 #include "base/auth_rules.h"
@@ -18,16 +19,16 @@ static RC follow(struct backup_take *take, const struct store *s,
     const struct backup_head *before = cursor->head;
     const struct span writer = { before->writer, sizeof(before->writer) };
     if (before->is_end) {
-        return FAIL(why, INVALID, "the backup is whole");
+        return FAIL(why, INVALID, "the backup is already complete");
     }
     if (!span_equal(writer, own_writer(s))) {
         status_set(why, STATUS_ABORTED,
-                   "the backup was begun on another node, or before this one began anew: it has to "
-                   "begin again");
+                   "the backup was started on another node, or before this node restarted: start "
+                   "it again");
         return ERR(AGAIN);
     }
     if (now_unix_ms > before->begun_unix_ms + cursor->age_max_ms) {
-        status_set(why, STATUS_ABORTED, "the backup took too long: it has to begin again");
+        status_set(why, STATUS_ABORTED, "the backup took too long: start it again");
         return ERR(AGAIN);
     }
     take->head = *before;
@@ -77,7 +78,7 @@ static RC add(struct backup_take *take, const struct store_record *record, bool 
     return rc;
 }
 
-/* What the cluster keeps of itself is in the file too, and not counted. */
+/* The cluster's own records are in the file, but are not counted. */
 static void count(struct backup_head *head, const struct store *s) {
     struct store_stats all;
     struct store_stats own;
@@ -99,7 +100,7 @@ RC backup_take_read(struct backup_take *take, struct store *s, uint64_t now_unix
     TRY(store_log_read(s, &query, records, &page));
     bool is_late = page.next > take->head.last;
     for (size_t i = 0; i < page.count; i++) {
-        /* Only a record that is alone on its page may have no room: then nothing was added. */
+        /* Only a record that is alone on its page can fail to fit, so nothing is added on error. */
         TRY(add(take, &records[i], is_late, now_unix_ms));
     }
     take->head.next = page.next;
@@ -110,7 +111,7 @@ RC backup_take_read(struct backup_take *take, struct store *s, uint64_t now_unix
     return OK;
 }
 
-/* ---- Sealing ---- */
+/* ---- Encrypting ---- */
 
 static RC write_end(const struct backup_take *take, const struct xaes_key *key,
                     const struct backup_header *header, const uint8_t *tag, struct writer *out) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* PeerService's lifecycle, and the access check that all its methods share (answer.h). */
 #include "cluster/answer.h"
 
 #include <stdlib.h>
@@ -32,7 +33,7 @@ bool peer_pass(const struct peer_service *peer, struct rpc_call *call) {
     return why.code == STATUS_OK;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC init_limiter(struct peer_service *peer) {
     struct auth_limiter_cfg cfg = { .per_minute = SHARE_PER_MINUTE,

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PeerService on one worker: what this node answers to the cluster's other members. Pulls that find
- * nothing wait (long poll); the master secret is sealed on another thread. Made by the controlling
- * thread before the worker runs; then everything is on the worker's loop, but for the store's
- * signal.
+/* PeerService on one worker: serves the requests of the cluster's other members. A pull that finds
+ * nothing new waits (long poll). The master secret is encrypted on another thread (share.h). The
+ * main thread creates the service before the worker starts. After that everything runs on the
+ * worker's loop, except for the store's change notification.
  *
- * It is answered while the node serves no client too: each method says itself what it needs. */
+ * Members are served even while the node is not ready for clients; each method checks its own
+ * preconditions. */
 #pragma once
 
 #include "auth/limiter.h"
@@ -13,22 +14,22 @@
 #include "service/kms_methods.h"
 #include "service/waits.h"
 
-/* Long polls of one worker that wait at once; further ones are answered at once. */
+/* The most long polls that wait on one worker. Further pulls return at once. */
 #define PEER_POLL_COUNT_MAX 1024u
-/* The memory that they hold together: a full vector takes about 2 MiB. */
+/* The memory limit for all of them. A full version vector takes about 2 MiB. */
 #define PEER_POLL_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* Sections of one page: past them it ends, with more to come. */
+/* The most critical sections per page. The page then ends with `more` set. */
 #define PEER_PAGE_STEPS_MAX 512u
-/* Requests for the master secret that wait on one worker, and of one wallet in a minute. */
+/* Limits on requests for the master secret: waiting per worker, and per wallet per minute. */
 #define SHARE_WAIT_COUNT_MAX 16u
 #define SHARE_PER_MINUTE 30u
 
-/* Room for the sealed JSON text (peer.proto). */
+/* Capacity for the encrypted JSON text (peer.proto). */
 #define SHARE_BYTES_MAX 1024
 
 struct peer_service; /* Opaque. */
 
-/* A request for the master secret, of a wallet that is a member by what the worker knows. */
+/* A request for the master secret, from a wallet that is a member in the worker's cached view. */
 struct share_question {
     uint32_t worker_idx;
     uint64_t id;
@@ -38,7 +39,7 @@ struct share_question {
 };
 
 struct share_answer {
-    struct status why; /* OK, or why it is refused. */
+    struct status why; /* OK, or the reason for the refusal. */
     uint8_t sender_public_key[ENVELOPE_DER_BYTES];
     uint8_t seal_nonce[ENVELOPE_NONCE_BYTES];
     uint8_t sealed[SHARE_BYTES_MAX];
@@ -46,30 +47,31 @@ struct share_answer {
 };
 
 struct peer_service_cfg {
-    const struct service_shared *shared; /* Lent until close. */
+    const struct service_shared *shared; /* Borrowed until close. */
     struct service_worker_cfg worker;
     struct peer_limits limits;
     struct peer_vote_check vote_check; /* Called on this loop. */
     uint32_t page_bytes_max;
-    bool needs_tls13; /* TLS 1.2 shows the peers' wallets on the wire. */
-    /* Takes in a request (copied), which is answered by peer_service_shared on this loop. False:
-     * there are too many. NULL: this node gives none. */
+    bool needs_tls13; /* TLS 1.2 exposes the peers' wallets on the wire. */
+    /* Queues a copy of a request; the result arrives through peer_service_shared on this loop.
+     * Returns false if the queue is full. NULL if this node does not hand out secrets. */
     bool (*share)(void *ctx, const struct share_question *ask);
-    /* A member was heard of: what is to be done next may have changed. May be NULL. */
+    /* Signals that a member's request may have given the replica new work. May be NULL. */
     void (*heard)(void *ctx);
     void *ctx;
 };
 
-/* Gives *out, NULL on error. The connection's context (rpc_call_context) of every call must be a
- * struct service_caller. NOMEM, QUOTA, IO. */
+/* Creates a service that the caller owns; *out is NULL on error. The connection context
+ * (rpc_call_context) of every call must be a struct service_caller. NOMEM, QUOTA, IO. */
 RC peer_service_init(struct peer_service **out, const struct peer_service_cfg *cfg);
-/* Lends the service to register with the server. */
+/* Returns the service to register with the server. Borrowed. */
 ProtobufCService *peer_service_service(struct peer_service *peer);
-/* On the loop: answers a request, unless its call has ended meanwhile. */
+/* On the loop: responds to a request for the master secret, unless its call has ended. */
 void peer_service_shared(struct peer_service *peer, uint64_t id, const struct share_answer *result);
-/* Answers all long polls soon, because the node stops. Any thread. */
+/* Makes all long polls return soon, because the node is stopping. Any thread. */
 void peer_service_wake(struct peer_service *peer);
-/* On the loop, or when it does not run any more: closes the timer. */
+/* Closes the timer. Call it on the loop, or after the loop has stopped. */
 void peer_service_stop(struct peer_service *peer);
-/* Takes *peer once the loop has closed its handles: frees, sets NULL. Accepts a closed one. */
+/* Frees *peer and sets it to NULL. Call it after the loop has closed its handles. Accepts NULL in
+ * *peer. */
 void peer_service_close(struct peer_service **peer);

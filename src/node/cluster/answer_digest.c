@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GetDigest: the sums of the next namespaces and what this node knows, of one moment. */
+/* PeerService.GetDigest: returns the digests of the next namespaces together with this node's
+ * version vector, from one consistent read. */
 #include "cluster/answer_internal.h"
 #include "service/moment.h"
 
-/* Namespaces of a page, which is one section under the store's lock: a member of the first release
- * asks for 128 pages at most, and these hold as many as clients can open. */
+/* Namespaces per page, which is one critical section. A member of release 0.1.0 may request only
+ * 128 pages, and those must cover as many namespaces as clients can create. */
 #define PAGE_COUNT 512u
 _Static_assert(PAGE_COUNT <= REPLICA_DIGEST_APP_COUNT_MAX, "a message takes them");
-/* Looks until there is room for what this node knows. */
+/* Attempts to allocate enough memory for the version vector, which may grow meanwhile. */
 #define TRIES 4
 #define SPARE_COUNT 16u
 
@@ -16,7 +17,7 @@ struct digests {
     struct store_known known;
     struct store_known_entry *entries;
     size_t entry_count_max;
-    struct store_app_digest *apps; /* One more than are given: then there are more. */
+    struct store_app_digest *apps; /* Has one extra entry, to detect that there are more. */
     size_t count;
     bool more;
     bool is_comparable;
@@ -32,7 +33,7 @@ static RC take_room(struct digests *d, struct arena *arena, size_t entry_count) 
     return OK;
 }
 
-/* One section. AGAIN when there was no room for what this node knows, which *entry_count tells. */
+/* One critical section. AGAIN if the version vector did not fit; *entry_count is then its size. */
 static RC look(const struct peer_service *peer, uint64_t after_app_id, struct digests *d,
                size_t *entry_count) {
     const struct service_shared *shared = peer->cfg.shared;
@@ -88,7 +89,7 @@ static RC fill(const struct digests *d, struct arena *arena, Novakms__V1__GetDig
     return peer_known_out(&d->known, arena, &out->known);
 }
 
-/* Two nodes compare only what was made with the same secret, and is complete. */
+/* Nodes compare only complete data that was written under the same secret. */
 static bool check(const struct replica_state *asker, const struct digests *d, struct status *why) {
     const struct span theirs = { asker->secret_hash, REPLICA_HASH_BYTES };
     if (!span_equal(theirs, (struct span){ d->state.secret_hash, REPLICA_HASH_BYTES })) {
@@ -121,7 +122,7 @@ void peer_get_digest(Novakms__V1__PeerService_Service *service,
     Novakms__V1__GetDigestResponse out = NOVAKMS__V1__GET_DIGEST_RESPONSE__INIT;
     struct rc rc = gather(peer, arena, in->after_app_id, &digests);
     if (rc.err == E_AGAIN) {
-        status_set(&why, STATUS_UNAVAILABLE, "what this node knows changes too fast");
+        status_set(&why, STATUS_UNAVAILABLE, "this node's version vector is changing too fast");
         rpc_call_fail(call, &why, NULL);
         return;
     }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of PeerService share; not for other rooms. */
+/* What the source files of PeerService share. Private to this module. */
 #pragma once
 
 #include "cluster/answer.h"
 
-/* A request for the master secret that waits, in its call's arena. */
+/* A waiting request for the master secret. It lives in its call's arena. */
 struct share_wait {
     struct share_wait *next;
     struct peer_service *peer;
@@ -24,7 +24,7 @@ struct peer_service {
     uint64_t last_share_id;
 };
 
-/* Whether the caller may ask anything here; false: it was answered. */
+/* Returns true if the caller may use PeerService. Otherwise fails the call. */
 bool peer_pass(const struct peer_service *peer, struct rpc_call *call);
 void peer_fail_nomem(struct rpc_call *call);
 

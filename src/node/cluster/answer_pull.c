@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pull: a page of the change log, read in short sections under the store's lock. */
+/* PeerService.Pull: returns a page of the change log, read in short critical sections under the
+ * store's lock. A pull that finds nothing new waits for a change (long poll). */
 #include "base/clock.h"
 #include "cluster/answer_internal.h"
 #include "cluster/record.h"
 #include "service/moment.h"
 
-/* The long poll ends so long before its call's deadline, so that the answer arrives. */
+/* A long poll ends this long before the call's deadline, so that the response arrives in time. */
 #define ANSWER_MARGIN_MS 200u
-/* While other nodes' records keep arriving, a long poll looks at them this often. */
+/* While other nodes' records keep arriving, a long poll checks for them at this interval. */
 #define MERGED_LOOK_MS 20u
-/* Of a page beside its records and vectors. */
+/* The size of a page without its records and version vectors. */
 #define PAGE_OVERHEAD_BYTES 1024u
-/* Of an entry of a vector: two tags, two lengths, writer, hlc. */
+/* The size of a version vector's entry: two tags, two lengths, writer and hlc. */
 #define KNOWN_ENTRY_BYTES 32u
-#define HEARD_ENTRY_BYTES 44u /* As much of wallet and incarnation. */
-/* Vectors grow between two looks, each time: then the call fails. */
+#define HEARD_ENTRY_BYTES 44u /* The same, for a wallet and an incarnation. */
+/* The call fails if the vectors outgrow their memory this many times in a row. */
 #define ENTRY_TRIES 4
 #define ENTRY_SPARE_COUNT 16u
 #define HEARD_PER_MEMBER (REPLICA_HEARD_COUNT_MAX / REPLICA_MEMBER_COUNT_MAX)
@@ -34,22 +35,22 @@ struct pull {
     bool is_again;
     bool is_over;
     uint64_t paced_until_ms; /* A page is ready, and is delayed until then; 0: not delayed. */
-    bool ignores_merged;     /* Its next look is soon enough for other nodes' records. */
-    uint64_t seen_own;       /* service_kv_own_changes at the last look. */
-    uint64_t seen_last;      /* What is_due compares with: the log's end */
-    uint8_t seen_writer[STORE_WRITER_BYTES]; /* and our writer at the last look. */
+    bool ignores_merged;     /* The next timed check is soon enough for other nodes' records. */
+    uint64_t seen_own;       /* service_kv_own_changes at the last check. */
+    uint64_t seen_last;      /* The end of the log at the last check. */
+    uint8_t seen_writer[STORE_WRITER_BYTES]; /* The local incarnation at the last check. */
 };
 
-/* A page while it is read. */
+/* A page that is being read. */
 struct reading {
     struct replica_reading of;
-    ProtobufCBinaryData *parts; /* Of each section its records; in the arena. */
+    ProtobufCBinaryData *parts; /* The records of each section, in the arena. */
     size_t part_count;
 };
 
 /* ---- Reading ---- */
 
-/* Under the lock: what a section has read becomes the page's next part. */
+/* Encodes a section's records as the page's next part. The caller holds the lock. */
 static RC add_part(struct arena *arena, const struct replica_section *section,
                    struct reading *reading) {
     const struct store_record *records = section->records;
@@ -66,7 +67,7 @@ static RC add_part(struct arena *arena, const struct replica_section *section,
     return OK;
 }
 
-/* Under the lock: the next records of the page. */
+/* Reads the page's next section. The caller holds the lock. */
 static RC read_step(const struct pull *pull, struct store *store, struct reading *reading) {
     struct store_record records[REPLICA_SECTION_COUNT];
     struct replica_section section = { records, REPLICA_SECTION_COUNT, 0 };
@@ -98,7 +99,7 @@ static RC begin_reading(const struct pull *pull, struct reading *reading) {
     return OK;
 }
 
-/* The rest of the page, a section each. AGAIN when the store was reset meanwhile. */
+/* Reads the remaining sections, locking for each. AGAIN if the store was reset meanwhile. */
 static RC read_rest(const struct pull *pull, struct reading *reading) {
     struct service_kv *kv = pull->peer->cfg.shared->kv;
     for (unsigned i = 1; i < PEER_PAGE_STEPS_MAX; i++) {
@@ -113,7 +114,7 @@ static RC read_rest(const struct pull *pull, struct reading *reading) {
     return OK;
 }
 
-/* ---- Answering ---- */
+/* ---- Responding ---- */
 
 static RC fill(const struct pull *pull, const struct reading *reading,
                Novakms__V1__PullResponse *out) {
@@ -156,7 +157,8 @@ static void fail(const struct pull *pull, struct rc rc) {
         return;
     }
     struct status why = { 0 };
-    status_set(&why, STATUS_UNAVAILABLE, "the node has dropped its data and begins again");
+    status_set(&why, STATUS_UNAVAILABLE,
+               "the node has discarded its data and is fetching it again");
     rpc_call_fail(pull->call, &why, NULL);
 }
 
@@ -173,7 +175,7 @@ static void read_and_answer(const struct pull *pull, struct reading *reading, st
 
 /* ---- Deciding ---- */
 
-/* Takes memory for both vectors and what was heard, with some to spare. */
+/* Allocates memory for the version vector, the floor and the `heard` list, with some to spare. */
 static RC take_room(struct pull *pull, size_t entry_count, size_t heard_count) {
     struct arena *arena = rpc_call_arena(pull->call);
     pull->entry_count_max = entry_count + ENTRY_SPARE_COUNT;
@@ -184,7 +186,7 @@ static RC take_room(struct pull *pull, size_t entry_count, size_t heard_count) {
     return OK;
 }
 
-/* Locks the store with that room. NULL, unlocked, when memory is out. */
+/* Locks the store once that memory is sufficient. Returns NULL, unlocked, if memory is out. */
 static struct store *lock_with_room(struct pull *pull, struct replica_now *now) {
     const struct service_shared *shared = pull->peer->cfg.shared;
     for (unsigned i = 0; i < ENTRY_TRIES; i++) {
@@ -228,7 +230,7 @@ static void note_seen(struct pull *pull, const struct store *store, enum replica
 
 static bool park(struct pull *pull, uint64_t look_at_ms);
 
-/* Answers or parks the call. False: it is to be answered at once, with is_over. */
+/* Responds or parks the call. Returns false if it could not be parked: call again with is_over. */
 static bool look(struct pull *pull) {
     struct peer_service *peer = pull->peer;
     const struct service_caller *caller = rpc_call_context(pull->call);
@@ -262,7 +264,7 @@ static bool look(struct pull *pull) {
     bool is_first = !pull->is_again;
     pull->is_again = true;
     service_kv_unlock(peer->cfg.shared->kv,
-                      is_first); /* Its vector may be what a write waits for. */
+                      is_first); /* A write may wait for the puller's vector. */
     if (pull->paced_until_ms != 0) {
         return park(pull, pull->paced_until_ms);
     }
@@ -289,14 +291,14 @@ static void decide(struct pull *pull) {
     const struct peer_service *peer = pull->peer;
     bool is_first = !pull->is_again;
     bool is_done = look(pull);
-    /* Now, since whoever is told wants the lock that a page is read under. */
+    /* Signal only now, because the cluster thread needs the lock that reading the page held. */
     if (is_first && peer->cfg.heard != NULL) {
         peer->cfg.heard(peer->cfg.ctx);
     }
     if (!is_done) {
         pull->is_over = true;
         is_done = look(pull);
-        ASSERT(is_done); /* The replica does not wait then. */
+        ASSERT(is_done); /* With is_over, the replica never waits. */
     }
 }
 
@@ -320,8 +322,8 @@ static void resume_cb(struct service_wait *wait, bool is_due) {
     decide(pull);
 }
 
-/* To look again at that time, if not before. pull is on the stub's stack the first time, and in the
- * arena after. False when it must not wait. */
+/* Parks the call until look_at_ms or an earlier change. The first time, pull is on the stub's stack
+ * and is copied to the arena. Returns false if the call cannot wait. */
 static bool park(struct pull *pull, uint64_t look_at_ms) {
     struct peer_service *peer = pull->peer;
     struct pull *parked = pull->wait.call == NULL ? NULL : pull;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* FetchMasterSecret on the worker: checks and limits the request, and waits for the thread that
- * knows the secret, reads the registry and seals. */
+/* PeerService.FetchMasterSecret on the worker: validates and rate-limits the request, and waits for
+ * the thread that checks the registry and encrypts the secret (share.h). */
 #include "cluster/answer_internal.h"
 #include "service/moment.h"
 
@@ -13,7 +13,7 @@ static void leave(struct share_wait *wait) {
     wait->peer->share_count--;
 }
 
-/* The call ended without our answer. What is sealed for it later is dropped. */
+/* The call ended without a response. A result that arrives later is dropped. */
 static void ended_cb(void *ctx) {
     leave(ctx);
 }
@@ -43,7 +43,7 @@ static bool check(struct peer_service *peer, const struct wallet *wallet,
         return false;
     }
     if (peer->cfg.share == NULL) {
-        status_set(why, STATUS_UNIMPLEMENTED, "this node gives no master secret away");
+        status_set(why, STATUS_UNIMPLEMENTED, "this node does not hand out the master secret");
         return false;
     }
     return true;
@@ -87,7 +87,7 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
                                  .id = ++peer->last_share_id };
     if (!start(peer, wait, in)) {
         status_set(&why, STATUS_RESOURCE_EXHAUSTED,
-                   "too many requests for the master secret wait already; try again");
+                   "too many requests for the master secret are already waiting; try again");
         rpc_call_fail(call, &why, NULL);
         return;
     }
@@ -96,7 +96,7 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
     rpc_call_on_end(call, ended_cb, wait);
 }
 
-/* Everything is sent before this returns: the answer's bytes are lent. */
+/* The response is sent before this returns, because its bytes are borrowed. */
 static void answer(struct peer_service *peer, struct share_wait *wait,
                    const struct share_answer *answer) {
     struct share_answer copy = *answer;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PeerService.Vote: this node's voter answers a member's proposer. */
+/* PeerService.Vote: passes a request from another member's proposer to this node's voter. */
 #include "cluster/answer_internal.h"
 #include "service/moment.h"
 

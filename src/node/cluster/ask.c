@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Asks all members at once which master secret they hold: GetStatus, which a node answers before it
- * serves. Who answers is proved by the connection. */
+/* Asks all members in parallel which master secrets they have. It uses GetStatus, which a node
+ * serves even before it is ready. The TLS connection authenticates each responder. */
 #include <novakms/v1/node.pb-c.h>
 #include <stdio.h>
 
@@ -15,8 +15,8 @@ struct asking {
     const struct registry_members *members;
     const struct bootstrap_hash *held;
     struct bootstrap_peers *out;
-    bool *is_holder;               /* Of each member, whether it holds that one; or NULL. */
-    struct cluster_survey *survey; /* Gets what each member says; or NULL. */
+    bool *is_holder;               /* Per member: it has the `held` secret. May be NULL. */
+    struct cluster_survey *survey; /* Receives each member's response. May be NULL. */
     unsigned pending_count;
     bool has_tls;
     struct call {
@@ -32,7 +32,7 @@ static void leave(struct asking *asking) {
     }
 }
 
-/* What one member has. */
+/* Which secrets one member has. */
 struct holding {
     bool is_any;
     bool is_same;
@@ -100,7 +100,7 @@ static void ask_one(struct asking *asking, struct call *call) {
 static void start(struct cluster *c, struct cluster_job *job) {
     struct asking *asking = (struct asking *)(void *)job;
     asking->has_tls = c->tls != NULL;
-    asking->pending_count = 1; /* Held until all are asked. */
+    asking->pending_count = 1; /* Held until all requests are sent. */
     for (size_t i = 0; i < asking->members->count; i++) {
         asking->calls[i] = (struct call){ asking, cluster_reach(c, &asking->members->at[i]) };
         ask_one(asking, &asking->calls[i]);
@@ -108,7 +108,7 @@ static void start(struct cluster *c, struct cluster_job *job) {
     leave(asking);
 }
 
-/* question has members, held, out, is_holder and survey. */
+/* The caller sets members, held, out, is_holder and survey in `question`. */
 static RC ask(struct cluster *c, const struct asking *question, struct status *why) {
     struct asking asking;
     asking.job = (struct cluster_job){ .start = start };
@@ -124,7 +124,7 @@ static RC ask(struct cluster *c, const struct asking *question, struct status *w
     if (!cluster_job_run(c, &asking.job)) {
         return FAIL(why, CLOSED, "the node is stopping");
     }
-    if (!asking.has_tls) { /* Nobody was asked: that must not look as if nobody held one. */
+    if (!asking.has_tls) { /* No member was asked, which must not look as if none had a secret. */
         return FAIL(why, UNAVAILABLE, "this node's TLS credential has not been made yet");
     }
     return OK;

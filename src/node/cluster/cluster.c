@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cluster's thread: its loop, what other threads give it, and what it tells the node. */
+/* The cluster thread: its event loop, the input that other threads hand to it, and the readiness
+ * that it reports to the node. */
 #include "cluster/cluster.h"
 
 #include <inttypes.h>
@@ -13,15 +14,15 @@
 
 #define BUFFER_BYTES_MAX ((size_t)128 * 1024 * 1024)
 #define MESSAGE_BYTES_MAX ((size_t)32 * 1024 * 1024)
-#define APP_COUNT 256u    /* Whose keys are kept. */
-#define LOOK_MS_MAX 1000u /* It looks this often at least. */
-/* The member reads the chain for it, and its Odyn seals. */
+#define APP_COUNT 256u    /* Apps whose keys are cached. */
+#define LOOK_MS_MAX 1000u /* The longest time between checks for work. */
+/* The member reads the chain, and has its Odyn encrypt the secret. */
 #define FETCH_TIMEOUT_MS 15000u
 #define SNAPSHOT_WAIT_MS 5000u
 #define SNAPSHOT_LOOK_MS 10u
-/* While members keep pulling, the thread looks at what their requests changed this often. */
+/* While members keep pulling, the thread checks the effects of their requests at this interval. */
 #define PULLED_LOOK_MS 10u
-#define HEARD_INTERVALS 3u /* A member's clock counts for so long. */
+#define HEARD_INTERVALS 3u /* A member's clock reading is used for this many sync intervals. */
 
 void cluster_plain(const char *text, char *out, size_t out_bytes) {
     size_t len = 0;
@@ -34,10 +35,10 @@ void cluster_plain(const char *text, char *out, size_t out_bytes) {
     out[len] = '\0';
 }
 
-/* ---- What the node is told ---- */
+/* ---- Reports to the node ---- */
 
-/* Each is a promise not kept: acknowledged writes that only the missing members held may be
- * gone. */
+/* A durability reset breaks a guarantee: acknowledged writes that only the missing members held may
+ * be lost. */
 static void log_durability_reset(struct cluster *c) {
     struct replica_stats stats;
     (void)service_kv_lock(c->cfg.shared->kv);
@@ -52,7 +53,7 @@ static void log_durability_reset(struct cluster *c) {
     c->durability_reset_count = stats.durability_reset_count;
 }
 
-/* The data came, and how fast. */
+/* Logs the size and duration of a completed snapshot. */
 static void log_snapshot(struct cluster *c, bool is_complete) {
     if (is_complete && !c->is_complete && c->snapshot_at_us != 0) {
         struct replica_stats stats;
@@ -81,8 +82,8 @@ void cluster_stop_serving(struct cluster *c) {
     tell_reason(c, false, &why);
 }
 
-/* While data is held back, keys are served by whoever has the secret: that needs nothing of the others. The
- * reason is told before data is served. */
+/* While a restore is awaited, any node with the secret derives keys, regardless of the other
+ * members. Readiness is reported before data is served. */
 static void tell_node(struct cluster *c) {
     struct status why;
     uint8_t hold[REPLICA_HOLD_BYTES];
@@ -97,7 +98,7 @@ static void tell_node(struct cluster *c) {
         why = (struct status){ 0 };
     } else {
         status_lead(&why, "%s: ",
-                    is_complete ? "the node is not level with the other members"
+                    is_complete ? "the node has not caught up with the other members"
                                 : "the other members' data is not complete");
     }
     log_snapshot(c, is_complete);
@@ -118,7 +119,7 @@ void cluster_note_date(struct peer *peer, const Novakms__V1__PeerState *state) {
         (struct service_clock_witness){ .mono_ms = clock_mono_ms(), .unix_ms = (uint64_t)unix_ms };
 }
 
-/* Those that were heard before the step have another date, until they are heard again. */
+/* A member whose last response predates the step disagrees until it responds again. */
 static void compare_clocks(struct cluster *c) {
     const struct service_clock *clock = c->cfg.shared->clock;
     struct cluster_clocks clocks = { .step_ms = service_clock_step_ms(clock) };
@@ -143,7 +144,7 @@ void cluster_clocks(struct cluster *c, struct cluster_clocks *out) {
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-/* One line an interval at most, and only when something happened. */
+/* Logs at most one line per interval, and only if something changed. */
 static void log_summary(struct cluster *c) {
     uint64_t now_ms = clock_mono_ms();
     if (now_ms - c->logged_at_ms < c->cfg.sync_interval_ms) {
@@ -168,7 +169,7 @@ static void log_summary(struct cluster *c) {
     c->logged_at_ms = now_ms;
 }
 
-/* Applications need the memory more than data that nobody can read now. */
+/* Applications need the memory more than the data of former secrets does. */
 static void trim_shelf(struct cluster *c) {
     struct store_stats stats;
     uint64_t bytes_max = service_kv_cfg(c->cfg.shared->kv)->total_bytes_max;
@@ -185,7 +186,7 @@ static void trim_shelf(struct cluster *c) {
 
 /* ---- The loop ---- */
 
-/* Returns how long the next look may wait. The first pull after a quiet time wakes the thread. The
+/* Returns how long the next check may wait. The first pull after a quiet time wakes the thread. The
  * following pulls only set a flag, so the thread polls until an interval has passed without one. */
 static uint64_t take_pulled(struct cluster *c) {
     uint64_t now_ms = uv_now(&c->loop);
@@ -228,7 +229,7 @@ void cluster_soon(struct cluster *c) {
     }
 }
 
-/* What other threads have left here. */
+/* Pending input from other threads. */
 struct mail {
     struct registry_members *members;
     struct wallet self;
@@ -293,7 +294,7 @@ static void on_io_closed(void *ctx) {
     uv_close((uv_handle_t *)&c->timer, NULL);
 }
 
-/* One turn after the last connection is gone, as net_io_close asks. */
+/* Runs one loop iteration after the last connection has closed, as net_io_close requires. */
 static void last_turn_cb(uv_timer_t *timer) {
     struct cluster *c = timer->data;
     net_io_close(c->io, on_io_closed, c);
@@ -348,7 +349,8 @@ struct adoption {
     const struct cluster_secret *secret;
 };
 
-/* All in one section: no message is made or judged between the old state and the new. */
+/* The switch is one critical section, so no message is built or evaluated in an intermediate
+ * state. */
 static void adopt(struct cluster *c, struct cluster_job *job) {
     const struct cluster_secret *secret = ((const struct adoption *)(const void *)job)->secret;
     const struct service_shared *shared = c->cfg.shared;
@@ -392,13 +394,13 @@ void cluster_adopt(struct cluster *c, const struct cluster_secret *secret) {
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-/* ---- What other threads give ---- */
+/* ---- Input from other threads ---- */
 
 void cluster_set_members(struct cluster *c, const struct wallet *self,
                          const struct registry_members *members) {
     struct registry_members *copy = malloc(sizeof(*copy));
     if (copy == NULL) {
-        return; /* It is read again soon. */
+        return; /* The list is read again soon. */
     }
     *copy = *members;
     (void)pthread_mutex_lock(&c->mutex);
@@ -441,9 +443,9 @@ void cluster_stats(struct cluster *c, struct cluster_stats *out) {
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-/* ---- All data ---- */
+/* ---- The snapshot ---- */
 
-/* It comes by itself; this waits until it is here, a while each time that it is asked. */
+/* Replication fetches the data on its own. Each call waits a bounded time for it to finish. */
 static RC snapshot(void *ctx, const struct registry_members *members, struct status *why) {
     struct cluster *c = ctx;
     (void)members; /* The replica has its own list. */
@@ -471,7 +473,7 @@ const struct cluster_questions *cluster_peers(const struct cluster *c) {
     return &c->node_peers;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC init_loop(struct cluster *c) {
     ENSURE(uv_loop_init(&c->loop) == 0, NOMEM);

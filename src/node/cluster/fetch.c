@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Gets the master secret from a member: one after the other in random order, until one gives what
- * opens, names both wallets, the hash and our nonce, and has the hash that is wanted. Whatever else
- * a member answers costs time, and nothing more. */
+/* Fetches the master secret. Members are tried one at a time, from a random start, until one
+ * returns an envelope that decrypts, names both wallets, the hash and this request's nonce, and
+ * contains a secret with the wanted hash. Any other response only costs time. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,10 +13,10 @@
 #include "crypto/random.h"
 #include "service/moment.h"
 
-/* More members than this are asked first who holds the secret. */
+/* With more members than this, the node first asks which of them have the secret. */
 #define ONE_BY_ONE_COUNT_MAX 8u
 
-/* One member's answer. */
+/* A request to one member. */
 struct fetching {
     struct cluster_job job; /* First. */
     struct cluster *cluster;
@@ -25,12 +25,12 @@ struct fetching {
     const struct bootstrap_hash *wanted;
     uint8_t nonce[PEER_NONCE_BYTES];
     struct wallet self;
-    struct rc rc; /* What came of it, */
+    struct rc rc; /* The result. */
     struct status why;
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t sender_len;
     struct odyn_encrypted sealed;
-    uint8_t hold[REPLICA_HOLD_BYTES]; /* Of the giver, about this secret. */
+    uint8_t hold[REPLICA_HOLD_BYTES]; /* The sender's awaited restore under this secret, if any. */
 };
 
 /* ---- On the cluster's thread ---- */
@@ -42,7 +42,7 @@ static void finish(struct fetching *f, struct rc rc, const char *why) {
     cluster_job_done(f->cluster, &f->job);
 }
 
-/* It says who counts there. One of the first release does not. */
+/* The response carries the sender's voter set. Older nodes omit it. */
 static void note_giver(struct fetching *f, const Novakms__V1__FetchMasterSecretResponse *answer) {
     struct cluster *c = f->cluster;
     struct replica_state giver;
@@ -64,7 +64,7 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
     }
     if (answer->seal_nonce.len != sizeof(f->sealed.nonce) ||
         answer->sender_public_key.len > sizeof(f->sender) || answer->sealed.len > SHARE_BYTES_MAX) {
-        finish(f, ERR(MALFORMED), "its answer has fields of wrong sizes");
+        finish(f, ERR(MALFORMED), "its response has fields of the wrong size");
         return;
     }
     note_giver(f, answer);
@@ -96,7 +96,7 @@ static void start(struct cluster *c, struct cluster_job *job) {
         rpc_channel_service(f->peer->channel, &novakms__v1__peer_service__descriptor);
     if (service == NULL || peer_state_out(&state, &c->out, &request.state).err != E_OK) {
         arena_reset(&c->out);
-        finish(f, ERR(NOMEM), "memory is out");
+        finish(f, ERR(NOMEM), "out of memory");
         return;
     }
     uint8_t wanted[BOOTSTRAP_HASH_BYTES];
@@ -108,13 +108,13 @@ static void start(struct cluster *c, struct cluster_job *job) {
     arena_reset(&c->out);
 }
 
-/* ---- On the driver's working thread ---- */
+/* ---- On the driver's worker thread ---- */
 
 static RC refuse(struct fetching *f, const char *text) {
     return FAIL(&f->why, BAD_AUTH, "%s", text);
 }
 
-/* Before anybody can get the secret from here. */
+/* Must happen before another node can fetch the secret from this one. */
 static void take_hold(const struct fetching *f) {
     static const uint8_t none[REPLICA_HOLD_BYTES];
     const struct service_shared *shared = f->cluster->cfg.shared;
@@ -126,30 +126,30 @@ static void take_hold(const struct fetching *f) {
     }
 }
 
-/* What the envelope holds must be about us, it, our nonce and the wanted hash. Then the ring gets the
- * secret. */
+/* Checks that the envelope names this node, the sender, the nonce and the wanted hash. Then adds
+ * the secret to the key ring. */
 static RC check_text(struct fetching *f, struct span text) {
     AUTO(secret_close) struct secret bytes = { 0 };
     struct secret_text said;
     TRY(secret_init(&bytes, KDF_MASTER_BYTES));
     if (secret_text_read(text, bytes.ptr, &said).err != E_OK) {
-        return refuse(f, "what it sealed has another form");
+        return refuse(f, "its envelope is malformed");
     }
     const struct span wanted = { f->wanted->bytes, KEYS_HASH_BYTES };
     if (!span_equal((struct span){ said.nonce, sizeof(said.nonce) },
                     (struct span){ f->nonce, sizeof(f->nonce) })) {
-        return refuse(f, "what it sealed was not made for this request");
+        return refuse(f, "its envelope was not made for this request");
     }
     if (!wallet_equal(&said.from, &f->member->wallet) || !wallet_equal(&said.to, &f->self)) {
-        return refuse(f, "what it sealed names other wallets");
+        return refuse(f, "its envelope names other wallets");
     }
     if (!span_equal((struct span){ said.hash, sizeof(said.hash) }, wanted)) {
-        return refuse(f, "what it sealed names another hash");
+        return refuse(f, "its envelope names another hash");
     }
     uint8_t hash[KEYS_HASH_BYTES];
     keccak256((struct span){ bytes.ptr, bytes.len }, hash);
     if (!span_equal((struct span){ hash, sizeof(hash) }, wanted)) {
-        return refuse(f, "the secret that it sealed has another hash");
+        return refuse(f, "the secret in its envelope has another hash");
     }
     take_hold(f);
     keys_ring_add(f->cluster->cfg.shared->keys, bytes.ptr, hash);
@@ -197,7 +197,7 @@ static void count(const struct fetching *f, bool is_good) {
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-/* A random place to begin at is enough of an order: the load spreads, and all have their turn. */
+/* A random starting point is enough: it spreads the load, and every member is still tried. */
 static size_t random_below(size_t end) {
     uint32_t number = 0;
     struct rc rc = random_bytes((uint8_t *)&number, sizeof(number));
@@ -205,8 +205,8 @@ static size_t random_below(size_t end) {
     return number % end;
 }
 
-/* Of many instances most may be starts that are over, which nobody has stopped in the registry: one
- * after the other, they would take minutes. */
+/* In a long list most instances may be dead but still active in the registry. Trying them one by
+ * one would take minutes. */
 static RC choose_holders(struct fetching *f, const struct registry_members *members,
                          bool is_holder[static REGISTRY_MEMBER_COUNT_MAX], struct status *why) {
     if (members->count > ONE_BY_ONE_COUNT_MAX) {

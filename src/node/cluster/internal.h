@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the cluster's files share; not for others. Everything is the cluster thread's own, but for
- * what a mutex guards, and for a page that is merged in the pool (page.c). */
+/* What the source files of the cluster thread share. Private to this module. All state belongs to
+ * that thread, except for fields that a mutex guards and for a page that the thread pool is merging
+ * (page.c). */
 #pragma once
 
 #include <pthread.h>
@@ -14,27 +15,27 @@
 #include "odyn/lease.h"
 #include "rpc/channel.h"
 
-/* One member, as it was listed. A change of wallet or URL makes another one. */
+/* The connection to one member. A change of wallet or URL makes a new peer. */
 struct peer {
     struct peer *prev;
     struct peer *next;
     struct cluster *cluster;
     struct wallet wallet;
     char url[URL_NORMAL_BYTES];
-    struct rpc_channel *channel;       /* NULL: see why. */
-    uint32_t pull_ticket;              /* Of the pull that was sent last, */
-    uint64_t pull_call;                /* and its call on the channel. */
-    const char *why;                   /* Why there can be no connection to it; NULL: there can. */
-    struct service_clock_witness date; /* Its machine's, when it answered last; zero: never. */
+    struct rpc_channel *channel;       /* NULL if there is none; see `why`. */
+    uint32_t pull_ticket;              /* The ticket of the latest pull. */
+    uint64_t pull_call;                /* That pull's call on the channel. */
+    const char *why;                   /* Why no connection is possible, or NULL. */
+    struct service_clock_witness date; /* Its wall clock at its last response; zero if none. */
     bool is_listed;
-    uint64_t kept_until_ms; /* Not listed, but asked for something lately. */
+    uint64_t kept_until_ms; /* An unlisted peer that was used recently is kept until then. */
 };
 
-/* Something that another thread waits for. */
+/* Work that runs on the cluster's thread while another thread waits for it. */
 struct cluster_job {
     struct cluster_job *next;
     void (*start)(struct cluster *cluster, struct cluster_job *job);
-    bool is_done; /* Guarded. */
+    bool is_done; /* Guarded by the cluster's mutex. */
 };
 
 /* Whether a member's Pull must wake the cluster's thread (cluster_note_pulled). */
@@ -50,7 +51,7 @@ struct cluster {
     struct peer_limits limits;
     uv_loop_t loop;
     uv_async_t woken;
-    uv_timer_t timer;   /* When the replica wants to be asked again. */
+    uv_timer_t timer;   /* Fires when the replica next has work. */
     atomic_uint pulled; /* enum cluster_pulled. Any thread. */
     uint64_t pulled_until_ms;
     struct net_budget budget;
@@ -58,39 +59,38 @@ struct cluster {
     pthread_t thread;
 
     struct peer *peers;
-    size_t peer_count; /* Those whose memory is not gone yet. */
+    size_t peer_count; /* Includes peers that are still closing. */
     struct tls_config *tls;
-    uint64_t members_at_ms; /* As of when the list is. */
-    struct cluster_page
-        *pages;        /* That came and are not done with; the first is being dealt with. */
-    size_t page_bytes; /* Of them all. */
-    bool is_merging;   /* In the pool, which uses scratch and keys under their mutex. */
+    uint64_t members_at_ms;     /* When the list of members was current. */
+    struct cluster_page *pages; /* Received pages; the first is being processed. */
+    size_t page_bytes;          /* Their total size. */
+    bool is_merging; /* The pool is merging a page. It uses scratch and keys under keys_mutex. */
     pthread_mutex_t keys_mutex;
     struct keys_apps *keys;
     struct shelf shelf;
-    uint8_t data_hash[KEYS_HASH_BYTES]; /* Of the secret under which the data in use was written. */
-    uint8_t *scratch;                   /* Where records are opened to see that they do. */
+    uint8_t data_hash[KEYS_HASH_BYTES]; /* The hash of the secret that encrypts the current data. */
+    uint8_t *scratch;                   /* For trial decryption of received records. */
     size_t scratch_bytes;
-    struct arena in;  /* Of the answer that is being looked at. */
-    struct arena out; /* Of the request that is being made. */
-    bool is_ready;    /* What the node was told last. */
+    struct arena in;  /* For the response being processed. */
+    struct arena out; /* For the request being built. */
+    bool is_ready;    /* As last reported through reason_cb. */
     struct status why;
-    bool is_complete;               /* All data was here at the last look. */
-    uint64_t snapshot_at_us;        /* When the first page was asked for; 0: all is here. */
-    uint64_t snapshot_record_count; /* As counted then, and the next. */
+    bool is_complete;        /* The data was complete at the last check. */
+    uint64_t snapshot_at_us; /* When the snapshot's first page was requested; 0: none is running. */
+    uint64_t snapshot_record_count; /* This and the next: the counters at that time. */
     uint64_t snapshot_applied_count;
     uint64_t logged_at_ms;
     struct replica_stats logged;
     uint64_t durability_reset_count; /* As logged. */
     bool is_ending;
-    struct odyn_lease odyn; /* Of the thread that fetches: open while it opens a secret. */
+    struct odyn_lease odyn; /* Used by the fetching thread while it decrypts a secret. */
 
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
-    bool is_cancelled; /* No calls any more. */
+    bool is_cancelled; /* No new jobs are accepted. */
     bool is_closing;
     struct cluster_job *jobs;
-    struct registry_members *new_members; /* NULL: the ones in use are the latest. */
+    struct registry_members *new_members; /* NULL if there is no newer list. */
     struct wallet new_self;
     struct tls_config *new_tls;
     struct cluster_stats stats;
@@ -99,38 +99,39 @@ struct cluster {
 
 /* ---- cluster.c ---- */
 
-/* Copies what a peer said for log, /status and /health: printable ASCII, the rest as "?". */
+/* Copies a peer's text for the log, /status and /health, replacing all but printable ASCII with
+ * "?". */
 void cluster_plain(const char *text, char *out, size_t out_bytes);
-/* Looks again soon at what is to be done. */
+/* Schedules a check for new work. */
 void cluster_soon(struct cluster *c);
-/* Notes the date that a member has on its machine. */
+/* Records the wall-clock time that a member reported. */
 void cluster_note_date(struct peer *peer, const Novakms__V1__PeerState *state);
-/* Tells the thread that waits. */
+/* Wakes the thread that waits for the job. */
 void cluster_job_done(struct cluster *c, struct cluster_job *job);
-/* Waits until the job is done. False when the cluster is stopping: it was not started. */
+/* Runs a job and waits for it. Returns false without starting it if the cluster is stopping. */
 bool cluster_job_run(struct cluster *c, struct cluster_job *job);
 
 /* ---- members.c ---- */
 
-/* The peer with that wallet that is listed; NULL when there is none. */
+/* Returns the listed peer with that wallet, or NULL. */
 struct peer *cluster_find(struct cluster *c, const struct wallet *wallet);
-/* The peer of a member, listed or not: made if need be, and kept for a while. NULL when memory is
- * out. */
+/* Returns the peer for a member, listed or not. Creates it if necessary, and keeps it for a while.
+ * Returns NULL if memory is out. */
 struct peer *cluster_reach(struct cluster *c, const struct auth_instance *member);
-/* Takes the new list, and new TLS. */
+/* Apply a new list of members, or a new TLS credential. */
 void cluster_take_members(struct cluster *c, const struct wallet *wallet,
                           const struct registry_members *members);
 void cluster_take_tls(struct cluster *c, struct tls_config *tls);
-/* Drops those that are neither listed nor kept; with all, every one. */
+/* Closes the peers that are neither listed nor recently used; with `all`, every peer. */
 void cluster_drop_peers(struct cluster *c, bool all);
-/* Every peer's memory is gone. In cluster.c. */
+/* Called when the last peer has been freed. Defined in cluster.c. */
 void cluster_peers_gone(struct cluster *c);
 
 /* ---- pull.c ---- */
 
-/* Does what the replica wants done now; gives when it wants to be asked again (monotonic). */
+/* Performs the replica's pending work. Returns when to call it again (monotonic). */
 uint64_t cluster_pump(struct cluster *c);
-/* Sends a PULL of the replica's, or tells the replica why not. */
+/* Sends a pull for the replica, or reports the failure to it. */
 void cluster_pull(struct cluster *c, const struct replica_todo *todo);
 /* Tells the replica that a pull has failed. */
 void cluster_pull_failed(struct cluster *c, uint32_t ticket, bool is_starting, const char *reason);
@@ -147,11 +148,13 @@ uint64_t cluster_pump_votes(struct cluster *c);
 /* Returns true if the record's value decrypts under its app's key and name. */
 bool cluster_is_genuine(struct cluster *c, const struct store_remote *record);
 
-/* In the closure of a pull: takes its answer, which is dealt with when those before it are. */
+/* Called in a pull's closure: takes ownership of the response, and queues it behind earlier
+ * pages. */
 void cluster_take_page(struct peer *peer, uint32_t ticket, const Novakms__V1__PullResponse *in);
-/* The store is emptied under a new writer. Under its lock. */
+/* Empties the store and gives it a new incarnation. The caller holds its lock. */
 void cluster_empty_store(struct store *store);
-/* A store for the data of that secret, with what was set aside of it. NULL when memory is out. */
+/* Creates a store for that secret, with any data that was set aside for it. Returns NULL if memory
+ * is out. */
 struct store *cluster_make_store(struct cluster *c, const uint8_t hash[static KEYS_HASH_BYTES]);
 /* Takes the node out of service. Call it on the loop, before the store is emptied or replaced. */
 void cluster_stop_serving(struct cluster *c);
@@ -164,8 +167,8 @@ RC cluster_ask(void *ctx, const struct registry_members *members, const struct b
 RC cluster_survey(void *ctx, const struct registry_members *members, struct cluster_survey *survey,
                   struct status *why);
 
-/* Fills is_holder, one for each of members: whether it says that it holds the secret with that hash.
- * UNAVAILABLE when none does. */
+/* Sets is_holder[i] if member i reports that it has the secret with that hash. UNAVAILABLE if none
+ * does. */
 RC cluster_find_holders(struct cluster *c, const struct registry_members *members,
                         const struct bootstrap_hash *wanted, bool *is_holder, struct status *why);
 

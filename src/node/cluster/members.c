@@ -15,9 +15,9 @@
 #define KEEPALIVE_MS 10000u
 #define HTTPS "https://"
 
-/* ---- Where to ---- */
+/* ---- Addresses ---- */
 
-/* A member's URL without its path. Gives why there is no way to it, or NULL. */
+/* Strips the path from a member's URL. Returns why the URL is unusable, or NULL. */
 static const char *target_of(const char *url, char target[static NET_URL_BYTES]) {
     if (strncmp(url, HTTPS, strlen(HTTPS)) != 0) {
         return "its URL in the registry must begin with " HTTPS;
@@ -32,8 +32,8 @@ static const char *target_of(const char *url, char target[static NET_URL_BYTES])
     return NULL;
 }
 
-/* As the registry has it, in the form in which URLs are compared. Credentials are refused, not
- * ignored: whoever wrote them there expects something that does not happen. */
+/* Stores the registry's URL in normalized form. Credentials in it are refused rather than ignored,
+ * because whoever wrote them expects them to be used. */
 static void set_url(struct peer *peer, const char *url) {
     const char *scheme = strstr(url, "://");
     const char *authority = scheme == NULL ? url : scheme + 3;
@@ -47,7 +47,7 @@ static void set_url(struct peer *peer, const char *url) {
 
 /* ---- Connections ---- */
 
-/* Inside the handshake: the certificate must be of the wallet that the registry names at this
+/* Runs in the TLS handshake: the certificate must prove the wallet that the registry lists for this
  * URL. */
 static RC check_cb(void *ctx, const struct identity_peer *identity, struct status *why) {
     const struct peer *peer = ctx;
@@ -99,10 +99,10 @@ static void on_channel_closed(void *ctx) {
     }
 }
 
-/* Its calls end inside this. */
+/* Pending calls fail inside this function. */
 static void drop(struct peer *peer) {
     struct cluster *c = peer->cluster;
-    struct rpc_channel *channel = peer->channel; /* Its closures still look at peer->channel. */
+    struct rpc_channel *channel = peer->channel; /* The calls' closures still read peer->channel. */
     DL_DELETE(c->peers, peer);
     if (channel == NULL) {
         on_channel_closed(peer);
@@ -139,7 +139,7 @@ static struct peer *find_instance(struct cluster *c, const struct auth_instance 
 static struct peer *find_or_make(struct cluster *c, const struct auth_instance *member) {
     struct peer *peer = find_instance(c, member);
     if (peer != NULL) {
-        open_channel(peer); /* If that failed before. */
+        open_channel(peer); /* Retries if it failed before. */
         return peer;
     }
     peer = calloc(1, sizeof(*peer));
@@ -175,11 +175,11 @@ struct peer *cluster_reach(struct cluster *c, const struct auth_instance *member
 
 struct listing {
     struct peer *peers[REGISTRY_MEMBER_COUNT_MAX];
-    struct replica_member members[REGISTRY_MEMBER_COUNT_MAX]; /* URLs are lent from peers. */
+    struct replica_member members[REGISTRY_MEMBER_COUNT_MAX]; /* URLs are borrowed from `peers`. */
     size_t count;
 };
 
-/* False when memory is out: with one left out, a quorum would be counted over too few. */
+/* Returns false if memory is out: with a member missing, quorums would be too small. */
 static bool list_members(struct cluster *c, const struct wallet *self,
                          const struct registry_members *members, struct listing *out) {
     out->count = 0;
@@ -209,7 +209,7 @@ static void set_listed(struct cluster *c, const struct listing *listing) {
     }
 }
 
-/* The node's own entry; without a wallet, id and URL when it is not listed. */
+/* Returns this node's entry, or an empty one if it is not listed. */
 static const struct auth_instance *own_entry(const struct registry_members *members,
                                              const struct wallet *wallet) {
     static const struct auth_instance none;
@@ -227,7 +227,7 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
     struct listing listing;
     if (!list_members(c, wallet, members, &listing)) {
         LOG_LIMITED(ERROR, "replication.members", "count=%zu err=NOMEM", members->count);
-        return; /* The former list stays, and grows old. */
+        return; /* The previous list stays in use, and ages. */
     }
     set_listed(c, &listing);
     const struct auth_instance *own = own_entry(members, wallet);
@@ -256,7 +256,7 @@ void cluster_take_members(struct cluster *c, const struct wallet *wallet,
     cluster_drop_peers(c, c->is_ending);
 }
 
-/* Takes tls. */
+/* Takes ownership of tls. */
 void cluster_take_tls(struct cluster *c, struct tls_config *tls) {
     tls_config_close(&c->tls);
     c->tls = tls;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Validates and converts the messages of Pull and GetDigest, and the state that members exchange
+ * (message.h). */
 #include "cluster/message.h"
 
 #include <stdlib.h>
@@ -74,7 +76,7 @@ static int compare_entries(const void *a, const void *b) {
                         (struct span){ y->writer, STORE_WRITER_BYTES });
 }
 
-/* The order means nothing, so it is made the one that shows a writer who is there twice. */
+/* Sorts the entries, whose order has no meaning, to find duplicate writers. */
 static bool entries_differ(struct store_known_entry *entries, size_t count, const char *field,
                            struct status *why) {
     if (count > 1) {
@@ -89,7 +91,7 @@ static bool entries_differ(struct store_known_entry *entries, size_t count, cons
     return true;
 }
 
-/* Which vector it is, and what it may have. */
+/* A version vector's field name and size limit. */
 struct known_rule {
     const char *field;
     size_t count_max;
@@ -176,7 +178,7 @@ static bool refuse_records(size_t idx, const char *what, struct status *why) {
     return false;
 }
 
-/* Whether the fields of a record are right is for the store, which refuses that one alone. */
+/* The store validates each record's fields, and refuses only that record. */
 static bool part_in(ProtobufCBinaryData in, size_t count_max, struct peer_page *out,
                     struct status *why) {
     struct reader r = { in.data, in.len };
@@ -189,8 +191,7 @@ static bool part_in(ProtobufCBinaryData in, size_t count_max, struct peer_page *
         struct rc rc = peer_record_read(&r, &record->remote);
         if (rc.err != E_OK) {
             return refuse_records(
-                out->count,
-                rc.err == E_TRUNCATED ? "is not all there" : "has flags that mean nothing", why);
+                out->count, rc.err == E_TRUNCATED ? "is truncated" : "has unknown flags", why);
         }
         out->count++;
     }
@@ -288,7 +289,7 @@ bool peer_digests_in(const Novakms__V1__GetDigestResponse *in, const struct peer
 
 /* ---- Out ---- */
 
-/* Protobuf's bytes of what it only reads. */
+/* Wraps read-only bytes for protobuf-c. */
 static ProtobufCBinaryData bytes_of(const uint8_t *ptr, size_t len) {
     return (ProtobufCBinaryData){ len, (uint8_t *)(uintptr_t)ptr };
 }

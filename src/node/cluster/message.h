@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PeerService's messages and the replica room's structs, each into the other. What comes in is of a
- * peer and hostile: every size and count is checked here, and false comes with *why set, the code
- * and a sentence that names the field. What goes out is in the arena, or lends what it was given.
- * Any thread. */
+/* Converts between PeerService's messages and the structs of core/replica. Incoming messages are
+ * untrusted: every size and count is checked here. A failed check returns false and sets *why to a
+ * status code and a message that names the field. Outgoing messages live in the arena or borrow
+ * from their arguments. Any thread. */
 #pragma once
 
 #include <novakms/v1/peer.pb-c.h>
@@ -14,23 +14,23 @@
 #define PEER_NONCE_BYTES 32
 #define PEER_DIGEST_BYTES 16
 
-/* Bytes of one page at most, as the log counts them; one larger record goes alone. */
+/* The size limit of a page, as the change log counts it. A larger record is sent alone. */
 #define PEER_PAGE_BYTES_MAX (1u << 20)
-/* A frame between members: the largest record there is, with two full vectors. */
+/* The frame limit between members: the largest possible record plus two full version vectors. */
 #define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 
 struct peer_limits {
-    size_t known_count_max;  /* Entries of one vector. */
-    size_t record_count_max; /* Of one page. */
+    size_t known_count_max;  /* Entries per version vector. */
+    size_t record_count_max; /* Records per page. */
 };
-/* What a store takes, and pages of that size hold. */
+/* Returns the limits for a store with this configuration and pages of this size. */
 static inline struct peer_limits peer_limits_of(const struct store_cfg *cfg,
                                                 uint32_t page_bytes_max) {
     return (struct peer_limits){ .known_count_max = cfg->writer_count_max,
                                  .record_count_max = page_bytes_max / STORE_RECORD_BYTES + 1 };
 }
 
-/* ---- In. Spans lend from the message; arrays are in the arena. ---- */
+/* ---- In. Spans borrow from the message; arrays are in the arena. ---- */
 
 bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out, struct status *why);
 bool peer_pull_request_in(const Novakms__V1__PullRequest *in, const struct peer_limits *limits,

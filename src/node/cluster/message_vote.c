@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Validates and converts the messages of PeerService.Vote (message_vote.h). */
 #include "cluster/message_vote.h"
 
 #include "service/checks.h"
@@ -25,7 +26,7 @@ static bool refuse(const struct reading *r, const char *text) {
     return false;
 }
 
-/* Returns room for a message's items; NULL with r->why set on error. */
+/* Allocates a message's items. Returns NULL with r->why set on error. */
 static void *take_items(const struct reading *r, const char *field, size_t count,
                         size_t item_bytes) {
     if (count > CONSENSUS_BATCH_COUNT_MAX) {
@@ -40,7 +41,7 @@ static void *take_items(const struct reading *r, const char *field, size_t count
     return items;
 }
 
-/* The protocol judges the date. */
+/* The consensus module checks the time. */
 static bool stamp_in(const struct reading *r, const char *field, const Novakms__V1__Stamp *in,
                      struct store_stamp *out) {
     const struct service_stamp_cfg any_date = { .now_unix_ms = STORE_UNIX_MS_MAX };

@@ -8,7 +8,7 @@
 /* How to check the values in an incoming message. */
 struct peer_vote_check {
     size_t ciphertext_bytes_max;
-    /* Returns true if the record's value decrypts. Only app_id, key and sealed are set. */
+    /* Returns true if the record's value decrypts. Only app_id, key and ciphertext are set. */
     bool (*is_genuine)(void *ctx, const struct store_remote *record, struct arena *arena);
     void *ctx;
 };

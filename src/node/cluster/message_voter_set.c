@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who counts, as members tell each other. */
+/* Validates and converts the voter set that members exchange (Council in peer.proto). */
 #include "cluster/message.h"
 
 _Static_assert(sizeof(struct voter) == WALLET_BYTES + STORE_WRITER_BYTES,
@@ -22,7 +22,7 @@ bool peer_voter_set_in(const Novakms__V1__Council *in, struct voter_set *out, st
     if (count > VOTER_COUNT_MAX || in->seats.len % sizeof(out->voters[0]) != 0) {
         status_set(
             why, STATUS_INVALID_ARGUMENT,
-            "state.council.seats: has %zu bytes; it must have 36 for each of at most %u seats",
+            "state.council.seats: has %zu bytes; it must have 36 for each of at most %u voters",
             in->seats.len, VOTER_COUNT_MAX);
         return false;
     }
@@ -43,8 +43,9 @@ bool peer_voter_set_in(const Novakms__V1__Council *in, struct voter_set *out, st
     out->accepted = in->accepted;
     out->is_mixed = in->mixed;
     if (!voter_set_is_valid(out)) {
-        status_set(why, STATUS_INVALID_ARGUMENT,
-                   "state.council: its seats must grow, and leave room for the next change");
+        status_set(
+            why, STATUS_INVALID_ARGUMENT,
+            "state.council: seats must be in ascending order, and leave space for the next change");
         return false;
     }
     return true;

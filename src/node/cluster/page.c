@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pages that came: one after the other, each in short sections under the store's lock. Opening and
- * merging the records of a large page takes as long as receiving them, so a thread of the pool does
- * it while the cluster's own receives the next page. */
+/* Merges received pages one at a time, in short critical sections under the store's lock. Verifying
+ * and merging a large page takes as long as receiving it, so the thread pool does that while the
+ * cluster thread receives the next page. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -14,21 +14,21 @@
 #include "crypto/random.h"
 #include "service/moment.h"
 
-/* Of all pages that are merged or wait. At most four of each member are, and while the node starts
- * they are of one member; what is too much is asked for again later. */
+/* The memory limit for all queued pages. There are at most four per member, and during startup all
+ * come from one member. A page over the limit is dropped and requested again later. */
 #define PAGES_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* With so many waiting nothing is asked for ahead: it would have to be asked for again. */
+/* Above this, no pages are prefetched, because they would be dropped. */
 #define AHEAD_BYTES_MAX (PAGES_BYTES_MAX / 2)
 
-/* One page, with the memory of the message that it lends from. */
+/* A received page, with the message that it borrows from. */
 struct cluster_page {
     struct cluster_page *prev;
     struct cluster_page *next;
     struct cluster *cluster;
-    struct wallet wallet;           /* Of the member it came from, which may be gone. */
-    struct replica_arrival arrival; /* Lends page.page. */
+    struct wallet wallet;           /* The sender, which may no longer be a member. */
+    struct replica_arrival arrival; /* Borrows page.page. */
     struct arena arena;
-    size_t bytes; /* Of arena, with what is lent from it. */
+    size_t bytes; /* The size of the arena, including the message. */
     struct peer_page page;
     uv_work_t work;
 };
@@ -43,8 +43,8 @@ static void page_free(struct cluster_page *p) {
 
 /* ---- In the pool ---- */
 
-/* A dead record has no bytes to check: its stamp is believed to a member, as its place in the log
- * is. */
+/* A dead record has no ciphertext to verify. The member is trusted for its stamp, as for its log
+ * position. */
 static bool is_forged(struct cluster *c, const struct store_remote *record) {
     const struct keys_app *keys = NULL;
     if (record->ciphertext.len == 0) {
@@ -144,8 +144,7 @@ static void begin_again(struct cluster *c, const struct wallet *wallet, const ch
         wallet_format(wallet, text), why, kept.count);
 }
 
-/* The next pages are asked for before this one is merged, so that the member reads them
- * meanwhile. */
+/* Requests the next pages before merging this one, so that the member reads them meanwhile. */
 static void ask_ahead(struct cluster_page *p) {
     struct cluster *c = p->cluster;
     struct replica_todo todo = { .kind = REPLICA_PULL };
@@ -162,7 +161,7 @@ static void ask_ahead(struct cluster_page *p) {
     }
 }
 
-/* Whether its records are to be merged. */
+/* Returns true if the page's records must be merged. */
 static bool begin(struct cluster_page *p) {
     struct cluster *c = p->cluster;
     const struct service_shared *shared = c->cfg.shared;
@@ -172,7 +171,7 @@ static bool begin(struct cluster_page *p) {
     const struct store *store = service_lock_now(shared, &now);
     enum replica_verdict verdict =
         replica_page_begin(shared->replica, store, &p->arrival, &now, &why);
-    service_kv_unlock(shared->kv, true); /* It may acknowledge something. */
+    service_kv_unlock(shared->kv, true); /* The page may acknowledge writes. */
     switch (verdict) {
     case REPLICA_TAKE:
         return true;
@@ -198,13 +197,13 @@ static void work_off(struct cluster *c);
 static void after_work_cb(uv_work_t *work, int status) {
     struct cluster_page *p = work->data;
     struct cluster *c = p->cluster;
-    ASSERT(status == 0); /* Nobody cancels it. */
+    ASSERT(status == 0); /* The work is never cancelled. */
     c->is_merging = false;
     end(p);
     work_off(c);
 }
 
-/* True: it is under way in the pool. A small page is not worth the way there. */
+/* Returns true if the pool is merging the page. A small page is merged at once instead. */
 static bool start_merge(struct cluster_page *p) {
     struct cluster *c = p->cluster;
     p->work.data = p;
@@ -217,8 +216,8 @@ static bool start_merge(struct cluster_page *p) {
     return false;
 }
 
-/* Begins pages until one is under way. Those of one member came in the order in which they were
- * asked for: on its connection, each answer before the next. */
+/* Processes pages until one goes to the pool. A member's pages arrive in the order of the requests,
+ * because its connection delivers the responses in order. */
 static void work_off(struct cluster *c) {
     while (c->pages != NULL && !c->is_merging) {
         struct cluster_page *p = c->pages;

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Asking: what the replica wants asked goes out. Digests that come back are dealt with in their
- * closure, pages in page.c. */
+/* Sends the replica's Pull and GetDigest requests. Digests are handled in their closure, and pages
+ * in page.c. */
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "cluster/internal.h"
 #include "service/moment.h"
 
-/* A page may take so long beyond the wait that was asked for. */
+/* The timeout of a pull, in addition to its long-poll time. */
 #define PULL_TIMEOUT_MS 10000u
 #define DIGEST_TIMEOUT_MS 10000u
 #define ENTRY_SPARE_COUNT 16u
 #define HEARD_PER_MEMBER (REPLICA_HEARD_COUNT_MAX / REPLICA_MEMBER_COUNT_MAX)
 #define TRIES 4
-#define TODOS_MAX 1024u /* Of one look; further ones wait for the next. */
+#define TODOS_MAX 1024u /* Per pass; further work waits for the next pass. */
 
 /* One call to a member, until its closure has run. */
 struct op {
@@ -66,7 +66,7 @@ static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data)
     free(op);
 }
 
-/* Fills request with our vector in c->out. */
+/* Builds the request, with the local version vector in c->out. */
 static RC make_request(struct cluster *c, uint32_t ticket, struct replica_request *request) {
     const struct service_shared *shared = c->cfg.shared;
     struct rc rc = ERR(TOO_BIG);
@@ -104,7 +104,7 @@ const char *cluster_unreachable(const struct cluster *c, const struct peer *peer
     return NULL;
 }
 
-/* The first page of all data is asked for. */
+/* Records the start of a snapshot. */
 static void note_snapshot(struct cluster *c) {
     if (c->is_complete || c->snapshot_at_us != 0) {
         return;
@@ -191,7 +191,7 @@ static void on_digest(const Novakms__V1__GetDigestResponse *answer, void *closur
     cluster_soon(c);
 }
 
-/* Takes op: its closure frees it. */
+/* Takes ownership of op, which the closure frees. */
 static void send_digest(struct cluster *c, struct op *op, uint64_t after_app_id) {
     const struct service_shared *shared = c->cfg.shared;
     struct replica_state state;
@@ -225,7 +225,7 @@ static void start_digest(struct cluster *c, const struct replica_todo *todo) {
     send_digest(c, op, todo->after_app_id);
 }
 
-/* ---- All ---- */
+/* ---- The pump ---- */
 
 uint64_t cluster_pump(struct cluster *c) {
     const struct service_shared *shared = c->cfg.shared;

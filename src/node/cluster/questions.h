@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a node that becomes ready asks of the other members. Each call blocks, within bounds of its
- * own, and runs on the driver's working thread only. On error the reason is one sentence. */
+/* The requests that a starting node makes to the other members. Each call blocks for a bounded
+ * time, and runs only on the driver's worker thread. On error, *why has a one-sentence reason. */
 #pragma once
 
 #include "bootstrap/bootstrap.h"
 #include "registry/registry.h"
 
-/* Who could take custodians' shares of a secret that nobody has. */
+/* Finds the members that could collect custodians' shares of a lost secret. */
 struct cluster_survey {
     struct bootstrap_hash wanted;
-    struct bootstrap_peers peers; /* As ask gives them: same_count have that secret. */
+    struct bootstrap_peers peers; /* As from `ask`: same_count members have the secret. */
     /* For each member: whether it responded, and these fields of its GetStatusResponse. */
     bool has_answered[REGISTRY_MEMBER_COUNT_MAX];
     uint32_t collecting[REGISTRY_MEMBER_COUNT_MAX];
     uint32_t collected_from[REGISTRY_MEMBER_COUNT_MAX];
 };
 
-/* members are the cluster's as the registry has them, without this node. */
+/* `members` is the registry's list without this node. */
 struct cluster_questions {
     void *ctx;
-    /* Which of them have a secret, in use or kept, and which of these the held one (zero: none is
-     * held); and which one they have that is another. */
+    /* Counts the members that have any secret, current or kept, and those that have `held` (zero if
+     * this node has none). Also reports one other secret that a member has. */
     RC(*ask)
     (void *ctx, const struct registry_members *members, const struct bootstrap_hash *held,
      struct bootstrap_peers *out, struct status *why);
@@ -31,7 +31,7 @@ struct cluster_questions {
     RC(*fetch)
     (void *ctx, const struct registry_members *members, const struct bootstrap_hash *wanted,
      struct status *why);
-    /* Brings all data here. */
+    /* Waits until this node has a full copy of the data. */
     RC(*snapshot)
     (void *ctx, const struct registry_members *members, struct status *why);
 };

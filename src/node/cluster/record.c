@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encodes and decodes the records of a pulled page (record.h). */
 #include "cluster/record.h"
 
 /* In the first byte. */
 #define FLAG_TOMBSTONE 1u
-#define FLAG_REPLACED 2u /* The stamp of what it replaced follows its own. */
+#define FLAG_REPLACED 2u /* The replaced stamp follows the record's own. */
 
 #define STAMP_BYTES (8 + STORE_WRITER_BYTES)
 #define FIXED_BYTES (1 + 2 + 4 + 8 + 8 + STAMP_BYTES)

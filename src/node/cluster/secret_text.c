@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and parses the fixed JSON text that carries the master secret between members
+ * (secret_text.h). */
 #include "cluster/secret_text.h"
 
 #include "base/hex.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What lies in the envelope when a member gives the master secret to another (peer.proto): JSON
- * text of exactly one form, without blanks, so that it is written and read in locked memory without
- * a parser. Any thread. */
+/* The plaintext of the envelope in which one member sends the master secret to another
+ * (peer.proto). It is JSON in exactly one form, without white space, so it can be written and read
+ * in locked memory without a parser. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -10,10 +10,10 @@
 #include "keys/ring.h"
 
 #define SECRET_NONCE_BYTES 32
-/* Its length, always; no NUL. */
+/* The fixed length of the text, which has no NUL. */
 #define SECRET_TEXT_BYTES 334
 
-/* What it says beside the secret, which is lent. */
+/* The fields other than the secret. */
 struct secret_text {
     uint8_t hash[KEYS_HASH_BYTES];
     uint8_t nonce[SECRET_NONCE_BYTES];
@@ -21,10 +21,10 @@ struct secret_text {
     struct wallet to;
 };
 
-/* Writes the text. out has room for SECRET_TEXT_BYTES. */
+/* Writes SECRET_TEXT_BYTES bytes to out. */
 void secret_text_write(const uint8_t secret[static KDF_MASTER_BYTES],
                        const struct secret_text *text, uint8_t *out);
-/* Reads it. MALFORMED for anything that secret_text_write does not write, and then secret is
+/* Parses the text. MALFORMED for anything that secret_text_write would not write; `secret` is then
  * wiped. */
 RC secret_text_read(struct span in, uint8_t secret[static KDF_MASTER_BYTES],
                     struct secret_text *text);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The thread that authorizes requests for the master secret against the registry, and has Odyn
+ * encrypt the secret for the requester (share.h). */
 #include "cluster/share.h"
 
 #include <pthread.h>
@@ -12,8 +14,8 @@
 
 struct share {
     struct share_cfg cfg;
-    struct chain *chain;    /* The thread's alone. */
-    struct odyn_lease odyn; /* Likewise, but for the cancel. */
+    struct chain *chain;    /* Used only by the thread. */
+    struct odyn_lease odyn; /* Likewise, except for cancelling. */
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
@@ -23,7 +25,7 @@ struct share {
     struct share_stats stats;
 };
 
-/* ---- Who asks ---- */
+/* ---- Authorization ---- */
 
 static void refuse(struct share_answer *answer, enum status_code code, const char *why) {
     status_set(&answer->why, code, "%s", why);
@@ -38,8 +40,9 @@ static bool may_receive(const struct share *share, const struct auth_facts *fact
     return verdict == AUTH_VERDICT_PERMITTED;
 }
 
-/* At the head, read for this request, so that a member that was removed just now gets nothing; and
- * registered some blocks ago, so that no head that is taken back can have let one in. */
+/* Reads the registry at the chain's head for each request, so that a member that was just removed
+ * gets nothing. The registration must also be some blocks old, so that a reorganization cannot undo
+ * it. */
 static bool judge(struct share *share, const struct share_question *ask,
                   struct envelope_public *receiver, struct share_answer *answer) {
     struct status why;
@@ -56,19 +59,19 @@ static bool judge(struct share *share, const struct share_question *ask,
     }
     if (!is_confirmed) {
         status_set(&answer->why, STATUS_FAILED_PRECONDITION,
-                   "the asker was registered less than %llu blocks ago; ask again in some seconds",
+                   "the requester was registered less than %llu blocks ago; retry in a few seconds",
                    (unsigned long long)share->cfg.chain.confirmation_count);
         return false;
     }
     const struct span key = { facts.instance.tee_pubkey, facts.instance.tee_pubkey_len };
     if (envelope_public_parse(key, receiver).err != E_OK) {
-        refuse(answer, STATUS_FAILED_PRECONDITION, "the registered teePubkey is no P-384 key");
+        refuse(answer, STATUS_FAILED_PRECONDITION, "the registered teePubkey is not a P-384 key");
         return false;
     }
     return true;
 }
 
-/* ---- Sealing ---- */
+/* ---- Encryption ---- */
 
 static RC seal_text(struct share *share, struct span text, const struct envelope_public *receiver,
                     struct share_answer *answer) {
@@ -110,7 +113,7 @@ static void settle(struct share *share, const struct share_question *ask,
         return;
     }
     struct rc rc = seal(share, ask, &receiver, answer);
-    /* An Odyn that has restarted names another wallet or key. */
+    /* A restarted Odyn has another wallet or key. */
     if (rc.err == E_BAD_AUTH && odyn_lease_open(&share->odyn, &answer->why).err == E_OK) {
         answer->why.code = STATUS_OK;
         rc = seal(share, ask, &receiver, answer);
@@ -118,10 +121,10 @@ static void settle(struct share *share, const struct share_question *ask,
     if (rc.err == E_OK) {
         answer->why = (struct status){ .code = STATUS_OK };
     } else if (rc.err != E_NOT_FOUND) {
-        /* What Odyn said is for the log here, not for the asker. */
+        /* Odyn's error goes to the local log, not to the requester. */
         LOG_LIMITED(WARN, "secret.seal", "failed reason=\"%s\"",
                     answer->why.text[0] == '\0' ? err_text(rc.err) : answer->why.text);
-        refuse(answer, STATUS_UNAVAILABLE, "this node's Odyn did not seal the secret");
+        refuse(answer, STATUS_UNAVAILABLE, "this node's Odyn did not encrypt the secret");
     }
 }
 
@@ -186,7 +189,7 @@ void share_stats(struct share *share, struct share_stats *out) {
     (void)pthread_mutex_unlock(&share->mutex);
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC open_chain(struct share *share, struct status *why) {
     return chain_init(&share->chain, &share->cfg.chain, why);

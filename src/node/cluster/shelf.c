@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Sets aside the stores of former master secrets, and restores one when its secret returns
+ * (shelf.h). */
 #include "cluster/shelf.h"
 
 #include <stdlib.h>
@@ -27,8 +29,9 @@ void shelf_close(struct shelf *shelf) {
 void shelf_put(struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES],
                struct store **store, uint64_t now_ms) {
     uint64_t bytes = bytes_of(*store);
-    /* With an empty vector, its records came from an unfinished pass. They may be older than what the
-     * members will have collected, and nothing would say so when the store is back (R1). */
+    /* With an empty version vector, the records came from an unfinished pull. The members may later
+     * collect deletes of them, and nothing would detect that when the store is restored
+     * (docs/reference/replication.md, R1). */
     if (bytes == 0 || store_knows_nothing(*store)) {
         store_close(store);
         return;
@@ -42,7 +45,7 @@ void shelf_put(struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES],
     *store = NULL;
 }
 
-/* ---- The way back ---- */
+/* ---- Restoring ---- */
 
 static size_t find(const struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES]) {
     size_t at = 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The data that was written under former master secrets: for each a whole store, as it was when the
- * node changed to another secret. It is of use only when that secret comes back. One owner. */
+/* Keeps the data of former master secrets: for each, the whole store as it was when the node
+ * switched to another secret. It is used only if the node switches back to that secret. One
+ * owner. */
 #pragma once
 
 #include "bootstrap/bootstrap.h"
@@ -23,17 +24,17 @@ struct shelf {
 /* Closes all stores. */
 void shelf_close(struct shelf *shelf);
 
-/* Takes *store, and sets it to NULL. One without records, or that knows nothing, is closed. */
+/* Takes ownership of *store and sets it to NULL. A store without records, or with an empty version
+ * vector, is closed. */
 void shelf_put(struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES],
                struct store **store, uint64_t now_ms);
-/* How long ago what was written under that secret was set aside; 0: there is none. */
+/* Returns how long ago that secret's data was set aside, or 0 if there is none. */
 uint64_t shelf_age_ms(const struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES],
                       uint64_t now_ms);
-/* Brings what was written under that secret to an empty store with a writer of its own, which then
- * knows all that the former one knew, as if it had pulled from that to the end; and forgets it here.
- * Does nothing when there is none. On error `to` may hold a part: it is to be emptied. */
+/* Moves that secret's data, if any, into an empty store with its own incarnation. That store then
+ * has the former store's version vector, as after a complete pull. On error `to` may hold part of
+ * the data, and must be emptied. */
 RC shelf_restore(struct shelf *shelf, const uint8_t hash[static KEYS_HASH_BYTES], struct store *to,
                  uint64_t now_unix_ms);
-/* Closes stores, the oldest first, until all have at most bytes_max together. Gives the bytes that
- * were dropped. */
+/* Closes stores, oldest first, until the total is at most bytes_max. Returns the bytes dropped. */
 uint64_t shelf_trim(struct shelf *shelf, uint64_t bytes_max);

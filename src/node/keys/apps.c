@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A worker's LRU cache of per-application keys: a hash table over an array in locked memory
+ * (apps.h). */
 #include "keys/apps.h"
 
 #include <stdlib.h>
@@ -11,7 +13,7 @@ struct entry {
     struct keys_app keys;
     uint64_t app_id;
     bool in_use;
-    uint32_t chain_next; /* In its bucket. */
+    uint32_t chain_next; /* Next in the same bucket. */
     uint32_t newer;
     uint32_t older;
 };
@@ -104,7 +106,7 @@ void keys_apps_close(struct keys_apps **keys) {
     *keys = NULL;
 }
 
-/* App ids are given out by the registry, one after the other: nobody chooses collisions. */
+/* The registry assigns app ids sequentially, so an attacker cannot choose collisions. */
 static uint32_t *bucket_of(struct keys_apps *keys, uint64_t app_id) {
     return &keys->buckets[app_id & (keys->bucket_count - 1)];
 }
@@ -148,7 +150,7 @@ static RC fill_entry(struct keys_apps *keys, struct entry *entry, uint64_t app_i
     return OK;
 }
 
-/* An entry that is in no list: a fresh one, or the one least recently used. */
+/* Returns an unlinked entry: an unused one, or else the least recently used, which is evicted. */
 static uint32_t take_entry(struct keys_apps *keys) {
     if (keys->used_count < keys->entry_count) {
         return keys->used_count;
@@ -165,7 +167,7 @@ static RC add_entry(struct keys_apps *keys, uint64_t app_id, uint32_t *out) {
     struct entry *entry = &keys->entries[idx];
     struct rc rc = fill_entry(keys, entry, app_id);
     if (rc.err != E_OK && idx < keys->used_count) {
-        keys_apps_forget(keys); /* The evicted entry left a hole; a full start is simplest. */
+        keys_apps_forget(keys); /* The eviction left a hole; clearing the cache is simplest. */
     }
     TRY(rc);
     if (idx == keys->used_count) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The keys of the applications that one worker serves, derived once from a secret of the ring and
- * kept in locked memory: the states that derivations start from, and the key that values are sealed
- * with. The least recently used app makes room. One owner thread. */
+/* A worker's cache of per-application keys, in locked memory. For each app it holds the KDF state
+ * from which the app's keys are derived, and the data key that encrypts its values. Both are
+ * derived once from a master secret of the key ring. The least recently used app is evicted. One
+ * owner thread. */
 #pragma once
 
 #include "crypto/xaes.h"
@@ -16,18 +17,19 @@ struct keys_app {
     struct xaes_key seal;
 };
 
-/* Gives *out, NULL on error; memory for app_count apps (1 to KEYS_APP_COUNT_MAX) is taken and
- * locked here. ring is lent until close. There are no keys before keys_apps_use. BAD_CONFIG,
- * NOMEM. */
+/* Creates a cache that the caller owns; *out is NULL on error. Allocates and locks memory for
+ * app_count apps (1 to KEYS_APP_COUNT_MAX). Borrows ring until close. Call keys_apps_use before
+ * asking for keys. BAD_CONFIG, NOMEM. */
 RC keys_apps_init(struct keys_apps **out, struct keys_ring *ring, uint32_t app_count);
-/* How many apps' keys fit into so much locked memory, up to count_max; at least those of one page. */
+/* Returns how many apps fit in `bytes` of locked memory (at least one page), up to count_max. */
 uint32_t keys_apps_fit(size_t bytes, uint32_t count_max);
-/* Takes *keys: wipes, frees, sets NULL. Accepts a closed one. */
+/* Wipes and frees *keys, and sets it to NULL. Accepts NULL in *keys. */
 void keys_apps_close(struct keys_apps **keys);
-/* Lends the app's keys until the next call. O(1); derives on the first use. UNAVAILABLE without a
- * master secret; NOT_FOUND when the one in use has left the ring; CRYPTO. */
+/* Returns the app's keys, borrowed until the next call. O(1); derives them on first use.
+ * UNAVAILABLE: no master secret is set. NOT_FOUND: the secret is no longer in the ring. CRYPTO. */
 RC keys_apps_get(struct keys_apps *keys, uint64_t app_id, const struct keys_app **out);
-/* Wipes everything that was derived. */
+/* Wipes all derived keys. */
 void keys_apps_forget(struct keys_apps *keys);
-/* The same, and derives from the master secret with this hash from now on; zero: from none. */
+/* Wipes all derived keys, and selects the master secret with this hash. A zero hash selects
+ * none. */
 void keys_apps_use(struct keys_apps *keys, const uint8_t hash[static KEYS_HASH_BYTES]);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Derives the encryption key of a backup file from the master secret (backup.h). */
 #include "keys/backup.h"
 
 #include "crypto/hkdf.h"

@@ -6,7 +6,7 @@
 #include "crypto/xaes.h"
 #include "keys/ring.h"
 
-/* Gives *out (xaes_key_close), for a stack that its owner wipes or for locked memory. NOT_FOUND: no
- * secret of the ring has that hash; CRYPTO. */
+/* Derives the key into *out, which must be in locked memory or on a stack that is wiped. The caller
+ * calls xaes_key_close. NOT_FOUND: the ring has no secret with that hash. CRYPTO. */
 RC keys_backup(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES], struct span id,
                struct xaes_key *out);

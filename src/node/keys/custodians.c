@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses the list of custodians, who each hold a share of the master secret (custodians.h). */
 #include "keys/custodians.h"
 
 #include <ctype.h>
@@ -9,7 +10,7 @@
 /* A word that starts with "age1" and has this many characters is meant to be a recipient. */
 #define RECIPIENT_LIKE_LEN 20
 
-/* Takes the first word off a line. */
+/* Removes the first word from a line, and returns it. */
 static struct span take_word(struct span *line) {
     size_t len = 0;
     while (len < line->len && line->ptr[len] != ' ' && line->ptr[len] != '\t') {
@@ -23,7 +24,7 @@ static struct span take_word(struct span *line) {
 static RC read_needed(struct span text, struct custodians *out, struct status *why) {
     uint64_t needed = 0;
     if (out->needed != 0) {
-        return FAIL(why, MALFORMED, "says once more how many are needed");
+        return FAIL(why, MALFORMED, "repeats the \"needed\" line");
     }
     if (bytes_parse_decimal(text, CUSTODIAN_COUNT_MAX, &needed).err != E_OK || needed < 2) {
         return FAIL(why, MALFORMED, "must be \"needed N\", with N from 2 to %u",
@@ -79,9 +80,9 @@ static RC refuse_recipient(struct span word, struct status *why) {
                     "has %s; shares are encrypted only to X25519 keys, as age-keygen makes them",
                     is_plugin ? "the recipient of an age plugin" : "an SSH key");
     }
-    return FAIL(why, MALFORMED,
-                "must begin with \"needed\" or a recipient of age, \"age1...\" as age-keygen "
-                "prints it");
+    return FAIL(
+        why, MALFORMED,
+        "must begin with \"needed\" or an age recipient, \"age1...\" as age-keygen prints it");
 }
 
 static RC read_custodian(struct span recipient, struct span name, struct custodians *out,
@@ -96,14 +97,14 @@ static RC read_custodian(struct span recipient, struct span name, struct custodi
         return FAIL(why, MALFORMED, "has two recipients; put each custodian on a separate line");
     }
     if (is_named(out, &next.recipient)) {
-        return FAIL(why, MALFORMED, "has the recipient of a line before");
+        return FAIL(why, MALFORMED, "repeats the recipient of an earlier line");
     }
     if (!is_name(name)) {
         return FAIL(why, MALFORMED, "must have a name of at most %d bytes of UTF-8",
                     CUSTODIAN_NAME_BYTES - 1);
     }
     if (out->count == CUSTODIAN_COUNT_MAX) {
-        return FAIL(why, MALFORMED, "is one custodian more than %u", CUSTODIAN_COUNT_MAX);
+        return FAIL(why, MALFORMED, "exceeds the limit of %u custodians", CUSTODIAN_COUNT_MAX);
     }
     TRY(span_copy(name, (uint8_t *)next.name, sizeof(next.name) - 1));
     out->at[out->count++] = next;
@@ -124,7 +125,7 @@ static RC read_line(struct span line, struct custodians *out, struct status *why
                                    : read_custodian(word, line, out, why);
 }
 
-/* age-keygen writes the public key as a comment. Pasted like that, it would name nobody. */
+/* age-keygen writes the public key as a comment. Pasted like that, it would be silently ignored. */
 static RC check_comment(struct span line, struct custodians *listed, struct status *why) {
     struct span word = SPAN_EMPTY;
     while (next_recipient(&line, &word)) {
@@ -155,11 +156,11 @@ static RC read_lines(struct span text, struct custodians *out, struct status *wh
     TRY(each_line(text, out, why, read_line));
     TRY(each_line(text, out, why, check_comment));
     if (out->needed > out->count) {
-        return FAIL(why, MALFORMED, "%u custodians are needed, and %u named", out->needed,
-                    out->count);
+        return FAIL(why, MALFORMED, "the threshold is %u, but only %u custodians are listed",
+                    out->needed, out->count);
     }
     if (out->needed == 0 && out->count > 0) {
-        return FAIL(why, MALFORMED, "no line \"needed N\" says how many custodians are needed");
+        return FAIL(why, MALFORMED, "the line \"needed N\" with the threshold is missing");
     }
     return OK;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who holds a share of the master secret, and how many of them can bring it back (docs/operators/recovery.md).
- * Pure. */
+/* The list of custodians: the people who each hold a share of the master secret, and the threshold
+ * of shares that recovers it (docs/operators/recovery.md). Pure. */
 #pragma once
 
 #include "base/status.h"
@@ -9,17 +9,17 @@
 
 struct custodian {
     struct age_recipient recipient;
-    char name[CUSTODIAN_NAME_BYTES]; /* UTF-8, for people. May be empty. */
+    char name[CUSTODIAN_NAME_BYTES]; /* Display name in UTF-8. May be empty. */
 };
 
-/* Zero: there is no recovery. */
+/* All zero: recovery is not possible. */
 struct custodians {
-    uint32_t needed; /* 2 to count. */
+    uint32_t needed; /* The threshold: 2 to count. */
     uint32_t count;
     struct custodian at[CUSTODIAN_COUNT_MAX];
 };
 
-/* src/node/keys/custodians.txt, as it was built in. */
+/* The content of src/node/keys/custodians.txt at build time. */
 extern const struct span custodians_build_text;
 
 /* Parses the format of src/node/keys/custodians.txt: "needed N", and a line "age1... NAME" for each custodian.

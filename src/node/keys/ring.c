@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The key ring: a node's master secrets in locked memory, reference-counted and found by hash
+ * (ring.h). */
 #include "keys/ring.h"
 
 #include <pthread.h>
@@ -10,13 +12,13 @@ _Static_assert(KEYS_HASH_BYTES == KECCAK256_BYTES, "a secret's hash is its kecca
 
 struct place {
     uint8_t hash[KEYS_HASH_BYTES];
-    uint32_t count; /* 0: the place is free. */
+    uint32_t count; /* References; 0 means that the slot is free. */
 };
 
 struct keys_ring {
     pthread_mutex_t mutex; /* Guards the rest. */
     struct place places[KEYS_RING_COUNT_MAX];
-    struct secret memory; /* The secret of each place. */
+    struct secret memory; /* One secret per slot. */
 };
 
 RC keys_ring_init(struct keys_ring **out) {
@@ -50,7 +52,7 @@ static uint8_t *secret_of(const struct keys_ring *ring, const struct place *plac
     return ring->memory.ptr + (size_t)(place - ring->places) * KDF_MASTER_BYTES;
 }
 
-/* NULL when it is not here. */
+/* Returns NULL if the ring has no such secret. */
 static struct place *find(struct keys_ring *ring, const uint8_t *hash) {
     for (size_t i = 0; i < KEYS_RING_COUNT_MAX; i++) {
         struct place *place = &ring->places[i];
@@ -71,7 +73,7 @@ static struct place *find_free(struct keys_ring *ring) {
     return &ring->places[at];
 }
 
-/* ---- For any thread ---- */
+/* ---- Public functions: any thread ---- */
 
 void keys_ring_add(struct keys_ring *ring, const uint8_t secret[static KDF_MASTER_BYTES],
                    uint8_t hash[static KEYS_HASH_BYTES]) {
@@ -109,7 +111,7 @@ bool keys_ring_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_
     return place != NULL;
 }
 
-/* From a copy, so that no worker waits while another one derives. */
+/* Derives from a copy, so that the lock is not held during the derivation. */
 RC keys_ring_derive(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
                     uint64_t app_id, struct kdf_app *out) {
     uint8_t secret[KDF_MASTER_BYTES];

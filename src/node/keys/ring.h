@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every master secret that a node has, each known by its hash: the one in use, former ones, one
- * ahead of its hash on chain, and one that was just made or fetched. Other rooms pass hashes, and
- * get what is derived from a secret; only who seals one for another member gets a copy. Any
- * thread. */
+/* The key ring holds all master secrets of a node, each identified by its hash: the current one,
+ * former ones, one whose hash is not on chain yet, and one that was just generated or fetched.
+ * Other modules pass hashes and receive derived keys. Only code that encrypts a secret for another
+ * member gets a copy. Any thread. */
 #pragma once
 
 #include "crypto/kdf.h"
@@ -12,24 +12,25 @@
 
 struct keys_ring; /* Opaque. */
 
-/* Gives *out, NULL on error; takes and locks the memory for all secrets here. NOMEM. */
+/* Creates a ring that the caller owns, with locked memory for all secrets; *out is NULL on error.
+ * NOMEM. */
 RC keys_ring_init(struct keys_ring **out);
-/* Takes *ring: wipes all, frees, sets NULL. Accepts a closed one. */
+/* Wipes and frees *ring, and sets it to NULL. Accepts NULL in *ring. */
 void keys_ring_close(struct keys_ring **ring);
 
-/* Copies the secret, which the caller wipes, and gives its hash: keccak256, as it stands on chain.
- * One that is here already is counted once more. There is room: who keeps more than
- * KEYS_RING_COUNT_MAX is at fault. */
+/* Adds a copy of the secret, or another reference if it is already present. The caller wipes its
+ * own copy. Writes the secret's keccak256 hash, as recorded on chain. Adding more than
+ * KEYS_RING_COUNT_MAX different secrets is a bug and aborts. */
 void keys_ring_add(struct keys_ring *ring, const uint8_t secret[static KDF_MASTER_BYTES],
                    uint8_t hash[static KEYS_HASH_BYTES]);
-/* Takes back one keys_ring_add of the secret with that hash, which is here. After the last one it
- * is wiped: nobody may derive from it any more. */
+/* Releases one reference to a secret that is in the ring. The last release wipes the secret. */
 void keys_ring_drop(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]);
 
-/* Copies the secret with that hash to out, which the caller wipes; false when it is not here. */
+/* Copies the secret with that hash to out, which the caller wipes. Returns false if it is
+ * absent. */
 bool keys_ring_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
                     uint8_t out[static KDF_MASTER_BYTES]);
-/* Gives *out (kdf_app_close), which an app's keys are derived from. NOT_FOUND: no secret has that
- * hash; CRYPTO. */
+/* Initializes the KDF state from which an app's keys are derived. The caller calls kdf_app_close.
+ * NOT_FOUND: no secret has that hash. CRYPTO. */
 RC keys_ring_derive(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
                     uint64_t app_id, struct kdf_app *out);

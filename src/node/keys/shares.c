@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Splits a master secret into Shamir shares for the custodians, and recovers it from them
+ * (shares.h). */
 #include "keys/shares.h"
 
 #include <stdio.h>
@@ -8,11 +10,11 @@
 #include "crypto/shamir.h"
 
 #define SALT "nova-kms:recovery:1"
-/* "needed 16\n", and a recipient with its line end for each. */
+/* "needed 16\n", followed by one line per recipient. */
 #define INFO_BYTES (10 + CUSTODIAN_COUNT_MAX * AGE_RECIPIENT_TEXT_BYTES)
 #define COEFFICIENTS_BYTES ((CUSTODIAN_COUNT_MAX - 1) * SHARE_KEY_BYTES)
 
-/* ---- Making ---- */
+/* ---- Splitting ---- */
 
 static RC write_info(const struct custodians *custodians, struct writer *info) {
     char needed[sizeof("needed 16\n")];
@@ -27,8 +29,8 @@ static RC write_info(const struct custodians *custodians, struct writer *info) {
     return OK;
 }
 
-/* The same for the same secret and custodians; other custodians have others, so that shares of an old list
- * and of a new one never join. */
+/* The coefficients are determined by the secret and the list of custodians. A different list gives
+ * different coefficients, so shares of an old and a new list cannot be combined. */
 static RC make_coefficients(const uint8_t *secret, const struct custodians *custodians,
                             uint8_t *coefficients) {
     uint8_t text[INFO_BYTES];
@@ -56,9 +58,9 @@ RC shares_make(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES
     return rc;
 }
 
-/* ---- Joining ---- */
+/* ---- Combining ---- */
 
-/* Whether the shares of these custodians, a bit for each, join to the secret with that hash. */
+/* Returns true if the shares in the bit mask `some` combine to the secret with that hash. */
 static bool join(const struct shares_given *given, uint32_t some, const uint8_t *hash,
                  uint8_t *secret) {
     struct shamir_share shares[CUSTODIAN_COUNT_MAX];
@@ -74,7 +76,8 @@ static bool join(const struct shares_given *given, uint32_t some, const uint8_t 
     return span_equal((struct span){ got, sizeof(got) }, (struct span){ hash, KEYS_HASH_BYTES });
 }
 
-/* Gives `needed` custodians whose shares join to the secret, or 0. At most 12,870 sets: 8 of 16. */
+/* Returns a mask of `needed` shares that combine to the secret, or 0. Tries at most 12,870 subsets
+ * (8 of 16). */
 static uint32_t find_right(const struct shares_given *given, uint32_t needed, const uint8_t *hash,
                            uint8_t *secret) {
     for (uint32_t some = given->given; some != 0; some = (some - 1) & given->given) {
@@ -85,7 +88,7 @@ static uint32_t find_right(const struct shares_given *given, uint32_t needed, co
     return 0;
 }
 
-/* A share is right when it joins to the secret in the place of one that is. */
+/* A share is correct if it yields the secret when it replaces one of the correct shares. */
 static uint32_t find_wrong(const struct shares_given *given, uint32_t right, const uint8_t *hash) {
     uint32_t others = right & (right - 1);
     uint32_t wrong = 0;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The custodians' shares of a master secret: every node gives the same ones. Any thread. */
+/* The custodians' Shamir shares of a master secret. The split is deterministic, so every node
+ * issues the same shares. Any thread. */
 #pragma once
 
 #include "keys/custodians.h"
@@ -13,19 +14,20 @@ RC shares_make(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES
                const struct custodians *custodians, uint32_t number,
                uint8_t share[static SHARE_KEY_BYTES]);
 
-/* What custodians have given. Embedded in locked memory; zero is empty. One owner. */
+/* The shares submitted so far. Embed it in locked memory; zero is empty. One owner. */
 struct shares_given {
-    uint32_t given; /* Bit i: custodian i, from 0, has. */
+    uint32_t given; /* Bit i is set if custodian i + 1 has submitted a share. */
     uint8_t at[CUSTODIAN_COUNT_MAX][SHARE_KEY_BYTES];
 };
 
-/* Copies a share, in place of one that the same custodian gave before. No custodian has a number over
- * CUSTODIAN_COUNT_MAX, or 0: nothing is given. */
+/* Stores a copy of a share, replacing an earlier one with the same number. Ignores numbers outside
+ * 1 to CUSTODIAN_COUNT_MAX. */
 void shares_give(struct shares_given *given, uint32_t number,
                  const uint8_t share[static SHARE_KEY_BYTES]);
-/* When some `needed` of all join to the secret with that hash, it is added to the ring, once for each true
- * (keys_ring_drop). Wrong shares among them do no harm; *wrong gets a bit for each, once the secret is
- * known. Quick, but a tenth of a second where 8 of 16 are needed and half of all are wrong. */
+/* Returns true if any `needed` of the shares combine to the secret with that hash. The secret is
+ * then added to the ring, and the caller releases it with keys_ring_drop. Incorrect shares are
+ * tolerated; on success *wrong has a bit for each. The worst case, 8 of 16 with half of them wrong,
+ * takes 0.1 s. */
 bool shares_join(const struct shares_given *given, uint32_t needed,
                  const uint8_t hash[static KEYS_HASH_BYTES], struct keys_ring *ring,
                  uint32_t *wrong);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds the key under which the losing wallet of a conflict is kept (wallets.h). */
 #include "keys/wallets.h"
 
 #include "base/hex.h"

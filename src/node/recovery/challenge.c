@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Creates and verifies the stateless challenges that authenticate custodians (challenge.h). */
 #include "recovery/challenge.h"
 
 #include "base/secret.h"
@@ -7,11 +8,11 @@
 
 _Static_assert(CHALLENGE_NONCE_BYTES == SHA256_BYTES, "both answers have one length");
 
-/* A custodian gives away what he has opened: by this he sees that it is no share, nor another secret of his,
- * that somebody calls a challenge (recovery.proto). */
+/* Custodians reveal what they decrypt. This prefix lets them verify that it is a nonce, and not a
+ * share or another secret that an attacker presents as a challenge (recovery.proto). */
 #define NONCE_START "NovaKMS:Nonce:1:"
 
-/* What is sealed in that span of CHALLENGE_MS. */
+/* Derives the nonce for one period of CHALLENGE_MS. */
 static RC make_nonce(const struct challenge *c, uint64_t turn,
                      uint8_t nonce[static CHALLENGE_NONCE_BYTES]) {
     uint8_t bytes[AGE_KEY_BYTES + sizeof(turn)];

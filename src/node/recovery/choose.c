@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The rule that selects the node that collects the custodians' shares (choose.h). */
 #include "recovery/choose.h"
 
 static bool is_before(const struct recovery_candidate *a, const struct recovery_candidate *b) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which node takes the custodians' shares, in a cluster where nobody has the secret. Each node decides by
- * itself, of those that it reaches: so all must come to the same. Pure. */
+/* Chooses the collector: the node that accepts the custodians' shares when no node has the secret.
+ * Each node decides on its own among the nodes that it reaches, so the rule must be deterministic.
+ * Pure. */
 #pragma once
 
 #include "base/wallet.h"
@@ -8,9 +9,9 @@
 struct recovery_candidate {
     struct wallet wallet;
     uint64_t instance_id;
-    uint32_t collecting; /* GetStatusResponse's. 0: it is none. */
+    uint32_t collecting; /* From GetStatusResponse. 0: not a candidate. */
 };
 
-/* The one that has most shares, so that nobody who comes later takes over from it; of several that have as
- * many, who was registered first. NULL: there is no candidate. */
+/* Returns the candidate with the most shares, so that a node that starts later does not take over.
+ * A tie goes to the earliest registration. Returns NULL if there is no candidate. */
 const struct recovery_candidate *recovery_choose(const struct recovery_candidate *at, size_t count);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The collector takes what custodians give back; and their data, or the owner's word that there is none, ends
- * the recovery. */
+/* The collector accepts the custodians' shares and combines them. The recovery ends when a backup
+ * is restored, or when KMSRegistry's owner signs that there is none. */
 #include <inttypes.h>
 
 #include "base/clock.h"
@@ -11,13 +11,14 @@
 #include "service/backup_records.h"
 #include "service/moment.h"
 
-/* ---- Whether a share can be right ---- */
+/* ---- Validating a share ---- */
 
 static bool digest_equal(const uint8_t *a, const uint8_t *b) {
     return span_equal((struct span){ a, SHA256_BYTES }, (struct span){ b, SHA256_BYTES });
 }
 
-/* By what the others' texts say of it: one of them may be the wrong one. */
+/* Returns true if most of the other custodians' texts contradict this share. Any single text may
+ * itself be wrong. */
 static bool is_doubtful(const struct recovery *r, uint32_t idx) {
     int score = 0;
     for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
@@ -42,7 +43,7 @@ static bool refuse(uint32_t number, const char *fault, struct status *why) {
     return false;
 }
 
-/* Fills *text, which stays zero if the gift has none. */
+/* Fills *text, which stays zero if the submission has none. */
 static bool check_gift(const struct recovery *r, const struct recovery_gift *gift,
                        struct share_text *text, struct status *why) {
     uint32_t number = gift->share_number != 0 ? gift->share_number : gift->number;
@@ -60,10 +61,11 @@ static bool check_gift(const struct recovery *r, const struct recovery_gift *gif
         return false;
     }
     if (!digest_equal(text->secret_hash, r->wanted)) {
-        return refuse(number, "its text is about another master secret than the chain's", why);
+        return refuse(number, "its text is for a different master secret than the one on chain",
+                      why);
     }
     if (text->number != number) {
-        return refuse(number, "its text is another share's", why);
+        return refuse(number, "its text belongs to another share", why);
     }
     return share_text_names(text, number, gift->share) ||
            refuse(
@@ -88,15 +90,15 @@ static void keep_by_custodian(struct recovery *r, const struct recovery_gift *gi
     }
 }
 
-/* ---- Joining ---- */
+/* ---- Combining ---- */
 
 static bool is_collector(const struct recovery *r, struct status *why) {
     char wallet[WALLET_TEXT_BYTES];
     if (!r->is_waiting) {
-        status_set(why, STATUS_FAILED_PRECONDITION, "this node waits for no shares");
+        status_set(why, STATUS_FAILED_PRECONDITION, "this node is not waiting for shares");
     } else if (!r->is_collector) {
         status_set(why, STATUS_FAILED_PRECONDITION,
-                   "this node takes no shares: give yours to the collector, %s",
+                   "this node does not collect shares: give yours to the collector, %s",
                    wallet_format(&r->collector, wallet));
     }
     return r->is_waiting && r->is_collector;
@@ -110,8 +112,8 @@ static void log_wrong(uint32_t wrong) {
     }
 }
 
-/* What the node does with the secret: recovery_take. Combining by custodian may try thousands of subsets, so
- * only a listed custodian causes it. */
+/* Tries to recover the secret, which recovery_take then hands to the node. Combining by custodian
+ * may try thousands of subsets, so only a listed custodian triggers it. */
 static void join(struct recovery *r, bool is_listed) {
     uint32_t wrong = 0;
     if (random_bytes(r->hold, sizeof(r->hold)).err != E_OK) {
@@ -184,7 +186,7 @@ bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
     return is_taken;
 }
 
-/* ---- Data again ---- */
+/* ---- Serving data again ---- */
 
 /* Later backups may lack data that earlier ones have, so they must not replace them. */
 static bool begin_history(const struct recovery *r, struct status *why) {
@@ -200,7 +202,8 @@ static bool begin_history(const struct recovery *r, struct status *why) {
     return rc.err == E_OK;
 }
 
-/* Without the hold the node serves only if it is ready for data: keys must not be gone meanwhile. */
+/* Once the wait for a restore ends, the node serves only if its data is ready. Check that first, so
+ * that key derivation is not interrupted. */
 static bool end_hold(const struct recovery *r, struct span hold, const char *reason,
                      struct status *why) {
     const struct service_shared *shared = r->cfg.shared;
@@ -220,9 +223,9 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
     service_kv_unlock(shared->kv, false);
     if (!is_same) {
         status_set(why, STATUS_FAILED_PRECONDITION,
-                   "hold_id: this node holds no data back for that recovery");
+                   "hold_id: this node is not awaiting a restore for that recovery");
     } else if (!is_ready) {
-        status_lead(why, "this node is not ready for data yet, try again in some seconds: ");
+        status_lead(why, "this node is not ready for data yet, try again in a few seconds: ");
     } else {
         LOG(WARN, "recovery.resumed", "reason=\"%s\"", reason);
         if (r->cfg.changed != NULL) {
@@ -255,16 +258,16 @@ bool recovery_resume(struct recovery *recovery, struct span hold, struct span si
         return false;
     }
     memcpy(resume.hold, hold.ptr, sizeof(resume.hold));
-    /* Where the chain cannot be read, the owner that was read last may be none any more. */
+    /* If the chain cannot be read, the cached owner may be out of date. */
     if (!service_readiness_admits(recovery->cfg.shared->readiness)) {
-        status_set(why, STATUS_UNAVAILABLE, "this node is not in service; ask another one");
+        status_set(why, STATUS_UNAVAILABLE, "this node is not in service; try another node");
         return false;
     }
     struct rc rc =
         recovery_check_owner(recovery, span_str(resume_text(&resume, text)), signature, why);
     if (rc.err == E_DENIED) {
         status_set(why, STATUS_PERMISSION_DENIED,
-                   "signature: is not KMSRegistry's owner's under the text for this recovery");
+                   "signature: was not made by KMSRegistry's owner for this recovery");
     }
     if (rc.err != E_OK) {
         return false;

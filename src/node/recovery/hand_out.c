@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node that serves gives each custodian his share, and hears that he can open it. */
+/* A serving node issues the custodians' shares, and records their proofs that they can decrypt
+ * them. */
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "recovery/internal.h"
 #include "recovery/marks.h"
 
-/* A custodian's client calls some times; sealing takes a worker less than a millisecond. */
+/* A custodian's client makes only a few calls, and each encryption takes a worker under a
+ * millisecond. */
 static const struct auth_bucket_rate admission = { .per_minute = 3000, .burst_count = 100 };
 
 bool recovery_admit(struct recovery *recovery, uint64_t now_ms, struct status *why) {
@@ -18,7 +20,7 @@ bool recovery_admit(struct recovery *recovery, uint64_t now_ms, struct status *w
     bool has_room = auth_bucket_take(&recovery->bucket);
     (void)pthread_mutex_unlock(&recovery->mutex);
     if (!has_room) {
-        status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many ask for shares at once; try again");
+        status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many recovery requests at once; try again");
     }
     return has_room;
 }
@@ -33,7 +35,7 @@ bool recovery_find(const struct recovery *recovery, const char *recipient, uint3
     }
     if (age_recipient_read(span_str(recipient), &wanted).err != E_OK) {
         status_set(why, STATUS_INVALID_ARGUMENT,
-                   "recipient: must be one of age's, \"age1...\" as age-keygen prints it");
+                   "recipient: must be an age recipient, \"age1...\" as age-keygen prints it");
         return false;
     }
     for (uint32_t i = 0; i < custodians->count; i++) {
@@ -43,7 +45,7 @@ bool recovery_find(const struct recovery *recovery, const char *recipient, uint3
             return true;
         }
     }
-    status_set(why, STATUS_NOT_FOUND, "recipient: is no custodian of this node's build");
+    status_set(why, STATUS_NOT_FOUND, "recipient: is not a custodian of this node's build");
     return false;
 }
 
@@ -68,7 +70,8 @@ bool recovery_challenge(const struct recovery *recovery, const struct recovery_p
 bool recovery_check(const struct recovery *recovery, const struct recovery_proof *proof,
                     struct status *why) {
     if (proof->number < 1 || proof->number > recovery->cfg.custodians.count) {
-        status_set(why, STATUS_INVALID_ARGUMENT, "number: is no custodian's; there are %" PRIu32,
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "number: is not a custodian's number; there are %" PRIu32,
                    recovery->cfg.custodians.count);
         return false;
     }
@@ -77,25 +80,25 @@ bool recovery_check(const struct recovery *recovery, const struct recovery_proof
         return true;
     }
     status_set(why, STATUS_PERMISSION_DENIED,
-               "nonce: is not what this node's latest challenge had for custodian %" PRIu32,
+               "nonce: does not match this node's latest challenge for custodian %" PRIu32,
                proof->number);
     return false;
 }
 
 /* ---- A share ---- */
 
-/* The secret in use, by its hash. What is read here stays true until the call ends. */
+/* Returns the hash of the current master secret, which does not change during the call. */
 static bool find_secret(const struct recovery *r, uint8_t hash[static KEYS_HASH_BYTES],
                         struct status *why) {
     service_status_master_hash(r->cfg.status, hash);
     if (service_readiness_admits(r->cfg.shared->readiness) && is_set(hash, KEYS_HASH_BYTES)) {
         return true;
     }
-    status_set(why, STATUS_FAILED_PRECONDITION, "this node is not in service; ask another one");
+    status_set(why, STATUS_FAILED_PRECONDITION, "this node is not in service; try another node");
     return false;
 }
 
-/* All of them, for their digests; one stays in share. */
+/* Computes all shares for their digests, and keeps only this custodian's in `share`. */
 static RC make_shares(const struct recovery *r, struct share_text *text,
                       uint8_t share[static SHARE_KEY_BYTES]) {
     const struct custodians *custodians = &r->cfg.custodians;
@@ -147,7 +150,8 @@ bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_
     return rc.err == E_OK || fail_internal(rc, why);
 }
 
-/* Who can open a challenge may have been given another share by somebody in between. */
+/* The proof covers the share too, because a man in the middle could have substituted another
+ * one. */
 static bool has_share(const struct recovery *r, const struct recovery_proof *proof,
                       const uint8_t *hash) {
     uint8_t share[SHARE_KEY_BYTES];
@@ -172,7 +176,7 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *pr
     }
     if (!has_share(recovery, proof, hash)) {
         status_set(why, STATUS_PERMISSION_DENIED,
-                   "proof: is not of this node's latest challenge and share %" PRIu32,
+                   "proof: does not match this node's latest challenge and share %" PRIu32,
                    proof->number);
         return false;
     }
@@ -181,7 +185,8 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *pr
     }
     struct rc rc = marks_set(&marks, hash, proof->number);
     if (rc.err != E_OK) {
-        status_set(why, STATUS_UNAVAILABLE, "the node could not note it: %s", err_text(rc.err));
+        status_set(why, STATUS_UNAVAILABLE, "the node could not record the confirmation: %s",
+                   err_text(rc.err));
         return false;
     }
     LOG(INFO, "recovery.fetched", "custodian=%" PRIu32, proof->number);

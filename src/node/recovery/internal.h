@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the room's files share; not for others. */
+/* The state that the recovery module's source files share. Private to this module. */
 #pragma once
 
 #include <pthread.h>
@@ -19,52 +19,56 @@ struct vault {
     struct shares_given given; /* Shares that may be of this build's list, by custodian. */
 };
 
-/* What a custodian's gift says of all shares. */
+/* The digests that came with one custodian's submission. */
 struct gift_digests {
-    uint8_t own[SHA256_BYTES]; /* Of the share that he gave. */
+    uint8_t own[SHA256_BYTES]; /* Of the submitted share. */
     bool has_text;
-    uint8_t said[CUSTODIAN_COUNT_MAX][SHA256_BYTES]; /* By his text. */
+    /* Of all shares, according to the submitted text. */
+    uint8_t said[CUSTODIAN_COUNT_MAX][SHA256_BYTES];
 };
 
 struct recovery {
     struct recovery_cfg cfg;
     struct secret memory;
-    struct vault *vault;      /* In memory. */
-    struct keys_ring *joined; /* Has the secret that was joined here, until the node uses it. */
+    struct vault *vault;      /* Points into `memory`. */
+    struct keys_ring *joined; /* Holds the recovered secret until the node uses it. */
     pthread_mutex_t mutex;    /* Guards the rest, and vault->given. */
     bool is_waiting;
-    uint8_t wanted[KEYS_HASH_BYTES]; /* Whose shares are taken; zero: none were wanted yet. */
+    /* The hash of the secret to recover; zero before the first wait. */
+    uint8_t wanted[KEYS_HASH_BYTES];
     struct wallet collector;
     uint32_t collected;
-    bool is_collector; /* This node is. */
+    bool is_collector; /* This node is the collector. */
     struct gift_digests gifts[CUSTODIAN_COUNT_MAX];
-    uint32_t wrong;         /* A bit for each custodian whose share here does not fit, */
-    uint32_t refused;       /* and for each who gave only what could not be taken. */
+    uint32_t wrong;         /* A bit for each custodian whose share does not fit the others. */
+    uint32_t refused;       /* A bit for each custodian whose submissions were all refused. */
     uint32_t submitted;     /* A bit for each custodian whose share was accepted, of any list. */
     struct share_sets sets; /* Closed if the build has no custodians. */
     const struct share_set *joined_set; /* In sets; NULL unless the secret came from there. */
     uint32_t collected_from;            /* As the collector reports it, if that is another node. */
     struct recovery_peers peers;
     bool is_joined;
-    uint8_t hold[REPLICA_HOLD_BYTES]; /* Of that recovery. */
+    uint8_t hold[REPLICA_HOLD_BYTES]; /* The id of this recovery's wait for a restore. */
     struct recovery_owner owner;      /* KMSRegistry's; zero: not known. */
     uint64_t owner_at_ms;             /* When it was read. */
     struct auth_bucket bucket;
 };
 
-/* Under the mutex: what was given is wiped. */
+/* Wipes the submitted shares. The caller holds the mutex. */
 void recovery_forget(struct recovery *r);
-/* Under the mutex: returns the progress of the list of which most shares are here. Only lists that a listed
- * custodian has submitted count, so an unauthenticated client cannot influence the choice of the collector. */
+/* Returns the progress of the list with the most shares here. Only lists that a listed custodian
+ * has submitted count, so an unauthenticated client cannot influence the choice of the collector.
+ * The caller holds the mutex. */
 struct recovery_given recovery_progress(const struct recovery *r);
 static inline struct recovery_given recovery_progress_of(const struct share_set *set,
                                                          bool is_joined) {
     return (struct recovery_given){ share_set_size(set), set->text.needed, set->text.count,
                                     is_joined };
 }
-/* Under the mutex: tells the other members. */
+/* Publishes the progress in the node's status, for the other members. The caller holds the
+ * mutex. */
 void recovery_tell(struct recovery *r);
-/* Whether any byte is not zero. */
+/* Returns true if any byte is not zero. */
 static inline bool is_set(const uint8_t *bytes, size_t len) {
     uint8_t any = 0;
     for (size_t i = 0; i < len; i++) {

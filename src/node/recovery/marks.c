@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The replicated records that say which custodians have fetched their shares (marks.h). */
 #include "recovery/marks.h"
 
 #include <stdio.h>
@@ -10,7 +11,7 @@
 
 #define KEY_BYTES (32 + HEX_TEXT_BYTES(SHA256_BYTES) + AGE_RECIPIENT_TEXT_BYTES)
 
-/* Writes the name of a list of custodians: a hash of how many are needed, and the recipients in order. */
+/* Writes the name of a list of custodians: a hash of the threshold and the recipients in order. */
 static RC name_list(const struct custodians *custodians,
                     char name[static HEX_TEXT_BYTES(SHA256_BYTES)]) {
     uint8_t hash[SHA256_BYTES];

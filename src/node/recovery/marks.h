@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which custodians have fetched their shares: records of the replicated store, sealed as all are, so that
- * every node knows. They go with the data of their secret, and count for one list of custodians, as another
- * list makes other shares. Any thread. */
+/* Records which custodians have fetched their shares. The marks are ordinary encrypted records in
+ * the replicated store, so every node has them. They belong to the data of one master secret and to
+ * one list of custodians, because another list has other shares. Any thread. */
 #pragma once
 
 #include "keys/custodians.h"
@@ -13,9 +13,9 @@ struct marks {
     uint64_t now_unix_ms;
 };
 
-/* A bit for each custodian who has, from 0. */
+/* Returns a mask in which bit i is set if custodian i + 1 has fetched their share. */
 uint32_t marks_read(const struct marks *marks);
-/* Notes it of custodian `number` (from 1), under the secret with that hash, which is in use. What
- * service_kv_put says; CRYPTO. */
+/* Marks custodian `number` (from 1). secret_hash identifies the current master secret. Returns the
+ * errors of service_own_put. */
 RC marks_set(const struct marks *marks, const uint8_t secret_hash[static KEYS_HASH_BYTES],
              uint32_t number);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Its life; and waiting for custodians, until the node has a secret again. */
+/* The recovery module's lifecycle, the wait for custodians until the node has a secret again, and
+ * the cached owner of KMSRegistry. */
 #include "recovery/recovery.h"
 
 #include <inttypes.h>
@@ -16,7 +17,7 @@
 /* A change of KMSRegistry's owner takes effect within this time. */
 #define OWNER_AGE_MS 300000u
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static RC start(struct recovery *r) {
     TRY(keys_ring_init(&r->joined));
@@ -189,7 +190,7 @@ bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HAS
     (void)pthread_mutex_lock(&r->mutex);
     bool has = r->is_joined && keys_ring_copy(r->joined, hash, secret);
     if (has) {
-        /* Before anybody can get the secret from here. */
+        /* Must happen before another node can fetch the secret from this one. */
         (void)service_kv_lock(shared->kv);
         replica_set_hold(shared->replica, hash, r->hold);
         service_kv_unlock(shared->kv, false);
@@ -210,9 +211,9 @@ void recovery_end_wait(struct recovery *recovery) {
     (void)pthread_mutex_unlock(&recovery->mutex);
 }
 
-/* ---- What others see ---- */
+/* ---- Status ---- */
 
-/* Because of a recovery. */
+/* Returns true if the node awaits a restore, not a takeover. */
 static bool is_held(const struct recovery *r, uint8_t hold[static REPLICA_HOLD_BYTES]) {
     (void)service_kv_lock(r->cfg.shared->kv);
     bool is_held = replica_is_held(r->cfg.shared->replica, hold);
@@ -250,7 +251,7 @@ void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_v
         out->unlisted_count = share_set_size(share_sets_largest(&r->sets, false));
         out->given = r->submitted;
         out->wrong = r->wrong | r->refused;
-        out->fetched = 0; /* Of another secret, if of any. */
+        out->fetched = 0; /* Any marks belong to another secret. */
     }
     (void)pthread_mutex_unlock(&r->mutex);
 }

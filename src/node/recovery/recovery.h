@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Custodians at one node (docs/operators/recovery.md). While it serves, it gives each his share of the master secret.
- * When nobody has the secret any more, one node, the collector, joins what they give back. Any thread. */
+/* Recovery of the master secret from custodians' shares (docs/operators/recovery.md). A serving
+ * node issues each custodian a share. When no node has the secret any more, one node, the
+ * collector, combines the shares that the custodians submit. The cluster then refuses data calls
+ * until a backup is restored; the code calls this state a "hold". Any thread. */
 #pragma once
 
 #include "keys/shares.h"
@@ -17,46 +19,49 @@ struct recovery_loss {
 };
 
 struct recovery_cfg {
-    struct custodians custodians;        /* Zero: there is no recovery. */
-    const struct service_shared *shared; /* Lent until close, as the next. */
+    struct custodians custodians;        /* All zero: recovery is not possible. */
+    const struct service_shared *shared; /* This and `status` are borrowed until close. */
     struct service_status *status;
-    /* What the replica says has changed. NULL: nobody wants to know. */
+    /* Signals that the replica's state has changed. May be NULL. */
     void (*changed)(void *ctx);
-    /* Returns true if a takeover waits for the owner to accept a loss. NULL, as the next: there is none. */
+    /* Returns true if a takeover waits for the owner to accept a loss. This and accept_loss are
+     * NULL without a takeover. */
     bool (*takeover_loss)(void *ctx, struct recovery_loss *out);
     /* The owner has signed for that id. Returns false if it is not the id of that loss. */
     bool (*accept_loss)(void *ctx, struct span id);
     void *ctx;
 };
 
-/* Gives *out, NULL on error. Copies cfg. NOMEM. */
+/* Creates an object that the caller owns; *out is NULL on error. Copies cfg. NOMEM. */
 RC recovery_init(struct recovery **out, const struct recovery_cfg *cfg);
-/* Takes *recovery: wipes, frees, sets NULL. Accepts a closed one. */
+/* Wipes and frees *recovery, and sets it to NULL. Accepts NULL in *recovery. */
 void recovery_close(struct recovery **recovery);
 
 /* ---- For the thread that fetches the master secret ---- */
 
-/* What the other members have said. */
+/* The result of one round of asking the other members. */
 struct recovery_round {
     const struct registry_members *members;
-    const struct cluster_survey *survey; /* Of the secret with the confirmed hash. */
+    const struct cluster_survey *survey; /* About the secret whose hash is confirmed on chain. */
     struct wallet self;
-    uint64_t self_id; /* Its instance. */
+    uint64_t self_id; /* This node's instance id. */
     uint64_t self_version_id;
 };
 
-/* Whether the build names custodians. */
+/* Returns true if the build lists custodians. */
 bool recovery_has_custodians(const struct recovery *recovery);
-/* Whether it waits for them to bring back the secret with that hash. */
+/* Returns true if the node waits for shares of the secret with that hash. */
 bool recovery_is_waiting(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]);
-/* No member gave the secret. If none that answers has it, this chooses the collector, takes shares if it is
- * this node, and gives true: *why is the whole reason, "waiting for 3 of 5 custodians, 1 has given". */
+/* Call it when no member supplied the secret. If no responding member has it, this chooses the
+ * collector, starts accepting shares if that is this node, and returns true. *why is then the
+ * complete reason: "waiting for 3 of 5 custodians, 1 has given". */
 bool recovery_wait(struct recovery *recovery, const struct recovery_round *round,
                    struct status *why);
-/* If the secret with that hash was joined here, the node's ring gets it (keys_ring_add), with a hold on
- * data; as often as it is asked for, until recovery_end_wait. */
+/* If the secret with that hash was recovered here, adds it to the node's key ring (keys_ring_add),
+ * starts the wait for a restore, and returns true. It does so on every call until
+ * recovery_end_wait. */
 bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]);
-/* The node uses a secret now: what was given is wiped. */
+/* Call it once the node uses a secret. Wipes the submitted shares. */
 void recovery_end_wait(struct recovery *recovery);
 
 /* Returns true if KMSRegistry's owner should be read from the chain: the last read is some minutes old, or
@@ -73,7 +78,7 @@ struct recovery_owner {
 /* Copies *owner. */
 void recovery_set_owner(struct recovery *recovery, const struct recovery_owner *owner);
 
-/* ---- What people and custodians ask ---- */
+/* ---- For operators and custodians ---- */
 
 /* The members that responded in the latest round of a node that waits for custodians. Replication does not
  * know them, because it starts only with the secret. */
@@ -85,28 +90,29 @@ struct recovery_peers {
 void recovery_peers(struct recovery *recovery, struct recovery_peers *out);
 
 struct recovery_view {
-    const struct custodians *custodians; /* Lent until close. */
-    uint32_t fetched; /* A bit for each, from 0: he has proved that he has his share; */
-    uint32_t given;   /* this node has it from him; */
-    uint32_t wrong;   /* and it does not fit. */
+    const struct custodians *custodians; /* Borrowed until close. */
+    uint32_t fetched; /* Bit i: custodian i + 1 has proved possession of their share. */
+    uint32_t given;   /* Bit i: custodian i + 1 has submitted a share to this node. */
+    uint32_t wrong;   /* Bit i: that share does not fit, or was refused. */
     bool is_waiting;
-    struct wallet collector; /* While it waits. */
+    struct wallet collector; /* Valid if is_waiting. */
     uint32_t collected;      /* Shares that the collector has. */
-    /* A bit for each custodian who is known to be among those, at the collector and at other nodes. */
+    /* A bit for each custodian who is known to have submitted one of those shares. Set on all
+     * nodes. */
     uint32_t collected_from;
     uint32_t unlisted_count; /* Shares here from people who are not on the list; unauthenticated. */
     bool is_taking_over;     /* Data is not served until a takeover ends. */
     bool is_data_held;       /* Data is not served until it is restored. */
     uint8_t hold[REPLICA_HOLD_BYTES];
-    uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use, or waited for. All zero: of none. */
+    uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use or awaited; all zero if none. */
     struct wallet kms_registry;    /* Zero: there is none. */
 };
 void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_view *out);
 
-/* Each of these gives false with *why, for who asked. They are called on a worker, as they rely on its calls
- * ending before another secret is used. now_ms is monotonic. */
+/* The following functions return false with *why, a message for the caller. They run on a worker,
+ * because they rely on its calls ending before the master secret changes. now_ms is monotonic. */
 
-/* What a stranger costs most of is bounded: RESOURCE_EXHAUSTED when too many have asked. */
+/* Rate-limits the expensive unauthenticated calls. RESOURCE_EXHAUSTED over the limit. */
 bool recovery_admit(struct recovery *recovery, uint64_t now_ms, struct status *why);
 /* Finds the custodian's number. */
 bool recovery_find(const struct recovery *recovery, const char *recipient, uint32_t *number,
@@ -114,15 +120,15 @@ bool recovery_find(const struct recovery *recovery, const char *recipient, uint3
 
 struct recovery_proof {
     uint32_t number;
-    struct span nonce; /* What was in the challenge; recovery_confirm wants another answer. */
+    struct span nonce; /* The decrypted challenge; see recovery_confirm for its variant. */
     uint64_t now_ms;
 };
 #define RECOVERY_CHALLENGE_BYTES_MAX 512
 #define RECOVERY_SHARE_BYTES_MAX 512
-/* Seals a challenge for the custodian: out has room for RECOVERY_CHALLENGE_BYTES_MAX. */
+/* Encrypts a challenge for the custodian. out has RECOVERY_CHALLENGE_BYTES_MAX bytes. */
 bool recovery_challenge(const struct recovery *recovery, const struct recovery_proof *proof,
                         uint8_t *out, size_t *len, struct status *why);
-/* Whether he has opened it; also for a number that no custodian has. */
+/* Verifies that the custodian has decrypted the challenge. Also validates the number. */
 bool recovery_check(const struct recovery *recovery, const struct recovery_proof *proof,
                     struct status *why);
 
@@ -130,19 +136,20 @@ bool recovery_check(const struct recovery *recovery, const struct recovery_proof
 struct recovery_share {
     uint8_t sealed[RECOVERY_SHARE_BYTES_MAX];
     size_t sealed_len;
-    char *text; /* Room for SHARE_TEXT_BYTES_MAX + 1, from the caller. */
+    char *text; /* The caller provides SHARE_TEXT_BYTES_MAX + 1 bytes. */
 };
 bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_share *out,
                     struct status *why);
-/* Notes that he has it, if he proves it: nonce is SHA-256 of what was in the challenge and the share. */
+/* Records that the custodian has their share. proof->nonce must be the SHA-256 of the challenge's
+ * nonce followed by the share. */
 bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *proof,
                       struct status *why);
 
-/* What a custodian gives back: a share of this build's list, or of any previous list. */
+/* A submitted share, of this build's list or of any previous list. */
 struct recovery_gift {
     uint32_t number; /* The custodian's, after recovery_check; 0: not on this build's list. */
     struct span share;
-    struct span text;      /* Empty: it is lost. Then the share must be of this build's list. */
+    struct span text;      /* Empty if it is lost. The share must then be of this build's list. */
     uint32_t share_number; /* Its number in its own list; 0: the same as number. */
 };
 /* The progress of one list. */
@@ -163,8 +170,8 @@ RC recovery_check_owner(struct recovery *recovery, struct span text, struct span
 void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count);
 /* Calls cfg.takeover_loss. */
 bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out);
-/* A backup was restored: data is served again. */
+/* Serves data again after a backup was restored. */
 bool recovery_restored(struct recovery *recovery, struct status *why);
-/* There is no backup, KMSRegistry's owner says: data is served again. */
+/* Serves data again without a backup, if KMSRegistry's owner has signed for that. */
 bool recovery_resume(struct recovery *recovery, struct span hold, struct span signature,
                      struct status *why);

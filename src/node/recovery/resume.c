@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds the text that is signed to resume a recovered cluster without a backup (resume.h). */
 #include "recovery/resume.h"
 
 #include <inttypes.h>

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What KMSRegistry's owner signs to say that a lost cluster's data has no backup. Any thread. */
+/* The text that KMSRegistry's owner signs to resume a recovered cluster without a backup. Any
+ * thread. */
 #pragma once
 
 #include "base/wallet.h"
 #include "replica/replica.h"
 
-/* Which recovery it is about. */
+/* Identifies the recovery. */
 struct resume {
     uint64_t chain_id;
     struct wallet kms_registry;
@@ -13,5 +14,5 @@ struct resume {
 };
 
 #define RESUME_TEXT_BYTES 128
-/* Writes "NovaKMS:Resume:v1:84532:0x...:..." and a NUL. Gives text. */
+/* Writes "NovaKMS:Resume:v1:84532:0x...:..." and a NUL. Returns text. */
 const char *resume_text(const struct resume *resume, char text[static RESUME_TEXT_BYTES]);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The methods of RecoveryService: converts requests and responses for the functions of
+ * recovery.h. */
 #include "recovery/service.h"
 
 #include "formats/share_text.h"
@@ -16,7 +18,7 @@ static struct span span_of(ProtobufCBinaryData data) {
     return (struct span){ data.data, data.len };
 }
 
-/* Gives memory until the call has ended; NULL: it was answered. */
+/* Allocates memory for the call's duration. Fails the call and returns NULL if memory is out. */
 static void *take(struct rpc_call *call, size_t len) {
     struct status why;
     void *memory = arena_take(rpc_call_arena(call), len);
@@ -27,7 +29,7 @@ static void *take(struct rpc_call *call, size_t len) {
     return memory;
 }
 
-/* ---- Who the custodians are ---- */
+/* ---- The list of custodians ---- */
 
 struct listing {
     Novakms__V1__Custodian messages[CUSTODIAN_COUNT_MAX];
@@ -96,7 +98,7 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
     closure(&out, closure_data);
 }
 
-/* ---- To a custodian ---- */
+/* ---- Issuing shares ---- */
 
 static void get_challenge(Novakms__V1__RecoveryService_Service *service,
                           const Novakms__V1__GetChallengeRequest *in,
@@ -163,7 +165,7 @@ static void confirm_share(Novakms__V1__RecoveryService_Service *service,
     closure(&out, closure_data);
 }
 
-/* ---- From a custodian ---- */
+/* ---- Collecting shares ---- */
 
 static void give_share(Novakms__V1__RecoveryService_Service *service,
                        const Novakms__V1__GiveShareRequest *in,

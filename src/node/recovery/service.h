@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* RecoveryService: strangers may call, so it checks and bounds everything itself. What it knows is the node's
- * (recovery.h), so all workers share one. */
+/* RecoveryService: the RPC methods for custodians and operators. Callers are unauthenticated, so it
+ * validates and limits everything itself. The state is in struct recovery, so all workers share one
+ * instance. */
 #pragma once
 
 #include <novakms/v1/recovery.pb-c.h>
@@ -9,8 +10,8 @@
 
 struct recovery_service {
     Novakms__V1__RecoveryService_Service service;
-    struct recovery *recovery; /* Lent. */
+    struct recovery *recovery; /* Borrowed. */
 };
 
-/* Embedded; nothing to close. recovery is lent while calls run. */
+/* Embedded; nothing to close. Borrows recovery while calls run. */
 void recovery_service_init(struct recovery_service *service, struct recovery *recovery);

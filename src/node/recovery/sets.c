@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Groups submitted shares by the list of custodians that they were made for (sets.h). */
 #include "recovery/sets.h"
 
 RC share_sets_init(struct share_sets *sets, uint32_t custodian_count) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls that must be sure that a key holds nothing (docs/reference/replication-proof.md, section 9). */
+/* Proves that a key is absent: before a call reports that, the node confirms with enough members
+ * that it has missed no acknowledged write (docs/reference/replication-proof.md, section 9). */
 #include <inttypes.h>
 
 #include "service/internal.h"
@@ -32,8 +33,8 @@ enum service_outcome service_seek_proof(struct service_worker *worker, struct se
     }
     const struct replica_absence absence = prove(worker, call);
     status_set(&call->why, STATUS_UNAVAILABLE,
-               "the key holds nothing here, and only %" PRIu32 " of %" PRIu32
-               " members told in time that nothing is missing",
+               "the key has no value on this node, but only %" PRIu32 " of %" PRIu32
+               " members confirmed in time that no write is missing",
                absence.asked_count, absence.needed_count);
     return SERVICE_FAILED;
 }

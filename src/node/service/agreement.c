@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Starts linearizable operations on behalf of a call, and turns their results into responses
+ * (agreement.h). */
 #include "service/agreement.h"
 
 #include "service/checks.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects a call to the protocol in consensus/consensus.h. A method that has to wait is called again from its
- * start, so the call keeps the result of each operation in its arena and finds it there the next time.
- * All functions run on the call's worker, and take the store's lock unless they say otherwise. */
+/* Connects a call to the consensus protocol (core/consensus). A method that has to wait is called
+ * again from its start, so the call keeps the result of each operation in its arena and finds it
+ * there the next time. All functions run on the call's worker, and take the store's lock unless
+ * they say otherwise. */
 #pragma once
 
 #include "service/kms_methods.h"
@@ -13,7 +14,7 @@ struct service_agreement {
     struct span key;         /* In the arena. */
     struct consensus_op *op; /* NULL once the result is collected. */
     struct consensus_result result;
-    struct service_kv_value value; /* That was found; encrypted until is_plain. */
+    struct service_kv_value value; /* The value found; encrypted until is_plain. */
     bool is_plain;
 };
 

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Takes backup chunks from the node's store and applies restore steps to it, under its lock
+ * (backup.h). */
 #include "service/backup.h"
 
-/* Sections of one chunk: where most records are dead, it may stay short. */
+/* The most critical sections per chunk. If most records are dead, the chunk stays short. */
 #define SECTION_COUNT_MAX 256u
-/* What was deleted is remembered for the retention; a backup that takes half of that has failed. */
+/* Tombstones are kept for the retention period. A backup fails once it has taken half of that. */
 #define AGE_PART 2u
 
 static RC begin(struct service_kv *kv, const struct service_backup *backup,
@@ -33,7 +35,7 @@ static RC get_room(struct backup_take *take, struct arena *arena, size_t bytes) 
     return OK;
 }
 
-/* Until the chunk is full, or the log ends. */
+/* Reads until the chunk is full or the log ends. */
 static RC fill(struct service_kv *kv, struct backup_take *take, struct arena *arena,
                uint64_t now_unix_ms) {
     TRY(get_room(take, arena, SERVICE_BACKUP_CHUNK_BYTES));

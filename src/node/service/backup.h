@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Backups of the node's one store: chunks out of it and back into it, in short sections under its lock.
- * Any thread. */
+/* Runs the steps of a backup or a restore on the node's store, in short critical sections under its
+ * lock. Any thread. */
 #pragma once
 
 #include "backup/bring.h"
@@ -8,7 +8,8 @@
 #include "base/arena.h"
 #include "service/kv.h"
 
-/* Of records in a chunk, unless one is larger: its caller's worker serves others between two. */
+/* Bytes of records per chunk, unless one record is larger. The worker serves other calls between
+ * chunks. */
 #define SERVICE_BACKUP_CHUNK_BYTES ((size_t)32 * 1024)
 
 struct service_backup {

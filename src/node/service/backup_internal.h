@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of BackupService share; not for other rooms. */
+/* What the source files of BackupService share. Private to this module. */
 #pragma once
 
 #include "crypto/xaes.h"
@@ -11,12 +11,12 @@ struct backup_call {
     struct backup_service *service;
     struct rpc_call *call;
     uint64_t now_unix_ms;
-    struct backup_header header; /* Of the file, */
-    struct xaes_key key;         /* and its key, which the call closes. */
+    struct backup_header header; /* The file's header. */
+    struct xaes_key key;         /* The file's key, which the call closes. */
     struct status why;
 };
 struct backup_call backup_call_begin(void *service, void *closure_data);
-/* Ends a call that went wrong. */
+/* Fails the call. */
 void backup_call_fail(struct backup_call *c, struct rc rc);
 
 /* Checks that the caller is the owner, or has the owner's permission to take backups. */
@@ -33,7 +33,7 @@ void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSumm
 /* Checks the owner's signature of a restore, as backup_pass_restore. */
 RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,
                              struct backup_claim *claim);
-/* Whether data is held back after a recovery. */
+/* Returns true if the cluster is awaiting a restore after a recovery. */
 bool backup_is_held(const struct backup_call *c);
 
 /* ShowBackup and RestoreBackup. */

@@ -66,8 +66,9 @@ RC backup_call_position(struct backup_call *c, ProtobufCBinaryData ciphertext,
     return OK;
 }
 
-/* With the store's lock. Returns the place of the call's file, or else that of the file that was read least
- * recently. The whole header is compared, because no head authenticates it in a request that follows. */
+/* The caller holds the store's lock. Returns the slot of the call's file, or else that of the least
+ * recently read file. The whole header is compared, because no head authenticates it in a request
+ * that follows. */
 static struct backup_followed *find_place(const struct backup_call *c, bool *is_found) {
     uint8_t wanted[BACKUP_HEADER_BYTES_MAX];
     const struct span header = backup_header_write(&c->header, wanted);
@@ -93,7 +94,7 @@ static RC recall_position(struct reading *r) {
                : FAIL(&r->call.why, NOT_FOUND, "follow: the node is not reading that backup");
 }
 
-/* With the store's lock. */
+/* The caller holds the store's lock. */
 static void remember_position(const struct reading *r) {
     bool is_found = false;
     struct backup_followed *place = find_place(&r->call, &is_found);
@@ -230,7 +231,7 @@ static RC take(struct reading *r) {
     r->backup = (struct service_backup){
         .key = &c->key, .header = &c->header, .now_unix_ms = c->now_unix_ms, .position = r->position
     };
-    /* The chunk of an earlier try stays in the arena, which has room for both. */
+    /* The chunk of an earlier attempt stays in the arena, which is large enough for both. */
     return service_backup_take(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
 }
 

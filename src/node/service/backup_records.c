@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The cluster's records of its data history and of its last complete backup (backup_records.h). */
 #include "service/backup_records.h"
 
 #include "base/auth_rules.h"

@@ -16,7 +16,7 @@
 
 _Static_assert(BACKUP_HOLD_BYTES == REPLICA_HOLD_BYTES, "a restore text names the hold");
 
-/* What one call asks for. */
+/* The parsed request of one call. */
 struct request {
     const Novakms__V1__RestoreBackupRequest *in;
     struct backup_head end;
@@ -38,12 +38,12 @@ static bool read_hold(const struct backup_call *c, uint8_t hold[static REPLICA_H
 static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool is_salvage,
                    struct backup_head *end) {
     TRY(backup_call_open_head(c, service_span(ciphertext), end));
-    return end->is_end || is_salvage ? OK : FAIL(&c->why, INVALID, "the backup is not whole");
+    return end->is_end || is_salvage ? OK : FAIL(&c->why, INVALID, "the backup is incomplete");
 }
 
 /* ---- ShowBackup ---- */
 
-/* Whoever has the file may learn its date and counts: the owner must see them before signing. */
+/* Anyone who has the file may learn its date and counts: the owner must see them before signing. */
 static RC show(struct backup_call *c, const Novakms__V1__ShowBackupRequest *in,
                struct backup_head *end) {
     TRY(backup_call_read_header(c, in->header));
@@ -157,8 +157,8 @@ static RC read_request(struct backup_call *c, struct request *r) {
 #define SAME_BYTES(a, b) \
     span_equal((struct span){ (a), sizeof(a) }, (struct span){ (b), sizeof(b) })
 
-/* A full restore needs a cluster that awaits one, a selective restore a cluster that serves data. A takeover
- * brings its own data. */
+/* A full restore needs a cluster that awaits one, and a selective restore needs a cluster that
+ * serves data. A takeover supplies its own data. */
 static RC check_state(struct backup_call *c, const struct request *r) {
     const char *reason = NULL;
     if (r->is_held && service_explain_hold(c->service->cfg.shared, &c->why)) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the methods of BackupService share: who calls, and about which file. */
+/* BackupService's lifecycle, and what its methods share: authorizing the caller and opening the
+ * file's header. */
 #include "backup/pass.h"
 #include "base/log.h"
 #include "crypto/random.h"
@@ -26,7 +27,7 @@ void backup_call_fail(struct backup_call *c, struct rc rc) {
     rpc_call_fail(c->call, &c->why, NULL);
 }
 
-/* ---- Who calls ---- */
+/* ---- The caller ---- */
 
 static struct backup_judge judge_of(const struct backup_call *c) {
     const struct backup_service_cfg *cfg = &c->service->cfg;
@@ -63,10 +64,10 @@ RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil
 
 /* ---- The file ---- */
 
-/* The secret in use: it stays that until the call ends. */
+/* Returns the hash of the current master secret, which does not change during the call. */
 static RC find_secret(struct backup_call *c, uint8_t hash[static SERVICE_HASH_BYTES]) {
     if (!service_readiness_admits(c->service->cfg.shared->readiness)) {
-        return FAIL(&c->why, UNAVAILABLE, "this node is not in service; ask another one");
+        return FAIL(&c->why, UNAVAILABLE, "this node is not in service; try another node");
     }
     service_status_master_hash(c->service->cfg.status, hash);
     return OK;
@@ -94,7 +95,7 @@ RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in) {
     if (!span_equal((struct span){ hash, sizeof(hash) },
                     (struct span){ c->header.secret_hash, sizeof(c->header.secret_hash) })) {
         status_set(&c->why, STATUS_FAILED_PRECONDITION,
-                   "the backup is of another master secret than the cluster has");
+                   "the backup was made with a different master secret than the cluster's");
         return ERR(DENIED);
     }
     return derive_key(c);
@@ -122,7 +123,7 @@ void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSumm
     out->records = head->record_count;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 void backup_service_init(struct backup_service *service, const struct backup_service_cfg *cfg) {
     *service = (struct backup_service){ .cfg = *cfg };

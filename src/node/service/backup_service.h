@@ -19,11 +19,12 @@
 struct restore_job; /* service/restore.h */
 
 struct backup_service_cfg {
-    const struct service_shared *shared; /* Lent while calls run, as the next. */
+    const struct service_shared *shared; /* This and `status` are borrowed while calls run. */
     struct service_status *status;
     /* As in struct backup_judge. */
     RC (*check_owner)(void *ctx, struct span text, struct span signature, struct status *why);
-    /* After a recovery: the data is back, and is served from here on. False with *why: not yet. */
+    /* Ends the wait for a restore, so that data is served again. Returns false with *why if that is
+     * not possible yet. */
     bool (*serve_data)(void *ctx, struct status *why);
     /* Returns the waiting calls of the worker that runs this loop. */
     struct service_waits *(*waits)(void *ctx, const uv_loop_t *loop);
@@ -42,7 +43,7 @@ struct backup_verified {
 #define BACKUP_FOLLOWED_COUNT_MAX 16
 struct backup_followed {
     uint8_t header[BACKUP_HEADER_BYTES_MAX];
-    struct backup_position position; /* Without a head: the place is free. */
+    struct backup_position position; /* Without a head, the slot is free. */
     struct backup_verified verified; /* Of the last request. */
 };
 
@@ -51,7 +52,7 @@ struct backup_service {
     Novakms__V1__BackupService_Service service; /* First: the generated code passes its address. */
     struct backup_service_cfg cfg;
     struct backup_followed followed[BACKUP_FOLLOWED_COUNT_MAX]; /* Guarded by the store's lock. */
-    pthread_mutex_t mutex;                                      /* Guards the next. */
+    pthread_mutex_t mutex;                                      /* Guards `restore`. */
     struct restore_job *restore; /* The restore that is in progress or was the last; or NULL. */
 };
 
@@ -59,5 +60,5 @@ struct backup_service {
 void backup_service_init(struct backup_service *service, const struct backup_service_cfg *cfg);
 /* Frees a restore that was abandoned. now_ms is monotonic. Call it every few seconds. */
 void backup_service_expire(struct backup_service *service, uint64_t now_ms);
-/* When no call runs any more. Accepts a closed one. */
+/* Call it when no call is running. Accepts a closed service. */
 void backup_service_close(struct backup_service *service);

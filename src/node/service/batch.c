@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* BatchGet and BatchPut. */
+/* The BatchGet and BatchPut methods of KmsService. Each item succeeds or fails on its own. */
 #include "service/checks.h"
 #include "service/internal.h"
 
-/* What one item of BatchGet takes in the packed answer beside its value: its tag and length, stamp,
- * expiry, status code and the field headers (protobuf's worst case), and a status sentence: those of one
- * key are short. */
+/* The worst-case size of a BatchGet item in the packed response, without its value: tag, length,
+ * stamp, expiry, status code and field headers, and an error message. */
 #define GET_ITEM_BYTES 128u
 #define GET_ITEM_STATUS_BYTES 257u
 
-/* How far a batch has come. It lives in the arena, because an item with a wallet key may have to wait. */
+/* The progress of a batch. It lives in the arena, because an item with a wallet key may have to
+ * wait. */
 struct progress {
     void *items;
     size_t done_count;
-    size_t bytes_left; /* In the answer of BatchGet. */
+    size_t bytes_left; /* In the response of BatchGet. */
 };
 
 /* Returns the call's progress, which the first call creates; NULL if memory is out. */
@@ -43,12 +43,13 @@ struct batch_get {
 };
 
 static void refuse_size(size_t value_len, struct status *status) {
-    status_set(status, STATUS_RESOURCE_EXHAUSTED,
-               "key: its value of %zu bytes does not fit into this answer; get it in another",
-               value_len);
+    status_set(
+        status, STATUS_RESOURCE_EXHAUSTED,
+        "key: its value of %zu bytes does not fit into this response; get it in another call",
+        value_len);
 }
 
-/* As read_item. */
+/* Like read_item, for a wallet key. */
 static RC read_wallet_item(struct batch_get *batch, struct span key,
                            Novakms__V1__BatchGetItem *item, struct status *status) {
     struct service_call *call = batch->call;
@@ -81,7 +82,7 @@ static RC read_item(struct batch_get *batch, struct span key, Novakms__V1__Batch
         .now_unix_ms = call->now_unix_ms,
         .ciphertext_bytes_max = batch->progress->bytes_left + SERVICE_SEAL_BYTES,
     };
-    if (!call->may_miss) { /* For each key anew: the node may be told to drop its data meanwhile. */
+    if (!call->may_miss) { /* Checked for each key: the store may be reset meanwhile. */
         query.shown = call->shown;
     }
     struct service_kv_value value = { 0 };
@@ -189,7 +190,7 @@ static RC put_items(struct service_worker *worker, struct service_call *call,
     return OK;
 }
 
-/* Gives the answer. stored: what became of the items that were stored. */
+/* Builds the response. `stored` is the durability outcome of the items that were stored. */
 static RC put_answer(struct service_call *call, size_t count, const struct status *stored,
                      Novakms__V1__BatchPutResponse *out) {
     const struct progress *progress = call->written.kept;

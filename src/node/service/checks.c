@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Validates the fields of KmsService requests (checks.h). */
 #include "service/checks.h"
 
 #include <inttypes.h>
 
 #include "base/text.h"
 
-/* Reserved for the key that values are sealed with. */
+/* Reserved for the key that encrypts stored values. */
 #define RESERVED_PATH "data_key"
 
 static bool check_path(const struct service_worker *worker, struct span path, struct status *why) {

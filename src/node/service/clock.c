@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tracks the offset between the monotonic clock and the wall clock, and detects steps (clock.h). */
 #include "service/clock.h"
 
 void service_clock_init(struct service_clock *clock, uint64_t skew_max_ms, uint64_t mono_ms,
@@ -27,7 +28,7 @@ bool service_clock_check(struct service_clock *clock, uint64_t mono_ms, uint64_t
     atomic_store_explicit(&clock->step_ms, has_stepped ? offset - accepted : 0,
                           memory_order_relaxed);
     if (has_stepped) {
-        return false; /* The window stands still: time alone does not make a step right. */
+        return false; /* The window does not advance: waiting does not legitimize a step. */
     }
     atomic_store_explicit(&clock->offset_ms, offset, memory_order_relaxed);
     if (mono_ms - clock->base_at_ms >= SERVICE_CLOCK_WINDOW_MS) {
@@ -41,7 +42,7 @@ int64_t service_clock_step_ms(const struct service_clock *clock) {
     return atomic_load_explicit(&clock->step_ms, memory_order_relaxed);
 }
 
-/* Of the wall clock. */
+/* Returns the wall clock's offset, including any step. */
 static int64_t wall_offset(const struct service_clock *clock) {
     return atomic_load_explicit(&clock->offset_ms, memory_order_relaxed) +
            service_clock_step_ms(clock);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PutIf, DeleteIf and GetLatest. */
+/* The linearizable methods of KmsService: PutIf, DeleteIf and GetLatest. */
 #include "base/secret.h"
 #include "service/checks.h"
 #include "service/internal.h"
@@ -151,7 +151,7 @@ enum service_outcome service_delete_if(struct service_worker *worker, struct ser
     }
     if (in->condition == NOVAKMS__V1__CONDITION__CONDITION_ABSENT) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
-                   "condition: of a delete must be VERSION or NONE");
+                   "condition: must be VERSION or NONE for a delete");
         return SERVICE_FAILED;
     }
     SERVICE_TRY(prepare_write(worker, call, in->seen, in->wrote));

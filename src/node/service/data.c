@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Put, Get, Delete and List. */
+/* The plain data methods of KmsService: Put, Get, Delete and List. */
 #include <inttypes.h>
 
 #include "base/auth_rules.h"
@@ -45,7 +45,7 @@ void service_explain_refusal(const struct service_worker *worker, const struct s
         break;
     case STORE_REFUSED_TOMBSTONES:
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
-                   "too many deletes are still remembered: MAX_TOMBSTONES_PER_APP is %" PRIu64,
+                   "too many deletes await garbage collection: MAX_TOMBSTONES_PER_APP is %" PRIu64,
                    cfg->tombstone_count_max);
         break;
     case STORE_REFUSED_NAMESPACES:
@@ -102,8 +102,8 @@ RC service_seal_value(struct service_worker *worker, struct service_call *call, 
     return OK;
 }
 
-/* What the write's own stamp must follow. One that was shown and did not turn up may be invented: by
- * half of what other nodes take, at most, it moves this node's clock ahead of theirs. */
+/* A presented timestamp that never arrived here may be forged. It may therefore move this node's
+ * clock ahead by at most half of the skew that other nodes accept. */
 struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
                                            const struct service_call *call) {
     struct store_stamp stamp = *service_shown_max(&call->shown);
@@ -116,7 +116,7 @@ struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
     return stamp.hlc < call->written.stamp.hlc ? call->written.stamp : stamp;
 }
 
-/* Boots do not come back: if it is the same one, it was so all the time. */
+/* Incarnations are never reused, so an equal one proves that the store was not reset in between. */
 static void note_incarnation(struct service_written *written, const struct store_stamp *stamp) {
     bool is_same = span_equal((struct span){ stamp->writer, sizeof(stamp->writer) },
                               (struct span){ written->incarnation, sizeof(written->incarnation) });
@@ -157,9 +157,9 @@ bool service_explain_hold(const struct service_shared *shared, struct status *wh
     (void)replica_is_held(shared->replica, hold);
     service_kv_unlock(shared->kv, false);
     bool is_takeover = replica_hold_is_takeover(hold);
-    const char *reason = "the cluster's data was lost: restore a backup, or say that there is none";
+    const char *reason = "the cluster's data was lost: restore a backup, or resume without one";
     if (is_takeover) {
-        reason = "the data of earlier nodes is still being taken over: they serve it";
+        reason = "the data of the Python and Rust nodes is still being taken over: they serve it";
     } else if (replica_hold_is_snapshot(hold)) {
         reason =
             "this node has not received a member's complete data: use another node, or restore "
@@ -193,7 +193,8 @@ bool service_check_shown(const struct service_worker *worker, struct service_cal
 }
 
 bool service_has_caught_up(const struct service_worker *worker, struct service_call *call) {
-    /* What a boot knows it goes on to know, so the lock may be left before the call goes on. */
+    /* An incarnation's version vector only grows, so the result holds after the lock is
+     * released. */
     service_kv_writer(worker->shared->kv, call->written.incarnation);
     return call->may_miss || service_kv_covers(worker->shared->kv, &call->shown);
 }
@@ -204,7 +205,7 @@ enum service_outcome service_settle(struct service_worker *worker, struct servic
     if (written->is_torn) {
         call->may_miss = true;
         status_set(&call->why, STATUS_UNKNOWN,
-                   "the node was told to drop its data during the call; write it again");
+                   "the node had to discard its data during the call; write it again");
         return SERVICE_FAILED;
     }
     if (written->count == 0 || written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL) {
@@ -229,7 +230,6 @@ enum service_outcome service_settle(struct service_worker *worker, struct servic
     return SERVICE_FAILED;
 }
 
-/* Notes a write that was made for the call. */
 void service_note_written(struct service_call *call, const struct store_stamp *stamp) {
     call->written.count++;
     if (store_stamp_compare(stamp, &call->written.stamp) > 0) {
@@ -237,7 +237,7 @@ void service_note_written(struct service_call *call, const struct store_stamp *s
     }
 }
 
-/* Before the wait for what the caller showed, and again after it. */
+/* Runs before the wait for the caller's timestamps, and again after it. */
 static bool check_put(const struct service_worker *worker, struct service_call *call,
                       const Novakms__V1__PutRequest *in) {
     struct status *why = &call->why;
@@ -349,7 +349,7 @@ enum service_outcome service_delete(struct service_worker *worker, struct servic
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
 }
 
-/* Opens in place. */
+/* Decrypts in place. */
 static RC open_value(struct service_worker *worker, struct service_call *call, struct span key,
                      const struct service_kv_value *value) {
     const struct keys_app *keys = NULL;
@@ -420,7 +420,7 @@ enum service_outcome service_get(struct service_worker *worker, struct service_c
     if (service_is_wallet(query.key)) {
         return get_wallet(worker, call, query.key, out);
     }
-    if (!call->may_miss) { /* Once it has waited in vain, it goes on without. */
+    if (!call->may_miss) { /* After the wait has timed out, read without the timestamps. */
         query.shown = call->shown;
     }
     struct service_kv_value value = { 0 };
@@ -505,7 +505,7 @@ static bool list_range(struct service_worker *worker, struct service_call *call,
     }
     if (rc.err == E_MALFORMED || rc.err == E_BAD_AUTH) {
         status_set(why, STATUS_INVALID_ARGUMENT,
-                   "page_token: must be next_page_token of an answer for the same prefix");
+                   "page_token: must be next_page_token of a response for the same prefix");
         return false;
     }
     if (rc.err != E_OK) {
@@ -527,7 +527,7 @@ enum service_outcome service_list(struct service_worker *worker, struct service_
         !service_check_call(worker, call, in->seen, in->wrote)) {
         return SERVICE_FAILED;
     }
-    if (!call->may_miss) { /* Once it has waited in vain, it goes on without. */
+    if (!call->may_miss) { /* After the wait has timed out, list without the timestamps. */
         range.shown = call->shown;
     }
     struct service_kv_page page = { 0 };

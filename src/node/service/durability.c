@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Checks whether a write has met its durability level, and records the waits (durability.h). */
 #include "service/durability.h"
 
 const struct histogram_scale service_durability_scale = {
@@ -12,7 +13,7 @@ bool service_is_durable(const struct replica *replica, const struct store *store
     *ack_count = replica_acks(replica, &written->stamp);
     if (written->durability != NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL &&
         !store_covers(store, &written->stamp)) {
-        return false; /* It was told to drop its data since. */
+        return false; /* The store was reset after the write. */
     }
     switch (written->durability) {
     case NOVAKMS__V1__DURABILITY__DURABILITY_ONE_PEER:

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of the methods share; not for other rooms. */
+/* What the source files of KmsService's methods share. Private to this module. */
 #pragma once
 
 #include "service/agreement.h"
@@ -19,19 +19,22 @@ enum service_outcome service_fail_not_found(struct service_call *call,
                                             const struct store_stamp *stamp);
 /* Turns a failure that is not the caller's into the call's status. */
 enum service_outcome service_fail_internal(struct service_call *call, struct rc rc);
-/* Says why data is held back. Gives whether that is for a takeover of earlier nodes. */
+/* Sets *why to the reason why data calls are refused. Returns true if the reason is a takeover of
+ * the Python and Rust nodes. */
 bool service_explain_hold(const struct service_shared *shared, struct status *why);
-/* Lends the caller's keys until the next call of it. DENIED for app id 0, CRYPTO. */
+/* Returns the calling app's keys, borrowed until the next call. DENIED for a reserved app id;
+ * CRYPTO. */
 RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
                        const struct keys_app **out);
-/* Gives *out in the arena. NOMEM. */
+/* Allocates *out in the arena. NOMEM. */
 RC service_item_status(struct arena *arena, const struct status *status,
                        Novakms__V1__ItemStatus **out);
-/* Gives *out in the arena; NULL for no stamp. NOMEM. */
+/* Allocates *out in the arena, or sets it to NULL if there is no stamp. NOMEM. */
 RC service_stamp_out(struct arena *arena, const struct store_stamp *stamp,
                      Novakms__V1__Stamp **out);
 
-/* One put, checked already but for the store's own limits. On false *why is set. */
+/* A put that is validated except for the store's own limits. service_put_one makes it as a plain
+ * write, or returns false and sets *why. */
 struct service_put {
     struct span key;
     struct span value;
@@ -55,38 +58,40 @@ bool service_open_value(struct service_worker *worker, struct service_call *call
 struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
                                            const struct service_call *call);
 
-/* Whether it is proven that nothing is missing here that was on a quorum when the call began to
- * ask. To be called before the store is read. */
+/* Returns true if it is proven that this node has every write that a quorum had when the call asked
+ * for the proof. Call it before reading the store. */
 bool service_has_proof(const struct service_worker *worker, const struct service_call *call);
-/* The call has found nothing, and there is no such proof: asks for it. ANSWERED when nothing needs
- * to be asked; WAITS; or FAILED, when the wait is over. */
+/* Requests that proof for a call that found no value. Returns ANSWERED if no member needs to be
+ * asked, WAITS, or FAILED once the wait has timed out. */
 enum service_outcome service_seek_proof(struct service_worker *worker, struct service_call *call);
 
 /* Notes a write that was made for the call. */
 void service_note_written(struct service_call *call, const struct store_stamp *stamp);
-/* Whether the call's writes may be answered: ANSWERED; WAITS; or FAILED, when the wait is over. */
+/* Checks the durability of the call's writes. Returns ANSWERED if it is met, WAITS, or FAILED once
+ * the wait has timed out. */
 enum service_outcome service_settle(struct service_worker *worker, struct service_call *call);
 
-/* One get, opened in place: service_plain gives the value. OK; AGAIN when `shown` is not covered;
- * QUOTA when it is longer than the query allows; NOT_FOUND with value->stamp; else *why is set,
- * with DENIED. */
+/* Reads a value and decrypts it in place, for service_plain. AGAIN: `shown` is not covered. QUOTA:
+ * the value is longer than the query allows. NOT_FOUND: value->stamp is set. DENIED: any other
+ * failure; *why is set. */
 RC service_get_one(struct service_worker *worker, struct service_call *call,
                    const struct service_kv_query *query, struct service_kv_value *value,
                    struct status *why);
-/* The plaintext of a value that service_get_one has opened. */
+/* Returns the plaintext of a value that service_get_one has decrypted. */
 static inline ProtobufCBinaryData service_plain(const struct service_kv_value *value) {
     return (ProtobufCBinaryData){ value->ciphertext_len - SERVICE_SEAL_BYTES,
                                   value->ciphertext + XAES_NONCE_BYTES };
 }
 
-/* What every data call begins with: the caller's app id is none of the reserved, and its stamps are
- * well formed by this node's clock and skew. Fills call->shown. */
+/* The first checks of every data call: the caller's app id is not reserved, data is being served,
+ * and the caller's timestamps are valid by this node's clock. Fills call->shown. */
 bool service_check_call(const struct service_worker *worker, struct service_call *call,
                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote);
 /* Only checks the stamps, and fills call->shown. */
 bool service_check_shown(const struct service_worker *worker, struct service_call *call,
                          const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote);
-/* Before a write: whether this node knows of what the caller showed, or has waited for it long enough. */
+/* Returns true if a write may proceed: this node covers the caller's timestamps, or the wait for
+ * them has timed out. */
 bool service_has_caught_up(const struct service_worker *worker, struct service_call *call);
 
 /* The functions below return ANSWERED, FAILED with call->why set, or WAITS. After WAITS the method is

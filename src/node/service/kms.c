@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Runs KmsService's methods on a worker. A method that must wait is parked, and is called again
+ * from its start when the wait ends (kms.h). */
 #include "service/kms.h"
 
 #include <inttypes.h>
@@ -60,7 +62,7 @@ static void fill_call(const struct run *run, struct service_call *call) {
     call->is_write = false;
 }
 
-/* What only the node's operator can mend goes into the log too. */
+/* Logs the errors that only the node's operator can fix. */
 static void log_fault(const struct run *run, const struct service_call *call) {
     if (call->why.code == STATUS_INTERNAL || call->why.code == STATUS_DATA_LOSS) {
         LOG_LIMITED(ERROR, "service.fault", "method=%s app=%" PRIu64 " code=%s reason=\"%s\"",
@@ -88,14 +90,14 @@ static void fail(const struct run *run, struct service_call *call) {
     log_fault(run, call);
     bool is_written = call->written.count > 0;
     if ((is_written || call->written.may_be_written) && call->why.code == STATUS_UNAVAILABLE) {
-        call->why.code = STATUS_UNKNOWN; /* The other says that nothing was done. */
+        call->why.code = STATUS_UNKNOWN; /* UNAVAILABLE would promise that nothing was written. */
     }
     const struct rpc_error_details details =
         details_of(call, is_written ? &call->written.stamp : &call->stamp);
     rpc_call_fail(run->call, &call->why, &details);
 }
 
-/* Before net may end the call by itself. */
+/* Marks the call as executed, before the transport can end it on its own. */
 static void say_executed(const struct run *run, const struct service_call *call) {
     const struct rpc_error_details details = details_of(call, &call->written.stamp);
     rpc_call_set_executed(run->call, &details);
@@ -109,8 +111,8 @@ static void answer(const struct run *run, const struct service_call *call,
     run->closure(out, run->call);
 }
 
-/* For each method: run_<name> calls it and ends the call, or parks it; a call that cannot be parked
- * goes on at once. stub_<name> is what the generated service calls. */
+/* Defines two functions per method. The generated service calls stub_<name>. run_<name> calls the
+ * method, and completes or parks the call. A call that cannot be parked continues at once. */
 #define METHOD(name, request, response, response_name)                                       \
     static void run_##name(struct run *run) {                                                \
         struct service_call call;                                                            \
@@ -170,9 +172,10 @@ static bool has_acks(const struct service_wait *wait, const struct store *store)
     return service_is_durable(run->kms->worker.shared->replica, store, &run->written, &ack_count);
 }
 
-/* A call that waited before it did anything: its caller is judged by what the registry says now,
- * and never does in one app what it asked for in another. Nothing is written any more by a node
- * that hands over: the members may have fetched all already. False: the call has ended. */
+/* Rechecks a call that waited before it had any effect. The caller is authorized against the
+ * current registry state, and must still belong to the same app. A node that is handing over makes
+ * no more writes, because the members may already have pulled everything. Returns false if the call
+ * has ended. */
 static bool may_go_on(const struct run *run) {
     if (!rpc_call_recheck(run->call)) {
         return false;
@@ -249,7 +252,7 @@ static uint64_t left_ms_of(const struct run *run, uint64_t now_ms) {
     return deadline_at_ms > now_ms ? deadline_at_ms - now_ms : 0;
 }
 
-/* A wait is over before its call is: the answer must arrive in time. */
+/* Returns the latest end of a wait that still lets the response arrive before the deadline. */
 static uint64_t until_answer(const struct run *run, uint64_t now_ms) {
     uint64_t left_ms = left_ms_of(run, now_ms);
     uint64_t margin_ms = left_ms / 10;
@@ -258,15 +261,15 @@ static uint64_t until_answer(const struct run *run, uint64_t now_ms) {
     return now_ms + (left_ms > margin_ms ? left_ms - margin_ms : 0);
 }
 
-/* The wait for what the caller showed: a call must not fail for what it can go without, or its
- * caller would never be told to forget it. A write keeps half of its time for being made and
- * acknowledged. */
+/* Returns the end of the wait for the caller's timestamps. The call must not time out over this
+ * optional wait, or the caller would never receive may_miss and drop the timestamps. A write keeps
+ * half of its time for execution and acknowledgement. */
 static uint64_t until_known(const struct run *run, const struct service_call *call,
                             uint64_t now_ms) {
     uint64_t until_ms = now_ms + run->kms->worker.shared->read_wait_ms;
     uint64_t last_ms =
         call->is_write ? now_ms + left_ms_of(run, now_ms) / 2 : until_answer(run, now_ms);
-    /* Without the proof the call fails, so that takes all the time that there is. */
+    /* The call fails without the proof of absence, so that wait uses all available time. */
     return until_ms < last_ms && !call->awaits_absence ? until_ms : last_ms;
 }
 
@@ -280,8 +283,9 @@ static enum awaited awaited_by(const struct service_call *call) {
     return call->awaits_acks ? AWAITS_ACKS : AWAITS_SHOWN;
 }
 
-/* False: it does not wait, and the method must be called again; it will not wait for the same. A
- * call may wait several times: a write for what its caller showed, then for acknowledgements. */
+/* Parks the call. Returns false if it cannot wait: the method must then be called again, and will
+ * not wait for the same thing. A call may wait several times, for example first for the caller's
+ * timestamps and then for acknowledgements. */
 static bool park(struct run *run, const struct service_call *call) {
     static bool (*const is_due[])(const struct service_wait *wait, const struct store *store) = {
         [AWAITS_SHOWN] = knows_shown,
@@ -328,7 +332,7 @@ static bool park(struct run *run, const struct service_call *call) {
     return true;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg) {
     *out = NULL;

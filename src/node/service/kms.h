@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* KmsService on one worker: the methods behind the generated service, and the calls that wait until
- * this node knows of the write their caller has seen. Made by the controlling thread before the
- * worker runs; then everything is on the worker's loop, but for the store's signal. */
+/* KmsService on one worker: connects the methods to the generated service, and parks calls that
+ * must wait, for example until this node has a write that the caller has seen. The main thread
+ * creates it before the worker starts. After that everything runs on the worker's loop, except for
+ * the store's change notification. */
 #pragma once
 
 #include "service/kms_methods.h"
 #include "service/waits.h"
 
-/* Calls of one worker that wait at once; further ones are answered at once, as if their wait were
- * over. */
+/* The most calls that wait on one worker. Further calls proceed as if their wait had timed out. */
 #define SERVICE_WAIT_COUNT_MAX 4096u
-/* The memory that they hold together. A request has up to a frame, and what is made of it as much
- * again: without this, 4096 of them would hold more than any machine has. */
+/* The memory limit for all of them. Each can hold a full frame plus its decoded form, so without
+ * this limit 4096 calls could exhaust any machine. */
 #define SERVICE_WAIT_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* A wait ends so long before its call's deadline, so that the answer arrives: a tenth of what is
- * left, between these. */
+/* A wait ends before the call's deadline, so that the response arrives in time. The margin is a
+ * tenth of the remaining time, within these bounds. */
 #define SERVICE_ANSWER_MARGIN_MIN_MS 20u
 #define SERVICE_ANSWER_MARGIN_MAX_MS 500u
 #define SERVICE_KEYS_PER_WORKER 256u
@@ -22,22 +22,22 @@
 struct service_kms; /* Opaque. */
 
 struct service_kms_cfg {
-    const struct service_shared *shared; /* Lent until close. */
+    const struct service_shared *shared; /* Borrowed until close. */
     struct service_worker_cfg worker;
-    /* Keys are derived from all paths that the nodes before took: "data_key", which is reserved
-     * otherwise, and longer ones. For applications that have done so. */
+    /* Accept every derivation path that the Python and Rust nodes accepted: the otherwise reserved
+     * "data_key", and longer paths. For applications that depend on such keys. */
     bool takes_old_paths;
-    uint32_t key_count; /* Apps whose keys are kept; 0: SERVICE_KEYS_PER_WORKER. */
-    /* A call waits for what the members are to be asked: replica_next or consensus_step has work. NULL:
-     * there are none. */
+    uint32_t key_count; /* Apps whose keys are cached; 0: SERVICE_KEYS_PER_WORKER. */
+    /* Signals that a call waits for other members, so that replica_next or consensus_step has work.
+     * NULL if there are no members. */
     void (*ask_members)(void *ctx);
     void *ctx;
 };
 
-/* Gives *out, NULL on error. The connection's context (rpc_call_context) of every call must be a
- * struct service_caller. NOMEM, QUOTA. */
+/* Creates a service that the caller owns; *out is NULL on error. The connection context
+ * (rpc_call_context) of every call must be a struct service_caller. NOMEM, QUOTA. */
 RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg);
-/* Lends the service to register with the server. */
+/* Returns the service to register with the server. Borrowed. */
 ProtobufCService *service_kms_service(struct service_kms *kms);
 /* Returns the worker's waiting calls, which other services on that worker share. Borrowed until stop. */
 struct service_waits *service_kms_waits(struct service_kms *kms);
@@ -48,8 +48,8 @@ void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static K
  * the arena. */
 bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
                             struct arena *arena);
-/* On the loop, or when it does not run any more: closes the timer. */
+/* Closes the timer. Call it on the loop, or after the loop has stopped. */
 void service_kms_stop(struct service_kms *kms);
-/* Takes *kms once the loop has closed its handles: wipes the keys, frees, sets NULL. Accepts a
- * closed one. */
+/* Wipes the keys, frees *kms and sets it to NULL. Call it after the loop has closed its handles.
+ * Accepts NULL in *kms. */
 void service_kms_close(struct service_kms **kms);

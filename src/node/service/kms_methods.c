@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The Derive, BatchDerive and WhoAmI methods of KmsService, and helpers that all its methods
+ * share. */
 #include "service/kms_methods.h"
 
 #include "base/auth_rules.h"
@@ -34,7 +36,7 @@ static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
     return in->length == 0 ? SERVICE_KEY_LENGTH_DEFAULT : in->length;
 }
 
-/* Fills *key in the arena. */
+/* Derives *key into the arena. */
 static RC derive_key(struct service_worker *worker, struct service_call *call,
                      const Novakms__V1__DeriveRequest *in, ProtobufCBinaryData *key) {
     const struct keys_app *keys = NULL;
@@ -75,7 +77,7 @@ RC service_item_status(struct arena *arena, const struct status *status,
     return OK;
 }
 
-/* Whether there is time for the key, too. */
+/* Bounds the time that one batch occupies the worker. */
 static bool check_batch_bytes(size_t bytes, struct status *why) {
     if (bytes <= SERVICE_BATCH_KEY_BYTES_MAX) {
         return true;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What KmsService's methods do, without the transport: a request and its caller in, a response or
- * an error out. kms.h puts them behind the generated service. Each works on one worker's thread;
- * what workers share is in struct service_shared. */
+/* The methods of KmsService, independent of the transport: each takes a request and its caller, and
+ * produces a response or an error. kms.h connects them to the generated service. A method runs on
+ * one worker's thread; struct service_shared holds what all workers share. */
 #pragma once
 
 #include <novakms/v1/kms.pb-c.h>
@@ -23,13 +23,14 @@
 
 #define SERVICE_PATH_BYTES_MAX 1024u
 #define SERVICE_CONTEXT_BYTES_MAX 1024u
-/* Of either, where old paths are taken. The longest key of both takes about a millisecond. */
+/* The limit of both path and context with takes_old_paths. The longest derivation takes about a
+ * millisecond. */
 #define SERVICE_OLD_PATH_BYTES_MAX 4096u
 #define SERVICE_KEY_LENGTH_DEFAULT 32u
 #define SERVICE_LIST_LIMIT_DEFAULT 100u
 #define SERVICE_LIST_LIMIT_MAX 1000u
 #define SERVICE_BATCH_COUNT_MAX 256u
-/* Of all keys of a batch together: the longest take a worker some milliseconds. */
+/* The total length of a batch's keys. That much occupies a worker for a few milliseconds. */
 #define SERVICE_BATCH_KEY_BYTES_MAX 32768u
 
 /* Set up before the workers start, unchanged while they run. */
@@ -39,9 +40,9 @@ struct service_shared {
     struct consensus *consensus; /* Guarded by the same lock. */
     atomic_bool *is_stopping;    /* Long polls end at once. */
     atomic_bool *is_data_held;   /* Data calls are refused (replica_is_held). NULL: never. */
-    const struct service_readiness *readiness; /* Whether a write that has waited may be made. */
+    const struct service_readiness *readiness; /* Decides if a write may proceed after a wait. */
     struct keys_ring *keys;
-    /* Of the secret that workers begin with; zero: there is none before service_kms_use_secret. */
+    /* The workers' initial master secret. Zero: none until service_kms_use_secret. */
     uint8_t secret_hash[KEYS_HASH_BYTES];
     const struct service_clock *clock;
     uint64_t kms_app_id;
@@ -59,15 +60,15 @@ struct service_worker {
     struct random_nonces nonces;
 };
 
-/* Who calls, as the registry has it now. */
+/* The caller, according to the current registry state. */
 struct service_caller {
     struct wallet wallet;
     uint64_t app_id;
     uint64_t version_id;
     uint64_t instance_id;
     bool is_kms_member;
-    uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX]; /* Its enclave's encryption key, */
-    size_t tee_pubkey_len;                         /* or nothing. */
+    uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX]; /* The encryption key of the caller's enclave. */
+    size_t tee_pubkey_len;                         /* 0 if there is none. */
 };
 
 enum service_outcome {
@@ -84,32 +85,33 @@ enum service_outcome {
 struct service_agreement; /* service/agreement.h */
 
 struct service_call {
-    const struct service_caller *caller; /* Lent. */
-    struct arena *arena;                 /* Lent; lives until the answer was sent. */
+    const struct service_caller *caller; /* Borrowed. */
+    struct arena *arena;                 /* Borrowed; lives until the response is sent. */
     uint64_t now_unix_ms;
     uint64_t deadline_at_ms; /* Monotonic. */
     size_t answer_bytes_max; /* Of the packed response. */
-    bool may_miss;    /* The wait for what is shown is over: go on all the same, and say so. */
-    bool is_over;     /* The wait for acknowledgements is over, */
-    bool is_unproven; /* or that for the proof that nothing is missing here. */
+    bool may_miss;           /* The wait for `shown` timed out: proceed, and tell the caller. */
+    bool is_over;            /* The wait for acknowledgements timed out. */
+    bool is_unproven;        /* The wait for the proof of absence timed out. */
     /* Out. */
     struct status why;
     struct store_stamp stamp;   /* Of the delete that NOT_FOUND read, or none. */
     struct store_stamp version; /* Of the value that made a condition fail, or none. */
-    struct service_shown shown; /* What SERVICE_WAITS waits for, */
-    bool is_write;              /* before it writes. */
-    bool awaits_absence;        /* It waits for the proof, */
-    bool awaits_acks;           /* or for the acknowledgements of what it has written. */
+    struct service_shown shown; /* The caller's timestamps, which SERVICE_WAITS waits for. */
+    bool is_write;              /* The call writes after the wait. */
+    bool awaits_absence;        /* The call waits for the proof of absence. */
+    bool awaits_acks;           /* The call waits for acknowledgements of its writes. */
     /* In and out: the moment since which members must have been pulled. 0: none was asked. */
     uint64_t absence_moment;
-    /* In and out: what the call has written. It is not written again when the call goes on. */
+    /* In and out: what the call has written. A resumed call does not write it again. */
     struct service_written written;
     /* In and out: the call's conditional writes and linearizable reads, newest first; or NULL. */
     struct service_agreement *agreements;
 };
 
-/* One for each method: fills *out, which was initialised with its INIT macro. */
-/* method, request, response, and the response's name in its functions. */
+/* Each method fills *out, which was initialised with its INIT macro. */
+/* Columns: method, request type, response type, and the response's prefix in generated
+ * functions. */
 #define SERVICE_METHOD_MAP(X)                                                       \
     X(derive, DeriveRequest, DeriveResponse, derive_response)                       \
     X(put, PutRequest, PutResponse, put_response)                                   \

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The lock around the node's store, and reads that copy their results out of it (kv.h). */
 #include "service/kv.h"
 
 #include <pthread.h>
@@ -7,20 +8,19 @@
 #include "backup/horizon.h"
 #include "base/secret.h"
 
-/* Up to this size the arena gives memory without a large allocation, so it is asked under the lock;
- * for more, the lock is left first. */
+/* Up to this size the arena needs no large allocation, so it is called under the lock. For larger
+ * values the lock is released first. */
 #define COPY_UNDER_LOCK_MAX 2048u
-/* A value that changes its size between two looks, each time, is given its memory under the
- * lock. */
+/* Attempts to copy a large value that keeps growing while the lock is released. */
 #define COPY_TRIES 3
 
 struct service_kv {
     pthread_mutex_t mutex; /* Guards store and merged_count. */
-    pthread_mutex_t turn;  /* Held by whoever is next to have it. */
+    pthread_mutex_t turn;  /* Held by the thread that gets the mutex next. */
     struct store *store;
     uint64_t merged_count;
     struct store_cfg cfg;
-    size_t listener_count; /* Fixed before threads start, as the array. */
+    size_t listener_count; /* This and the array are fixed before threads start. */
     struct listener {
         void (*changed)(void *ctx);
         void *ctx;
@@ -37,7 +37,7 @@ RC service_kv_init(struct service_kv **out, const struct store_cfg *cfg) {
         return rc;
     }
     kv->cfg = *cfg;
-    /* Sections are far shorter than a system call: spin a little before sleeping. */
+    /* Critical sections are far shorter than a system call, so spin briefly before sleeping. */
     pthread_mutexattr_t attr;
     ASSERT(pthread_mutexattr_init(&attr) == 0);
     ASSERT(pthread_mutexattr_settype(&attr, PTHREAD_MUTEX_ADAPTIVE_NP) == 0);
@@ -60,15 +60,15 @@ void service_kv_close(struct service_kv **kv) {
     *kv = NULL;
 }
 
-/* A mutex goes to whoever comes first after it was left, which is a thread with one section after the
- * other, such as merging a page, and not one that sleeps until it is free. Here they take turns. */
+/* A plain mutex is unfair: a thread that relocks it at once, as when merging a page, starves the
+ * threads that sleep on it. The second mutex makes them take turns. */
 static void lock_in_turn(struct service_kv *kv) {
     (void)pthread_mutex_lock(&kv->turn);
     (void)pthread_mutex_lock(&kv->mutex);
     (void)pthread_mutex_unlock(&kv->turn);
 }
 
-/* For one short section: it may pass by those that wait. */
+/* For a single short critical section, which may overtake waiting threads. */
 static void lock(struct service_kv *kv) {
     if (pthread_mutex_trylock(&kv->mutex) != 0) {
         lock_in_turn(kv);
@@ -129,7 +129,7 @@ RC service_kv_delete(struct service_kv *kv, const struct store_write *w,
 }
 
 bool service_shown_is_known(const struct service_shown *shown, const struct store *store) {
-    /* A caller's own write is mostly the greatest stamp too: one look then. */
+    /* The caller's own write is usually also the greatest stamp, which saves a lookup. */
     if (!store_covers(store, &shown->seen)) {
         return backup_horizon_covers(store, &shown->seen) && store_covers(store, &shown->wrote);
     }
@@ -138,7 +138,8 @@ bool service_shown_is_known(const struct service_shown *shown, const struct stor
            store_covers(store, &shown->wrote);
 }
 
-/* Under the lock. TOO_BIG when the value wants more than *room bytes: *room says how many. */
+/* The caller holds the lock. TOO_BIG if the value needs more than *capacity bytes, which is then
+ * set to its size. */
 static RC copy_value(struct service_kv *kv, const struct service_kv_query *query,
                      struct arena *arena, size_t *room, struct service_kv_value *out) {
     ENSURE(service_shown_is_known(&query->shown, kv->store), AGAIN);
@@ -174,7 +175,7 @@ RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, s
         out->ciphertext = arena_take(arena, room);
         ENSURE(out->ciphertext != NULL, NOMEM);
     }
-    return ERR(NOMEM); /* It grew between any two looks: the arena has no room for such a race. */
+    return ERR(NOMEM); /* The value grew on every attempt; do not let that fill the arena. */
 }
 
 bool service_kv_holds(struct service_kv *kv, uint64_t app_id, struct span key,
@@ -192,7 +193,7 @@ static RC copy_bytes(struct arena *arena, struct span in, uint8_t **out) {
     return span_copy(in, *out, in.len);
 }
 
-/* Under the lock: one step of a list. */
+/* Copies one step of a list. The caller holds the lock. */
 static RC list_step(struct service_kv *kv, const struct service_kv_range *range,
                     struct arena *arena, struct service_kv_page *page) {
     struct store_record records[SERVICE_KV_LIST_STEP];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The node's one store behind one lock. A section under it is short and O(1) or O(log n): sealing,
- * opening and random bytes happen outside, and what is read is copied out. Any thread. */
+/* The node's store, protected by one lock. Critical sections are short, O(1) or O(log n):
+ * encryption, decryption and random numbers stay outside, and results are copied out. Any
+ * thread. */
 #pragma once
 
 #include "base/arena.h"
@@ -8,49 +9,51 @@
 
 struct service_kv; /* Opaque. */
 
-/* Keys and stamps that one section under the lock copies at most for a list. */
+/* The most keys that a list copies in one critical section. */
 #define SERVICE_KV_LIST_STEP 64u
-/* Sections that one list takes at most. */
+/* The most critical sections of one list. */
 #define SERVICE_KV_LIST_STEPS_MAX 32u
 /* Listeners: two for each worker. */
 #define SERVICE_KV_LISTENER_COUNT_MAX 32u
 
-/* Gives *out, NULL on error. Copies cfg. What store_init returns; NOMEM. */
+/* Creates a store that the caller owns; *out is NULL on error. Copies cfg. Returns the errors of
+ * store_init. */
 RC service_kv_init(struct service_kv **out, const struct store_cfg *cfg);
-/* Takes *kv: frees, sets NULL. Accepts a closed one. No other thread uses it any more. */
+/* Frees *kv and sets it to NULL. Accepts NULL in *kv. No other thread may still use it. */
 void service_kv_close(struct service_kv **kv);
 
-/* A section of the caller's own: lends the store until service_kv_unlock. What belongs to the
- * store, as the replica does, is guarded by the same lock. Short: at most 64 records or 64 KiB at a
- * time. Who waits for it has it next, before a thread that has just left it and comes back. */
+/* Takes the lock and returns the store, borrowed until service_kv_unlock. The same lock guards
+ * state that belongs with the store, such as the replica. Handle at most 64 records or 64 KiB at a
+ * time. The lock is fair: a waiting thread gets it before a thread that has just released it. */
 struct store *service_kv_lock(struct service_kv *kv);
-/* Ends it. changed: somebody may wait for what changed; listeners are told. */
+/* Releases the lock. If `changed` is set, notifies the listeners, because a call may be waiting for
+ * the change. */
 void service_kv_unlock(struct service_kv *kv, bool changed);
 
-/* In such a section: *store, which was made with this one's limits, takes the place of the store in
- * use, and becomes that one. */
+/* With the lock held: swaps the store in use with *store, which must have the same limits. */
 void service_kv_exchange(struct service_kv *kv, struct store **store);
 
-/* In such a section: notes that merging other nodes' records has advanced the log by count. */
+/* With the lock held: notes that merging other nodes' records has advanced the log by count. */
 void service_kv_note_merged(struct service_kv *kv, uint64_t count);
-/* In such a section: returns a number that changes whenever the log advances in any other way. */
+/* With the lock held: returns a number that changes whenever the log advances in any other way. */
 uint64_t service_kv_own_changes(const struct service_kv *kv);
 
-/* store_put and store_delete. */
+/* store_put and store_delete, under the lock. */
 RC service_kv_put(struct service_kv *kv, const struct store_write *w, struct store_written *out);
 RC service_kv_delete(struct service_kv *kv, const struct store_write *w, struct store_written *out);
 
-/* What a caller shows of what it has done; each may be none. One stamp would not do for both: who
- * knows of the greatest may not have heard of the caller's own write, if that was made
- * elsewhere. */
+/* The timestamps that a caller presents for session consistency; either may be none. The greater
+ * one alone would not suffice: a node that covers it may still lack the caller's own write, if
+ * another node made that. */
 struct service_shown {
-    struct store_stamp seen;  /* The greatest that it has seen. */
-    struct store_stamp wrote; /* That of its own latest write. */
+    struct store_stamp seen;  /* The greatest that the caller has seen. */
+    struct store_stamp wrote; /* The caller's own latest write. */
 };
 
-/* Whether the store covers both. A `seen` may also be that of a restored record. The caller holds the lock. */
+/* Returns true if the store covers both. `seen` may also be the timestamp of a restored record. The
+ * caller holds the lock. */
 bool service_shown_is_known(const struct service_shown *shown, const struct store *store);
-/* The greater of the two. */
+/* Returns the greater of the two. */
 static inline const struct store_stamp *service_shown_max(const struct service_shown *shown) {
     return store_stamp_compare(&shown->wrote, &shown->seen) > 0 ? &shown->wrote : &shown->seen;
 }
@@ -59,23 +62,23 @@ struct service_kv_query {
     uint64_t app_id;
     struct span key;
     uint64_t now_unix_ms;
-    struct service_shown shown;  /* The read must know of it. */
+    struct service_shown shown;  /* The store must cover these. */
     size_t ciphertext_bytes_max; /* A longer value is not copied. */
 };
 
 struct service_kv_value {
-    uint8_t *ciphertext; /* In the arena; the caller may open it in place. */
+    uint8_t *ciphertext; /* In the arena; the caller may decrypt it in place. */
     size_t ciphertext_len;
-    struct store_stamp stamp; /* Of the value, or of what NOT_FOUND met; or none. */
+    struct store_stamp stamp; /* Of the value, or of the dead record behind NOT_FOUND; or none. */
     uint64_t expires_unix_ms;
 };
 
-/* Copies a live value into the arena. AGAIN when `shown` is not covered yet, NOT_FOUND,
- * QUOTA over ciphertext_bytes_max (sealed_len and stamp are set), NOMEM. */
+/* Copies a live value into the arena. AGAIN: `shown` is not covered yet. QUOTA: the value is over
+ * ciphertext_bytes_max; ciphertext_len and stamp are set. NOT_FOUND, NOMEM. */
 RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, struct arena *arena,
                   struct service_kv_value *out);
 
-/* Whether the key holds a live value. */
+/* Returns true if the key has a live value. */
 bool service_kv_holds(struct service_kv *kv, uint64_t app_id, struct span key,
                       uint64_t now_unix_ms);
 
@@ -99,7 +102,7 @@ struct service_kv_entry {
 struct service_kv_page {
     struct service_kv_entry *entries; /* In the arena, in key order. */
     uint32_t count;
-    bool more;              /* Ask again with after = next_after; a page may be short. */
+    bool more;              /* Call again with after = next_after. A page may be short. */
     struct span next_after; /* In the arena. */
 };
 
@@ -108,16 +111,16 @@ struct service_kv_page {
 RC service_kv_list(struct service_kv *kv, const struct service_kv_range *range, struct arena *arena,
                    struct service_kv_page *out);
 
-/* Whether this node knows of what the caller shows. */
+/* Returns true if this node covers the caller's timestamps. */
 bool service_kv_covers(struct service_kv *kv, const struct service_shown *shown);
 
-/* changed(ctx) runs after what the store knows may have grown, on the thread that made it grow and
- * outside the lock: it may take the lock briefly and signal, and is quick when nobody waits. Listeners are added before
- * threads start. QUOTA over SERVICE_KV_LISTENER_COUNT_MAX. */
+/* Registers changed(ctx), which runs after the store may have changed, on the thread that changed
+ * it and outside the lock. It may take the lock briefly and signal a worker, and must be fast if no
+ * call waits. Add listeners before threads start. QUOTA over SERVICE_KV_LISTENER_COUNT_MAX. */
 RC service_kv_listen(struct service_kv *kv, void (*changed)(void *ctx), void *ctx);
 
 void service_kv_stats(struct service_kv *kv, struct store_stats *out);
-/* Copies our writer's id. */
+/* Copies the id of the store's incarnation. */
 void service_kv_writer(struct service_kv *kv, uint8_t out[static STORE_WRITER_BYTES]);
-/* Lends the limits the store was made with. */
+/* Returns the store's configuration. Borrowed. */
 const struct store_cfg *service_kv_cfg(const struct service_kv *kv);

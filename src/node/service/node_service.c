@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The GetStatus and ListNodes methods of NodeService (node_service.h). */
 #include "service/node_service.h"
 
 #include "rpc/server.h"
@@ -9,7 +10,7 @@ static void fail_nomem(struct rpc_call *call) {
     rpc_call_fail(call, &why, NULL);
 }
 
-/* The fixed part is lent: protobuf-c reads it only. */
+/* Copies bytes into the arena. Returns no data if memory is out. */
 static ProtobufCBinaryData bytes_out(struct arena *arena, struct span in) {
     uint8_t *copy = arena_take(arena, in.len);
     if (copy == NULL) {
@@ -23,7 +24,7 @@ static char *text_out(struct arena *arena, const char *text) {
     return (char *)bytes_out(arena, (struct span){ (const uint8_t *)text, strlen(text) + 1 }).data;
 }
 
-/* Lends what the snapshot has. */
+/* The response borrows from the snapshot. */
 static void add_kept(struct service_kept *kept, ProtobufCBinaryData *former,
                      Novakms__V1__GetStatusResponse *out) {
     static const uint8_t none[SERVICE_HASH_BYTES];

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes the encrypted records that the cluster keeps about itself (own_records.h). */
 #include "service/own_records.h"
 
 #include "base/auth_rules.h"

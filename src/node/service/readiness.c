@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The node's readiness checks, and the reason why it is not serving (readiness.h). */
 #include "service/readiness.h"
 
 #include <string.h>
@@ -17,7 +18,7 @@ void service_readiness_close(struct service_readiness *readiness) {
     (void)pthread_mutex_destroy(&readiness->mutex);
 }
 
-/* The sentence that counts now; "" when all gates are open. Under the lock. */
+/* Returns the reason of the first failing check, or "". The caller holds the lock. */
 static const char *first_reason(const struct service_readiness *readiness) {
     unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_relaxed);
     for (unsigned gate = 0; gate < SERVICE_GATE_COUNT; gate++) {

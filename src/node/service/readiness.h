@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether the node serves, and if not, why: one sentence that the log, /health, /status, GetStatus
- * and refused calls share. Each gate is one thing that must be right; the first closed one in the
- * order below gives the reason. Any thread. */
+/* Tracks whether the node is ready to serve, and if not, why. The log, /health, /status, GetStatus
+ * and refused calls all use the same message. Readiness consists of several checks; the first
+ * failing one in the order below supplies the reason. Any thread. */
 #pragma once
 
 #include <pthread.h>
@@ -10,9 +10,9 @@
 
 #include "base/status.h"
 
-/* STOPPING: calls in flight go on; everything else stops everything. BOOTSTRAP: membership and the
- * master secret, in a node on chain. REPLICA: the other members' data is here, and the node is not
- * far behind them. The names are the labels of a metric. */
+/* The readiness checks. The names are the labels of a metric. STOPPING lets calls in flight
+ * continue; any other failing check stops all calls. BOOTSTRAP: a node on chain is a member and has
+ * the master secret. REPLICA: the node has the other members' data, and is not far behind. */
 #define SERVICE_GATE_MAP(X)   \
     X(STOPPING, "stopping")   \
     X(STARTING, "starting")   \
@@ -26,33 +26,33 @@
 enum service_gate { SERVICE_GATE_MAP(SERVICE_GATE_ENUM) SERVICE_GATE_COUNT };
 #undef SERVICE_GATE_ENUM
 
-/* Embedded; one lock, taken only when a gate moves or a reason is asked for. */
+/* Embedded. The lock is taken only to change a check or to read the reason. */
 struct service_readiness {
     pthread_mutex_t mutex;
-    atomic_uint closed; /* Bit n: gate n is closed. */
+    atomic_uint closed; /* Bit n is set if check n fails. */
     atomic_bool is_handing_over;
     char reasons[SERVICE_GATE_COUNT][STATUS_TEXT_BYTES];
 };
 
-/* Starts with STARTING closed. */
+/* Initially the STARTING check fails. */
 void service_readiness_init(struct service_readiness *readiness);
-/* When no thread asks any more. */
+/* Call it when no other thread uses the object. */
 void service_readiness_close(struct service_readiness *readiness);
 
-/* Closes a gate for a reason (copied), or opens it with NULL. Gives
- * whether that changed what service_readiness_reason gives: then the caller logs it. */
+/* Marks a check as failing with a reason (copied), or as passing with NULL. Returns true if that
+ * changed the result of service_readiness_reason; the caller then logs it. */
 bool service_readiness_set(struct service_readiness *readiness, enum service_gate gate,
                            const char *reason);
-/* Whether all gates are open. *why is UNAVAILABLE with the reason, and OK when they are. */
+/* Returns true if all checks pass. Sets *why to OK, or to UNAVAILABLE with the reason. */
 bool service_readiness_reason(struct service_readiness *readiness, struct status *why);
-/* Whether that gate is closed. */
+/* Returns true if that check fails. */
 bool service_readiness_is_closed(const struct service_readiness *readiness, enum service_gate gate);
-/* "clock" */
+/* Returns the check's label, for example "clock". */
 const char *service_gate_name(enum service_gate gate);
-/* No call of a client begins any more, while the connections stay: the other members fetch what
- * only this node has. */
+/* Refuses new client calls but keeps the connections, so that the other members can pull what only
+ * this node has. */
 void service_readiness_hand_over(struct service_readiness *readiness);
-/* Whether calls may begin. */
+/* Returns true if new calls may start. */
 bool service_readiness_admits(const struct service_readiness *readiness);
-/* Whether calls may run: all gates but STOPPING are open. One atomic read. */
+/* Returns true if calls may run: all checks except STOPPING pass. One atomic read. */
 bool service_readiness_allows(const struct service_readiness *readiness);

@@ -19,7 +19,7 @@
 #include "crypto/sha256.h"
 #include "service/backup.h"
 
-/* Sections and wallets that one call handles. Its worker serves nobody else meanwhile. */
+/* Sections and wallets that one call handles. Its worker serves no other call meanwhile. */
 #define STEP_COUNT_MAX 128u
 #define TASK_MS 10000u
 #define TASK_APP_COUNT 2u
@@ -283,7 +283,7 @@ RC restore_job_advance(struct restore_job *job, const struct backup_step *step,
     return job->bring == NULL ? OK : FAIL(why, AGAIN, "the node is writing the records");
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *cfg,
                     const struct backup_bring_cfg *bring) {

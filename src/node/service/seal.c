@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encrypts and decrypts stored values with their app's data key (seal.h). */
 #include "service/seal.h"
 
 #define AAD_BYTES_MAX (8 + STORE_KEY_BYTES_MAX)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Stores the node's public status and takes snapshots of it (status.h). */
 #include "service/status.h"
 
 #include <pthread.h>
@@ -152,7 +153,7 @@ static void read_guarded(struct service_status *status, struct service_snapshot 
     out->tee_key = status->tee_key;
     memcpy(out->tee_pubkey, status->tee_pubkey, sizeof(out->tee_pubkey));
     out->tee_pubkey_len = status->tee_pubkey_len;
-    /* Who made the list himself has said nothing of others. */
+    /* A list that was not read from the registry has no listed_count. */
     out->member_count = status->members.listed_count > status->members.count
                             ? status->members.listed_count
                             : status->members.count;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the node tells anybody about itself: one snapshot that GetStatus, ListNodes and the HTTP
- * pages share. Any thread. */
+/* The node's public status: one snapshot that GetStatus, ListNodes and the HTTP pages share. Any
+ * thread. */
 #pragma once
 
 #include "registry/registry.h"
@@ -12,9 +12,9 @@
 
 #define SERVICE_FORMER_COUNT_MAX 8
 
-/* The hashes of master secrets that the node keeps beside the one in use. */
+/* The hashes of the master secrets that the node keeps in addition to the current one. */
 struct service_kept {
-    uint8_t former[SERVICE_FORMER_COUNT_MAX][SERVICE_HASH_BYTES]; /* Longest out of use first. */
+    uint8_t former[SERVICE_FORMER_COUNT_MAX][SERVICE_HASH_BYTES]; /* Oldest first. */
     size_t former_count;
     uint8_t next[SERVICE_HASH_BYTES]; /* Its hash is not on chain yet. All zero: none. */
 };
@@ -34,45 +34,46 @@ struct service_tee_key {
     size_t app_count;
 };
 
-/* What outlives a node of nova-kms --dev, as constant HTML for its page. Both are NULL on chain. */
+/* What survives a restart of nova-kms --dev, as constant HTML for its page. Both are NULL on
+ * chain. */
 struct service_development {
     const char *secret;
     const char *data;
 };
 
-/* What a node starts with. Everything is lent until service_status_close. */
+/* The initial status. Pointers are borrowed until service_status_close. */
 struct service_status_cfg {
     struct service_readiness *readiness;
     struct service_kv *kv;
     const char *version;
-    const char *url;      /* The node's own. Empty: not known yet; as the next, see the setters. */
-    struct wallet wallet; /* Zero: not known yet, as the hash. */
+    const char *url;      /* The node's own URL. Empty if not known yet; see the setters. */
+    struct wallet wallet; /* This and master_hash are zero if not known yet. */
     uint64_t chain_id;
     uint64_t kms_app_id;
     struct wallet
         kms_registry; /* The contract. A development node only names it in signed texts. */
-    struct wallet app_registry; /* The platform's; likewise. */
+    struct wallet app_registry; /* The platform's contract; used in the same way. */
     uint8_t master_hash[SERVICE_HASH_BYTES];
     uint64_t started_at_ms; /* Monotonic. */
     const struct service_clock *clock;
-    uint64_t tls_lifetime_s; /* Of the credential, when it is made. */
+    uint64_t tls_lifetime_s; /* The lifetime of a new TLS credential. */
     struct service_development development;
     bool requires_tee_key;
 };
 
 struct service_status; /* Opaque. */
 
-/* Gives *out, NULL on error. Copies cfg. NOMEM. */
+/* Creates a status that the caller owns; *out is NULL on error. Copies cfg. NOMEM. */
 RC service_status_init(struct service_status **out, const struct service_status_cfg *cfg);
-/* Takes *status: frees, sets NULL. Accepts a closed one. */
+/* Frees *status and sets it to NULL. Accepts NULL in *status. */
 void service_status_close(struct service_status **status);
 
-/* The cluster's members as the registry has them; copied. Called when they were read again. */
+/* Copies the cluster's members. Call it after each read of the registry. */
 void service_status_set_members(struct service_status *status,
                                 const struct registry_members *members);
 
-/* The wallet that Odyn names, the URL that the registry has for it (copied; at most
- * AUTH_URL_BYTES_MAX), and the hash of the master secret that is held; zeros: none. */
+/* Set the node's wallet as Odyn reports it, its URL in the registry (copied; at most
+ * AUTH_URL_BYTES_MAX), and the hash of its master secret (zero for none). */
 void service_status_set_wallet(struct service_status *status, const struct wallet *wallet);
 void service_status_set_url(struct service_status *status, const char *url);
 void service_status_set_master_hash(struct service_status *status,
@@ -84,14 +85,14 @@ void service_status_master_hash(struct service_status *status,
 
 void service_status_set_kept(struct service_status *status, const struct service_kept *kept);
 
-/* The DER of the enclave's encryption key, the on-chain teePubkey. */
+/* Sets the enclave's encryption key in DER, which is teePubkey on chain. */
 void service_status_set_tee_pubkey(struct service_status *status, struct span der);
 
-/* The fields of GetStatusResponse with these names. */
+/* Sets the fields of GetStatusResponse with these names. */
 void service_status_set_collecting(struct service_status *status, uint32_t collecting,
                                    uint32_t collected_from);
 
-/* Until when the TLS credential in use counts; 0: there is none. */
+/* Sets the expiry of the current TLS credential; 0 if there is none. */
 void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s);
 
 /* Counts a connection of app_id (not 0) that calls without proof of its enclave key. Call
@@ -110,24 +111,25 @@ struct service_snapshot {
     bool serving;
     struct status why; /* Empty when serving. */
     uint64_t uptime_ms;
-    uint64_t unix_ms; /* The date that requests use. */
+    uint64_t unix_ms; /* The time that requests use (clock.h). */
     uint64_t tls_not_after_unix_s;
     uint32_t collecting;
     uint32_t collected_from;
-    bool is_operator;        /* Whether the node itself is among the members. */
-    uint64_t member_count;   /* All that the registry lists, */
-    uint64_t unusable_count; /* and active instances that are none: see struct registry_listing. */
+    bool is_operator;        /* The node itself is a member. */
+    uint64_t member_count;   /* All members that the registry lists. */
+    uint64_t unusable_count; /* Active instances that are not members (struct registry_listing). */
     uint8_t writer[STORE_WRITER_BYTES];
     struct store_stats store;
 };
 
-/* Lends the fixed part: all but url, wallet and master_hash, which the snapshot has. */
+/* Returns the configuration, borrowed. Take url, wallet and master_hash from the snapshot
+ * instead. */
 const struct service_status_cfg *service_status_cfg(const struct service_status *status);
-/* Copies all of it; now_ms is monotonic. */
+/* Takes a snapshot. now_ms is monotonic. */
 void service_status_read(struct service_status *status, uint64_t now_ms,
                          struct service_snapshot *out);
-/* Calls each(ctx, member) for every member, under the lock that service_status_set_members takes:
- * it must only copy. Stops when it gives false. */
+/* Calls each(ctx, member) for every member until it returns false. It runs under the status lock,
+ * so it must only copy. */
 void service_status_each_member(struct service_status *status,
                                 bool (*each)(void *ctx, const struct auth_instance *member),
                                 void *ctx);

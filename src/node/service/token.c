@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encrypts and decrypts the page tokens of List (token.h). */
 #include "service/token.h"
 
 #include "crypto/random.h"

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parks a worker's calls, and resumes them when the store changes or their wait times out
+ * (waits.h). */
 #include "service/waits.h"
 
-/* Calls that one section under the store's lock looks at. */
+/* The most calls checked in one critical section. */
 #define LOOK_STEP 64u
 /* Calls that a thread checks after changing the store. With more, it just wakes their worker. */
 #define CHECK_COUNT_MAX 16u
@@ -28,7 +30,7 @@ static struct service_wait *wait_of(struct service_link *link) {
 
 static void timer_cb(uv_timer_t *timer);
 
-/* A timer that fires early finds nothing; so it is only ever moved forward. */
+/* A timer that fires early is harmless, so it is only ever moved to an earlier time. */
 static void set_timer(struct service_waits *waits, uint64_t at_ms) {
     uint64_t now_ms = uv_now(waits->cfg.worker.loop);
     if (waits->timer_at_ms != 0 && waits->timer_at_ms <= at_ms) {
@@ -38,7 +40,7 @@ static void set_timer(struct service_waits *waits, uint64_t at_ms) {
     (void)uv_timer_start(&waits->timer, timer_cb, at_ms > now_ms ? at_ms - now_ms : 0, 0);
 }
 
-/* Takes it out of whichever list it is in. */
+/* Removes the call from whichever list it is in. */
 static void leave(struct service_wait *wait) {
     list_remove(&wait->link);
     if (wait->waits != NULL) {
@@ -48,7 +50,7 @@ static void leave(struct service_wait *wait) {
     }
 }
 
-/* The call ended without our answer: cancelled, timed out, or its connection is gone. */
+/* The call ended without a response: it was cancelled, timed out or lost its connection. */
 static void ended_cb(void *ctx) {
     struct service_wait *wait = ctx;
     struct service_kv *kv = wait->waits->cfg.kv;
@@ -72,7 +74,8 @@ void service_waits_add(struct service_waits *waits, struct service_wait *wait) {
     wait->bytes = rpc_call_held_bytes(wait->call);
     waits->bytes += wait->bytes;
     rpc_call_on_end(wait->call, ended_cb, wait);
-    /* It may have happened between the caller's look and the count: nobody was told then. */
+    /* The event may have happened between the caller's check and the count above, without a
+     * notification. */
     const struct store *store = service_kv_lock(waits->cfg.kv);
     list_add(&waits->waiting, &wait->link);
     bool is_due = wait->is_due(wait, store);
@@ -80,7 +83,7 @@ void service_waits_add(struct service_waits *waits, struct service_wait *wait) {
     set_timer(waits, is_due ? 0 : wait->until_ms);
 }
 
-/* Moves the calls whose wait is over to another list. Gives when the next of the others is. */
+/* Moves the calls that are due or timed out to `ready`. Returns the next timeout of the others. */
 static uint64_t take_due(struct service_waits *waits, struct service_link *ready) {
     uint64_t now_ms = uv_now(waits->cfg.worker.loop);
     uint64_t next_at_ms = UINT64_MAX;

@@ -57,7 +57,7 @@ static enum service_outcome read_stored(struct service_worker *worker, struct se
                          &is_written);
 }
 
-/* A wallet's private key, as far as its address needs it. */
+/* A wallet's private key, and the address that follows from it. */
 struct owner {
     struct service_value key;
     bool is_valid; /* The key is stored, and is a secp256k1 private key. */

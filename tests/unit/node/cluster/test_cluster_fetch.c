@@ -237,15 +237,15 @@ static struct liar {
 } liars[] = {
     { "refuses", NULL, "?[31mno" },
     { "other_key", change_key, "its key is not the one in the registry" },
-    { "other_secret", change_secret, "the secret that it sealed has another hash" },
-    { "other_hash", change_hash, "what it sealed names another hash" },
-    { "other_nonce", change_nonce, "what it sealed was not made for this request" },
-    { "other_giver", change_from, "what it sealed names other wallets" },
-    { "other_receiver", change_to, "what it sealed names other wallets" },
-    { "other_form", change_text, "what it sealed has another form" },
+    { "other_secret", change_secret, "the secret in its envelope has another hash" },
+    { "other_hash", change_hash, "its envelope names another hash" },
+    { "other_nonce", change_nonce, "its envelope was not made for this request" },
+    { "other_giver", change_from, "its envelope names other wallets" },
+    { "other_receiver", change_to, "its envelope names other wallets" },
+    { "other_form", change_text, "its envelope is malformed" },
     { "changed", change_sealed, "Odyn" },
     { "sealed_to_another", change_receiver, "Odyn" },
-    { "short_nonce", change_size, "fields of wrong sizes" },
+    { "short_nonce", change_size, "fields of the wrong size" },
 };
 static const struct liar *the_liar;
 

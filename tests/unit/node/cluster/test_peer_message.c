@@ -283,7 +283,7 @@ static struct refusal_row {
     { "too_many_records", too_many_records, RESPONSE, "record_count: is 4; it must be at most 3" },
     { "uncounted_record", uncounted_record, RESPONSE, "records: number 2 is one more" },
     { "missing_record", missing_record, RESPONSE, "records: number 3 is missing" },
-    { "cut_record", cut_record, RESPONSE, "records: number 2 is not all there" },
+    { "cut_record", cut_record, RESPONSE, "records: number 2 is truncated" },
     { "unknown_flags", unknown_flags, RESPONSE, "records: number 1 has flags" },
     { "bad_floor", bad_floor, RESPONSE, "floor: " },
     { "too_many_digests", too_many_digests, DIGESTS, "apps: has 1025 entries" },

@@ -282,7 +282,7 @@ static struct refusal {
     { "short_key", short_key, STATUS_FAILED_PRECONDITION, "teePubkey" },
     { "other_hash", other_hash, STATUS_FAILED_PRECONDITION, "does not hold" },
     { "no_chain", no_chain, STATUS_UNAVAILABLE, "" },
-    { "no_odyn", no_odyn, STATUS_UNAVAILABLE, "Odyn did not seal" },
+    { "no_odyn", no_odyn, STATUS_UNAVAILABLE, "Odyn did not encrypt" },
 };
 
 static void test_refused(void **state) {

@@ -32,19 +32,19 @@ static struct row {
     { "name_with_control", "needed 2\n" ALICE " Al\x1b[1mice\n" BOB, 0, 0,
       "line 2 must have a name of at most 63 bytes of UTF-8" },
     { "mistyped", "needed 2\n" ALICE "\n\nage1" BOB "\n", 0, 0,
-      "line 4 must begin with \"needed\" or a recipient of age, \"age1...\" as age-keygen prints "
+      "line 4 must begin with \"needed\" or an age recipient, \"age1...\" as age-keygen prints "
       "it" },
     { "twice", "needed 2\n" ALICE " Alice\n" ALICE " Bob\n", 0, 0,
-      "line 3 has the recipient of a line before" },
+      "line 3 repeats the recipient of an earlier line" },
     { "one_needed", "needed 1\n" ALICE "\n" BOB, 0, 0,
       "line 1 must be \"needed N\", with N from 2 to 16" },
     { "too_many_needed", "needed 17\n", 0, 0, "line 1 must be \"needed N\", with N from 2 to 16" },
     { "needed_no_number", "needed two\n", 0, 0,
       "line 1 must be \"needed N\", with N from 2 to 16" },
-    { "needed_twice", "needed 2\nneeded 2\n", 0, 0, "line 2 says once more how many are needed" },
+    { "needed_twice", "needed 2\nneeded 2\n", 0, 0, "line 2 repeats the \"needed\" line" },
     { "cr_line_ends", "# List\rneeded 2\r" ALICE " Alice Example\r" BOB "\r", 2, 2, NULL },
     { "line_numbers_with_cr", "needed 2\r\n\r" ALICE "\r" ALICE, 0, 0,
-      "line 4 has the recipient of a line before" },
+      "line 4 repeats the recipient of an earlier line" },
     { "as_age_keygen_writes_it", "needed 2\n" ALICE "\n" BOB "\n# public key: " CAROL "\n", 0, 0,
       "line 4 " IN_COMMENT },
     { "only_comments", "# public key: " ALICE "\n# public key: " BOB, 0, 0, "line 1 " IN_COMMENT },
@@ -61,9 +61,9 @@ static struct row {
     { "plugin", "age1yubikey1qre47yj6d3qedtkzph2z0hla2n5j766297cr0qhnp2utg4kh4a5eqdjl8d5\n", 0, 0,
       "line 1 has the recipient of an age plugin; " ONLY_X25519 },
     { "fewer_than_needed", "needed 3\n" ALICE "\n" BOB, 0, 0,
-      "3 custodians are needed, and 2 named" },
+      "the threshold is 3, but only 2 custodians are listed" },
     { "nobody_needed", ALICE "\n" BOB, 0, 0,
-      "no line \"needed N\" says how many custodians are needed" },
+      "the line \"needed N\" with the threshold is missing" },
 };
 
 static void test_read(void **state) {
@@ -114,7 +114,7 @@ static void test_most(void **state) {
     assert_int_equal(custodians.count, CUSTODIAN_COUNT_MAX);
     assert_int_equal(custodians.at[15].recipient.key[0], 15);
     assert_err(read_many(CUSTODIAN_COUNT_MAX + 1, &custodians, &why), MALFORMED);
-    assert_string_equal(why.text, "line 18 is one custodian more than 16");
+    assert_string_equal(why.text, "line 18 exceeds the limit of 16 custodians");
 }
 
 /* Whoever builds for his own custodians learns here, and not when all nodes have stopped. */

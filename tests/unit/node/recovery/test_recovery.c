@@ -224,7 +224,7 @@ static void test_resume_in_service(void **state) {
     /* He may be the owner no more, on a chain that cannot be read. */
     (void)service_readiness_set(&d.f.readiness, SERVICE_GATE_REGISTRY, "no");
     assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
-    assert_string_equal(why.text, "this node is not in service; ask another one");
+    assert_string_equal(why.text, "this node is not in service; try another node");
     (void)service_readiness_set(&d.f.readiness, SERVICE_GATE_REGISTRY, NULL);
     assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
     assert_int_equal(why.code, STATUS_UNAVAILABLE);
@@ -370,7 +370,7 @@ static void test_wrong_shares(void **state) {
     assert_false(give(&s.after, 1, &home, &given, &why));
     assert_non_null(strstr(why.text, "has 31 bytes"));
     assert_false(give(&s.after, 1, &s.homes[1], &given, &why));
-    assert_non_null(strstr(why.text, "another share's"));
+    assert_non_null(strstr(why.text, "belongs to another share"));
     recovery_view(s.after.recovery, 0, &view);
     assert_int_equal(view.wrong, 1);
     assert_int_equal(view.given, 0);
@@ -490,7 +490,7 @@ static void test_who_does_not_collect(void **state) {
     struct status why = { 0 };
     story_open(&s);
     assert_false(give(&s.before, 1, &s.homes[0], &given, &why));
-    assert_string_equal(why.text, "this node waits for no shares");
+    assert_string_equal(why.text, "this node is not waiting for shares");
     assert_false(begin_wait(&s.after, &s.before, 1, &why)); /* A member has the secret. */
     assert_false(give(&s.after, 1, &s.homes[0], &given, &why));
     struct recovery_share share = { .text = s.homes[0].text };

@@ -82,8 +82,8 @@ static void test_absence_is_not_proven_in_time(void **state) {
     run_until_over(&w, &late);
     expect_failed(&late, STATUS_UNAVAILABLE);
     assert_string_equal(late.why.text,
-                        "the key holds nothing here, and only 0 of 1 members told in "
-                        "time that nothing is missing");
+                        "the key has no value on this node, but only 0 of 1 members confirmed in "
+                        "time that no write is missing");
     start_sure_get(&w, &hasty, SERVICE_ANSWER_MARGIN_MIN_MS);
     expect_failed(&hasty, STATUS_UNAVAILABLE);
     close_worker(&w);

@@ -460,7 +460,7 @@ static void test_fault_detail(void **state) {
     /* After a recovery the application must try again, whatever the service says about data. */
     struct span held = platform_fault_body(
         PLATFORM_FAULT_NOT_READY,
-        "the cluster's data was lost: restore a backup, or say that there is none", body);
+        "the cluster's data was lost: restore a backup, or resume without one", body);
     assert_int_equal(platform_fault_reading(503, held), PLATFORM_READS_TRANSIENT);
     static const char *const steering[] = { "a session_Timeout", "Key not found: x",
                                             "out of sync again", "connection refused" };
