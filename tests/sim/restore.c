@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Data after a recovery: the production code brings a backup back, and what service/ does around it is here;
  * or the owner says that there is none. */
-#include "backup/bring.h"
+#include "backup/restorer.h"
 #include "sim.h"
 
 /* ---- Taking one ---- */
@@ -42,8 +42,8 @@ static void begin(struct world *w, struct machine *m) {
     struct store_cfg limits;
     set_tag(end.previous, APP_COUNT - 1);
     node_store_cfg(&limits);
-    const struct backup_bring_cfg cfg = { .limits = &limits, .header = &header, .end = &end };
-    struct rc rc = backup_bring_init(&restore->bring, &cfg);
+    const struct backup_restorer_cfg cfg = { .limits = &limits, .header = &header, .end = &end };
+    struct rc rc = backup_restorer_init(&restore->restorer, &cfg);
     ASSERT(rc.err == E_OK);
     restore->machine = m->idx;
     restore->process_id = m->process_id;
@@ -77,8 +77,8 @@ static size_t fill_records(struct world *w, uint64_t app, struct backup_record *
 }
 
 static struct rc stage_chunk(struct world *w, const struct backup_step *step, struct status *why) {
-    struct backup_bring *bring = w->disaster.restore.bring;
-    unsigned number = (unsigned)backup_bring_left(bring) - 1;
+    struct backup_restorer *restorer = w->disaster.restore.restorer;
+    unsigned number = (unsigned)backup_restorer_left(restorer) - 1;
     struct backup_record records[KEY_COUNT];
     char keys[KEY_COUNT][8];
     uint8_t bytes[KEY_COUNT][RECORD_BYTES_MAX];
@@ -91,7 +91,7 @@ static struct rc stage_chunk(struct world *w, const struct backup_step *step, st
     if (number > 0) {
         set_tag(chunk.head.previous, number - 1);
     }
-    return backup_bring_stage(bring, &chunk, step, why);
+    return backup_restorer_stage(restorer, &chunk, step, why);
 }
 
 /* Restored records are the original writes, which may now be on a node again. */
@@ -112,17 +112,17 @@ static void note_applied(struct world *w, struct machine *m) {
 static struct rc take_step(struct world *w, struct machine *m, struct status *why) {
     static const struct backup_wanted all = { .is_all = true };
     const struct backup_step step = { &all, node_unix_ms(w, m) };
-    struct backup_bring *bring = w->disaster.restore.bring;
-    if (backup_bring_phase(bring) == BACKUP_STAGING) {
+    struct backup_restorer *restorer = w->disaster.restore.restorer;
+    if (backup_restorer_phase(restorer) == BACKUP_STAGING) {
         return stage_chunk(w, &step, why);
     }
-    if (backup_bring_phase(bring) == BACKUP_CHECKING) {
-        return backup_bring_step(bring, m->store, &step, why);
+    if (backup_restorer_phase(restorer) == BACKUP_CHECKING) {
+        return backup_restorer_step(restorer, m->store, &step, why);
     }
-    if (backup_bring_phase(bring) == BACKUP_CHECKED) {
-        backup_bring_commit(bring, STORE_STAMP_NONE);
+    if (backup_restorer_phase(restorer) == BACKUP_CHECKED) {
+        backup_restorer_commit(restorer, STORE_STAMP_NONE);
     }
-    struct rc rc = backup_bring_step(bring, m->store, &step, why);
+    struct rc rc = backup_restorer_step(restorer, m->store, &step, why);
     note_applied(w, m);
     return rc;
 }
@@ -145,7 +145,7 @@ static bool end_hold(struct world *w, struct machine *m) {
 
 static void finish(struct world *w, struct machine *m) {
     struct disaster *d = &w->disaster;
-    const struct store_stamp *written = backup_bring_written(d->restore.bring);
+    const struct store_stamp *written = backup_restorer_written(d->restore.restorer);
     bool was_lost = d->is_lost;
     bool is_elsewhere = store_stamp_is_none(written) || replica_has_quorum(m->replica, written) ||
                         replica_living_have(m->replica, written);
@@ -163,7 +163,7 @@ static void finish(struct world *w, struct machine *m) {
     }
     d->has_restored = was_lost;
     d->resets_before = w->durability_resets;
-    backup_bring_close(&d->restore.bring);
+    backup_restorer_close(&d->restore.restorer);
     world_count(w, TALLY_RESTORED);
     survivor_note_restored(w);
 }
@@ -171,12 +171,12 @@ static void finish(struct world *w, struct machine *m) {
 static void go_on(struct world *w, struct machine *m) {
     struct restore *restore = &w->disaster.restore;
     struct status why = { 0 };
-    if (!backup_bring_is_kept(restore->bring, m->store)) {
+    if (!backup_restorer_is_kept(restore->restorer, m->store)) {
         world_count(w, TALLY_RESTORED_ANEW);
-        backup_bring_close(&restore->bring);
+        backup_restorer_close(&restore->restorer);
         begin(w, m);
     }
-    if (backup_bring_phase(restore->bring) == BACKUP_APPLIED) {
+    if (backup_restorer_phase(restore->restorer) == BACKUP_APPLIED) {
         finish(w, m);
         return;
     }
@@ -185,7 +185,7 @@ static void go_on(struct world *w, struct machine *m) {
         TRACE(w, "n%u: the restore has failed: %s", m->idx, why.text);
         world_count(w, TALLY_RESTORE_REFUSED);
         w->disaster.is_copy_gone = rc.err == E_DENIED; /* No later try can succeed. */
-        backup_bring_close(&restore->bring);
+        backup_restorer_close(&restore->restorer);
     }
 }
 
@@ -228,16 +228,16 @@ void restore_step(struct world *w) {
     struct disaster *d = &w->disaster;
     struct machine *m = &w->machines[d->restore.machine];
     if (is_served(w, false)) {
-        backup_bring_close(&d->restore.bring);
+        backup_restorer_close(&d->restore.restorer);
         d->is_copy_gone = rng_once_in(&w->rng, 3); /* As it will be on that day. */
         take_copy(w);
         return;
     }
-    if (d->restore.bring != NULL &&
+    if (d->restore.restorer != NULL &&
         (!m->is_up || m->process_id != d->restore.process_id || !m->is_held)) {
-        backup_bring_close(&d->restore.bring);
+        backup_restorer_close(&d->restore.restorer);
     }
-    if (d->restore.bring == NULL) {
+    if (d->restore.restorer == NULL) {
         begin_any(w);
     } else if (disaster_is_living(w, m)) {
         go_on(w, m);
@@ -245,5 +245,5 @@ void restore_step(struct world *w) {
 }
 
 void restore_close(struct world *w) {
-    backup_bring_close(&w->disaster.restore.bring);
+    backup_restorer_close(&w->disaster.restore.restorer);
 }

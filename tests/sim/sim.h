@@ -338,10 +338,10 @@ struct copy {
     struct store_stamp replaced[CELL_COUNT];
 };
 
-struct backup_bring;
+struct backup_restorer;
 /* Bringing it back. */
 struct restore {
-    struct backup_bring *bring; /* NULL: none is under way. */
+    struct backup_restorer *restorer; /* NULL: none is under way. */
     uint8_t machine;
     uint32_t process_id;
 };

@@ -135,7 +135,7 @@ static RC check_vector(const struct store *s, const struct store_known *peer, ui
 
 /* Reserves space for the new entries. The caller counts the local writer in the version vector even
  * before its first write. */
-static RC make_room(struct store *s, const struct added *added, size_t listed_count) {
+static RC reserve_entries(struct store *s, const struct added *added, size_t listed_count) {
     struct writers *w = &s->writers;
     if (added->listed_count > 0 && (listed_count + added->listed_count > w->listed_count_max ||
                                     !writers_reserve(w, added->writer_count))) {
@@ -149,7 +149,8 @@ RC store_reserve_known(struct store *s, const struct store_known *peer, uint64_t
     const struct writers *w = &s->writers;
     struct added added = { 0 };
     TRY(check_vector(s, peer, now_unix_ms, false, &added));
-    return make_room(s, &added, w->listed_count + (w->at[w->own_idx].known_hlc == 0 ? 1U : 0));
+    return reserve_entries(s, &added,
+                           w->listed_count + (w->at[w->own_idx].known_hlc == 0 ? 1U : 0));
 }
 
 RC store_join_known(struct store *s, const struct store_known *peer, uint64_t now_unix_ms) {
@@ -171,7 +172,7 @@ RC store_join_floor(struct store *s, const struct store_known *peer, uint64_t no
     struct writers *w = &s->writers;
     struct added added = { 0 };
     TRY(check_vector(s, peer, now_unix_ms, true, &added));
-    TRY(make_room(s, &added, store_floor_count(s)));
+    TRY(reserve_entries(s, &added, store_floor_count(s)));
     for (size_t i = 0; i < peer->count; i++) {
         const struct store_known_entry *e = &peer->entries[i];
         if (e->hlc > w->floor_rest_hlc) {

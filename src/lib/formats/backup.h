@@ -13,7 +13,7 @@
  * that changed after it was read appears again in a later chunk.
  *
  * A restore reads the chunks from last to first, and writes nothing until all are verified
- * (node/backup/bring.h). A development node keeps its data in a file of the same format.
+ * (node/backup/restorer.h). A development node keeps its data in a file of the same format.
  *
  * Pure, any thread. Programs without the key can read headers and frames. */
 #pragma once

@@ -132,13 +132,13 @@ struct reading {
     struct backup_file file;
     struct xaes_key key;
     struct backup_head end;
-    struct backup_bring *bring;
+    struct backup_restorer *restorer;
 };
 
 static const struct backup_wanted all = { .is_all = true };
 
 static void reading_close(struct reading *reading) {
-    backup_bring_close(&reading->bring);
+    backup_restorer_close(&reading->restorer);
     xaes_key_close(&reading->key);
     backup_file_close(&reading->file);
 }
@@ -152,18 +152,18 @@ static RC read_chunk(struct dev_data *data, struct reading *reading, size_t idx,
     TRY(backup_file_read(&reading->file, idx, &arena, &chunk, why));
     TRY(backup_open(&reading->key, &reading->file.header, &chunk, &arena, &opened));
     const struct backup_step step = { &all, now_unix_ms(data) };
-    return backup_bring_stage(reading->bring, &opened, &step, why);
+    return backup_restorer_stage(reading->restorer, &opened, &step, why);
 }
 
 static RC stage(struct dev_data *data, struct reading *reading, struct status *why) {
-    const struct backup_bring_cfg cfg = { .limits = service_kv_cfg(data->shared->kv),
-                                          .header = &reading->file.header,
-                                          .end = &reading->end,
-                                          .is_rewrite = true };
+    const struct backup_restorer_cfg cfg = { .limits = service_kv_cfg(data->shared->kv),
+                                             .header = &reading->file.header,
+                                             .end = &reading->end,
+                                             .is_rewrite = true };
     if (reading->end.number != reading->file.count - 1) {
         return FAIL(why, MALFORMED, "%s lacks a chunk", reading->file.path);
     }
-    TRY(backup_bring_init(&reading->bring, &cfg));
+    TRY(backup_restorer_init(&reading->restorer, &cfg));
     for (size_t i = reading->file.count - 1; i > 0; i--) {
         TRY(read_chunk(data, reading, i - 1, why));
     }
@@ -171,13 +171,13 @@ static RC stage(struct dev_data *data, struct reading *reading, struct status *w
 }
 
 /* The store is empty, so no wallet is contested. */
-static RC apply(struct dev_data *data, struct backup_bring *bring, struct status *why) {
+static RC apply(struct dev_data *data, struct backup_restorer *restorer, struct status *why) {
     const struct backup_step step = { &all, now_unix_ms(data) };
-    while (backup_bring_phase(bring) != BACKUP_APPLIED) {
-        if (backup_bring_phase(bring) == BACKUP_CHECKED) {
-            backup_bring_commit(bring, STORE_STAMP_NONE);
+    while (backup_restorer_phase(restorer) != BACKUP_APPLIED) {
+        if (backup_restorer_phase(restorer) == BACKUP_CHECKED) {
+            backup_restorer_commit(restorer, STORE_STAMP_NONE);
         }
-        TRY(service_backup_bring(data->shared->kv, bring, &step, why));
+        TRY(service_backup_restore_step(data->shared->kv, restorer, &step, why));
     }
     return OK;
 }
@@ -232,10 +232,10 @@ static RC read_file(struct dev_data *data, struct status *why) {
         return set_aside(data, &reason, why);
     }
     TRY(rc);
-    TRY(apply(data, reading.bring, why));
+    TRY(apply(data, reading.restorer, why));
     char date[CLOCK_TEXT_BYTES];
     LOG(INFO, "node.data", "records=%" PRIu64 " as_of=\"%s\" file=\"%s\"",
-        backup_bring_tally(reading.bring)->restored_count,
+        backup_restorer_tally(reading.restorer)->restored_count,
         clock_text(reading.end.unix_ms / 1000, date), data->path);
     return OK;
 }

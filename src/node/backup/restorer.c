@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Restores a backup into a store in three phases: stage the chunks, check the staged records, and
  * apply them. The header describes the design. */
-#include "backup/bring.h"
+#include "backup/restorer.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,7 +20,7 @@
 #define PRIVATE_KEY_SUFFIX "/private_key"
 #define SHOWN_KEY_BYTES 64
 
-struct backup_bring {
+struct backup_restorer {
     enum backup_phase phase;
     uint16_t version;
     struct backup_head end;
@@ -48,25 +48,25 @@ struct backup_bring {
 
 /* ---- Lifecycle ---- */
 
-static RC open_staging(struct backup_bring *bring, const struct backup_header *header) {
+static RC open_staging(struct backup_restorer *restorer, const struct backup_header *header) {
     uint8_t hash[SHA256_BYTES];
-    struct store_cfg cfg = bring->limits;
+    struct store_cfg cfg = restorer->limits;
     TRY(sha256((struct span){ header->id, sizeof(header->id) }, hash));
-    memcpy(bring->writer, hash, sizeof(bring->writer));
+    memcpy(restorer->writer, hash, sizeof(restorer->writer));
     cfg.recent_count_max = 0;
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
     TRY(random_bytes(cfg.writer, sizeof(cfg.writer)));
-    return store_init(&bring->staged, &cfg);
+    return store_init(&restorer->staged, &cfg);
 }
 
-RC backup_bring_init(struct backup_bring **out, const struct backup_bring_cfg *cfg) {
+RC backup_restorer_init(struct backup_restorer **out, const struct backup_restorer_cfg *cfg) {
     *out = NULL;
     const struct backup_head *end = cfg->end;
     bool is_salvage = cfg->salvage_count > 0;
     ENSURE(is_salvage || (end->is_end && end->number > 0), INVALID);
-    AUTO(backup_bring_close) struct backup_bring *bring = malloc(sizeof(*bring));
-    ENSURE(bring != NULL, NOMEM);
-    *bring = (struct backup_bring){
+    AUTO(backup_restorer_close) struct backup_restorer *restorer = malloc(sizeof(*restorer));
+    ENSURE(restorer != NULL, NOMEM);
+    *restorer = (struct backup_restorer){
         .version = cfg->header->version,
         .end = *end,
         .limits = *cfg->limits,
@@ -75,46 +75,46 @@ RC backup_bring_init(struct backup_bring **out, const struct backup_bring_cfg *c
         .left_count = is_salvage ? cfg->salvage_count : end->number,
         .next_number = end->number + (end->is_end ? 0 : 1),
     };
-    bring->tally.missing_chunk_count = bring->next_number;
-    memcpy(bring->next_tag, end->previous, sizeof(bring->next_tag));
-    TRY(open_staging(bring, cfg->header));
-    *out = bring;
-    bring = NULL;
+    restorer->tally.missing_chunk_count = restorer->next_number;
+    memcpy(restorer->next_tag, end->previous, sizeof(restorer->next_tag));
+    TRY(open_staging(restorer, cfg->header));
+    *out = restorer;
+    restorer = NULL;
     return OK;
 }
 
-void backup_bring_close(struct backup_bring **bring) {
-    if (*bring == NULL) {
+void backup_restorer_close(struct backup_restorer **restorer) {
+    if (*restorer == NULL) {
         return;
     }
-    store_close(&(*bring)->staged);
-    free(*bring);
-    *bring = NULL;
+    store_close(&(*restorer)->staged);
+    free(*restorer);
+    *restorer = NULL;
 }
 
-enum backup_phase backup_bring_phase(const struct backup_bring *bring) {
-    return bring->phase;
+enum backup_phase backup_restorer_phase(const struct backup_restorer *restorer) {
+    return restorer->phase;
 }
 
-uint64_t backup_bring_left(const struct backup_bring *bring) {
-    return bring->left_count;
+uint64_t backup_restorer_left(const struct backup_restorer *restorer) {
+    return restorer->left_count;
 }
 
-struct store_stamp backup_bring_newest(const struct backup_bring *bring) {
-    return bring->newest;
+struct store_stamp backup_restorer_newest(const struct backup_restorer *restorer) {
+    return restorer->newest;
 }
 
-const struct backup_tally *backup_bring_tally(const struct backup_bring *bring) {
-    return &bring->tally;
+const struct backup_tally *backup_restorer_tally(const struct backup_restorer *restorer) {
+    return &restorer->tally;
 }
 
-const struct store_stamp *backup_bring_written(const struct backup_bring *bring) {
-    return &bring->written;
+const struct store_stamp *backup_restorer_written(const struct backup_restorer *restorer) {
+    return &restorer->written;
 }
 
-bool backup_bring_is_kept(const struct backup_bring *bring, const struct store *s) {
-    return store_stamp_is_none(&bring->written) ||
-           store_writer_is_of(bring->written.writer, store_writer(s));
+bool backup_restorer_is_kept(const struct backup_restorer *restorer, const struct store *s) {
+    return store_stamp_is_none(&restorer->written) ||
+           store_writer_is_of(restorer->written.writer, store_writer(s));
 }
 
 /* ---- Records ---- */
@@ -152,8 +152,8 @@ static bool is_wanted(const struct backup_wanted *wanted, uint64_t app_id, struc
     return has_prefix_selection(wanted) && span_has_prefix(key, wanted->prefix);
 }
 
-static bool is_merge(const struct backup_bring *bring, const struct backup_step *step) {
-    return step->wanted->is_all && !bring->is_rewrite;
+static bool is_merge(const struct backup_restorer *restorer, const struct backup_step *step) {
+    return step->wanted->is_all && !restorer->is_rewrite;
 }
 
 /* Returns the setting that must be raised, or NULL. */
@@ -201,9 +201,9 @@ RC backup_open(const struct xaes_key *key, const struct backup_header *header,
     struct span plain = SPAN_EMPTY;
     *out = (struct backup_opened){ 0 };
     TRY(backup_head_open(key, header, chunk->head, &out->head));
-    uint8_t *room = arena_take(arena, chunk->body.len);
-    ENSURE(room != NULL, NOMEM);
-    TRY(backup_body_open(key, chunk, room, &plain));
+    uint8_t *buffer = arena_take(arena, chunk->body.len);
+    ENSURE(buffer != NULL, NOMEM);
+    TRY(backup_body_open(key, chunk, buffer, &plain));
     struct reader r = { plain.ptr, plain.len };
     TRY(count_records(r, header->version, &out->count));
     out->records = arena_take(arena, out->count * sizeof(out->records[0]));
@@ -218,14 +218,15 @@ RC backup_open(const struct xaes_key *key, const struct backup_header *header,
 /* Version 1 has no timestamps. Its records are dated before any write that followed the start of the backup
  * on any node's clock: one millisecond per chunk, and in the order of the file. Every node computes the same
  * timestamps, so a repeated restore changes nothing. */
-static RC date_version_1(const struct backup_bring *bring, const struct backup_opened *chunk,
+static RC date_version_1(const struct backup_restorer *restorer, const struct backup_opened *chunk,
                          size_t idx, struct store_remote *out) {
     uint64_t expires_unix_ms = chunk->records[idx].expires_unix_ms;
-    uint64_t back_ms = bring->limits.clock_skew_ms + 1 + bring->end.number - chunk->head.number;
-    ENSURE(bring->end.begun_unix_ms > back_ms && idx >> STORE_HLC_LOGICAL_BITS == 0, MALFORMED);
-    uint64_t unix_ms = bring->end.begun_unix_ms - back_ms;
+    uint64_t back_ms =
+        restorer->limits.clock_skew_ms + 1 + restorer->end.number - chunk->head.number;
+    ENSURE(restorer->end.begun_unix_ms > back_ms && idx >> STORE_HLC_LOGICAL_BITS == 0, MALFORMED);
+    uint64_t unix_ms = restorer->end.begun_unix_ms - back_ms;
     out->stamp.hlc = unix_ms << STORE_HLC_LOGICAL_BITS | idx;
-    memcpy(out->stamp.writer, bring->writer, sizeof(out->stamp.writer));
+    memcpy(out->stamp.writer, restorer->writer, sizeof(out->stamp.writer));
     out->tombstone = out->ciphertext.len == 0;
     if (!out->tombstone && expires_unix_ms != 0) {
         uint64_t ttl_ms = expires_unix_ms > unix_ms ? expires_unix_ms - unix_ms : 1;
@@ -235,8 +236,8 @@ static RC date_version_1(const struct backup_bring *bring, const struct backup_o
 }
 
 /* Wallets are staged even if they are not selected: an address is judged by its private key. */
-static RC stage_record(struct backup_bring *bring, const struct backup_opened *chunk, size_t idx,
-                       const struct backup_step *step, struct status *why) {
+static RC stage_record(struct backup_restorer *restorer, const struct backup_opened *chunk,
+                       size_t idx, const struct backup_step *step, struct status *why) {
     const struct backup_record *record = &chunk->records[idx];
     if (!is_wanted(step->wanted, record->app_id, record->key) &&
         !(record->app_id == step->wanted->app_id && is_wallet(record->key))) {
@@ -251,57 +252,59 @@ static RC stage_record(struct backup_bring *bring, const struct backup_opened *c
                                    .tombstone = record->tombstone };
     struct store_merged merged = { .refusal = STORE_REFUSED_MALFORMED };
     struct rc rc =
-        bring->version == BACKUP_VERSION_1 ? date_version_1(bring, chunk, idx, &remote) : OK;
+        restorer->version == BACKUP_VERSION_1 ? date_version_1(restorer, chunk, idx, &remote) : OK;
     /* New writes get new timestamps, so they are not refused if this clock has gone back. */
-    uint64_t now_unix_ms = is_merge(bring, step) || step->now_unix_ms > bring->end.unix_ms
+    uint64_t now_unix_ms = is_merge(restorer, step) || step->now_unix_ms > restorer->end.unix_ms
                                ? step->now_unix_ms
-                               : bring->end.unix_ms;
-    rc = rc.err == E_OK ? store_merge(bring->staged, &remote, now_unix_ms, &merged) : rc;
-    bring->staged_hlc = remote.stamp.hlc > bring->staged_hlc ? remote.stamp.hlc : bring->staged_hlc;
+                               : restorer->end.unix_ms;
+    rc = rc.err == E_OK ? store_merge(restorer->staged, &remote, now_unix_ms, &merged) : rc;
+    restorer->staged_hlc =
+        remote.stamp.hlc > restorer->staged_hlc ? remote.stamp.hlc : restorer->staged_hlc;
     return explain(rc, record->app_id, merged.refusal, why);
 }
 
-static bool is_next(const struct backup_bring *bring, const struct backup_opened *chunk) {
-    if (chunk == NULL || chunk->head.number >= bring->next_number) {
+static bool is_next(const struct backup_restorer *restorer, const struct backup_opened *chunk) {
+    if (chunk == NULL || chunk->head.number >= restorer->next_number) {
         return false;
     }
-    return bring->is_salvage ||
-           (chunk->head.number + 1 == bring->next_number &&
-            span_equal(chunk->tag, (struct span){ bring->next_tag, sizeof(bring->next_tag) }));
+    return restorer->is_salvage ||
+           (chunk->head.number + 1 == restorer->next_number &&
+            span_equal(chunk->tag,
+                       (struct span){ restorer->next_tag, sizeof(restorer->next_tag) }));
 }
 
-RC backup_bring_stage(struct backup_bring *bring, const struct backup_opened *chunk,
-                      const struct backup_step *step, struct status *why) {
-    ASSERT(bring->phase == BACKUP_STAGING);
-    if (is_next(bring, chunk)) {
+RC backup_restorer_stage(struct backup_restorer *restorer, const struct backup_opened *chunk,
+                         const struct backup_step *step, struct status *why) {
+    ASSERT(restorer->phase == BACKUP_STAGING);
+    if (is_next(restorer, chunk)) {
         for (size_t i = 0; i < chunk->count; i++) {
-            TRY(stage_record(bring, chunk, i, step, why));
+            TRY(stage_record(restorer, chunk, i, step, why));
         }
-        bring->next_number = chunk->head.number;
-        memcpy(bring->next_tag, chunk->head.previous, sizeof(bring->next_tag));
-        bring->tally.missing_chunk_count--;
-    } else if (!bring->is_salvage) {
+        restorer->next_number = chunk->head.number;
+        memcpy(restorer->next_tag, chunk->head.previous, sizeof(restorer->next_tag));
+        restorer->tally.missing_chunk_count--;
+    } else if (!restorer->is_salvage) {
         return FAIL(why, INVALID, "the backup is damaged: chunk %" PRIu64 " is missing or replaced",
-                    bring->next_number - 1);
+                    restorer->next_number - 1);
     }
-    if (--bring->left_count == 0) {
-        bring->staged_last = store_log_last(bring->staged);
-        bring->phase = BACKUP_CHECKING;
+    if (--restorer->left_count == 0) {
+        restorer->staged_last = store_log_last(restorer->staged);
+        restorer->phase = BACKUP_CHECKING;
     }
     return OK;
 }
 
 /* Reads the staged record after bring->position. Returns false at the end. */
-static bool peek(struct backup_bring *bring, struct store_record *out) {
-    struct store_log_page page = { .next = bring->position, .more = true };
+static bool peek(struct backup_restorer *restorer, struct store_record *out) {
+    struct store_log_page page = { .next = restorer->position, .more = true };
     while (page.count == 0 && page.more) {
         const struct store_log_query query = { .since = page.next,
                                                .bytes_max = SIZE_MAX,
                                                .record_count_max = 1 };
-        struct rc rc = store_log_read(bring->staged, &query, out, &page);
+        struct rc rc = store_log_read(restorer->staged, &query, out, &page);
         ASSERT(rc.err == E_OK);
     }
-    return page.count == 1 && out->position <= bring->staged_last;
+    return page.count == 1 && out->position <= restorer->staged_last;
 }
 
 /* ---- Checking ---- */
@@ -317,19 +320,19 @@ static struct rc fail_unmatched(const struct backup_wanted *wanted, const char *
                 wanted->app_id, what, text, key.len > SHOWN_KEY_BYTES ? "..." : "");
 }
 
-static RC check_selection(const struct backup_bring *bring, const struct backup_wanted *wanted,
-                          struct status *why) {
+static RC check_selection(const struct backup_restorer *restorer,
+                          const struct backup_wanted *wanted, struct status *why) {
     const struct store_range range = { .app_id = wanted->app_id,
                                        .prefix = wanted->prefix,
                                        .limit = 1 };
     struct store_record record;
     struct store_page page;
     for (size_t i = 0; i < wanted->key_count; i++) {
-        if (find(bring->staged, wanted->app_id, wanted->keys[i]).ciphertext.len == 0) {
+        if (find(restorer->staged, wanted->app_id, wanted->keys[i]).ciphertext.len == 0) {
             return fail_unmatched(wanted, "under the key", wanted->keys[i], why);
         }
     }
-    TRY(store_list(bring->staged, &range, &record, &page));
+    TRY(store_list(restorer->staged, &range, &record, &page));
     if (page.count > 0 || !has_prefix_selection(wanted)) {
         return OK;
     }
@@ -359,28 +362,29 @@ static uint64_t bytes_of(const struct store_record *record) {
                : STORE_RECORD_BYTES + record->key.len + record->ciphertext.len;
 }
 
-static RC check_record(struct backup_bring *bring, const struct store *s,
+static RC check_record(struct backup_restorer *restorer, const struct store *s,
                        const struct store_record *record, const struct backup_step *step,
                        struct status *why) {
     struct store_record here = find(s, record->app_id, record->key);
     here.key = record->key;
-    if (store_stamp_compare(&here.stamp, &bring->newest) > 0) {
-        bring->newest = here.stamp;
+    if (store_stamp_compare(&here.stamp, &restorer->newest) > 0) {
+        restorer->newest = here.stamp;
     }
-    bool is_written = is_merge(bring, step) ? store_stamp_compare(&record->stamp, &here.stamp) > 0
-                                            : is_live(record, step->now_unix_ms);
+    bool is_written = is_merge(restorer, step)
+                          ? store_stamp_compare(&record->stamp, &here.stamp) > 0
+                          : is_live(record, step->now_unix_ms);
     if (is_written && bytes_of(record) > bytes_of(&here)) {
-        bring->growth_bytes += bytes_of(record) - bytes_of(&here);
+        restorer->growth_bytes += bytes_of(record) - bytes_of(&here);
     }
-    return is_merge(bring, step) && store_stamp_is_none(&here.stamp)
+    return is_merge(restorer, step) && store_stamp_is_none(&here.stamp)
                ? check_not_shortened(s, record, step->now_unix_ms, why)
                : OK;
 }
 
 /* Several nodes together may have let an application exceed its quota, so a full restore ignores quotas. */
-static RC check_room(const struct backup_bring *bring, const struct store *s,
-                     const struct backup_wanted *wanted, struct status *why) {
-    const struct store_cfg *limits = &bring->limits;
+static RC check_capacity(const struct backup_restorer *restorer, const struct store *s,
+                         const struct backup_wanted *wanted, struct status *why) {
+    const struct store_cfg *limits = &restorer->limits;
     struct store_stats all;
     struct store_stats app;
     store_stats(s, &all);
@@ -389,40 +393,40 @@ static RC check_room(const struct backup_bring *bring, const struct store *s,
         wanted->is_all ? limits->hard_bytes_max : limits->total_bytes_max + limits->reserve_bytes;
     uint64_t app_max = limits->app_bytes_max +
                        (app.tombstone_count + app.expired_count > 0 ? limits->dead_bytes_free : 0);
-    if (bring->growth_bytes > 0 && all.bytes + bring->growth_bytes > total_max) {
+    if (restorer->growth_bytes > 0 && all.bytes + restorer->growth_bytes > total_max) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
                    "the backup does not fit on this node: raise MAX_STORE_BYTES");
         return ERR(QUOTA);
     }
-    bool is_over =
-        !wanted->is_all && bring->growth_bytes > 0 && app.bytes + bring->growth_bytes > app_max;
+    bool is_over = !wanted->is_all && restorer->growth_bytes > 0 &&
+                   app.bytes + restorer->growth_bytes > app_max;
     return explain(is_over ? ERR(QUOTA) : OK, wanted->app_id, STORE_REFUSED_APP_BYTES, why);
 }
 
-static RC check_section(struct backup_bring *bring, const struct store *s,
+static RC check_section(struct backup_restorer *restorer, const struct store *s,
                         const struct backup_step *step, struct status *why) {
     const struct backup_wanted *wanted = step->wanted;
     struct store_record record;
     for (unsigned i = 0; i < BACKUP_SECTION_COUNT; i++) {
-        if (!peek(bring, &record)) {
-            TRY(wanted->is_all ? OK : check_selection(bring, wanted, why));
-            TRY(check_room(bring, s, wanted, why));
-            bring->phase = BACKUP_CHECKED;
+        if (!peek(restorer, &record)) {
+            TRY(wanted->is_all ? OK : check_selection(restorer, wanted, why));
+            TRY(check_capacity(restorer, s, wanted, why));
+            restorer->phase = BACKUP_CHECKED;
             return OK;
         }
         if (is_wanted(wanted, record.app_id, record.key)) {
-            TRY(check_record(bring, s, &record, step, why));
+            TRY(check_record(restorer, s, &record, step, why));
         }
-        bring->position = record.position;
+        restorer->position = record.position;
     }
     return OK;
 }
 
-void backup_bring_commit(struct backup_bring *bring, struct store_stamp begun) {
-    ASSERT(bring->phase == BACKUP_CHECKED);
-    bring->begun = begun;
-    bring->position = 0;
-    bring->phase = BACKUP_APPLYING;
+void backup_restorer_commit(struct backup_restorer *restorer, struct store_stamp begun) {
+    ASSERT(restorer->phase == BACKUP_CHECKED);
+    restorer->begun = begun;
+    restorer->position = 0;
+    restorer->phase = BACKUP_APPLYING;
 }
 
 /* ---- Applying ---- */
@@ -431,9 +435,9 @@ static void count(const struct store_record *record, uint64_t *counter) {
     *counter += record->app_id != AUTH_APP_ID_CLUSTER && record->ciphertext.len > 0 ? 1 : 0;
 }
 
-static RC merge(struct backup_bring *bring, struct store *s, const struct store_record *record,
-                uint64_t now_unix_ms, struct status *why) {
-    struct backup_tally *tally = &bring->tally;
+static RC merge(struct backup_restorer *restorer, struct store *s,
+                const struct store_record *record, uint64_t now_unix_ms, struct status *why) {
+    struct backup_tally *tally = &restorer->tally;
     const struct store_remote remote = { .app_id = record->app_id,
                                          .key = record->key,
                                          .ciphertext = record->ciphertext,
@@ -454,7 +458,7 @@ static RC merge(struct backup_bring *bring, struct store *s, const struct store_
     return OK;
 }
 
-static RC put(struct backup_bring *bring, struct store *s, const struct store_record *record,
+static RC put(struct backup_restorer *restorer, struct store *s, const struct store_record *record,
               const struct backup_step *step, struct status *why) {
     uint64_t expires_unix_ms = record->expires_unix_ms;
     uint64_t ttl_ms = expires_unix_ms == 0 ? 0 : expires_unix_ms - step->now_unix_ms;
@@ -464,19 +468,19 @@ static RC put(struct backup_bring *bring, struct store *s, const struct store_re
         .ciphertext = record->ciphertext,
         .ttl_ms = ttl_ms < STORE_TTL_MS_MAX ? ttl_ms : STORE_TTL_MS_MAX,
         .now_unix_ms = step->now_unix_ms,
-        .seen = bring->begun,
+        .seen = restorer->begun,
         .was_here = step->wanted->is_all,
     };
     struct store_written written;
     struct rc rc = store_put(s, &write, &written);
     TRY(explain(rc, record->app_id, written.refusal, why));
-    bring->written = written.stamp;
-    count(record, &bring->tally.restored_count);
+    restorer->written = written.stamp;
+    count(record, &restorer->tally.restored_count);
     return OK;
 }
 
 /* Returns the staged private key that belongs to an address, or else the record itself. */
-static struct store_record private_key_of(const struct backup_bring *bring,
+static struct store_record private_key_of(const struct backup_restorer *restorer,
                                           const struct store_record *record, uint64_t now_unix_ms) {
     const struct span suffix = SPAN_LIT(ADDRESS_SUFFIX);
     const struct span stem = { record->key.ptr, record->key.len - suffix.len };
@@ -487,7 +491,7 @@ static struct store_record private_key_of(const struct backup_bring *bring,
         write_span(&key, SPAN_LIT(PRIVATE_KEY_SUFFIX)).err != E_OK) {
         return *record;
     }
-    const struct store_record found = find(bring->staged, record->app_id, writer_span(&key));
+    const struct store_record found = find(restorer->staged, record->app_id, writer_span(&key));
     return is_live(&found, now_unix_ms) ? found : *record;
 }
 
@@ -500,52 +504,53 @@ static bool differs(const struct store *s, const struct store_record *record,
 
 /* Returns true if the caller must resolve this live half of a wallet. In a serving cluster only a majority
  * can tell that a wallet is absent. */
-static bool defer_wallet(struct backup_bring *bring, const struct store *s,
+static bool defer_wallet(struct backup_restorer *restorer, const struct store *s,
                          const struct store_record *record, const struct backup_step *step) {
-    const struct store_record private_key = private_key_of(bring, record, step->now_unix_ms);
-    bool is_contested = differs(s, record, step->now_unix_ms) ||
-                        (!bring->may_merge_wallet && differs(s, &private_key, step->now_unix_ms));
-    bring->may_merge_wallet = false;
+    const struct store_record private_key = private_key_of(restorer, record, step->now_unix_ms);
+    bool is_contested =
+        differs(s, record, step->now_unix_ms) ||
+        (!restorer->may_merge_wallet && differs(s, &private_key, step->now_unix_ms));
+    restorer->may_merge_wallet = false;
     if (step->wanted->is_all && !is_contested) {
         return false;
     }
-    bring->wallet = (struct backup_wallet){
+    restorer->wallet = (struct backup_wallet){
         .record = *record,
         .private_key = private_key,
         .is_private_key_wanted = is_wanted(step->wanted, record->app_id, private_key.key),
     };
-    bring->phase = BACKUP_WALLET;
+    restorer->phase = BACKUP_WALLET;
     return true;
 }
 
-static RC apply_record(struct backup_bring *bring, struct store *s,
+static RC apply_record(struct backup_restorer *restorer, struct store *s,
                        const struct store_record *record, const struct backup_step *step,
                        struct status *why) {
     const struct store_record here = find(s, record->app_id, record->key);
     bool is_live_wallet = is_wallet(record->key) && is_live(&here, step->now_unix_ms);
     if (!is_live(record, step->now_unix_ms)) {
-        if (is_merge(bring, step) && !is_live_wallet) {
-            return merge(bring, s, record, step->now_unix_ms, why);
+        if (is_merge(restorer, step) && !is_live_wallet) {
+            return merge(restorer, s, record, step->now_unix_ms, why);
         }
-        count(record, &bring->tally.expired_count);
+        count(record, &restorer->tally.expired_count);
         return OK;
     }
     const struct store_stamp version = store_record_version(&here);
-    if (!is_live_wallet && !store_stamp_is_none(&bring->begun) &&
-        store_stamp_compare(&version, &bring->begun) > 0) {
+    if (!is_live_wallet && !store_stamp_is_none(&restorer->begun) &&
+        store_stamp_compare(&version, &restorer->begun) > 0) {
         bool is_same = span_equal(here.ciphertext, record->ciphertext);
-        count(record, is_same ? &bring->tally.restored_count : &bring->tally.newer_count);
+        count(record, is_same ? &restorer->tally.restored_count : &restorer->tally.newer_count);
         return OK;
     }
-    if (is_wallet(record->key) && defer_wallet(bring, s, record, step)) {
+    if (is_wallet(record->key) && defer_wallet(restorer, s, record, step)) {
         return OK;
     }
-    return is_merge(bring, step) ? merge(bring, s, record, step->now_unix_ms, why)
-                                 : put(bring, s, record, step, why);
+    return is_merge(restorer, step) ? merge(restorer, s, record, step->now_unix_ms, why)
+                                    : put(restorer, s, record, step, why);
 }
 
 /* Frees a staged value, so that the node never holds all data twice. */
-static void release(struct backup_bring *bring, const struct store_record *record) {
+static void release(struct backup_restorer *restorer, const struct store_record *record) {
     uint8_t key[STORE_KEY_BYTES_MAX]; /* store_merge must not get a key borrowed from the store. */
     struct store_merged merged;
     struct store_remote tombstone = { .app_id = record->app_id,
@@ -555,14 +560,14 @@ static void release(struct backup_bring *bring, const struct store_record *recor
     memcpy(key, record->key.ptr, record->key.len);
     tombstone.stamp.hlc++;
     struct rc rc =
-        store_merge(bring->staged, &tombstone, store_stamp_unix_ms(&tombstone.stamp), &merged);
+        store_merge(restorer->staged, &tombstone, store_stamp_unix_ms(&tombstone.stamp), &merged);
     (void)rc.err; /* The value is then freed with the staging store. */
 }
 
 /* Makes an ordinary write. The one before the first merge keeps the version vector from being empty, which
  * would exempt this node from being reset by a member that has collected later deletes. The one after the
  * last merge is what other members acknowledge. */
-static RC mark_progress(struct backup_bring *bring, struct store *s, uint64_t now_unix_ms,
+static RC mark_progress(struct backup_restorer *restorer, struct store *s, uint64_t now_unix_ms,
                         struct status *why) {
     const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
                                        .key = SPAN_LIT(PROGRESS_KEY),
@@ -571,91 +576,91 @@ static RC mark_progress(struct backup_bring *bring, struct store *s, uint64_t no
     struct store_written written;
     struct rc rc = store_delete(s, &write, &written);
     TRY(explain(rc, write.app_id, written.refusal, why));
-    bring->written = written.stamp;
+    restorer->written = written.stamp;
     return OK;
 }
 
-static RC mark_horizon(const struct backup_bring *bring, struct store *s, uint64_t now_unix_ms,
-                       struct status *why) {
+static RC mark_horizon(const struct backup_restorer *restorer, struct store *s,
+                       uint64_t now_unix_ms, struct status *why) {
     struct store_merged merged;
-    struct rc rc = backup_horizon_raise(s, bring->staged_hlc, now_unix_ms, &merged);
+    struct rc rc = backup_horizon_raise(s, restorer->staged_hlc, now_unix_ms, &merged);
     return explain(rc, AUTH_APP_ID_CLUSTER, merged.refusal, why);
 }
 
 /* The end of the file counts values that had expired when the backup was taken; the chunks may omit them. */
-static void complete_tally(struct backup_bring *bring) {
-    struct backup_tally *t = &bring->tally;
+static void complete_tally(struct backup_restorer *restorer) {
+    struct backup_tally *t = &restorer->tally;
     uint64_t seen = t->restored_count + t->expired_count + t->newer_count + t->renamed_count;
-    uint64_t unseen = bring->end.record_count > seen ? bring->end.record_count - seen : 0;
-    bool is_whole = bring->end.is_end && t->missing_chunk_count == 0;
+    uint64_t unseen = restorer->end.record_count > seen ? restorer->end.record_count - seen : 0;
+    bool is_whole = restorer->end.is_end && t->missing_chunk_count == 0;
     *(is_whole ? &t->expired_count : &t->missing_count) += unseen;
 }
 
-static RC finish(struct backup_bring *bring, struct store *s, const struct backup_step *step,
+static RC finish(struct backup_restorer *restorer, struct store *s, const struct backup_step *step,
                  struct status *why) {
-    if (is_merge(bring, step)) {
-        TRY(mark_horizon(bring, s, step->now_unix_ms, why));
-        TRY(mark_progress(bring, s, step->now_unix_ms, why));
+    if (is_merge(restorer, step)) {
+        TRY(mark_horizon(restorer, s, step->now_unix_ms, why));
+        TRY(mark_progress(restorer, s, step->now_unix_ms, why));
     }
     if (step->wanted->is_all) {
-        complete_tally(bring);
+        complete_tally(restorer);
     }
-    bring->phase = BACKUP_APPLIED;
+    restorer->phase = BACKUP_APPLIED;
     return OK;
 }
 
-static RC apply_section(struct backup_bring *bring, struct store *s, const struct backup_step *step,
-                        struct status *why) {
+static RC apply_section(struct backup_restorer *restorer, struct store *s,
+                        const struct backup_step *step, struct status *why) {
     struct store_record record;
     size_t bytes = 0;
-    if (is_merge(bring, step) && store_stamp_is_none(&bring->written)) {
-        TRY(mark_progress(bring, s, step->now_unix_ms, why));
+    if (is_merge(restorer, step) && store_stamp_is_none(&restorer->written)) {
+        TRY(mark_progress(restorer, s, step->now_unix_ms, why));
     }
     for (unsigned i = 0; i < BACKUP_SECTION_COUNT && bytes < BACKUP_SECTION_BYTES; i++) {
-        if (!peek(bring, &record)) {
-            return finish(bring, s, step, why);
+        if (!peek(restorer, &record)) {
+            return finish(restorer, s, step, why);
         }
         if (is_wanted(step->wanted, record.app_id, record.key)) {
-            TRY(apply_record(bring, s, &record, step, why));
+            TRY(apply_record(restorer, s, &record, step, why));
         }
-        if (bring->phase == BACKUP_WALLET) {
+        if (restorer->phase == BACKUP_WALLET) {
             return OK;
         }
-        bring->position = record.position;
+        restorer->position = record.position;
         bytes += record.ciphertext.len;
         if (record.ciphertext.len > STORE_RECORD_BYTES && !is_wallet(record.key)) {
-            release(bring, &record);
+            release(restorer, &record);
         }
     }
     return OK;
 }
 
-RC backup_bring_step(struct backup_bring *bring, struct store *s, const struct backup_step *step,
-                     struct status *why) {
-    if (bring->phase == BACKUP_CHECKING) {
-        return check_section(bring, s, step, why);
+RC backup_restorer_step(struct backup_restorer *restorer, struct store *s,
+                        const struct backup_step *step, struct status *why) {
+    if (restorer->phase == BACKUP_CHECKING) {
+        return check_section(restorer, s, step, why);
     }
-    ASSERT(bring->phase == BACKUP_APPLYING);
-    if (!backup_bring_is_kept(bring, s)) {
+    ASSERT(restorer->phase == BACKUP_APPLYING);
+    if (!backup_restorer_is_kept(restorer, s)) {
         return FAIL(why, UNAVAILABLE,
                     "this node had to drop its data, including the restored records");
     }
-    return apply_section(bring, s, step, why);
+    return apply_section(restorer, s, step, why);
 }
 
-const struct backup_wallet *backup_bring_wallet(const struct backup_bring *bring) {
-    ASSERT(bring->phase == BACKUP_WALLET);
-    return &bring->wallet;
+const struct backup_wallet *backup_restorer_wallet(const struct backup_restorer *restorer) {
+    ASSERT(restorer->phase == BACKUP_WALLET);
+    return &restorer->wallet;
 }
 
-void backup_bring_resolve(struct backup_bring *bring, enum backup_resolution resolution) {
-    struct backup_tally *tally = &bring->tally;
-    ASSERT(bring->phase == BACKUP_WALLET);
-    bring->phase = BACKUP_APPLYING;
-    bring->may_merge_wallet = resolution == BACKUP_WALLET_MERGE;
-    if (!bring->may_merge_wallet) {
-        count(&bring->wallet.record,
+void backup_restorer_resolve(struct backup_restorer *restorer, enum backup_resolution resolution) {
+    struct backup_tally *tally = &restorer->tally;
+    ASSERT(restorer->phase == BACKUP_WALLET);
+    restorer->phase = BACKUP_APPLYING;
+    restorer->may_merge_wallet = resolution == BACKUP_WALLET_MERGE;
+    if (!restorer->may_merge_wallet) {
+        count(&restorer->wallet.record,
               resolution == BACKUP_WALLET_RENAMED ? &tally->renamed_count : &tally->restored_count);
-        bring->position = bring->wallet.record.position;
+        restorer->position = restorer->wallet.record.position;
     }
 }

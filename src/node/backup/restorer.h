@@ -15,9 +15,9 @@
 #include "formats/backup_claim.h"
 #include "store/store.h"
 
-struct backup_bring; /* Opaque. */
+struct backup_restorer; /* Opaque. */
 
-struct backup_bring_cfg {
+struct backup_restorer_cfg {
     const struct store_cfg *limits; /* Of the real store. */
     const struct backup_header *header;
     const struct backup_head *end; /* The file's end; when salvaging, its last intact head. */
@@ -27,19 +27,19 @@ struct backup_bring_cfg {
 };
 /* Creates a restore that the caller owns; *out is NULL on error. Copies cfg. INVALID: cfg->end is not an
  * end. NOMEM, IO, CRYPTO. */
-RC backup_bring_init(struct backup_bring **out, const struct backup_bring_cfg *cfg);
+RC backup_restorer_init(struct backup_restorer **out, const struct backup_restorer_cfg *cfg);
 /* Frees *bring and sets it to NULL. Accepts NULL. */
-void backup_bring_close(struct backup_bring **bring);
+void backup_restorer_close(struct backup_restorer **restorer);
 
 enum backup_phase {
-    BACKUP_STAGING,  /* Call backup_bring_stage. */
-    BACKUP_CHECKING, /* Call backup_bring_step. It writes nothing yet. */
-    BACKUP_CHECKED,  /* Call backup_bring_commit. */
-    BACKUP_APPLYING, /* Call backup_bring_step. */
-    BACKUP_WALLET,   /* Call backup_bring_wallet, and then backup_bring_resolve. */
+    BACKUP_STAGING,  /* Call backup_restorer_stage. */
+    BACKUP_CHECKING, /* Call backup_restorer_step. It writes nothing yet. */
+    BACKUP_CHECKED,  /* Call backup_restorer_commit. */
+    BACKUP_APPLYING, /* Call backup_restorer_step. */
+    BACKUP_WALLET,   /* Call backup_restorer_wallet, and then backup_restorer_resolve. */
     BACKUP_APPLIED,
 };
-enum backup_phase backup_bring_phase(const struct backup_bring *bring);
+enum backup_phase backup_restorer_phase(const struct backup_restorer *restorer);
 
 /* ---- Staging ---- */
 
@@ -61,11 +61,11 @@ struct backup_step {
 };
 
 /* Returns the number of parts that are not staged yet. The last of them is next. */
-uint64_t backup_bring_left(const struct backup_bring *bring);
+uint64_t backup_restorer_left(const struct backup_restorer *restorer);
 /* Stages the next part. When salvaging, chunk is NULL for a damaged part. INVALID: the chunk is not the next
  * in the chain. QUOTA, TOO_BIG, FUTURE, MALFORMED, NOMEM: the store could not hold a record. Sets *why. */
-RC backup_bring_stage(struct backup_bring *bring, const struct backup_opened *chunk,
-                      const struct backup_step *step, struct status *why);
+RC backup_restorer_stage(struct backup_restorer *restorer, const struct backup_opened *chunk,
+                         const struct backup_step *step, struct status *why);
 
 /* ---- Checking and applying ---- */
 
@@ -73,28 +73,28 @@ RC backup_bring_stage(struct backup_bring *bring, const struct backup_opened *ch
  * *why, the restore must be closed. NOT_FOUND: a selection matches nothing. DENIED: the version vector was
  * shortened, so the cluster would drop restored records. UNAVAILABLE: the store was reset. Otherwise as
  * store_put and store_merge. */
-RC backup_bring_step(struct backup_bring *bring, struct store *s, const struct backup_step *step,
-                     struct status *why);
+RC backup_restorer_step(struct backup_restorer *restorer, struct store *s,
+                        const struct backup_step *step, struct status *why);
 /* Returns the greatest timestamp that the check found in the store under a selected key. */
-struct store_stamp backup_bring_newest(const struct backup_bring *bring);
+struct store_stamp backup_restorer_newest(const struct backup_restorer *restorer);
 /* Allows the writes. A selective restore skips keys that changed after `begun`. A restore that is repeated
  * with the same `begun` therefore writes each key at most once. Other restores pass no stamp. */
-void backup_bring_commit(struct backup_bring *bring, struct store_stamp begun);
+void backup_restorer_commit(struct backup_restorer *restorer, struct store_stamp begun);
 
-/* One half of a wallet in the backup. Borrowed until backup_bring_resolve. */
+/* One half of a wallet in the backup. Borrowed until backup_restorer_resolve. */
 struct backup_wallet {
     struct store_record record;
     struct store_record private_key; /* The backup's private key for an address; else `record`. */
     bool is_private_key_wanted;
 };
-const struct backup_wallet *backup_bring_wallet(const struct backup_bring *bring);
+const struct backup_wallet *backup_restorer_wallet(const struct backup_restorer *restorer);
 
 enum backup_resolution {
     BACKUP_WALLET_PRESENT, /* The key holds the backup's value now. */
     BACKUP_WALLET_RENAMED, /* Another wallet is live. The caller has stored the record elsewhere. */
     BACKUP_WALLET_MERGE,   /* Full restore only: the key is free, and no other wallet is live. */
 };
-void backup_bring_resolve(struct backup_bring *bring, enum backup_resolution resolution);
+void backup_restorer_resolve(struct backup_restorer *restorer, enum backup_resolution resolution);
 
 /* ---- Results ---- */
 
@@ -108,9 +108,9 @@ struct backup_tally {
     uint64_t missing_chunk_count;
 };
 /* Complete in BACKUP_APPLIED. Borrowed until close. */
-const struct backup_tally *backup_bring_tally(const struct backup_bring *bring);
+const struct backup_tally *backup_restorer_tally(const struct backup_restorer *restorer);
 /* Returns the timestamp of the latest new write, or none. In BACKUP_APPLIED, a node whose version vector
  * covers it has every restored record. Borrowed until the next call. */
-const struct store_stamp *backup_bring_written(const struct backup_bring *bring);
+const struct store_stamp *backup_restorer_written(const struct backup_restorer *restorer);
 /* Returns false if the store was reset after the first write. The restore must then start again. */
-bool backup_bring_is_kept(const struct backup_bring *bring, const struct store *s);
+bool backup_restorer_is_kept(const struct backup_restorer *restorer, const struct store *s);

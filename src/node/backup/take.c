@@ -91,10 +91,10 @@ static void count(struct backup_head *head, const struct store *s) {
 RC backup_take_read(struct backup_take *take, struct store *s, uint64_t now_unix_ms) {
     struct store_record records[BACKUP_SECTION_COUNT];
     struct store_log_page page;
-    size_t room = take->body.bytes - take->body.len;
+    size_t capacity = take->body.bytes - take->body.len;
     const struct store_log_query query = {
         .since = take->head.next,
-        .bytes_max = room < BACKUP_SECTION_BYTES ? room : BACKUP_SECTION_BYTES,
+        .bytes_max = capacity < BACKUP_SECTION_BYTES ? capacity : BACKUP_SECTION_BYTES,
         .record_count_max = BACKUP_SECTION_COUNT,
     };
     TRY(store_log_read(s, &query, records, &page));

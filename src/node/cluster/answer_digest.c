@@ -23,7 +23,7 @@ struct digests {
     bool is_comparable;
 };
 
-static RC take_room(struct digests *d, struct arena *arena, size_t entry_count) {
+static RC reserve(struct digests *d, struct arena *arena, size_t entry_count) {
     d->entry_count_max = entry_count + SPARE_COUNT;
     d->entries = arena_take(arena, d->entry_count_max * sizeof(d->entries[0]));
     if (d->apps == NULL) {
@@ -40,9 +40,9 @@ static RC look(const struct peer_service *peer, uint64_t after_app_id, struct di
     struct replica_now now;
     const struct store *store = service_lock_now(shared, &now);
     *entry_count = store_known_count(store);
-    bool has_room = d->entries != NULL && *entry_count <= d->entry_count_max;
-    struct rc rc =
-        has_room ? store_known_copy(store, d->entries, d->entry_count_max, &d->known) : ERR(AGAIN);
+    bool has_capacity = d->entries != NULL && *entry_count <= d->entry_count_max;
+    struct rc rc = has_capacity ? store_known_copy(store, d->entries, d->entry_count_max, &d->known)
+                                : ERR(AGAIN);
     if (rc.err == E_OK) {
         const struct store_digest_query query = { after_app_id, NULL, PAGE_COUNT + 1 };
         rc = store_digests(store, &query, d->apps, &d->count);
@@ -58,7 +58,7 @@ static RC gather(const struct peer_service *peer, struct arena *arena, uint64_t 
     size_t entry_count = 0;
     struct rc rc = look(peer, after_app_id, d, &entry_count);
     for (unsigned i = 0; i < TRIES && rc.err == E_AGAIN; i++) {
-        TRY(take_room(d, arena, entry_count));
+        TRY(reserve(d, arena, entry_count));
         rc = look(peer, after_app_id, d, &entry_count);
     }
     d->more = d->count > PAGE_COUNT;

@@ -82,9 +82,9 @@ static size_t page_bytes_max(const struct pull *pull, const struct replica_page 
     size_t vector_count = page->known.count + page->floor.count;
     size_t taken = PAGE_OVERHEAD_BYTES + vector_count * KNOWN_ENTRY_BYTES +
                    pull->heard_count_max * HEARD_ENTRY_BYTES;
-    size_t room = rpc_call_answer_bytes_max(pull->call);
-    room = room > taken ? room - taken : 1;
-    return bytes_max < room ? bytes_max : room;
+    size_t capacity = rpc_call_answer_bytes_max(pull->call);
+    capacity = capacity > taken ? capacity - taken : 1;
+    return bytes_max < capacity ? bytes_max : capacity;
 }
 
 static RC begin_reading(const struct pull *pull, struct reading *reading) {
@@ -176,7 +176,7 @@ static void read_and_answer(const struct pull *pull, struct reading *reading, st
 /* ---- Deciding ---- */
 
 /* Allocates memory for the version vector, the floor and the `heard` list, with some to spare. */
-static RC take_room(struct pull *pull, size_t entry_count, size_t heard_count) {
+static RC reserve(struct pull *pull, size_t entry_count, size_t heard_count) {
     struct arena *arena = rpc_call_arena(pull->call);
     pull->entry_count_max = entry_count + ENTRY_SPARE_COUNT;
     pull->heard_count_max = heard_count + ENTRY_SPARE_COUNT;
@@ -187,7 +187,7 @@ static RC take_room(struct pull *pull, size_t entry_count, size_t heard_count) {
 }
 
 /* Locks the store once that memory is sufficient. Returns NULL, unlocked, if memory is out. */
-static struct store *lock_with_room(struct pull *pull, struct replica_now *now) {
+static struct store *lock_with_capacity(struct pull *pull, struct replica_now *now) {
     const struct service_shared *shared = pull->peer->cfg.shared;
     for (unsigned i = 0; i < ENTRY_TRIES; i++) {
         struct store *store = service_lock_now(shared, now);
@@ -198,7 +198,7 @@ static struct store *lock_with_room(struct pull *pull, struct replica_now *now) 
             return store;
         }
         service_kv_unlock(shared->kv, false);
-        if (take_room(pull, entry_count, heard_count).err != E_OK) {
+        if (reserve(pull, entry_count, heard_count).err != E_OK) {
             return NULL;
         }
     }
@@ -237,7 +237,7 @@ static bool look(struct pull *pull) {
     struct replica_now now;
     struct reading reading = { 0 };
     struct replica_served served;
-    struct store *store = lock_with_room(pull, &now);
+    struct store *store = lock_with_capacity(pull, &now);
     if (store == NULL) {
         peer_fail_nomem(pull->call);
         return true;
@@ -332,7 +332,7 @@ static bool park(struct pull *pull, uint64_t look_at_ms) {
     if (parked == NULL && may_wait) {
         parked = arena_take(rpc_call_arena(pull->call), sizeof(*parked));
     }
-    if (parked == NULL || !may_wait || !service_waits_has_room(&peer->waits, pull->call)) {
+    if (parked == NULL || !may_wait || !service_waits_has_capacity(&peer->waits, pull->call)) {
         return false;
     }
     if (parked != pull) {

@@ -173,14 +173,14 @@ static void *thread_main(void *arg) {
 
 bool share_ask(struct share *share, const struct share_question *ask) {
     (void)pthread_mutex_lock(&share->mutex);
-    bool has_room = !share->is_stopping && share->queue_count < SHARE_QUEUE_COUNT_MAX;
-    if (has_room) {
+    bool has_capacity = !share->is_stopping && share->queue_count < SHARE_QUEUE_COUNT_MAX;
+    if (has_capacity) {
         share->queue[share->queue_count] = *ask;
         share->queue_count++;
         (void)pthread_cond_signal(&share->changed);
     }
     (void)pthread_mutex_unlock(&share->mutex);
-    return has_room;
+    return has_capacity;
 }
 
 void share_stats(struct share *share, struct share_stats *out) {

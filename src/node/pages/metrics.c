@@ -39,8 +39,8 @@ static void write_node(const struct http_node *node, const struct service_snapsh
                      now->unix_ms / 1000, now->unix_ms % 1000);
     http_metric_head(body, "gate_closed", "gauge",
                      "Whether this readiness check keeps the node out of service.");
-    for (unsigned gate = 0; gate < SERVICE_GATE_COUNT; gate++) {
-        http_text_printf(body, "nova_kms_gate_closed{gate=\"%s\"} %d\n", service_gate_name(gate),
+    for (unsigned gate = 0; gate < READINESS_CHECK_COUNT; gate++) {
+        http_text_printf(body, "nova_kms_gate_closed{gate=\"%s\"} %d\n", readiness_check_name(gate),
                          (int)service_readiness_is_closed(cfg->readiness, gate));
     }
 }

@@ -22,8 +22,8 @@ static bool digest_equal(const uint8_t *a, const uint8_t *b) {
 static bool is_doubtful(const struct recovery *r, uint32_t idx) {
     int score = 0;
     for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
-        if (i != idx && r->gifts[i].has_text) {
-            score += digest_equal(r->gifts[i].said[idx], r->gifts[idx].own) ? 1 : -1;
+        if (i != idx && r->submissions[i].has_text) {
+            score += digest_equal(r->submissions[i].said[idx], r->submissions[idx].own) ? 1 : -1;
         }
     }
     return score < 0;
@@ -44,19 +44,19 @@ static bool refuse(uint32_t number, const char *fault, struct status *why) {
 }
 
 /* Fills *text, which stays zero if the submission has none. */
-static bool check_gift(const struct recovery *r, const struct recovery_gift *gift,
-                       struct share_text *text, struct status *why) {
-    uint32_t number = gift->share_number != 0 ? gift->share_number : gift->number;
-    if (gift->share.len != SHARE_KEY_BYTES) {
+static bool check_submission(const struct recovery *r, const struct recovery_submission *submission,
+                             struct share_text *text, struct status *why) {
+    uint32_t number = submission->share_number != 0 ? submission->share_number : submission->number;
+    if (submission->share.len != SHARE_KEY_BYTES) {
         status_set(why, STATUS_INVALID_ARGUMENT, "share: has %zu bytes; it must have %d",
-                   gift->share.len, SHARE_KEY_BYTES);
+                   submission->share.len, SHARE_KEY_BYTES);
         return false;
     }
-    if (gift->text.len == 0) {
-        return (gift->number != 0 && number == gift->number) ||
+    if (submission->text.len == 0) {
+        return (submission->number != 0 && number == submission->number) ||
                refuse(number, "a share of a previous list of custodians needs its text", why);
     }
-    if (share_text_read(gift->text, text, why).err != E_OK) {
+    if (share_text_read(submission->text, text, why).err != E_OK) {
         why->code = STATUS_INVALID_ARGUMENT;
         return false;
     }
@@ -67,7 +67,7 @@ static bool check_gift(const struct recovery *r, const struct recovery_gift *gif
     if (text->number != number) {
         return refuse(number, "its text belongs to another share", why);
     }
-    return share_text_names(text, number, gift->share) ||
+    return share_text_names(text, number, submission->share) ||
            refuse(
                number,
                "it is not the one that its text names: a byte has changed, or it is another file",
@@ -76,17 +76,17 @@ static bool check_gift(const struct recovery *r, const struct recovery_gift *gif
 
 /* Keeps a share that may be of this build's list, where it can also be combined with shares whose text is
  * lost. */
-static void keep_by_custodian(struct recovery *r, const struct recovery_gift *gift,
+static void keep_by_custodian(struct recovery *r, const struct recovery_submission *submission,
                               const struct share_text *text) {
     const struct custodians *custodians = &r->cfg.custodians;
-    struct gift_digests digests = { .has_text = text->count != 0 };
-    bool fits =
-        !digests.has_text || (text->number == gift->number && text->needed == custodians->needed &&
-                              text->count == custodians->count);
-    if (fits && sha256(gift->share, digests.own).err == E_OK) {
+    struct submission_digests digests = { .has_text = text->count != 0 };
+    bool fits = !digests.has_text ||
+                (text->number == submission->number && text->needed == custodians->needed &&
+                 text->count == custodians->count);
+    if (fits && sha256(submission->share, digests.own).err == E_OK) {
         memcpy(digests.said, text->digests, sizeof(digests.said));
-        r->gifts[gift->number - 1] = digests;
-        shares_give(&r->vault->given, gift->number, gift->share.ptr);
+        r->submissions[submission->number - 1] = digests;
+        shares_give(&r->vault->given, submission->number, submission->share.ptr);
     }
 }
 
@@ -132,20 +132,20 @@ static void join(struct recovery *r, bool is_listed) {
 }
 
 /* Returns the progress of the share's own list. */
-static struct recovery_given keep(struct recovery *r, const struct recovery_gift *gift,
+static struct recovery_given keep(struct recovery *r, const struct recovery_submission *submission,
                                   const struct share_text *text) {
     bool has_text = text->count != 0;
     const struct share_set *set =
-        has_text ? share_sets_open(&r->sets, gift->number, text, &r->vault->given) : NULL;
-    share_sets_add(&r->sets, has_text ? text->number : gift->number, gift->share.ptr);
-    if (gift->number != SHARE_SETS_UNLISTED) {
-        keep_by_custodian(r, gift, text);
+        has_text ? share_sets_open(&r->sets, submission->number, text, &r->vault->given) : NULL;
+    share_sets_add(&r->sets, has_text ? text->number : submission->number, submission->share.ptr);
+    if (submission->number != SHARE_SETS_UNLISTED) {
+        keep_by_custodian(r, submission, text);
     }
-    join(r, gift->number != SHARE_SETS_UNLISTED);
+    join(r, submission->number != SHARE_SETS_UNLISTED);
     return set == NULL || r->is_joined ? recovery_progress(r) : recovery_progress_of(set, false);
 }
 
-static bool locked_give(struct recovery *r, const struct recovery_gift *gift,
+static bool locked_give(struct recovery *r, const struct recovery_submission *submission,
                         struct recovery_given *out, struct status *why) {
     struct share_text text = { 0 };
     *out = recovery_progress(r);
@@ -155,20 +155,20 @@ static bool locked_give(struct recovery *r, const struct recovery_gift *gift,
     if (r->is_joined) {
         return true;
     }
-    uint32_t bit = gift->number == SHARE_SETS_UNLISTED ? 0 : 1U << (gift->number - 1);
-    if (!check_gift(r, gift, &text, why)) {
+    uint32_t bit = submission->number == SHARE_SETS_UNLISTED ? 0 : 1U << (submission->number - 1);
+    if (!check_submission(r, submission, &text, why)) {
         r->refused |= bit & ~r->submitted;
-        LOG_LIMITED(WARN, "recovery.refused", "custodian=%" PRIu32 " reason=\"%s\"", gift->number,
-                    why->text);
+        LOG_LIMITED(WARN, "recovery.refused", "custodian=%" PRIu32 " reason=\"%s\"",
+                    submission->number, why->text);
         return false;
     }
     r->refused &= ~bit;
     r->submitted |= bit;
-    *out = keep(r, gift, &text);
+    *out = keep(r, submission, &text);
     if (bit != 0 || r->is_joined) {
         LOG(WARN, "recovery.given",
-            "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32 " joined=%d", gift->number,
-            out->count, out->needed, (int)r->is_joined);
+            "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32 " joined=%d",
+            submission->number, out->count, out->needed, (int)r->is_joined);
     } else {
         LOG_LIMITED(WARN, "recovery.given",
                     "custodian=0 given=%" PRIu32 " needed=%" PRIu32 " joined=0", out->count,
@@ -178,10 +178,10 @@ static bool locked_give(struct recovery *r, const struct recovery_gift *gift,
     return true;
 }
 
-bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
+bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,
                    struct recovery_given *out, struct status *why) {
     (void)pthread_mutex_lock(&recovery->mutex);
-    bool is_taken = locked_give(recovery, gift, out, why);
+    bool is_taken = locked_give(recovery, submission, out, why);
     (void)pthread_mutex_unlock(&recovery->mutex);
     return is_taken;
 }

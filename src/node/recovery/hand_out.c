@@ -17,12 +17,12 @@ bool recovery_admit(struct recovery *recovery, uint64_t now_ms, struct status *w
         auth_bucket_fill(&recovery->bucket, admission, now_ms);
     }
     auth_bucket_refill(&recovery->bucket, admission, now_ms);
-    bool has_room = auth_bucket_take(&recovery->bucket);
+    bool has_capacity = auth_bucket_take(&recovery->bucket);
     (void)pthread_mutex_unlock(&recovery->mutex);
-    if (!has_room) {
+    if (!has_capacity) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many recovery requests at once; try again");
     }
-    return has_room;
+    return has_capacity;
 }
 
 bool recovery_find(const struct recovery *recovery, const char *recipient, uint32_t *number,

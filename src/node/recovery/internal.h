@@ -20,7 +20,7 @@ struct vault {
 };
 
 /* The digests that came with one custodian's submission. */
-struct gift_digests {
+struct submission_digests {
     uint8_t own[SHA256_BYTES]; /* Of the submitted share. */
     bool has_text;
     /* Of all shares, according to the submitted text. */
@@ -39,7 +39,7 @@ struct recovery {
     struct wallet collector;
     uint32_t collected;
     bool is_collector; /* This node is the collector. */
-    struct gift_digests gifts[CUSTODIAN_COUNT_MAX];
+    struct submission_digests submissions[CUSTODIAN_COUNT_MAX];
     uint32_t wrong;         /* A bit for each custodian whose share does not fit the others. */
     uint32_t refused;       /* A bit for each custodian whose submissions were all refused. */
     uint32_t submitted;     /* A bit for each custodian whose share was accepted, of any list. */

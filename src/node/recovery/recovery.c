@@ -87,7 +87,7 @@ void recovery_tell(struct recovery *r) {
 
 void recovery_forget(struct recovery *r) {
     secret_wipe(&r->vault->given, sizeof(r->vault->given));
-    memset(r->gifts, 0, sizeof(r->gifts));
+    memset(r->submissions, 0, sizeof(r->submissions));
     r->wrong = 0;
     r->refused = 0;
     r->submitted = 0;

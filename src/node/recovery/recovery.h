@@ -146,7 +146,7 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *pr
                       struct status *why);
 
 /* A submitted share, of this build's list or of any previous list. */
-struct recovery_gift {
+struct recovery_submission {
     uint32_t number; /* The custodian's, after recovery_check; 0: not on this build's list. */
     struct span share;
     struct span text;      /* Empty if it is lost. The share must then be of this build's list. */
@@ -159,7 +159,7 @@ struct recovery_given {
     uint32_t custodian_count;
     bool is_recovered;
 };
-bool recovery_give(struct recovery *recovery, const struct recovery_gift *gift,
+bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,
                    struct recovery_given *out, struct status *why);
 
 /* Checks a signature by KMSRegistry's owner, as registry_service_verify. Also UNAVAILABLE, with *why, if the

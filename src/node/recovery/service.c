@@ -174,13 +174,13 @@ static void give_share(Novakms__V1__RecoveryService_Service *service,
     struct rpc_call *call = rpc_call_from(closure_data);
     struct status why;
     const struct recovery_proof proof = { in->number, span_of(in->nonce), now_ms_of(call) };
-    const struct recovery_gift gift = { in->number, span_of(in->share), span_str(in->text),
-                                        in->share_number };
+    const struct recovery_submission submission = { in->number, span_of(in->share),
+                                                    span_str(in->text), in->share_number };
     struct recovery_given given;
     bool is_unlisted = in->number == 0 && in->share_number != 0;
     bool is_admitted = is_unlisted ? recovery_admit(recovery, proof.now_ms, &why)
                                    : recovery_check(recovery, &proof, &why);
-    if (!is_admitted || !recovery_give(recovery, &gift, &given, &why)) {
+    if (!is_admitted || !recovery_give(recovery, &submission, &given, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }

@@ -29,7 +29,7 @@ static RC read_section(struct service_kv *kv, struct backup_take *take, uint64_t
     return rc;
 }
 
-static RC get_room(struct backup_take *take, struct arena *arena, size_t bytes) {
+static RC allocate_body(struct backup_take *take, struct arena *arena, size_t bytes) {
     take->body = (struct writer){ arena_take(arena, bytes), 0, bytes };
     ENSURE(take->body.ptr != NULL, NOMEM);
     return OK;
@@ -38,14 +38,14 @@ static RC get_room(struct backup_take *take, struct arena *arena, size_t bytes) 
 /* Reads until the chunk is full or the log ends. */
 static RC fill(struct service_kv *kv, struct backup_take *take, struct arena *arena,
                uint64_t now_unix_ms) {
-    TRY(get_room(take, arena, SERVICE_BACKUP_CHUNK_BYTES));
+    TRY(allocate_body(take, arena, SERVICE_BACKUP_CHUNK_BYTES));
     for (unsigned i = 0; i < SECTION_COUNT_MAX && !take->is_ended; i++) {
         struct rc rc = read_section(kv, take, now_unix_ms);
         if (rc.err == E_TOO_BIG && take->body.len > 0) {
             return OK;
         }
         if (rc.err == E_TOO_BIG) {
-            rc = get_room(take, arena, take->wanted_bytes);
+            rc = allocate_body(take, arena, take->wanted_bytes);
         }
         TRY(rc);
     }
@@ -69,11 +69,11 @@ RC service_backup_take(struct service_kv *kv, struct service_backup *backup, str
     return OK;
 }
 
-RC service_backup_bring(struct service_kv *kv, struct backup_bring *bring,
-                        const struct backup_step *step, struct status *why) {
+RC service_backup_restore_step(struct service_kv *kv, struct backup_restorer *restorer,
+                               const struct backup_step *step, struct status *why) {
     struct store *store = service_kv_lock(kv);
     uint64_t last = store_log_last(store);
-    struct rc rc = backup_bring_step(bring, store, step, why);
+    struct rc rc = backup_restorer_step(restorer, store, step, why);
     service_kv_unlock(kv, store_log_last(store) != last);
     return rc;
 }

@@ -3,7 +3,7 @@
  * lock. Any thread. */
 #pragma once
 
-#include "backup/bring.h"
+#include "backup/restorer.h"
 #include "backup/take.h"
 #include "base/arena.h"
 #include "service/kv.h"
@@ -24,6 +24,6 @@ struct service_backup {
 /* Reads the next chunk into the arena. AGAIN and INVALID as backup_take_begin; NOMEM, IO. */
 RC service_backup_take(struct service_kv *kv, struct service_backup *backup, struct arena *arena,
                        struct status *why);
-/* Runs backup_bring_step once, under the store's lock. */
-RC service_backup_bring(struct service_kv *kv, struct backup_bring *bring,
-                        const struct backup_step *step, struct status *why);
+/* Runs backup_restorer_step once, under the store's lock. */
+RC service_backup_restore_step(struct service_kv *kv, struct backup_restorer *restorer,
+                               const struct backup_step *step, struct status *why);

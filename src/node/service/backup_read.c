@@ -173,7 +173,7 @@ static RC park(struct reading *r) {
     uint64_t now_ms = uv_now(loop);
     uint64_t deadline_at_ms = rpc_call_deadline_at_ms(r->call.call);
     uint64_t wait_ms = deadline_at_ms > now_ms ? (deadline_at_ms - now_ms) / 2 : 0;
-    if (!service_waits_has_room(waits, r->call.call)) {
+    if (!service_waits_has_capacity(waits, r->call.call)) {
         return FAIL(&r->call.why, UNAVAILABLE, "too many calls are waiting on this node");
     }
     r->is_parked = true;
@@ -253,7 +253,7 @@ static RC read_chunk(struct reading *r) {
 
 /* ---- The call ---- */
 
-static ProtobufCBinaryData lend(struct span in) {
+static ProtobufCBinaryData borrow(struct span in) {
     return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
 }
 
@@ -275,13 +275,13 @@ static RC respond(struct reading *r) {
     }
     backup_summary_fill(&r->backup.position.head, &summary);
     if (r->in->header.len == 0) {
-        out.header = lend(backup_header_write(&r->call.header, header));
+        out.header = borrow(backup_header_write(&r->call.header, header));
     }
-    out.chunks = lend(r->backup.chunks);
+    out.chunks = borrow(r->backup.chunks);
     out.is_whole = r->backup.is_whole;
     out.done = r->backup.position.head.next;
     out.summary = &summary;
-    out.previous = lend((struct span){ r->position.tag, r->in->follow ? XAES_TAG_BYTES : 0 });
+    out.previous = borrow((struct span){ r->position.tag, r->in->follow ? XAES_TAG_BYTES : 0 });
     out.work_us = clock_mono_us() - r->began_us;
     r->closure(&out, r->call.call); /* This frees r. */
     return OK;

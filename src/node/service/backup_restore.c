@@ -199,17 +199,17 @@ static bool is_same_client(const struct restore_job *job, const struct request *
 
 /* Staged parts do not depend on the signature, so another one may continue with them. */
 static bool can_continue(const struct restore_job *job, const struct request *r) {
-    return job != NULL && job->bring != NULL && is_same_work(job, r) &&
-           (backup_bring_left(job->bring) > 0 || is_same_signature(job, r)) &&
+    return job != NULL && job->restorer != NULL && is_same_work(job, r) &&
+           (backup_restorer_left(job->restorer) > 0 || is_same_signature(job, r)) &&
            restore_job_is_kept(job);
 }
 
 static RC start(struct backup_call *c, const struct request *r) {
     struct backup_service *s = c->service;
-    const struct backup_bring_cfg cfg = { .limits = service_kv_cfg(s->cfg.shared->kv),
-                                          .header = &c->header,
-                                          .end = &r->end,
-                                          .salvage_count = r->salvage_count };
+    const struct backup_restorer_cfg cfg = { .limits = service_kv_cfg(s->cfg.shared->kv),
+                                             .header = &c->header,
+                                             .end = &r->end,
+                                             .salvage_count = r->salvage_count };
     restore_job_close(&s->restore);
     TRY(restore_job_init(&s->restore, &s->cfg, &cfg));
     LOG(WARN, "backup.restore", "begins records=%" PRIu64 " of_unix_ms=%" PRIu64 " app=%" PRIu64,
@@ -225,7 +225,7 @@ static RC start(struct backup_call *c, const struct request *r) {
 static RC find_job(struct backup_call *c, const struct request *r) {
     struct backup_service *s = c->service;
     bool continues = can_continue(s->restore, r);
-    if (!continues || backup_bring_left(s->restore->bring) > 0) {
+    if (!continues || backup_restorer_left(s->restore->restorer) > 0) {
         TRY(restore_check_unused(s->cfg.shared, &r->claim, c->now_unix_ms, &c->why));
     }
     TRY(continues ? OK : start(c, r));
@@ -238,7 +238,7 @@ static RC find_job(struct backup_call *c, const struct request *r) {
 static RC stage(struct backup_call *c, const struct request *r, const struct backup_step *step) {
     struct restore_job *job = c->service->restore;
     const struct backup_chunk chunk = { service_span(r->in->head), service_span(r->in->body) };
-    uint64_t left = backup_bring_left(job->bring);
+    uint64_t left = backup_restorer_left(job->restorer);
     struct backup_opened opened;
     if (chunk.head.len == 0 || left == 0) {
         return OK;
@@ -247,7 +247,8 @@ static RC stage(struct backup_call *c, const struct request *r, const struct bac
     TRY(err_class(rc.err) == ERR_PEER ? OK : rc);
     if (r->salvage_count > 0) {
         const struct backup_opened *intact = rc.err == E_OK ? &opened : NULL;
-        return r->in->part == left - 1 ? backup_bring_stage(job->bring, intact, step, &c->why) : OK;
+        return r->in->part == left - 1 ? backup_restorer_stage(job->restorer, intact, step, &c->why)
+                                       : OK;
     }
     if (rc.err != E_OK) {
         return FAIL(&c->why, MALFORMED, "the backup is damaged: chunk %" PRIu64 " does not decrypt",
@@ -256,14 +257,14 @@ static RC stage(struct backup_call *c, const struct request *r, const struct bac
     job->repeat_count = opened.head.number >= left ? job->repeat_count + 1 : 0;
     return job->repeat_count > 0 && job->repeat_count <= REPEAT_COUNT_MAX
                ? OK
-               : backup_bring_stage(job->bring, &opened, step, &c->why);
+               : backup_restorer_stage(job->restorer, &opened, step, &c->why);
 }
 
 static RC work(struct backup_call *c, const struct request *r, struct status *waits_for) {
     struct restore_job *job = c->service->restore;
     const struct backup_step step = { &r->wanted, c->now_unix_ms };
     TRY(stage(c, r, &step));
-    if (backup_bring_left(job->bring) > 0) {
+    if (backup_restorer_left(job->restorer) > 0) {
         return OK;
     }
     struct rc rc = restore_job_advance(job, &step, &c->why);
@@ -278,7 +279,8 @@ static RC work(struct backup_call *c, const struct request *r, struct status *wa
 static RC go_on(struct backup_call *c, const struct request *r, struct status *waits_for) {
     struct backup_service *s = c->service;
     const struct restore_job *last = s->restore;
-    if (last != NULL && last->bring == NULL && is_same_client(last, r) && is_same_work(last, r)) {
+    if (last != NULL && last->restorer == NULL && is_same_client(last, r) &&
+        is_same_work(last, r)) {
         return OK; /* The last response was lost. */
     }
     TRY(check_state(c, r));
@@ -311,9 +313,9 @@ static RC list_renamed(const struct restore_job *job, struct arena *arena,
 
 static RC report(const struct restore_job *job, struct arena *arena,
                  Novakms__V1__RestoreBackupResponse *out) {
-    if (job->bring != NULL) {
-        out->left = backup_bring_left(job->bring);
-        out->records = backup_bring_tally(job->bring)->restored_count;
+    if (job->restorer != NULL) {
+        out->left = backup_restorer_left(job->restorer);
+        out->records = backup_restorer_tally(job->restorer)->restored_count;
         return OK;
     }
     out->is_done = true;
@@ -365,9 +367,9 @@ void backup_service_expire(struct backup_service *service, uint64_t now_ms) {
     }
     const struct restore_job *job = service->restore;
     if (job != NULL && now_ms > job->called_at_ms + BACKUP_RESTORE_IDLE_MS) {
-        if (job->bring != NULL) {
+        if (job->restorer != NULL) {
             LOG(WARN, "backup.restore", "abandoned records=%" PRIu64,
-                backup_bring_tally(job->bring)->restored_count);
+                backup_restorer_tally(job->restorer)->restored_count);
         }
         restore_job_close(&service->restore);
     }

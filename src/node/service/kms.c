@@ -307,7 +307,7 @@ static bool park(struct run *run, const struct service_call *call) {
     if (until_ms > now_ms) {
         parked = arena_take(rpc_call_arena(run->call), sizeof(*parked));
     }
-    if (parked == NULL || !service_waits_has_room(&kms->waits, run->call)) {
+    if (parked == NULL || !service_waits_has_capacity(&kms->waits, run->call)) {
         end_wait(run, false);
         return false;
     }

@@ -141,7 +141,7 @@ bool service_shown_is_known(const struct service_shown *shown, const struct stor
 /* The caller holds the lock. TOO_BIG if the value needs more than *capacity bytes, which is then
  * set to its size. */
 static RC copy_value(struct service_kv *kv, const struct service_kv_query *query,
-                     struct arena *arena, size_t *room, struct service_kv_value *out) {
+                     struct arena *arena, size_t *capacity, struct service_kv_value *out) {
     ENSURE(service_shown_is_known(&query->shown, kv->store), AGAIN);
     struct store_record record = { 0 };
     struct rc rc = store_get(kv->store, query->app_id, query->key, query->now_unix_ms, &record);
@@ -150,8 +150,8 @@ static RC copy_value(struct service_kv *kv, const struct service_kv_query *query
     size_t len = record.ciphertext.len;
     out->ciphertext_len = len;
     ENSURE(len <= query->ciphertext_bytes_max, QUOTA);
-    if (len > *room) {
-        *room = len;
+    if (len > *capacity) {
+        *capacity = len;
         ENSURE(len <= COPY_UNDER_LOCK_MAX, TOO_BIG);
         out->ciphertext = arena_take(arena, len);
         ENSURE(out->ciphertext != NULL, NOMEM);
@@ -164,15 +164,15 @@ static RC copy_value(struct service_kv *kv, const struct service_kv_query *query
 RC service_kv_get(struct service_kv *kv, const struct service_kv_query *query, struct arena *arena,
                   struct service_kv_value *out) {
     *out = (struct service_kv_value){ 0 };
-    size_t room = 0;
+    size_t capacity = 0;
     for (unsigned try = 0; try < COPY_TRIES; try++) {
         lock(kv);
-        struct rc rc = copy_value(kv, query, arena, &room, out);
+        struct rc rc = copy_value(kv, query, arena, &capacity, out);
         unlock(kv);
         if (rc.err != E_TOO_BIG) {
             return rc;
         }
-        out->ciphertext = arena_take(arena, room);
+        out->ciphertext = arena_take(arena, capacity);
         ENSURE(out->ciphertext != NULL, NOMEM);
     }
     return ERR(NOMEM); /* The value grew on every attempt; do not let that fill the arena. */

@@ -9,9 +9,10 @@
 void service_readiness_init(struct service_readiness *readiness) {
     memset(readiness->reasons, 0, sizeof(readiness->reasons));
     ASSERT(pthread_mutex_init(&readiness->mutex, NULL) == 0);
-    atomic_init(&readiness->closed, 1U << SERVICE_GATE_STARTING);
+    atomic_init(&readiness->closed, 1U << READINESS_CHECK_STARTING);
     atomic_init(&readiness->is_handing_over, false);
-    text_copy("the node is starting", readiness->reasons[SERVICE_GATE_STARTING], STATUS_TEXT_BYTES);
+    text_copy("the node is starting", readiness->reasons[READINESS_CHECK_STARTING],
+              STATUS_TEXT_BYTES);
 }
 
 void service_readiness_close(struct service_readiness *readiness) {
@@ -21,24 +22,24 @@ void service_readiness_close(struct service_readiness *readiness) {
 /* Returns the reason of the first failing check, or "". The caller holds the lock. */
 static const char *first_reason(const struct service_readiness *readiness) {
     unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_relaxed);
-    for (unsigned gate = 0; gate < SERVICE_GATE_COUNT; gate++) {
-        if ((closed & (1U << gate)) != 0) {
-            return readiness->reasons[gate];
+    for (unsigned check = 0; check < READINESS_CHECK_COUNT; check++) {
+        if ((closed & (1U << check)) != 0) {
+            return readiness->reasons[check];
         }
     }
     return "";
 }
 
-bool service_readiness_set(struct service_readiness *readiness, enum service_gate gate,
+bool service_readiness_set(struct service_readiness *readiness, enum readiness_check check,
                            const char *reason) {
     char before[STATUS_TEXT_BYTES];
     (void)pthread_mutex_lock(&readiness->mutex);
     text_copy(first_reason(readiness), before, sizeof(before));
     if (reason == NULL) {
-        atomic_fetch_and(&readiness->closed, ~(1U << gate));
+        atomic_fetch_and(&readiness->closed, ~(1U << check));
     } else {
-        text_copy(reason, readiness->reasons[gate], STATUS_TEXT_BYTES);
-        atomic_fetch_or(&readiness->closed, 1U << gate);
+        text_copy(reason, readiness->reasons[check], STATUS_TEXT_BYTES);
+        atomic_fetch_or(&readiness->closed, 1U << check);
     }
     bool changed = strcmp(before, first_reason(readiness)) != 0;
     (void)pthread_mutex_unlock(&readiness->mutex);
@@ -55,18 +56,18 @@ bool service_readiness_reason(struct service_readiness *readiness, struct status
 }
 
 bool service_readiness_is_closed(const struct service_readiness *readiness,
-                                 enum service_gate gate) {
-    return (atomic_load_explicit(&readiness->closed, memory_order_relaxed) & (1U << gate)) != 0;
+                                 enum readiness_check check) {
+    return (atomic_load_explicit(&readiness->closed, memory_order_relaxed) & (1U << check)) != 0;
 }
 
-const char *service_gate_name(enum service_gate gate) {
+const char *readiness_check_name(enum readiness_check check) {
     static const char *const names[] = {
-#define GATE_NAME(name, text) text,
-        SERVICE_GATE_MAP(GATE_NAME)
-#undef GATE_NAME
+#define CHECK_NAME(name, text) text,
+        READINESS_CHECK_MAP(CHECK_NAME)
+#undef CHECK_NAME
     };
-    ASSERT(gate < SERVICE_GATE_COUNT);
-    return names[gate];
+    ASSERT(check < READINESS_CHECK_COUNT);
+    return names[check];
 }
 
 bool service_readiness_admits(const struct service_readiness *readiness) {
@@ -80,5 +81,5 @@ void service_readiness_hand_over(struct service_readiness *readiness) {
 
 bool service_readiness_allows(const struct service_readiness *readiness) {
     unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_acquire);
-    return (closed & ~(1U << SERVICE_GATE_STOPPING)) == 0;
+    return (closed & ~(1U << READINESS_CHECK_STOPPING)) == 0;
 }

@@ -174,7 +174,7 @@ static enum service_outcome mark_begun(struct restore_job *job) {
         return put_mark(job, true, &job->begun);
     }
     call->may_miss = true; /* `seen` only orders the mark; the read must not wait for it. */
-    call->shown.seen = backup_bring_newest(job->bring);
+    call->shown.seen = backup_restorer_newest(job->restorer);
     SERVICE_TRY(service_read(&job->task.worker, call, mark_key(&job->claim, true, key),
                              SERVICE_READ_SURE_ABSENCE, &done));
     if (done.is_found) {
@@ -205,7 +205,7 @@ static enum service_outcome mark_done(struct restore_job *job) {
 /* ---- Steps ---- */
 
 static bool is_kept(const struct restore_job *job, const struct store *store) {
-    return backup_bring_is_kept(job->bring, store) &&
+    return backup_restorer_is_kept(job->restorer, store) &&
            (store_stamp_is_none(&job->written) ||
             store_writer_is_of(job->written.writer, store_writer(store)));
 }
@@ -221,7 +221,7 @@ bool restore_job_is_kept(const struct restore_job *job) {
  * restore. */
 static RC await_replicas(const struct restore_job *job, struct status *why) {
     const struct service_shared *shared = job->cfg->shared;
-    const struct store_stamp *written = backup_bring_written(job->bring);
+    const struct store_stamp *written = backup_restorer_written(job->restorer);
     written = store_stamp_compare(&job->written, written) > 0 ? &job->written : written;
     const struct store *store = service_kv_lock(shared->kv);
     bool is_replicated = store_stamp_is_none(written) ||
@@ -241,31 +241,32 @@ static RC finish(struct restore_job *job, const struct backup_step *step, struct
     } else {
         TRY(run_task(job, mark_done, AUTH_APP_ID_CLUSTER, step, why));
     }
-    const struct backup_tally *tally = backup_bring_tally(job->bring);
+    const struct backup_tally *tally = backup_restorer_tally(job->restorer);
     LOG(WARN, "backup.restore",
         "done records=%" PRIu64 " expired=%" PRIu64 " newer=%" PRIu64 " renamed=%" PRIu64
         " missing_chunks=%" PRIu64,
         tally->restored_count, tally->expired_count, tally->newer_count, tally->renamed_count,
         tally->missing_chunk_count);
     job->tally = *tally;
-    backup_bring_close(&job->bring);
+    backup_restorer_close(&job->restorer);
     keys_apps_close(&job->task.worker.keys);
     return OK;
 }
 
 static RC take_step(struct restore_job *job, const struct backup_step *step, struct status *why) {
-    struct backup_bring *bring = job->bring;
-    switch (backup_bring_phase(bring)) {
+    struct backup_restorer *restorer = job->restorer;
+    switch (backup_restorer_phase(restorer)) {
     case BACKUP_CHECKING:
     case BACKUP_APPLYING:
-        return service_backup_bring(job->cfg->shared->kv, bring, step, why);
+        return service_backup_restore_step(job->cfg->shared->kv, restorer, step, why);
     case BACKUP_CHECKED:
         TRY(run_task(job, mark_begun, AUTH_APP_ID_CLUSTER, step, why));
-        backup_bring_commit(bring, is_full(&job->claim) ? STORE_STAMP_NONE : job->begun);
+        backup_restorer_commit(restorer, is_full(&job->claim) ? STORE_STAMP_NONE : job->begun);
         return OK;
     case BACKUP_WALLET:
-        TRY(run_task(job, restore_wallet, backup_bring_wallet(bring)->record.app_id, step, why));
-        backup_bring_resolve(bring, job->resolution);
+        TRY(run_task(job, restore_wallet, backup_restorer_wallet(restorer)->record.app_id, step,
+                     why));
+        backup_restorer_resolve(restorer, job->resolution);
         return OK;
     case BACKUP_APPLIED:
         return finish(job, step, why);
@@ -277,27 +278,27 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
 
 RC restore_job_advance(struct restore_job *job, const struct backup_step *step,
                        struct status *why) {
-    for (unsigned i = 0; i < STEP_COUNT_MAX && job->bring != NULL; i++) {
+    for (unsigned i = 0; i < STEP_COUNT_MAX && job->restorer != NULL; i++) {
         TRY(take_step(job, step, why));
     }
-    return job->bring == NULL ? OK : FAIL(why, AGAIN, "the node is writing the records");
+    return job->restorer == NULL ? OK : FAIL(why, AGAIN, "the node is writing the records");
 }
 
 /* ---- Lifecycle ---- */
 
 RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *cfg,
-                    const struct backup_bring_cfg *bring) {
+                    const struct backup_restorer_cfg *restorer) {
     *out = NULL;
     AUTO(restore_job_close) struct restore_job *job = calloc(1, sizeof(*job));
     ENSURE(job != NULL, NOMEM);
     job->cfg = cfg;
-    job->salvage_count = bring->salvage_count;
+    job->salvage_count = restorer->salvage_count;
     job->task.worker.shared = cfg->shared;
     job->task.worker.is_for_node = true;
     TRY(random_bytes(job->run, sizeof(job->run)));
     TRY(keys_apps_init(&job->task.worker.keys, cfg->shared->keys, TASK_APP_COUNT));
-    keys_apps_use(job->task.worker.keys, bring->header->secret_hash);
-    TRY(backup_bring_init(&job->bring, bring));
+    keys_apps_use(job->task.worker.keys, restorer->header->secret_hash);
+    TRY(backup_restorer_init(&job->restorer, restorer));
     *out = job;
     job = NULL;
     return OK;
@@ -309,7 +310,7 @@ void restore_job_close(struct restore_job **job) {
     }
     close_task(&(*job)->task);
     keys_apps_close(&(*job)->task.worker.keys);
-    backup_bring_close(&(*job)->bring);
+    backup_restorer_close(&(*job)->restorer);
     free(*job);
     *job = NULL;
 }

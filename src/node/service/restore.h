@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One restore in a node: what backup/bring.h leaves to its caller. That is recording the signature as used,
+/* One restore in a node: what backup/restorer.h leaves to its caller. That is recording the signature as used,
  * resolving wallets, and waiting for replication. A job outlives the calls of RestoreBackup and advances only
  * during them. Private to this module; the backup service's mutex guards a job. */
 #pragma once
 
-#include "backup/bring.h"
 #include "backup/pass.h"
+#include "backup/restorer.h"
 #include "service/backup_service.h"
 #include "service/internal.h"
 
@@ -32,10 +32,10 @@ struct restore_job {
     struct backup_claim claim;    /* What the owner has signed. */
     uint8_t id[RESTORE_ID_BYTES]; /* The client's restore_id. */
     uint64_t salvage_count;
-    uint64_t called_at_ms;      /* Monotonic: the latest call. */
-    unsigned repeat_count;      /* Consecutive parts that were staged already. */
-    struct backup_bring *bring; /* NULL once the job is done. */
-    struct backup_tally tally;  /* Once the job is done. */
+    uint64_t called_at_ms;            /* Monotonic: the latest call. */
+    unsigned repeat_count;            /* Consecutive parts that were staged already. */
+    struct backup_restorer *restorer; /* NULL once the job is done. */
+    struct backup_tally tally;        /* Once the job is done. */
 
     struct restore_task task;
     uint8_t run[RESTORE_ID_BYTES];     /* Random: tells this job's mark from another's. */
@@ -46,9 +46,9 @@ struct restore_job {
     size_t renamed_count;
 };
 
-/* Creates a job that the caller owns; *out is NULL on error. Borrows cfg. Errors of backup_bring_init. */
+/* Creates a job that the caller owns; *out is NULL on error. Borrows cfg. Errors of backup_restorer_init. */
 RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *cfg,
-                    const struct backup_bring_cfg *bring);
+                    const struct backup_restorer_cfg *restorer);
 /* Frees *job and sets it to NULL. Accepts NULL. */
 void restore_job_close(struct restore_job **job);
 

@@ -107,7 +107,7 @@ static enum service_outcome store_renamed(struct restore_job *job, const struct 
 }
 
 enum service_outcome restore_wallet(struct restore_job *job) {
-    const struct backup_wallet *wallet = backup_bring_wallet(job->bring);
+    const struct backup_wallet *wallet = backup_restorer_wallet(job->restorer);
     bool is_serving = job->claim.terms.app_id != 0;
     struct service_put put = { 0 };
     struct service_put private_key = { 0 };

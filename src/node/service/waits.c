@@ -62,7 +62,7 @@ static void ended_cb(void *ctx) {
     }
 }
 
-bool service_waits_has_room(const struct service_waits *waits, const struct rpc_call *call) {
+bool service_waits_has_capacity(const struct service_waits *waits, const struct rpc_call *call) {
     size_t bytes = rpc_call_held_bytes(call);
     return atomic_load_explicit(&waits->count, memory_order_relaxed) < waits->cfg.count_max &&
            bytes <= waits->cfg.bytes_max && waits->bytes <= waits->cfg.bytes_max - bytes;

@@ -70,7 +70,7 @@ void service_waits_stop(struct service_waits *waits);
 
 /* Returns true if the call can be parked within count_max and bytes_max. The call must already hold
  * the memory that it needs for parking. */
-bool service_waits_has_room(const struct service_waits *waits, const struct rpc_call *call);
+bool service_waits_has_capacity(const struct service_waits *waits, const struct rpc_call *call);
 /* Parks a call. The caller fills all fields of `wait` that the list does not own. The call is
  * resumed later, never from within this function, or is dropped if it ends in another way. */
 void service_waits_add(struct service_waits *waits, struct service_wait *wait);

@@ -99,7 +99,7 @@ static void open_bench(struct bench *b, struct bench_cfg how) {
     static uint8_t server; /* Only its address is used. */
     node_post_set(&b->post, (struct rpc_server *)(void *)&server);
     service_readiness_init(&b->readiness);
-    (void)service_readiness_set(&b->readiness, SERVICE_GATE_STARTING, NULL);
+    (void)service_readiness_set(&b->readiness, READINESS_CHECK_STARTING, NULL);
     const struct authority_cfg cfg = { .loop = &b->loop,
                                        .worker_idx = 1,
                                        .post = &b->post,
@@ -203,7 +203,7 @@ static void test_members_call_before_it_serves(void **state) {
     const struct rpc_call by_app = { &app, &novakms__v1__peer_service__descriptor };
     assert_int_equal(call_of(&b, by_member, false, &why), STATUS_OK);
     assert_int_equal(call_of(&b, by_app, false, &why), STATUS_PERMISSION_DENIED);
-    (void)service_readiness_set(&b.readiness, SERVICE_GATE_REPLICA, "no data");
+    (void)service_readiness_set(&b.readiness, READINESS_CHECK_REPLICA, "no data");
     assert_int_equal(call(&b, &member, false, &why), STATUS_UNAVAILABLE);
     assert_int_equal(call_of(&b, by_member, false, &why), STATUS_OK);
     assert_int_equal(call_of(&b, by_member, true, &why), STATUS_OK);
@@ -403,12 +403,12 @@ static void test_gates(void **state) {
     struct rpc_session session;
     open_admitted(&b, &session, (struct bench_cfg){ 0, 10000 });
     struct status why;
-    (void)service_readiness_set(&b.readiness, SERVICE_GATE_CLOCK, "the clock stepped");
+    (void)service_readiness_set(&b.readiness, READINESS_CHECK_CLOCK, "the clock stepped");
     assert_int_equal(call(&b, &session, false, &why), STATUS_UNAVAILABLE);
     assert_string_equal(why.text, "the clock stepped");
     assert_int_equal(call(&b, &session, true, &why), STATUS_UNAVAILABLE);
-    (void)service_readiness_set(&b.readiness, SERVICE_GATE_CLOCK, NULL);
-    (void)service_readiness_set(&b.readiness, SERVICE_GATE_STOPPING, "stopping");
+    (void)service_readiness_set(&b.readiness, READINESS_CHECK_CLOCK, NULL);
+    (void)service_readiness_set(&b.readiness, READINESS_CHECK_STOPPING, "stopping");
     assert_int_equal(call(&b, &session, false, &why),
                      STATUS_OK); /* Its connection is told to end. */
     service_readiness_hand_over(&b.readiness);

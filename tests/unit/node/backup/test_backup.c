@@ -240,8 +240,8 @@ static void test_a_shortened_vector(void **state) {
     assert_int_equal(run_until(&b, BACKUP_APPLYING), E_OK);
     assert_ok(store_compact_known(b.s, HLC(NOW + 1, 0), b.now));
     assert_int_equal(run_until(&b, BACKUP_APPLIED), E_DENIED);
-    assert_int_equal(backup_bring_tally(b.bring)->restored_count, 0);
-    backup_bring_close(&b.bring);
+    assert_int_equal(backup_restorer_tally(b.restorer)->restored_count, 0);
+    backup_restorer_close(&b.restorer);
     assert_refused(&b, E_DENIED, "has shortened its version vector");
     store_close(&b.s);
     store_close(&s);
@@ -259,12 +259,12 @@ static void test_the_store_was_emptied(void **state) {
     begin(&b);
     assert_int_equal(run_until(&b, BACKUP_APPLYING), E_OK);
     assert_int_equal(take_step(&b), E_OK);
-    assert_true(backup_bring_is_kept(b.bring, b.s));
+    assert_true(backup_restorer_is_kept(b.restorer, b.s));
     assert_int_equal(store_known_count(b.s), 1); /* An empty vector would never be reset. */
     store_reset(b.s, writer);
-    assert_false(backup_bring_is_kept(b.bring, b.s));
+    assert_false(backup_restorer_is_kept(b.restorer, b.s));
     assert_int_equal(take_step(&b), E_UNAVAILABLE);
-    backup_bring_close(&b.bring);
+    backup_restorer_close(&b.restorer);
     bring_all(f, b.s, &all, NOW);
     assert_same(s, b.s, NOW);
     store_close(&b.s);
@@ -290,10 +290,11 @@ static void test_a_live_wallet_is_not_replaced(void **state) {
     begin(&b);
     for (int half = 0; half < 2; half++) {
         assert_int_equal(run_until(&b, BACKUP_WALLET), E_OK);
-        const struct backup_wallet *wallet = backup_bring_wallet(b.bring);
+        const struct backup_wallet *wallet = backup_restorer_wallet(b.restorer);
         assert_span(wallet->record.ciphertext, half == 0 ? "its address" : "backed up");
         assert_span(wallet->private_key.ciphertext, "backed up");
-        backup_bring_resolve(b.bring, half == 0 ? BACKUP_WALLET_MERGE : BACKUP_WALLET_RENAMED);
+        backup_restorer_resolve(b.restorer,
+                                half == 0 ? BACKUP_WALLET_MERGE : BACKUP_WALLET_RENAMED);
     }
     const struct backup_tally tally = complete(&b);
     assert_int_equal(tally.restored_count, 2);
@@ -319,7 +320,7 @@ static void test_a_repeated_selective_restore(void **state) {
     begin(&b);
     assert_int_equal(run_until(&b, BACKUP_APPLYING), E_OK);
     assert_int_equal(take_step(&b), E_OK);
-    backup_bring_close(&b.bring);
+    backup_restorer_close(&b.restorer);
     (void)fixture_put(b.s, "key-1", "after", 0, b.now);
     (void)fixture_delete(b.s, "key-2", b.now);
     begin(&b);
@@ -442,7 +443,7 @@ static void test_changed_files(void **state) {
     }
     assert_int_equal(stage(&b, f, last), E_OK);
     assert_int_equal(stage(&b, f, last), E_INVALID); /* Once. */
-    assert_int_equal(backup_bring_left(b.bring), last);
+    assert_int_equal(backup_restorer_left(b.restorer), last);
     struct reader r = { f->bytes, f->out.len - 1 };
     struct backup_chunk chunk;
     struct rc rc = OK;
@@ -450,7 +451,7 @@ static void test_changed_files(void **state) {
         rc = backup_chunk_read(&r, &chunk);
     }
     assert_err(rc, TRUNCATED);
-    backup_bring_close(&b.bring);
+    backup_restorer_close(&b.restorer);
     store_close(&back);
     store_close(&s);
     file_free(other);

@@ -267,10 +267,10 @@ static void test_health(void **state) {
                         "{\"status\":\"unavailable\",\"reason\":\"the node is starting\"}\n");
     assert_int_equal(fetch(&site, "/health/live"), 200);
     assert_string_equal(site.body, "{\"status\":\"alive\"}\n");
-    (void)service_readiness_set(&site.readiness, SERVICE_GATE_STARTING, NULL);
+    (void)service_readiness_set(&site.readiness, READINESS_CHECK_STARTING, NULL);
     assert_int_equal(fetch(&site, "/health"), 200);
     assert_string_equal(site.body, "{\"status\":\"healthy\"}\n");
-    (void)service_readiness_set(&site.readiness, SERVICE_GATE_REGISTRY, "a \"quoted\" reason");
+    (void)service_readiness_set(&site.readiness, READINESS_CHECK_REGISTRY, "a \"quoted\" reason");
     assert_int_equal(fetch(&site, "/health"), 503);
     assert_non_null(strstr(site.body, "a \\\"quoted\\\" reason"));
     close_site(&site);
@@ -361,7 +361,7 @@ static void test_status_is_made_so_often_only(void **state) {
     for (unsigned i = 0; i < HTTP_RECENT_PER_SECOND_MAX; i++) {
         assert_int_equal(fetch(&site, "/status"), 200);
     }
-    (void)service_readiness_set(&site.readiness, SERVICE_GATE_STARTING, NULL);
+    (void)service_readiness_set(&site.readiness, READINESS_CHECK_STARTING, NULL);
     assert_int_equal(fetch(&site, "/status"), 200);
     assert_non_null(strstr(site.body, "the node is starting"));
     mono_ms += 1000;

@@ -148,11 +148,11 @@ static void assert_tells_nothing(const char *text, const struct home *home) {
 
 static bool give(struct desk *d, uint32_t number, const struct home *home,
                  struct recovery_given *given, struct status *why) {
-    const struct recovery_gift gift = {
+    const struct recovery_submission submission = {
         number, { home->share, home->share_len }, span_str(home->text), home->number
     };
     *why = (struct status){ 0 };
-    bool is_taken = recovery_give(d->recovery, &gift, given, why);
+    bool is_taken = recovery_give(d->recovery, &submission, given, why);
     assert_tells_nothing(why->text, home);
     return is_taken;
 }
@@ -222,10 +222,10 @@ static void test_resume_in_service(void **state) {
     const struct span hold = { resume.hold, sizeof(resume.hold) };
     const struct span by_owner = { signature.bytes, sizeof(signature.bytes) };
     /* He may be the owner no more, on a chain that cannot be read. */
-    (void)service_readiness_set(&d.f.readiness, SERVICE_GATE_REGISTRY, "no");
+    (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, "no");
     assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
     assert_string_equal(why.text, "this node is not in service; try another node");
-    (void)service_readiness_set(&d.f.readiness, SERVICE_GATE_REGISTRY, NULL);
+    (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_REGISTRY, NULL);
     assert_false(recovery_resume(d.recovery, hold, by_owner, &why));
     assert_int_equal(why.code, STATUS_UNAVAILABLE);
     assert_non_null(strstr(why.text, "has not been able to read KMSRegistry's owner lately"));
@@ -272,7 +272,7 @@ static void test_marks(void **state) {
     struct store_stats stats;
     service_kv_stats(d.f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 1);
-    (void)service_readiness_set(&d.f.readiness, SERVICE_GATE_CLOCK, "no");
+    (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_CLOCK, "no");
     assert_false(confirm(&d, 1, homes[1].share, &why));
     assert_int_equal(why.code, STATUS_FAILED_PRECONDITION);
     desk_close(&d);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files that earlier releases wrote are read for good: tests/vectors/backup-N is of version N, made with a
  * master secret of 32 bytes 0x42. */
-#include "backup/bring.h"
+#include "backup/restorer.h"
 #include "formats/backup_file.h"
 #include "keys/apps.h"
 #include "keys/backup.h"
@@ -20,29 +20,29 @@ static void bring_back(const struct backup_file *file, struct store *s, struct b
     struct xaes_key key;
     struct backup_chunk chunk;
     struct backup_opened opened;
-    struct backup_bring *bring = NULL;
+    struct backup_restorer *restorer = NULL;
     struct status why;
     struct arena arena;
     arena_init(&arena, 1 << 20);
     assert_ok(keys_backup(ring, hash, (struct span){ header->id, sizeof(header->id) }, &key));
     assert_ok(backup_file_read(file, file->count - 1, &arena, &chunk, &why));
     assert_ok(backup_head_open(&key, header, chunk.head, end));
-    const struct backup_bring_cfg cfg = { .limits = &limits, .header = header, .end = end };
+    const struct backup_restorer_cfg cfg = { .limits = &limits, .header = header, .end = end };
     const struct backup_step step = { &all, end->unix_ms };
-    assert_ok(backup_bring_init(&bring, &cfg));
-    while (backup_bring_left(bring) > 0) {
-        size_t idx = (size_t)backup_bring_left(bring) - 1;
+    assert_ok(backup_restorer_init(&restorer, &cfg));
+    while (backup_restorer_left(restorer) > 0) {
+        size_t idx = (size_t)backup_restorer_left(restorer) - 1;
         assert_ok(backup_file_read(file, idx, &arena, &chunk, &why));
         assert_ok(backup_open(&key, header, &chunk, &arena, &opened));
-        assert_ok(backup_bring_stage(bring, &opened, &step, &why));
+        assert_ok(backup_restorer_stage(restorer, &opened, &step, &why));
     }
-    while (backup_bring_phase(bring) != BACKUP_APPLIED) {
-        if (backup_bring_phase(bring) == BACKUP_CHECKED) {
-            backup_bring_commit(bring, STORE_STAMP_NONE);
+    while (backup_restorer_phase(restorer) != BACKUP_APPLIED) {
+        if (backup_restorer_phase(restorer) == BACKUP_CHECKED) {
+            backup_restorer_commit(restorer, STORE_STAMP_NONE);
         }
-        assert_ok(backup_bring_step(bring, s, &step, &why));
+        assert_ok(backup_restorer_step(restorer, s, &step, &why));
     }
-    backup_bring_close(&bring);
+    backup_restorer_close(&restorer);
     arena_close(&arena);
 }
 

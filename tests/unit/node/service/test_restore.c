@@ -78,19 +78,19 @@ static struct restore_job *stage(void) {
     static const uint8_t tag[XAES_TAG_BYTES];
     struct backup_header header = { .version = BACKUP_VERSION_2 };
     const struct backup_head end = { .number = 1, .is_end = true, .record_count = 2 };
-    const struct backup_bring_cfg bring = { .limits = service_kv_cfg(f.shared.kv),
-                                            .header = &header,
-                                            .end = &end };
+    const struct backup_restorer_cfg restorer = { .limits = service_kv_cfg(f.shared.kv),
+                                                  .header = &header,
+                                                  .end = &end };
     const struct backup_opened chunk = { .tag = { tag, sizeof(tag) },
                                          .records = records,
                                          .count = 2 };
     struct restore_job *job = NULL;
     memcpy(header.secret_hash, f.master.hash, sizeof(header.secret_hash));
-    assert_ok(restore_job_init(&job, &cfg, &bring));
+    assert_ok(restore_job_init(&job, &cfg, &restorer));
     job->claim = (struct backup_claim){ .right = BACKUP_RESTORE_1,
                                         .terms.hold = { 1 },
                                         .until_unix_s = FIXTURE_NOW_MS / 1000 + 60 };
-    assert_ok(backup_bring_stage(job->bring, &chunk, &step, &why));
+    assert_ok(backup_restorer_stage(job->restorer, &chunk, &step, &why));
     return job;
 }
 
