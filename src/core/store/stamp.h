@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Operations on the timestamps of writes. A stamp (base/store_types.h) is a hybrid logical clock
+/* Operations on the timestamps of writes. A stamp (base/record.h) is a hybrid logical clock
  * value and the writer, which is the incarnation of the node that made the write. Stamps are
  * totally ordered and respect causality: a write's stamp is greater than that of the record it
  * replaces, and than any stamp its caller has seen (docs/reference/protocol.md, section 9). Pure,
@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/store_types.h"
+#include "base/record.h"
 
 /* Compares by hlc, then by writer, and returns <0, 0 or >0. STORE_STAMP_NONE is the lowest. */
 int store_stamp_compare(const struct store_stamp *a, const struct store_stamp *b);

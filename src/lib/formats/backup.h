@@ -19,8 +19,8 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/record.h"
 #include "base/status.h"
-#include "base/store_types.h"
 #include "crypto/xaes.h"
 
 /* Version 1 holds live values only. Version 2 holds replicated records with their timestamps, and its
