@@ -5,7 +5,7 @@
 #   make reset-secret-hash   CONTRACT_ADDRESS, PRIVATE_KEY
 #   make deploy-dev          PRIVATE_KEY; NovaAppRegistry's stand-in and its verifier, on a local chain
 #   make test                FORGE_TEST_FLAGS
-#   make format-check        make format mends what it finds
+#   make format-check        make format fixes what it finds
 #
 # RPC_URL says which chain (default: Base Sepolia).
 

@@ -17,7 +17,7 @@
 
 #define EVENTS_MAX 128
 #define SILENCE_MS_MAX 60000
-/* A connection that is lost in its handshake is made anew so often, until so long after the load
+/* A connection that is lost in its handshake is reopened so often, until so long after the load
  * began. */
 #define TRY_COUNT_MAX 16
 #define OPEN_MS_MAX 120000
@@ -150,7 +150,7 @@ static RC make_requests(struct load *load, struct load_conn *conn, uint32_t coun
 
 /* A server with too much to do resets whoever has not shaken hands in time. With TLS 1.3 this side
  * is through before the server is, so that it may do so until its first answer. Such a connection is
- * made anew, and what was asked on it is asked again. */
+ * reopened, and what was asked on it is asked again. */
 static RC try_again(struct load *load, struct load_conn *conn, struct rc why) {
     if ((why.err != E_CLOSED && why.err != E_IO) || conn->was_heard ||
         conn->try_count == TRY_COUNT_MAX || clock_mono_us() >= load->open_until_us) {
@@ -411,7 +411,7 @@ RC load_handshakes(const struct load_cfg *cfg, struct load_result *out) {
             struct load_conn *conn = events[i].data.ptr;
             struct rc rc = wake_handshake(&load, conn);
             if (rc.err == E_CLOSED || rc.err == E_IO) {
-                endpoint_close(&conn->end); /* Turned away: a stranger tries again. */
+                endpoint_close(&conn->end); /* Refused: an unauthenticated client retries. */
                 rc = open_conn(&load, conn);
             }
             TRY(rc);

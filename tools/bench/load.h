@@ -52,7 +52,7 @@ struct load_result {
 
 /* Runs the load. Adds to *out, so that several rounds add up. DENIED when the server refuses a
  * call, CLOSED when it closes a connection, TIMEOUT when nothing arrives for a minute. A connection
- * that is lost in its handshake is made anew, 16 times and for two minutes at most. */
+ * that is lost in its handshake is reopened, 16 times and for two minutes at most. */
 RC load_run(const struct load_cfg *cfg, struct workload *work, struct load_result *out);
 
 /* Opens connection_count connections, has one call answered on each, calls back, closes them. */

@@ -180,7 +180,7 @@ static RC run_rounds(const struct storm *plan, json_t *out) {
     return OK;
 }
 
-/* ---- Strangers shake hands and leave, as fast as they can ---- */
+/* ---- A flood of unauthenticated handshakes ---- */
 
 static RC flood(struct storm *storm) {
     static struct load_result result;

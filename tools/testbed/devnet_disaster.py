@@ -151,7 +151,7 @@ def give_shares(custodians: list[Custodian]) -> None:
         answer = custodian.give()
         if answer != {"given": count, "needed": NEEDED, "is_recovered": count == NEEDED}:
             raise Failure("after %s's share: %s" % (custodian.name, answer))
-        note("%s gives his share: %s" % (custodian.name, "the master secret is back"
+        note("%s submits a share: %s" % (custodian.name, "the master secret is back"
                                          if answer["is_recovered"] else "%d of %d" % (count, NEEDED)))
 
 

@@ -225,7 +225,7 @@ FAULTS: tuple[Command, ...] = (
     ("cut", "cut a node's cable: what is connected is dropped, and new connections too", (NODE,),
      obey("cut")),
     ("hang", "let nothing through a node's cable, and end nothing", (NODE,), obey("hang")),
-    ("heal", "mend a node's cable", (NODE,), obey("heal")),
+    ("heal", "reconnect a node's network", (NODE,), obey("heal")),
     ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
      reload_proxy),
     ("remove-node", "stop a node, on the chain too, and forget it", (NODE,),
