@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The rate limiter: a table of token buckets, ordered by last use. */
 #include "auth/limiter.h"
 
 #include <stdlib.h>
@@ -6,7 +7,7 @@
 #include "base/auth_bucket.h"
 #include "base/auth_table.h"
 
-/* How many of the wallets idle for longest a newcomer may look at for a full bucket. */
+/* How many of the longest-idle wallets are examined to find a full bucket to evict. */
 #define VICTIM_COUNT_MAX 8
 
 struct limit {
@@ -15,7 +16,7 @@ struct limit {
 };
 
 struct auth_limiter {
-    struct auth_bucket_rate rate; /* per_minute 0: off. */
+    struct auth_bucket_rate rate; /* A per_minute of 0 disables the limiter. */
     struct auth_table table;
     struct auth_list by_use;
 };
@@ -51,7 +52,7 @@ void auth_limiter_close(struct auth_limiter **limiter) {
     }
 }
 
-/* Frees the slot of a wallet whose bucket is full: forgetting that one changes nothing. */
+/* Evicts a wallet whose bucket is full. That is safe because a new bucket starts full. */
 static bool make_room(struct auth_limiter *limiter, uint64_t now_ms) {
     struct auth_node *node = limiter->by_use.head;
     for (int i = 0; i < VICTIM_COUNT_MAX && node != NULL; i++) {

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls per minute and wallet (RATE_LIMIT_PER_MINUTE): a token bucket each. Pure; one owner thread,
- * no lock. Memory is taken in _init. Time is monotonic milliseconds and never goes back.
+/* Limits each wallet's calls per minute (RATE_LIMIT_PER_MINUTE) with a token bucket. Pure. One
+ * owner thread, no lock. All memory is allocated in auth_limiter_init. Times are monotonic
+ * milliseconds and must not go back.
  *
- * A bucket holds burst_count tokens and refills at per_minute tokens a minute. With the default
- * burst, a caller that was idle for a minute may make per_minute calls at once, and at most
- * 2 * per_minute in any 60 s. */
+ * A bucket holds burst_count tokens and gains per_minute tokens each minute. With the default
+ * burst, a caller that was idle for a minute can make per_minute calls at once, and at most 2 *
+ * per_minute calls in any 60 seconds. */
 #pragma once
 
 #include <stdbool.h>
@@ -24,16 +25,17 @@ struct auth_limiter_cfg {
     uint8_t hash_key[SIPHASH_KEY_BYTES];
 };
 
-/* Gives *out, NULL on error. Copies cfg. BAD_CONFIG, NOMEM. */
+/* Creates a limiter that the caller owns; *out is NULL on error. Copies cfg. BAD_CONFIG, NOMEM. */
 RC auth_limiter_init(struct auth_limiter **out, const struct auth_limiter_cfg *cfg);
-/* Takes *limiter: frees, sets NULL. Accepts a closed limiter. */
+/* Frees *limiter and sets it to NULL. Accepts a closed limiter. */
 void auth_limiter_close(struct auth_limiter **limiter);
 
-/* Takes one token. False when there is none: *retry_after_ms says when there will be. O(1).
+/* Takes one token from the wallet's bucket. If there is none, returns false and sets
+ * *retry_after_ms to the time until there is. O(1).
  *
- * With the table full, a wallet that is not in it takes the place of one whose bucket is full
- * again, so nothing is forgotten by that. When the wallets idle for longest have all not refilled
- * (within a minute of activity with the default burst), the newcomer is refused: nobody resets a
- * bucket by crowding the table. */
+ * If the table is full, a new wallet replaces one whose bucket has refilled completely, which
+ * loses no information. If none of the longest-idle wallets has refilled (with the default
+ * burst, that takes up to a minute), the new wallet is refused. An attacker therefore cannot
+ * reset a bucket by flooding the table. */
 bool auth_limiter_take(struct auth_limiter *limiter, const struct wallet *wallet, uint64_t now_ms,
                        uint32_t *retry_after_ms);

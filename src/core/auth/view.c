@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The cache of registry lookups. Pinned, permitted, denied and pending wallets have separate
+ * lists and limits, so unknown wallets cannot evict authorized ones. */
 #include "auth/view.h"
 
 #include <stdio.h>
@@ -15,7 +17,7 @@ const struct histogram_scale auth_revocation_scale = {
     .bounds = { 1000, 2000, 5000, 10000, 15000, 20000, 30000, 60000, 120000, 180000 },
 };
 
-/* Stands in exactly one of the view's lists. */
+/* Each entry is in exactly one of the view's lists. */
 struct entry {
     struct auth_node node;
     uint64_t app_id;
@@ -26,27 +28,27 @@ struct entry {
     enum auth_verdict verdict[AUTH_ROLE_COUNT];
     uint32_t pin_count;
     bool has_facts; /* The fields above, as_of_ms and learned_ms are set. */
-    bool in_flight; /* A lookup was begun at asked_ms and has not been answered. */
+    bool in_flight; /* A lookup started at asked_ms and has no result yet. */
     bool failed;    /* The last read failed, at failed_ms. */
     uint64_t as_of_ms;
     uint64_t learned_ms;
     uint64_t asked_ms;
     uint64_t failed_ms;
-    uint64_t due_ms; /* For pinned ones: when to read again. */
+    uint64_t due_ms; /* If pinned: the time of the next refresh. */
 };
 
 struct auth_view {
     struct auth_view_cfg cfg;
     struct auth_table table;
-    struct auth_list pinned;    /* By due_ms. With permitted: at most entry_count_max. */
-    struct auth_list permitted; /* No connection, permitted to call; by last use. */
-    struct auth_list missed;    /* No connection, anything else; by when it was learned. */
-    struct auth_list pending;   /* Never answered; by asked_ms. */
+    struct auth_list pinned;    /* Ordered by due_ms. Shares entry_count_max with permitted. */
+    struct auth_list permitted; /* Permitted, without a connection. Ordered by last use. */
+    struct auth_list missed;    /* Denied or failed, without a connection. Oldest first. */
+    struct auth_list pending;   /* Waiting for a first result. Ordered by asked_ms. */
     struct auth_bucket_rate budget_rate;
     struct auth_bucket budget;
     struct auth_view_stats stats;
-    char failure[STATUS_TEXT_BYTES]; /* Why the last failed read failed. */
-    struct status why;               /* Its text is what a decision lends. */
+    char failure[STATUS_TEXT_BYTES]; /* The message of the last failed read. */
+    struct status why;               /* Decisions borrow its text. */
 };
 
 static struct entry *entry_of(struct auth_node *node) {
@@ -54,7 +56,7 @@ static struct entry *entry_of(struct auth_node *node) {
 }
 
 static struct entry *entry_find(const struct auth_view *view, const struct wallet *wallet) {
-    /* A wallet's calls come in runs, and hashing it takes longer than a look at who called last. */
+    /* A wallet's calls arrive in bursts, and checking the last caller is cheaper than hashing. */
     struct auth_node *last = view->permitted.head == NULL ? NULL : view->permitted.head->prev;
     bool is_last = last != NULL && wallet_equal(&last->wallet, wallet);
     return entry_of(is_last ? last : auth_table_find(&view->table, wallet));
@@ -83,7 +85,7 @@ RC auth_view_init(struct auth_view **out, const struct auth_view_cfg *cfg) {
     view->cfg = *cfg;
     view->budget_rate = (struct auth_bucket_rate){ cfg->unknown_per_minute, cfg->unknown_burst };
     auth_bucket_fill(&view->budget, view->budget_rate, 0);
-    /* One spare: an answer takes its slot before its list makes room. */
+    /* One spare slot: a new entry is added before its list evicts an old one. */
     uint32_t slot_count = cfg->entry_count_max + cfg->miss_count_max + cfg->pending_count_max + 1;
     TRY(auth_table_init(&view->table, slot_count, sizeof(struct entry), cfg->hash_key));
     *out = view;
@@ -107,8 +109,9 @@ static bool is_in_flight(const struct auth_view *view, const struct entry *entry
     return entry->in_flight && elapsed_ms(entry->asked_ms, now_ms) < view->cfg.lookup_timeout_ms;
 }
 
-/* Whether the held facts may answer a call now. A refusal of a wallet without a connection lives
- * shorter: nothing refreshes it, and an operator's change should be seen soon. */
+/* Returns true if the cached facts may decide a call now. A denial of a wallet without a
+ * connection expires sooner, because nothing refreshes it and a new registration should take
+ * effect quickly. */
 static bool is_fresh(const struct auth_view *view, const struct entry *entry, uint64_t now_ms) {
     if (!entry->has_facts || elapsed_ms(entry->as_of_ms, now_ms) > view->cfg.ttl_ms) {
         return false;
@@ -144,7 +147,8 @@ static void decide_unreadable(struct auth_view *view, const struct entry *entry,
     }
 }
 
-/* Whether a lookup of an unknown wallet may begin; *wait_ms says when to try again if not. */
+/* Returns true if a lookup of an unknown wallet may start. Otherwise sets *wait_ms to the retry
+ * delay. */
 static bool may_look_up(struct auth_view *view, const struct entry *entry, uint64_t now_ms,
                         uint32_t *wait_ms) {
     auth_bucket_refill(&view->budget, view->budget_rate, now_ms);
@@ -198,14 +202,15 @@ static void evict(struct auth_view *view, struct auth_node *node) {
     auth_table_remove(&view->table, node);
 }
 
-/* Puts the entry into the list where it belongs, and makes room there. */
+/* Moves an unpinned entry to the list where it belongs, evicting another entry if that list is
+ * full. */
 static void place(struct auth_view *view, struct entry *entry) {
     if (entry->pin_count > 0) {
         return;
     }
     auth_list_remove(&entry->node);
     bool is_permitted = entry->has_facts && entry->verdict[AUTH_CALLER] == AUTH_VERDICT_PERMITTED;
-    /* With every place pinned there is no permitted list: a guest among the misses. */
+    /* If all entries are pinned, the permitted list has no capacity, so use the missed list. */
     if (is_permitted && view->pinned.count < view->cfg.entry_count_max) {
         if (view->pinned.count + view->permitted.count >= view->cfg.entry_count_max) {
             evict(view, view->permitted.head);
@@ -232,7 +237,8 @@ enum auth_lookup auth_view_begin_lookup(struct auth_view *view, const struct wal
     }
     if (entry == NULL) {
         if (view->pending.count == view->cfg.pending_count_max) {
-            evict(view, view->pending.head); /* Timed out, or may_look_up had refused. */
+            /* It has timed out, or may_look_up would have failed. */
+            evict(view, view->pending.head);
         }
         entry = entry_of(auth_table_add(&view->table, wallet));
         ASSERT(entry != NULL);
@@ -253,7 +259,7 @@ static void set_failed(struct auth_view *view, struct entry *entry, uint64_t now
     view->stats.unreadable_count++;
 }
 
-/* Before new facts replace those of entry. */
+/* Call it before the new facts replace those of entry. */
 static void count_revocation(struct auth_view *view, const struct entry *entry,
                              const struct auth_facts *facts, uint64_t now_ms) {
     if (entry->pin_count == 0 || !entry->has_facts ||
@@ -346,7 +352,8 @@ void auth_view_unpin(struct auth_view *view, const struct wallet *wallet, uint64
     ASSERT(entry->pin_count > 0);
     entry->pin_count--;
     if (entry->pin_count == 0) {
-        entry->learned_ms = now_ms; /* A refusal was refreshed until now: its life starts here. */
+        /* A denial was refreshed until now, so miss_life_ms starts here. */
+        entry->learned_ms = now_ms;
         place(view, entry);
     }
 }

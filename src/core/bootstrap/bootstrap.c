@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The entry point of the bootstrap module: the step function, task scheduling and invariants. */
 #include "bootstrap/bootstrap.h"
 
 #include "bootstrap/internal.h"
@@ -58,7 +59,7 @@ void task_forget(struct bootstrap *b, enum bootstrap_task task) {
     task_hasten(b, task);
 }
 
-/* Doubles with each failure, and varies by a quarter, so that nodes do not retry in step. */
+/* Exponential backoff with 25 % jitter, so that nodes do not retry in lockstep. */
 static uint64_t backoff_ms(const struct bootstrap *b, uint32_t failure_count) {
     uint32_t doublings = failure_count - 1;
     doublings = doublings < BACKOFF_DOUBLINGS_MAX ? doublings : BACKOFF_DOUBLINGS_MAX;
@@ -67,7 +68,7 @@ static uint64_t backoff_ms(const struct bootstrap *b, uint32_t failure_count) {
     return span_ms - span_ms / 4 + b->random % (span_ms / 2 + 1);
 }
 
-/* Whether the event ends the task that is under way. */
+/* Returns true if the event is the result of the task in flight. */
 static bool is_answer(const struct bootstrap *b, const struct bootstrap_event *event) {
     return !event->is_tick && event->task < BOOTSTRAP_TASK_COUNT &&
            b->tasks[event->task].is_running && b->tasks[event->task].ticket == event->ticket;
@@ -89,7 +90,7 @@ static void finish_task(struct bootstrap *b, const struct bootstrap_event *event
     }
 }
 
-/* A pending secret that nobody waits for any more is not left lying about. */
+/* Wipes the pending secret of an outdated result. */
 static void discard_stray(const struct bootstrap_event *event, struct bootstrap_actions *out) {
     bool makes_secret = event->task == BOOTSTRAP_GENERATE || event->task == BOOTSTRAP_FETCH;
     if (!event->is_tick && makes_secret && event->reason == NULL) {

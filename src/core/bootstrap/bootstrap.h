@@ -1,31 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether this node may serve, and what to do until it may: membership checks and the convergence
- * on one master secret (docs/reference/architecture.md, "Becoming ready"). Pure: time, random numbers and
- * answers come in as events; what to ask for comes out as actions.
+/* Decides whether this node may serve requests, and what it must do until then: check its
+ * membership, and converge with the other nodes on one master secret (see
+ * docs/reference/architecture.md). Pure: time, random numbers and task results come in as
+ * events, and the tasks to run go out as actions.
  *
- * It keeps no sequence of steps. It keeps what is known and how old that is, and after each event
- * asks what is missing first; so an answer that comes late, again or never, or takes back what an
- * earlier one said, is no special case.
+ * This is a reconciliation loop, not a sequence of steps. It records what is known and how old
+ * that knowledge is, and after every event it works on the first requirement that is not met.
+ * Results that are late, duplicated, lost or contradictory therefore need no special handling.
  *
- * Secrets themselves stay with the driver (node/): the held one, a pending one that it has just
- * generated or fetched, and the kept ones. Here they are known by their hashes. What keeps them safe:
- *   - The held secret is replaced in one case only: the confirmed hash on chain is another one, not
- *     zero, and this node has the secret with that hash. Nothing else does: no zero hash, no failure,
- *     no unreadable chain, no lost membership.
- *   - One that is replaced after its hash was on chain becomes a former one, and nothing erases that
- *     while the node runs: keys may have been derived from it.
- *   - When the owner resets the hash, the former secret that has been out of use for longest is set
- *     again. So a reset takes a cluster back from a secret that a newcomer made, and another reset
- *     takes that back. Who keeps none asks the others for theirs, and sets it when they do not.
- *   - A new secret is with a second member before its hash is sent, when one answers that has none.
- *   - A secret is generated only by a node that has never held one, while the hash is zero, and
- *     after every member has said that it holds none. One that does not answer may hold one all the
- *     same: it gets BOOTSTRAP_HOLDER_TICKS to find the hash zero and to set its own again. It is not
- *     waited for longer, since the registry may list members that ended long ago.
- *   - The node serves only with a fresh membership that names its own wallet and teePubkey, and its
- *     URL where it was told one, and with a secret whose hash is the confirmed one on chain, read freshly too.
+ * The secrets stay with the driver (node/app), and this module knows only their hashes. The held
+ * secret is the one in use. A pending secret has just been generated or fetched. A kept secret
+ * is either a former held secret, or one that was fetched before its hash was on chain. These
+ * rules protect them:
+ *  - The held secret is replaced in one case only: the confirmed hash on chain is a different,
+ *    nonzero hash, and this node has the matching secret. A zero hash, a failure, an unreadable
+ *    chain or a lost membership never replaces it.
+ *  - A secret that is replaced after its hash was on chain becomes a former secret. It is never
+ *    erased while the node runs, because keys may have been derived from it.
+ *  - When the owner resets the hash, the node submits the former secret that has been out of use
+ *    longest. A reset thus reverts a cluster from a secret that a new node generated, and a
+ *    second reset undoes the first. A node without a former secret asks the other members for
+ *    theirs, and submits it if they do not.
+ *  - If a reachable member has no secret, a new secret is copied to a second member before its
+ *    hash is submitted.
+ *  - A node generates a secret only if it has never held one, the hash is zero, and every member
+ *    has reported that it holds none. An unreachable member might hold one, so it gets
+ *    BOOTSTRAP_HOLDER_TICKS to notice the zero hash and submit its own again. The wait is
+ *    limited because the registry may list nodes that exited long ago.
+ *  - The node serves only with a fresh registry entry that matches its wallet, its teePubkey and
+ *    its URL (if configured), and with a secret that matches a freshly read confirmed hash.
  *
- * One owner thread. Embedded; no heap. */
+ * One owner thread. The state is embedded in its owner and uses no heap. */
 #pragma once
 
 #include <stdbool.h>
@@ -36,52 +41,53 @@
 
 #define BOOTSTRAP_HASH_BYTES 32
 #define BOOTSTRAP_TEE_PUBKEY_BYTES_MAX 160
-#define BOOTSTRAP_HOLDER_TICKS 3 /* Of tick_ms: one to look, the rest for its transaction. */
-/* A new secret goes to a second member before the node serves. The registry may list none but past
- * instances, which nobody has stopped: when none has answered for this share of tick_ms, the node
- * serves alone. */
+#define BOOTSTRAP_HOLDER_TICKS 3 /* In tick_ms: one to notice, the rest for the transaction. */
+/* A new secret is copied to a second member before the node serves. However, all other listed
+ * members may be dead instances that nobody has stopped on chain. If none has responded for
+ * tick_ms divided by this number, the node serves alone. */
 #define BOOTSTRAP_ALONE_DIVISOR 2
-/* Each takes a change of the hash on chain. A node that has no room for another does not change. */
+/* Each former secret results from one change of the hash on chain. A node that has this many
+ * does not switch to another secret. */
 #define BOOTSTRAP_FORMER_COUNT_MAX 8
 
 struct bootstrap_hash {
-    uint8_t bytes[BOOTSTRAP_HASH_BYTES]; /* All zero: none. */
+    uint8_t bytes[BOOTSTRAP_HASH_BYTES]; /* All zeros means no secret. */
 };
 bool bootstrap_hash_is_zero(const struct bootstrap_hash *hash);
 bool bootstrap_hash_equal(const struct bootstrap_hash *a, const struct bootstrap_hash *b);
 
-/* What the driver is asked to do. At most one of each is under way; each ends with exactly one
- * event of the same kind, however long it takes. */
-#define BOOTSTRAP_TASK_MAP(X)                                                         \
-    X(IDENTITY)   /* Wallet and teePubkey, from Odyn. */                              \
-    X(MEMBERSHIP) /* The wallet's own entry and the other members, uncached. */       \
-    X(HASH)       /* KMSRegistry's hash, confirmed and at the head. */                \
-    X(PEERS)      /* Every other member: does it hold a secret, and of which hash? */ \
-    X(GENERATE)   /* A pending secret of 32 bytes from Odyn's RNG. */                 \
-    X(SEND_TX)    /* setMasterSecretHash(action.hash). */                             \
-    X(CHECK_TX)   /* What became of the transaction sent last. */                     \
-    X(FETCH)      /* A pending secret with action.hash, from a peer. */               \
-    X(SNAPSHOT)   /* All data of enough other members; nothing when there is no other. */
+/* The tasks that the driver runs. At most one task of each kind is in flight. Each finishes with
+ * exactly one event of the same kind, however long it takes. */
+#define BOOTSTRAP_TASK_MAP(X)                                                      \
+    X(IDENTITY)   /* Get the wallet and teePubkey from Odyn. */                    \
+    X(MEMBERSHIP) /* Read this node's entry and the other members, uncached. */    \
+    X(HASH)       /* Read KMSRegistry's hash, both confirmed and at the head. */   \
+    X(PEERS)      /* Ask every other member for the hash of its secret, if any. */ \
+    X(GENERATE)   /* Generate a pending secret: 32 bytes from Odyn's RNG. */       \
+    X(SEND_TX)    /* Send setMasterSecretHash(action.hash). */                     \
+    X(CHECK_TX)   /* Check the status of the last transaction. */                  \
+    X(FETCH)      /* Fetch the secret with action.hash from a peer, as pending. */ \
+    X(SNAPSHOT)   /* Pull all data from enough other members, if there are any. */
 #define BOOTSTRAP_TASK_ENUM(name) BOOTSTRAP_##name,
 enum bootstrap_task { BOOTSTRAP_TASK_MAP(BOOTSTRAP_TASK_ENUM) BOOTSTRAP_TASK_COUNT };
 #undef BOOTSTRAP_TASK_ENUM
-/* "SEND_TX" */
+/* Returns a static name, such as "SEND_TX". */
 const char *bootstrap_task_name(enum bootstrap_task task);
 
 struct bootstrap_identity {
     struct wallet wallet;
-    struct span tee_pubkey; /* DER; lent for the event. */
+    struct span tee_pubkey; /* DER. Borrowed during the step. */
 };
 
 struct bootstrap_membership {
-    bool is_permitted;   /* By auth's rules, as a peer. */
-    const char *verdict; /* Why not, or what is wrong with the URL, a sentence; lent likewise. */
+    bool is_permitted;   /* The rules of base/auth_rules.h accept this node as a peer. */
+    const char *verdict; /* Why not, or what is wrong with the URL. Borrowed during the step. */
     struct wallet wallet;
-    struct span tee_pubkey; /* As registered; lent for the event. */
-    const char *url;        /* As registered; lent for the event. From it the node knows its own. */
-    bool is_same_url;       /* It can be dialled, and is NODE_URL when that is set. */
+    struct span tee_pubkey; /* As registered. Borrowed during the step. */
+    const char *url;        /* As registered; the node learns its URL from it. Borrowed too. */
+    bool is_same_url;       /* The URL is usable, and equals NODE_URL if that is set. */
     uint32_t other_count;   /* Other active, verified members. */
-    uint64_t as_of_mono_ms; /* The instant the chain vouches for. */
+    uint64_t as_of_mono_ms; /* When this was true, as in struct auth_facts. */
 };
 
 struct bootstrap_hashes {
@@ -91,99 +97,103 @@ struct bootstrap_hashes {
 };
 
 struct bootstrap_peers {
-    uint32_t reached_count; /* Members that answered. */
-    uint32_t holder_count;  /* Of these, how many hold any secret, */
-    uint32_t same_count;    /* and how many the one we hold. */
-    /* A secret that one of them has and this node has not; a former one before others. Zero: none. */
+    uint32_t reached_count; /* Members that responded. */
+    uint32_t holder_count;  /* How many of them hold any secret. */
+    uint32_t same_count;    /* How many of them hold this node's secret. */
+    /* A secret that a member has and this node lacks, or zero. Former secrets take precedence,
+     * and is_former is then true. */
     struct bootstrap_hash offer;
     bool is_former;
 };
 
 enum bootstrap_tx {
-    BOOTSTRAP_TX_SENT,     /* SEND_TX: the chain's server has it. */
-    BOOTSTRAP_TX_PENDING,  /* CHECK_TX: known, in no block. */
-    BOOTSTRAP_TX_MINED,    /* CHECK_TX: in a block, and it succeeded. */
-    BOOTSTRAP_TX_REVERTED, /* CHECK_TX: in a block, and it failed: another node was faster. */
-    BOOTSTRAP_TX_UNKNOWN, /* CHECK_TX: neither; the server forgot it, or a block was rolled back. */
+    BOOTSTRAP_TX_SENT,     /* SEND_TX: the RPC server accepted it. */
+    BOOTSTRAP_TX_PENDING,  /* CHECK_TX: known, but not in a block. */
+    BOOTSTRAP_TX_MINED,    /* CHECK_TX: mined, and it succeeded. */
+    BOOTSTRAP_TX_REVERTED, /* CHECK_TX: mined, but another node was faster. */
+    BOOTSTRAP_TX_UNKNOWN,  /* CHECK_TX: the server dropped it, or its block was rolled back. */
 };
 
-/* Something happened: a task ended, or (is_tick) time passed. */
+/* The input of a step: a task has finished, or (is_tick) time has passed. */
 struct bootstrap_event {
     bool is_tick;
     uint64_t now_ms; /* Monotonic; never goes back. */
-    uint32_t random; /* Spreads retries. */
-    /* The rest is a task's end. */
+    uint32_t random; /* Jitter for retries. */
+    /* The remaining fields describe a finished task. */
     enum bootstrap_task task;
-    uint32_t ticket;    /* The action's. An answer to an earlier question changes nothing. */
-    const char *reason; /* A sentence when it failed, else NULL; lent for the event. */
-    uint32_t rest_ms;   /* The task is not wanted again before. */
-    bool is_lost;       /* FETCH: nobody who answers has it, and reason is the whole reason. */
+    uint32_t ticket;    /* From the action. Results with an outdated ticket are ignored. */
+    const char *reason; /* The error message, or NULL on success. Borrowed during the step. */
+    uint32_t rest_ms;   /* The minimum delay before the task runs again. */
+    /* FETCH: no reachable member has the secret. reason is then shown without a prefix. */
+    bool is_lost;
     union {
         struct bootstrap_identity identity;
         struct bootstrap_membership membership;
         struct bootstrap_hashes hashes;
         struct bootstrap_peers peers;
-        struct bootstrap_hash secret_hash; /* GENERATE, FETCH: of the pending secret. */
+        struct bootstrap_hash secret_hash; /* GENERATE, FETCH: the pending secret's hash. */
         enum bootstrap_tx tx;
     } result;
 };
 
 enum bootstrap_action_kind {
-    BOOTSTRAP_START,   /* Start the task. */
-    BOOTSTRAP_ADOPT,   /* The pending secret becomes the held one. The one held before, if any, is
-                        * wiped with all keys that were made with it, or kept (keeps_held). */
-    BOOTSTRAP_RESTORE, /* The same with the kept one of this hash. */
-    BOOTSTRAP_KEEP,    /* The pending secret becomes a kept one. */
-    BOOTSTRAP_FORGET,  /* Wipe the kept one with this hash. */
+    BOOTSTRAP_START, /* Start the task. */
+    /* Make the pending secret the held one. The previous held secret is kept if keeps_held is
+     * set, and otherwise wiped with all keys derived from it. */
+    BOOTSTRAP_ADOPT,
+    BOOTSTRAP_RESTORE, /* Like ADOPT, but for the kept secret with this hash. */
+    BOOTSTRAP_KEEP,    /* Make the pending secret a kept one. */
+    BOOTSTRAP_FORGET,  /* Wipe the kept secret with this hash. */
     BOOTSTRAP_DISCARD, /* Wipe the pending secret, which has this hash. */
 };
 
 struct bootstrap_action {
     enum bootstrap_action_kind kind;
-    enum bootstrap_task task; /* Of START, as the next. */
+    enum bootstrap_task task; /* For START, like ticket. */
     uint32_t ticket;
-    struct bootstrap_hash hash; /* SEND_TX: to set. FETCH: wanted. PEERS: held, or zero. */
-    bool is_resend;             /* SEND_TX: the same transaction again, the server forgot it. */
-    bool is_dearer;             /* SEND_TX: the same nonce with a higher fee, it is stuck. */
-    bool keeps_held;            /* ADOPT, RESTORE. */
+    /* SEND_TX: the hash to set. FETCH: the hash to fetch. PEERS: the held hash, or zero. */
+    struct bootstrap_hash hash;
+    bool is_resend;  /* SEND_TX: the server dropped it; send it unchanged. */
+    bool is_dearer;  /* SEND_TX: it is stuck; use the same nonce and a higher fee. */
+    bool keeps_held; /* ADOPT, RESTORE. */
 };
 
-/* A step may change the secret, and forget one, besides what it starts. */
+/* Besides starting tasks, a step may replace the held secret and forget a kept one. */
 #define BOOTSTRAP_ACTION_COUNT_MAX (BOOTSTRAP_TASK_COUNT + 4)
 struct bootstrap_actions {
     size_t count;
     struct bootstrap_action at[BOOTSTRAP_ACTION_COUNT_MAX]; /* Perform in this order. */
 };
 
-/* What is missing first. */
-#define BOOTSTRAP_STATE_MAP(X)                                                              \
-    X(NO_IDENTITY)   /* Odyn has not answered. */                                           \
-    X(NO_MEMBERSHIP) /* The registry has not been read, or too long ago. */                 \
-    X(NOT_MEMBER)    /* It says no. */                                                      \
-    X(NO_HASH)       /* KMSRegistry has not been read, or too long ago. */                  \
-    X(ASKING)        /* The hash is zero: does a member hold a secret? */                   \
-    X(WAITING)       /* One does, and will set its hash; or a hash waits for its blocks. */ \
-    X(GENERATING)    /* None does. */                                                       \
-    X(SUBMITTING)    /* This node's hash is to be set. */                                   \
-    X(FETCHING)      /* Another hash is set: its secret is with a peer. */                  \
-    X(SPREADING)     /* No other member holds this node's new secret yet. */                \
-    X(SYNCING)       /* The secret is right; the data is not here yet. */                   \
+/* The first requirement for serving that is not met. */
+#define BOOTSTRAP_STATE_MAP(X)                                                        \
+    X(NO_IDENTITY)   /* Odyn has not responded. */                                    \
+    X(NO_MEMBERSHIP) /* There is no fresh read of the registry. */                    \
+    X(NOT_MEMBER)    /* The registry does not accept this node. */                    \
+    X(NO_HASH)       /* There is no fresh read of KMSRegistry. */                     \
+    X(ASKING)        /* The hash is zero: asking whether a member holds a secret. */  \
+    X(WAITING)       /* A member will set its hash, or a hash awaits confirmation. */ \
+    X(GENERATING)    /* No member holds a secret. */                                  \
+    X(SUBMITTING)    /* This node is setting the hash. */                             \
+    X(FETCHING)      /* Another hash is set, and a peer must supply its secret. */    \
+    X(SPREADING)     /* No other member holds this node's new secret yet. */          \
+    X(SYNCING)       /* The secret is correct, but the data has not arrived. */       \
     X(SERVING)
 #define BOOTSTRAP_STATE_ENUM(name) BOOTSTRAP_##name,
 enum bootstrap_state { BOOTSTRAP_STATE_MAP(BOOTSTRAP_STATE_ENUM) BOOTSTRAP_STATE_COUNT };
 #undef BOOTSTRAP_STATE_ENUM
-/* "SERVING" */
+/* Returns a static name, such as "SERVING". */
 const char *bootstrap_state_name(enum bootstrap_state state);
 
 struct bootstrap_cfg {
-    uint32_t tick_ms;           /* KMS_NODE_TICK_SECONDS: how often what holds is checked again; */
-    uint32_t cache_ttl_ms;      /* REGISTRY_CACHE_TTL_SECONDS: how old an answer may be. At half of
-                                 * this it is checked in any case. */
-    uint32_t poll_ms;           /* While a change on chain or at a peer is awaited. */
-    uint32_t retry_min_ms;      /* After a first failure; doubles with each, with jitter, */
-    uint32_t retry_max_ms;      /* up to this. */
-    uint32_t tx_stuck_ms;       /* A transaction that waits so long is sent again, dearer. */
-    struct bootstrap_hash held; /* Of a secret the driver holds already; zero: none. */
+    uint32_t tick_ms; /* KMS_NODE_TICK_SECONDS: how often facts are checked again. */
+    /* REGISTRY_CACHE_TTL_SECONDS: the maximum age of a fact. tick_ms is limited to half of it. */
+    uint32_t cache_ttl_ms;
+    uint32_t poll_ms;           /* The interval while waiting for the chain or a peer. */
+    uint32_t retry_min_ms;      /* The first backoff. It doubles with each failure, with jitter. */
+    uint32_t retry_max_ms;      /* The longest backoff. */
+    uint32_t tx_stuck_ms;       /* A transaction pending this long is resent with a higher fee. */
+    struct bootstrap_hash held; /* A secret that the driver already holds, or zero. */
 };
 
 /* One task's schedule. */
@@ -192,11 +202,11 @@ struct bootstrap_schedule {
     uint32_t ticket;
     uint32_t failure_count;
     uint64_t next_at_ms;
-    uint64_t rest_until_ms;          /* Not before, whatever is next. */
+    uint64_t rest_until_ms;          /* A lower bound that overrides next_at_ms. */
     char failure[STATUS_TEXT_BYTES]; /* Empty after a success. */
 };
 
-/* Fields are for bootstrap's own files and its tests. */
+/* Only this module and its tests access the fields. */
 struct bootstrap {
     struct bootstrap_cfg cfg;
     uint64_t now_ms;
@@ -216,52 +226,56 @@ struct bootstrap {
 
     bool has_hashes;
     struct bootstrap_hashes hashes;
-    uint64_t hashes_since_ms; /* They have been the same since, and known all the time. */
+    uint64_t hashes_since_ms; /* Since then the hashes have been fresh and unchanged. */
 
-    bool is_lost; /* Nobody has the secret with the confirmed hash, as far as was seen. */
+    bool is_lost; /* No known member has the secret with the confirmed hash. */
 
-    bool has_peers; /* Asked since the last change that makes their answer old. */
+    /* The members were polled after the last change that outdates their responses. */
+    bool has_peers;
     struct bootstrap_peers peers;
-    bool is_alone;           /* Nobody answered when they were asked last, */
-    uint64_t alone_since_ms; /* and since then. */
+    bool is_alone;           /* No member responded to the last poll. */
+    uint64_t alone_since_ms; /* When that began. */
 
-    struct bootstrap_hash held; /* Zero: none; once set, never zero again. */
-    bool was_set;               /* Its hash has been the confirmed one on chain. */
-    bool is_own; /* Generated here, not known to be with another member, and not in service yet. */
+    struct bootstrap_hash held; /* Zero if there is none. Never returns to zero. */
+    bool was_set;               /* The held hash has been the confirmed hash on chain. */
+    /* The held secret was generated here, has not been used to serve, and no other member is
+     * known to have it. */
+    bool is_own;
     uint64_t held_since_ms;
     struct bootstrap_hash former[BOOTSTRAP_FORMER_COUNT_MAX]; /* Longest out of use first. */
     size_t former_count;
-    struct bootstrap_hash next; /* Fetched before its hash was on chain. Zero: none. */
-    bool is_next_former;        /* Elsewhere. */
+    struct bootstrap_hash next; /* Fetched before its hash was on chain, or zero. */
+    bool is_next_former;        /* next is a former secret of another member. */
     bool is_synced;
 
-    bool has_tx; /* Sent, and neither failed nor known to be without effect. */
+    bool has_tx; /* A transaction was sent, and may still take effect. */
     bool is_tx_mined;
     bool is_tx_lost;
     bool is_tx_stuck;
-    bool is_hash_doubtful; /* A transaction reverted: the hash must be read before another. */
-    struct bootstrap_hash tx_hash; /* What it sets. */
+    bool is_hash_doubtful; /* A transaction reverted: read the hash before sending another. */
+    struct bootstrap_hash tx_hash; /* The secret's hash that the transaction sets. */
     uint64_t tx_sent_at_ms;
 
     enum bootstrap_state state;
     struct status why; /* Empty when serving. */
 };
 
-/* BAD_CONFIG: a span of 0. Copies cfg. */
+/* Copies cfg. BAD_CONFIG if a duration is 0, or retry_max_ms is below retry_min_ms. */
 RC bootstrap_init(struct bootstrap *b, const struct bootstrap_cfg *cfg);
-/* Takes in an event and gives what is to be done. The driver performs out before the next step. */
+/* Processes an event and writes the resulting actions. The driver performs them before the next
+ * step. */
 void bootstrap_step(struct bootstrap *b, const struct bootstrap_event *event,
                     struct bootstrap_actions *out);
-/* When to tick at the latest, if nothing else happens before. */
+/* Returns the monotonic time by which the driver must send a tick, if no other event occurs. */
 uint64_t bootstrap_next_at_ms(const struct bootstrap *b);
 
 static inline bool bootstrap_is_serving(const struct bootstrap *b) {
     return b->state == BOOTSTRAP_SERVING;
 }
-/* One sentence why it does not serve; empty when it does. Lent until the next step. */
+/* Returns why the node does not serve, or "" if it does. Borrowed until the next step. */
 static inline const char *bootstrap_reason(const struct bootstrap *b) {
     return b->why.text;
 }
 
-/* ASSERTs what must hold after every step. */
+/* Asserts the invariants that hold after every step. */
 void bootstrap_check(const struct bootstrap *b);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What answers teach. */
+/* Updates the node's knowledge from the results of tasks. */
 #include "bootstrap/internal.h"
 
 bool facts_are_fresh(const struct bootstrap *b, bool has, uint64_t as_of_ms) {
     return has && b->now_ms - as_of_ms <= b->cfg.cache_ttl_ms;
 }
 
-/* What the chain said later stays: an old answer takes nothing back. One from the future would stay
- * for good, so it is not believed at all. */
+/* An older result never replaces a newer one. A result dated in the future is ignored, because
+ * nothing could replace it. */
 static bool is_news(const struct bootstrap *b, uint64_t as_of_ms, bool has, uint64_t held_ms) {
     return as_of_ms <= b->now_ms && (!has || as_of_ms >= held_ms);
 }
@@ -27,7 +27,7 @@ static void forget_tx(struct bootstrap *b) {
     task_forget(b, BOOTSTRAP_CHECK_TX);
 }
 
-/* Another wallet is another member: nothing that was asked or sent as the old one counts. */
+/* A new wallet is a new member: lookups and transactions of the old wallet no longer count. */
 static void take_identity(struct bootstrap *b, const struct bootstrap_identity *identity) {
     if (is_known_identity(b, identity)) {
         return;
@@ -46,7 +46,7 @@ static void take_identity(struct bootstrap *b, const struct bootstrap_identity *
     forget_tx(b);
 }
 
-/* Why the entry is not this node's, or not good enough; NULL when it is. */
+/* Returns why the registry entry does not qualify this node, or NULL if it does. */
 static const char *find_fault(const struct bootstrap *b, const struct bootstrap_membership *m) {
     if (!m->is_permitted) {
         return m->verdict == NULL ? "the registry does not permit it" : m->verdict;
@@ -95,20 +95,20 @@ static void take_hashes(struct bootstrap *b, const struct bootstrap_hashes *hash
     if (is_new) {
         b->hashes_since_ms = b->now_ms;
         b->has_peers = false;
-        b->tasks[BOOTSTRAP_FETCH].failure_count = 0; /* Of another secret. */
+        b->tasks[BOOTSTRAP_FETCH].failure_count = 0; /* Those failures concerned another secret. */
         b->is_lost = false;
         task_forget(b, BOOTSTRAP_PEERS);
         task_forget(b, BOOTSTRAP_FETCH);
     }
     bool is_set = !bootstrap_hash_is_zero(&hashes->latest);
     if (is_set || b->is_tx_mined) {
-        /* Set: by this transaction or another's. Mined and zero: it was reset since, or the block
-         * was rolled back. Either way this transaction will change nothing more. */
+        /* Either some transaction has set the hash, or ours was mined and the hash has since
+         * been reset or rolled back. In both cases our transaction has no further effect. */
         forget_tx(b);
     }
 }
 
-/* Whether the secret, generated or fetched, is to be held. */
+/* Returns true if a generated or fetched secret should become the held one. */
 static bool is_to_be_held(const struct bootstrap *b, enum bootstrap_task from,
                           const struct bootstrap_hash *hash) {
     if (from == BOOTSTRAP_GENERATE) {

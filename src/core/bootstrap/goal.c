@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is missing first, and what is done about it. */
+/* Finds the first requirement for serving that is not met, starts the tasks that will meet it,
+ * and writes the reason that operators see. */
 
 #include "bootstrap/internal.h"
 
-/* Whether who holds a secret had the time to set its hash. */
+/* Returns true if a member that holds a secret has had enough time to set its hash. */
 static bool is_time_over(const struct bootstrap *b) {
     return b->now_ms - b->hashes_since_ms >= (uint64_t)BOOTSTRAP_HOLDER_TICKS * b->cfg.tick_ms;
 }
 
-/* Whether the new secret should be with another member before its hash is sent: one answers that
- * has none, and will fetch it. */
+/* Returns true if a new secret should reach another member before its hash is submitted: a
+ * reachable member has no secret, and will fetch this one. */
 static bool must_spread_first(const struct bootstrap *b) {
     return b->is_own && b->peers.reached_count > b->peers.holder_count &&
            b->now_ms - b->held_since_ms < b->cfg.tick_ms / BOOTSTRAP_ALONE_DIVISOR;
@@ -19,7 +20,7 @@ static bool must_spread_first(const struct bootstrap *b) {
 static enum bootstrap_state as_holder(const struct bootstrap *b) {
     bool is_asking = !b->has_peers && b->tasks[BOOTSTRAP_PEERS].failure_count == 0;
     if (b->other_count > 0 && is_asking) {
-        return BOOTSTRAP_ASKING; /* Another may keep a former one, which goes first. */
+        return BOOTSTRAP_ASKING; /* A member may keep a former secret, which takes precedence. */
     }
     return must_spread_first(b) ? BOOTSTRAP_SPREADING : BOOTSTRAP_SUBMITTING;
 }
@@ -48,7 +49,8 @@ static enum bootstrap_state without_hash(const struct bootstrap *b) {
     if (!bootstrap_hash_is_zero(&b->next) && bootstrap_hash_equal(proposal, &b->next)) {
         return is_time_over(b) ? BOOTSTRAP_SUBMITTING : BOOTSTRAP_WAITING;
     }
-    /* A former one that nobody gives is not waited for: a member may claim anything. */
+    /* The wait for a former secret is limited, because a member can claim one that it never
+     * supplies. */
     bool is_former_due = b->peers.is_former && !is_time_over(b);
     if (b->has_peers && (is_holder ? is_former_due : b->peers.holder_count > 0)) {
         return BOOTSTRAP_WAITING;
@@ -56,7 +58,7 @@ static enum bootstrap_state without_hash(const struct bootstrap *b) {
     return is_holder ? as_holder(b) : as_newcomer(b);
 }
 
-/* The same before the node serves. */
+/* Returns true if a new secret must reach another member before the node serves. */
 static bool must_spread(const struct bootstrap *b) {
     bool is_alone =
         b->is_alone && b->now_ms - b->alone_since_ms >= b->cfg.tick_ms / BOOTSTRAP_ALONE_DIVISOR;
@@ -90,7 +92,7 @@ static enum bootstrap_state find_state(const struct bootstrap *b) {
 
 /* ---- Actions ---- */
 
-/* Starts the task if it is due and not under way. */
+/* Starts the task if it is due and not in flight. */
 static void start(struct bootstrap *b, struct bootstrap_action action,
                   struct bootstrap_actions *out) {
     struct bootstrap_schedule *task = &b->tasks[action.task];
@@ -105,7 +107,7 @@ static void start(struct bootstrap *b, struct bootstrap_action action,
     out->at[out->count++] = action;
 }
 
-/* The same, again poll_ms after each success. */
+/* Like start, but repeats the task poll_ms after each success. */
 static void poll(struct bootstrap *b, struct bootstrap_action action,
                  struct bootstrap_actions *out) {
     struct bootstrap_schedule *task = &b->tasks[action.task];
@@ -136,7 +138,8 @@ static void submit(struct bootstrap *b, struct bootstrap_actions *out) {
     poll(b, (struct bootstrap_action){ .task = BOOTSTRAP_CHECK_TX }, out);
 }
 
-/* Another member will set its hash, or has: the secret should outlive it. */
+/* Fetches the secret whose hash another member is about to set, so that the secret survives that
+ * member. */
 static void fetch_ahead(struct bootstrap *b, struct bootstrap_actions *out) {
     if (kept_wants(b, &b->peers.offer)) {
         task_hasten(b, BOOTSTRAP_FETCH);
@@ -199,7 +202,7 @@ static void act(struct bootstrap *b, struct bootstrap_actions *out) {
 
 /* ---- The reason ---- */
 
-/* The task whose last failure explains the state; BOOTSTRAP_TASK_COUNT: none. */
+/* Returns the task whose last failure explains the state, or BOOTSTRAP_TASK_COUNT. */
 static enum bootstrap_task explains(enum bootstrap_state state) {
     switch (state) {
     case BOOTSTRAP_NO_IDENTITY:
@@ -253,7 +256,7 @@ static const char *text_of(const struct bootstrap *b) {
     return texts[b->state];
 }
 
-/* What explains the state further; empty: nothing. */
+/* Writes details about the state, or an empty message. */
 static void explain(const struct bootstrap *b, struct status *more) {
     enum bootstrap_task task = explains(b->state);
     const char *text = b->state == BOOTSTRAP_NOT_MEMBER ? b->verdict
@@ -284,7 +287,7 @@ void goal_pursue(struct bootstrap *b, struct bootstrap_actions *out) {
     start(b, (struct bootstrap_action){ .task = BOOTSTRAP_HASH }, out);
     b->state = find_state(b);
     if (b->state == BOOTSTRAP_SERVING) {
-        b->is_own = false; /* Whoever is registered later is no reason to leave service. */
+        b->is_own = false; /* A member that registers later must not stop this node from serving. */
     }
     act(b, out);
     say(b);

@@ -1,34 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What bootstrap's files share. */
+/* Functions shared by the files of the bootstrap module. See bootstrap.h for the terms. */
 #pragma once
 
 #include "bootstrap/bootstrap.h"
 
-/* Takes a task's answer into what is known. */
+/* Records the result of a successful task. */
 void facts_take(struct bootstrap *b, const struct bootstrap_event *event,
                 struct bootstrap_actions *out);
-/* Whether an answer is recent enough to serve on. */
+/* Returns true if a fact exists (has) and is recent enough for serving. */
 bool facts_are_fresh(const struct bootstrap *b, bool has, uint64_t as_of_ms);
 
-/* Another secret takes the held one's place, by action: ADOPT or RESTORE. */
+/* Replaces the held secret. action is ADOPT or RESTORE. */
 void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
                        struct bootstrap_actions *out);
-/* Whether the held secret may be replaced: it is wiped then, or there is room to keep it. */
+/* Returns true if the held secret can be replaced: either it may be wiped, or there is space to
+ * keep it. */
 bool kept_has_room(const struct bootstrap *b);
-/* Whether a secret with this hash is to be had before the hash is on chain. */
+/* Returns true if the secret with this hash should be fetched before the hash is on chain. */
 bool kept_wants(const struct bootstrap *b, const struct bootstrap_hash *hash);
-/* Keeps the pending secret, which is wanted. */
+/* Keeps the pending secret as next. kept_wants must be true for it. */
 void kept_take_next(struct bootstrap *b, const struct bootstrap_hash *hash,
                     struct bootstrap_actions *out);
-/* Does what the confirmed hash asks for: a kept secret comes back, one that lost is forgotten. */
+/* Follows the confirmed hash: restores a kept secret that matches it, and forgets next if
+ * another secret won. */
 void kept_follow(struct bootstrap *b, struct bootstrap_actions *out);
-/* The secret whose hash this node would set. Zero: it has none. */
+/* Returns the hash that this node would submit, which is zero if it has no secret. */
 const struct bootstrap_hash *kept_proposal(const struct bootstrap *b);
 
-/* Finds what is missing first: sets state and reason, and starts what is due. */
+/* Finds the first unmet requirement, sets the state and the reason, and starts the tasks that
+ * are due. */
 void goal_pursue(struct bootstrap *b, struct bootstrap_actions *out);
 
-/* Makes a task due now, unless it waits after a failure. */
+/* Makes a task due now, unless it is backing off after a failure. */
 void task_hasten(struct bootstrap *b, enum bootstrap_task task);
-/* Answers to what was asked so far will be ignored. */
+/* Ignores the result of the task in flight, and makes the task due again. */
 void task_forget(struct bootstrap *b, enum bootstrap_task task);

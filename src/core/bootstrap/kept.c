@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The secrets beside the held one: former ones, and one that was fetched before its hash was on
- * chain. */
+/* Manages the kept secrets: former held secrets, and one secret (next) that was fetched before
+ * its hash was on chain. */
 #include <string.h>
 
 #include "bootstrap/internal.h"
 
-/* So often a secret that is here is asked for of the others all the same. */
+/* How many fetches must fail before the node uses its own copy of next. */
 #define FETCH_TRIES 3
 
 static void push(struct bootstrap_actions *out, struct bootstrap_action action) {
@@ -13,7 +13,7 @@ static void push(struct bootstrap_actions *out, struct bootstrap_action action) 
     out->at[out->count++] = action;
 }
 
-/* Its place among the former ones; former_count: it is none. */
+/* Returns the hash's index among the former secrets, or former_count if it is not one. */
 static size_t find_former(const struct bootstrap *b, const struct bootstrap_hash *hash) {
     size_t at = 0;
     while (at < b->former_count && !bootstrap_hash_equal(&b->former[at], hash)) {
@@ -78,8 +78,9 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
     kept_replace_held(b, (struct bootstrap_action){ .kind = BOOTSTRAP_RESTORE, .hash = hash }, out);
 }
 
-/* The next one is for when no member gives the secret any more. Asked for it again, the node that
- * made it knows who can have come into service (docs/reference/replication-proof.md, section 11). */
+/* next is only a fallback for when no member supplies the secret. Fetching the secret again
+ * tells the node that generated it which members may have started serving
+ * (docs/reference/replication-proof.md, section 11). */
 static bool is_next_due(const struct bootstrap *b) {
     return bootstrap_hash_equal(&b->next, &b->hashes.confirmed) &&
            b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES && kept_has_room(b);

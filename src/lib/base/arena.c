@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The arena allocator: a list of blocks, each filled from its start. */
 #include "base/arena.h"
 
 #include <stdalign.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Memory for one message or one call: taken piece by piece, given back all at once. One owner. */
+/* An arena allocator for one message or call: memory is allocated piece by piece and released
+ * all at once. One owner thread. */
 #pragma once
 
 #include <stddef.h>
@@ -9,21 +10,21 @@
 
 struct arena_block;
 
-/* Embedded; zero is a closed arena. */
+/* Embed it in its owner. A zeroed arena is closed. */
 struct arena {
-    struct arena_block *head; /* The block in use; older ones behind it. */
-    size_t used_bytes;        /* Over all blocks, against bytes_max. */
+    struct arena_block *head; /* The current block, which links to older blocks. */
+    size_t used_bytes;        /* Allocated from all blocks; limited by bytes_max. */
     size_t bytes_max;
-    size_t held_bytes; /* Of all blocks, what is not used of them too. */
+    size_t held_bytes; /* The size of all blocks, including unused space. */
 };
 
-/* Nothing is taken until the first arena_take. */
+/* Allocates nothing until the first arena_take. */
 void arena_init(struct arena *a, size_t bytes_max);
-/* Frees everything. Accepts a zeroed or closed arena. */
+/* Wipes and frees everything. Accepts a zeroed or closed arena. */
 void arena_close(struct arena *a);
-/* Forgets everything that was taken; keeps one small block to spare malloc the next message. Wipes
- * what was used, because messages hold keys and values. */
+/* Releases all allocations and wipes them, because messages hold keys and values. Keeps one
+ * small block, so that the next message needs no malloc. */
 void arena_reset(struct arena *a);
-/* Lends len bytes aligned for any type, until the next reset. Not zeroed. NULL when bytes_max would
- * be passed or memory is out. */
+/* Returns len uninitialized bytes, aligned for any type and valid until the next reset. Returns
+ * NULL if bytes_max would be exceeded or malloc fails. */
 void *arena_take(struct arena *a, size_t len);

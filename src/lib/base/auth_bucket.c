@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Token bucket arithmetic for rate limits and lookup budgets. */
 #include "base/auth_bucket.h"
 
-/* 115 days: keeps elapsed times the highest rate within 64 bits. */
+/* About 115 days. Keeps the product of elapsed time and the highest rate within 64 bits. */
 #define ELAPSED_MS_MAX 10000000000u
 
 static uint64_t units_max(struct auth_bucket_rate rate) {

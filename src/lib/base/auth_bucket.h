@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A token bucket in integers: a token is 60000 units, and a rate of n tokens a minute is n units a
- * millisecond, so nothing is lost to rounding. One owner. */
+/* A token bucket in integer arithmetic. A token is 60000 units, so a rate of n tokens per minute
+ * is n units per millisecond and nothing is lost to rounding. Pure. One owner thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -13,19 +13,19 @@ struct auth_bucket_rate {
     uint32_t burst_count; /* At least 1. */
 };
 
-/* Embedded. Zero is an empty bucket; auth_bucket_fill comes first. */
+/* Embed it in its owner, and call auth_bucket_fill first. A zeroed bucket is empty. */
 struct auth_bucket {
     uint64_t units;
     uint64_t at_ms;
 };
 
-/* Full, as of now_ms. */
+/* Makes the bucket full as of now_ms. */
 void auth_bucket_fill(struct auth_bucket *bucket, struct auth_bucket_rate rate, uint64_t now_ms);
-/* Brings it up to now_ms. A clock that went back adds nothing. */
+/* Adds the tokens earned until now_ms. Adds nothing if the clock went back. */
 void auth_bucket_refill(struct auth_bucket *bucket, struct auth_bucket_rate rate, uint64_t now_ms);
-/* After a refill: how long until a token is there; 0 when one is. */
+/* Returns the time until a token is available, or 0 if there is one. Refill first. */
 uint32_t auth_bucket_wait_ms(const struct auth_bucket *bucket, struct auth_bucket_rate rate);
-/* After a refill: whether nothing is missing. */
+/* Returns true if the bucket holds burst_count tokens. Refill first. */
 bool auth_bucket_is_full(const struct auth_bucket *bucket, struct auth_bucket_rate rate);
-/* After a refill: takes a token, or gives false. */
+/* Removes one token, or returns false if there is none. Refill first. */
 bool auth_bucket_take(struct auth_bucket *bucket);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a registry says about one wallet: NovaAppRegistry's structs
- * (contracts/src/INovaAppRegistry.sol), cut down to what authorization and membership need. Plain
- * data; any thread. */
+/* What the registry records about one wallet: the fields of NovaAppRegistry's structs
+ * (contracts/src/INovaAppRegistry.sol) that authorization and membership need. Plain data,
+ * usable from any thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,8 +10,8 @@
 
 #include "base/wallet.h"
 
-/* The contract's enums, in its order: the numbers are the ABI's. A decoder refuses a number past
- * the last. */
+/* The contract's enums, in the contract's order, so the numbers match the ABI. Decoders reject
+ * larger numbers. */
 #define AUTH_APP_STATUS_MAP(X) X(ACTIVE) X(INACTIVE) X(REVOKED)
 #define AUTH_VERSION_STATUS_MAP(X) X(ENROLLED) X(DEPRECATED) X(REVOKED)
 #define AUTH_INSTANCE_STATUS_MAP(X) X(ACTIVE) X(STOPPED) X(FAILED)
@@ -33,12 +33,12 @@ enum auth_instance_status {
 #define AUTH_TEE_PUBKEY_BYTES_MAX 160
 
 struct auth_instance {
-    uint64_t id; /* 0 on chain means that the wallet is unknown. */
+    uint64_t id; /* The contract returns 0 for an unknown wallet. */
     uint64_t app_id;
     uint64_t version_id;
     struct wallet wallet; /* teeWalletAddress. */
     struct wallet operator_wallet;
-    char url[AUTH_URL_BYTES_MAX + 1]; /* instanceUrl with its NUL; may be empty. */
+    char url[AUTH_URL_BYTES_MAX + 1]; /* instanceUrl, NUL-terminated. May be empty. */
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
     bool zk_verified;
@@ -46,13 +46,14 @@ struct auth_instance {
     uint64_t registered_unix_s;
 };
 
-/* A registry's answer about one wallet. With found false only as_of_mono_ms has a meaning. */
+/* The result of looking up one wallet. If found is false, only as_of_mono_ms is meaningful. */
 struct auth_facts {
     bool found;
     struct auth_instance instance;
     enum auth_app_status app_status;
     enum auth_version_status version_status;
-    /* The instant for which the source vouches, on this process's monotonic clock: a file's check,
-     * or a block's timestamp through the source's anchor. Never when the answer came. */
+    /* The time at which these facts were true, on this process's monotonic clock: when the
+     * registry file was checked, or the block's timestamp converted by ethereum/head.h. It is
+     * never the time at which the response arrived. */
     uint64_t as_of_mono_ms;
 };

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The authorization rules, applied to the registry's facts about an instance, its app and its
+ * version. */
 #include "base/auth_rules.h"
 
 const char *auth_verdict_text(enum auth_verdict verdict) {

@@ -1,26 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who may call and who is a peer (docs/reference/protocol.md, sections 4 and 8). Pure; any thread. */
+/* The authorization rules: which registered instances may call a node, and which are its peers
+ * (docs/reference/protocol.md, sections 4 and 8). Pure. Any thread. */
 #pragma once
 
 #include "base/auth_facts.h"
 
-/* What the cluster keeps of itself is replicated like the records of an app with this id, which no caller
- * can have. (It is not 0, as members of the first release refuse such records.) */
+/* The cluster's own records are replicated under this app id, which no caller can have. It is
+ * not 0, because nodes built from commit 7fb4dd1 reject records of app 0. */
 #define AUTH_APP_ID_CLUSTER (UINT64_MAX - 1)
-/* So are each app's records of earlier nodes until a takeover ends: with this bit in the app's id. */
+/* During a takeover, records copied from the Python and Rust nodes are stored under the app's id
+ * with this bit set. */
 #define AUTH_APP_ID_TAKEN (UINT64_C(1) << 63)
 static inline bool auth_app_is_taken(uint64_t app_id) {
-    return app_id >> 62 == 2; /* It is below 2^62, or it has none. */
+    return app_id >> 62 == 2; /* Only app ids below 2^62 have such a counterpart. */
 }
 static inline bool auth_app_is_reserved(uint64_t app_id) {
     return app_id == 0 || app_id == AUTH_APP_ID_CLUSTER || auth_app_is_taken(app_id);
 }
 
-/* A caller uses KmsService; a peer is a caller that is an instance of the KMS app itself. */
+/* A caller uses KmsService. A peer is a caller that is an instance of the KMS app itself. */
 enum auth_role { AUTH_CALLER, AUTH_PEER };
 #define AUTH_ROLE_COUNT 2
 
-/* In the order in which the rules are checked: the first that fails is the verdict. */
+/* In the order in which the rules are checked. The first rule that fails is the verdict. */
 #define AUTH_VERDICT_MAP(X)                                                  \
     X(PERMITTED, "permitted")                                                \
     X(NOT_REGISTERED, "wallet is not registered")                            \
@@ -41,11 +43,12 @@ enum auth_role { AUTH_CALLER, AUTH_PEER };
 enum auth_verdict { AUTH_VERDICT_MAP(AUTH_VERDICT_ENUM) AUTH_VERDICT_COUNT };
 #undef AUTH_VERDICT_ENUM
 
-/* kms_app_id is used for AUTH_PEER only. Anything not known to be good is refused. */
+/* Decides whether an instance may act in a role. Denies by default, including unknown statuses.
+ * kms_app_id is used only for AUTH_PEER. */
 enum auth_verdict auth_judge(const struct auth_facts *facts, enum auth_role role,
                              uint64_t kms_app_id);
 /* Decides whether an instance may receive the master secret, or a share of it: it must be a peer of an
  * ENROLLED version. A node of a DEPRECATED version stays a peer, and keeps the secret that it has. */
 enum auth_verdict auth_judge_secret(const struct auth_facts *facts, uint64_t kms_app_id);
-/* "instance is STOPPED": a sentence to show to the caller. */
+/* Returns a static message for the caller, such as "instance is STOPPED". */
 const char *auth_verdict_text(enum auth_verdict verdict);

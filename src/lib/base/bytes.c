@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Spans, UTF-8 validation, and the bounded reader and writer. */
 #include "base/bytes.h"
 
 #include <endian.h>
@@ -20,7 +21,8 @@ bool span_has_prefix(struct span s, struct span prefix) {
     return prefix.len <= s.len && span_equal((struct span){ s.ptr, prefix.len }, prefix);
 }
 
-/* Length of the sequence that a lead byte starts, with the least code point that needs it. */
+/* Returns the length of the sequence that a lead byte starts, or 0. *least is the smallest code
+ * point that needs this length. */
 static size_t utf8_sequence(uint8_t lead, uint32_t *bits, uint32_t *least) {
     if (lead < 0x80) {
         *bits = lead;
@@ -45,7 +47,7 @@ static size_t utf8_sequence(uint8_t lead, uint32_t *bits, uint32_t *least) {
     return 0;
 }
 
-/* How many bytes from at on are ASCII, in whole words: most text is nothing else. */
+/* Counts the ASCII bytes from at, eight at a time. This is the fast path: most text is ASCII. */
 static size_t ascii_len(struct span s, size_t at) {
     size_t from = at;
     uint64_t word = 0;
@@ -59,7 +61,7 @@ static size_t ascii_len(struct span s, size_t at) {
     return at - from;
 }
 
-/* Length of the well-formed sequence that s begins with; 0 when it begins with none. */
+/* Returns the length of the well-formed sequence at the start of s, or 0 if there is none. */
 static size_t utf8_len(struct span s) {
     uint32_t code = 0;
     uint32_t least = 0;
@@ -106,7 +108,7 @@ void text_end_cut(char *text, size_t text_bytes) {
     static const char more[] = "...";
     ASSERT(text_bytes > sizeof(more));
     memcpy(text + text_bytes - sizeof(more), more, sizeof(more));
-    text_mend_utf8(text); /* Maybe it was cut within a character. */
+    text_mend_utf8(text); /* The cut may have split a character. */
 }
 
 void text_copy(const char *text, char *out, size_t out_bytes) {

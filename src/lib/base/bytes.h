@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Byte ranges. Every byte that comes from outside is read through a reader and every message is
- * built through a writer: both carry their bound and refuse to pass it. Any thread. */
+/* Byte ranges with bounds checks. All input from outside is parsed through a reader, and all
+ * messages are built through a writer; neither can go past its end. Any thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,7 +10,7 @@
 
 #include "base/err.h"
 
-/* Lent bytes. ptr may be NULL when len is 0. */
+/* Borrowed bytes. ptr may be NULL if len is 0. */
 struct span {
     const uint8_t *ptr;
     size_t len;
@@ -24,38 +24,39 @@ static inline struct span span_str(const char *text) {
     return (struct span){ (const uint8_t *)text, strlen(text) };
 }
 
-/* Public bytes only: returns early. Secrets are compared with secret_equal. */
+/* Not constant-time, so only for public data. Compare secrets with secret_equal. */
 bool span_equal(struct span a, struct span b);
-/* Order of the bytes, shorter first when one is a prefix of the other. <0, 0, >0. Public bytes. */
+/* Compares public data in lexicographic order. Returns <0, 0 or >0. */
 int span_compare(struct span a, struct span b);
-/* An empty prefix is one of every span. */
+/* Returns true if s starts with prefix. An empty prefix always matches. */
 bool span_has_prefix(struct span s, struct span prefix);
-/* Whether s is well-formed UTF-8 (RFC 3629: no surrogates, no overlong forms, at most U+10FFFF). */
+/* Returns true if s is well-formed UTF-8 (RFC 3629: no surrogates, no overlong forms, at most
+ * U+10FFFF). */
 bool span_is_utf8(struct span s);
-/* Puts a '?' in the place of each byte of text that keeps it from being UTF-8: JSON and protobuf hold
- * nothing else, and paths are any bytes. */
+/* Replaces every byte that is not valid UTF-8 with '?'. JSON and protobuf strings must be UTF-8,
+ * while a path can contain any bytes. */
 void text_mend_utf8(char *text);
-/* Copies text. One that does not fit ends in "...", and stays UTF-8. */
+/* Copies a string. If it does not fit, the copy ends in "..." and is still valid UTF-8. */
 void text_copy(const char *text, char *out, size_t out_bytes);
-/* Ends text, which fills its room and was longer, in "...". */
+/* Marks a full buffer as truncated: ends it with "..." and a NUL, and keeps it valid UTF-8. */
 void text_end_cut(char *text, size_t text_bytes);
-/* Copies s to dst, which has room for dst_bytes. TOO_BIG if it does not fit; never cuts. */
+/* Copies s to dst, whose capacity is dst_bytes. Never truncates: TOO_BIG if s does not fit. */
 RC span_copy(struct span s, uint8_t *dst, size_t dst_bytes);
 
-/* What is left to read. A failed read leaves the reader where it was. */
+/* The unread part of an input. A failed read does not advance the reader. */
 struct reader {
     const uint8_t *ptr;
     size_t len;
 };
 
-/* Lends the next n bytes. TRUNCATED when fewer are left. */
+/* Borrows the next n bytes. TRUNCATED if fewer are left. */
 static inline RC read_span(struct reader *r, size_t n, struct span *out) {
     ENSURE(n <= r->len, TRUNCATED); /* Compare lengths, never pointers: ptr + n can wrap. */
     *out = (struct span){ r->ptr, n };
     *r = (struct reader){ n == 0 ? r->ptr : r->ptr + n, r->len - n };
     return OK;
 }
-/* Unsigned integers, big-endian, as all on our wire. TRUNCATED. */
+/* Read big-endian unsigned integers, as the wire protocol uses them. TRUNCATED. */
 static inline RC read_u8(struct reader *r, uint8_t *out) {
     struct span s = SPAN_EMPTY;
     TRY(read_span(r, 1, &s));
@@ -76,7 +77,7 @@ struct writer {
 static inline struct span writer_span(const struct writer *w) {
     return (struct span){ w->ptr, w->len };
 }
-/* TOO_BIG when the capacity would be passed. Integers are big-endian. */
+/* Append bytes or a big-endian integer. TOO_BIG if the capacity would be exceeded. */
 RC write_span(struct writer *w, struct span s);
 RC write_u8(struct writer *w, uint8_t value);
 RC write_u16(struct writer *w, uint16_t value);

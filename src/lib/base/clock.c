@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the system's clocks and formats dates. */
 #include "base/clock.h"
 
 #include <time.h>

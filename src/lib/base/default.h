@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fields of a struct ..._cfg that were not given: 0, or NULL. */
+/* DEFAULT assigns a default value to a configuration field that was left at 0 or NULL. */
 #pragma once
 
 #define DEFAULT(field, value)  \

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The names, descriptions and classes of error codes, and the handler for failed assertions. */
 #include "base/err.h"
 
 #include <stddef.h>

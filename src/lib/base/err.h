@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Result of every function that can fail because of input, peers or resources: what happened, how
- * to react (the class), and where it was found. Bugs of our own are ASSERTs. */
+/* Error handling. Every function that can fail because of input, peers or resources returns a
+ * struct rc: an error code, whose class tells the caller how to react, and the source line that
+ * detected it. Bugs in this program are caught by ASSERT instead. */
 #pragma once
 
 /* How the caller of a failed function reacts: RETRY backs off and tries again, PEER closes that
  * connection, USAGE rejects the call or the configuration, FATAL stops the process. */
 enum err_class { ERR_NONE, ERR_RETRY, ERR_PEER, ERR_USAGE, ERR_FATAL };
 
-/* name, class, text: one row feeds the enum, the names and the classes. */
+/* Columns: name, class, text. The enum and its lookup functions are generated from this table. */
 #define ERR_MAP(X)                                     \
     X(OK, NONE, "ok")                                  \
     X(TRUNCATED, PEER, "input ends early")             \
@@ -58,21 +59,23 @@ struct rc {
         }                     \
     } while (0)
 
-/* For our own bugs only, one condition each; peer bytes never reach one. On in release builds. */
+/* Only for bugs in this program, with one condition each. Input must never be able to trigger an
+ * ASSERT. Also active in release builds. */
 #define ASSERT(cond) ((cond) ? (void)0 : panic(__FILE_NAME__, __LINE__, #cond))
 
-/* Owning locals: an early return stays safe. close_fn takes a pointer to the variable. */
+/* Calls close_fn with a pointer to the local variable when it goes out of scope, so an early
+ * return leaks nothing. */
 #define AUTO(close_fn) __attribute__((cleanup(close_fn)))
 
-/* "TOO_BIG" */
+/* Returns a static name, such as "TOO_BIG". */
 const char *err_name(enum err err);
-/* "input over limit" */
+/* Returns a static description, such as "input over limit". */
 const char *err_text(enum err err);
 enum err_class err_class(enum err err);
 
 /* Prints one line to stderr and aborts. Any thread. */
 _Noreturn void panic(const char *file, int line, const char *expr);
 
-/* For a large local on a call's path that is written before it is read: the release build fills all
- * others first. */
+/* The release build initializes all local variables. This attribute exempts a large buffer on a
+ * hot path, which must be written before it is read. */
 #define UNFILLED __attribute__((uninitialized))

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Standard input, output and error. */
+/* Protects the descriptors of standard input, output and error. */
 #pragma once
 
-/* Opens /dev/null in place of each of the three that is closed. Otherwise the next file or socket would
- * take its place, and get what is printed; and libuv ends the process when it is to close one there.
- * At the begin of main. */
+/* Opens /dev/null on each of the three descriptors that is closed. Otherwise the next file or
+ * socket would get that number and receive the program's output, and libuv would abort when it
+ * closes such a descriptor. Call it at the start of main. */
 void fds_fill_standard(void);

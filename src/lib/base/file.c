@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads small text files, and creates and replaces files atomically. */
 #define _GNU_SOURCE /* mkostemp; strerror_r that returns the text. */
 #include "base/file.h"
 
@@ -13,7 +14,7 @@
 
 #include "base/text.h"
 
-/* A name of its own, as path's with something behind it could be too long. */
+/* The temporary file's name. Appending a suffix to the target's name could exceed NAME_MAX. */
 #define BESIDE ".nova-kms.XXXXXX"
 
 static RC fail_to(const char *verb, int cause, struct status *why) {
@@ -56,7 +57,7 @@ static RC write_all(int fd, struct span content) {
     return OK;
 }
 
-/* Closes fd after what came before; errno stays that of the first failure. */
+/* Closes fd and returns the first failure, whose errno is preserved. */
 static RC finish(int fd, struct rc before) {
     int cause = errno;
     if (close(fd) != 0 && before.err == E_OK) {
@@ -82,8 +83,8 @@ static RC fill(int fd, struct span content, const struct stat *like) {
     return OK;
 }
 
-/* Writes a new file in path's directory, with owner and mode of like if there is one. Gives its
- * name. */
+/* Writes a temporary file in path's directory, with the owner and mode of like unless that is
+ * NULL. beside receives its name. */
 static RC write_beside(const char *path, struct span content, const struct stat *like,
                        char beside[static PATH_MAX]) {
     const char *slash = strrchr(path, '/');
@@ -105,7 +106,7 @@ static struct rc rc_of_new(bool is_there) {
     return is_there ? OK : errno == EEXIST ? ERR(EXISTS) : ERR(IO);
 }
 
-/* For file systems without links, as those of memory cards and some shared folders. */
+/* For file systems without hard links, such as those of memory cards and some shared folders. */
 static RC create_in_place(const char *path, struct span content) {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     TRY(rc_of_new(fd >= 0));
@@ -136,7 +137,7 @@ static RC replace(const char *path, struct span content, const struct stat *like
     return OK;
 }
 
-/* Whether a failure was about the file's place, and not about room for its content. */
+/* Returns true if the failure was caused by the file's location, and not by lack of space. */
 static bool is_about_place(int cause) {
     return cause == EACCES || cause == EPERM || cause == EROFS || cause == EBUSY ||
            cause == ENAMETOOLONG;
@@ -145,7 +146,7 @@ static bool is_about_place(int cause) {
 static RC overwrite(int fd, struct span content, const struct stat *old) {
     int cause = content.len == 0 ? 0 : posix_fallocate(fd, 0, (off_t)content.len);
     if (cause != 0) {
-        int restored = ftruncate(fd, old->st_size); /* As far as it grew. */
+        int restored = ftruncate(fd, old->st_size); /* Undo any growth. */
         errno = restored == 0 ? cause : errno;
         return ERR(IO);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Eight characters at a time, each in its byte of a word: values have millions of them, and the threads that
- * read and write them have others to serve. A byte that is below 0x80 does not carry into the next one. */
+/* Constant-time hex and base64. The code processes eight characters at once, one in each byte of
+ * a 64-bit word, because a value can have millions of characters and the thread has other
+ * clients to serve. The arithmetic relies on bytes below 0x80 not carrying into the next byte. */
 #include "base/hex.h"
 
 #include <endian.h>
@@ -21,7 +22,7 @@ static inline void store(uint64_t word, char *text) {
     memcpy(text, &word, sizeof(word));
 }
 
-/* The high bit of each byte that is limit or more. */
+/* Sets the high bit of each byte that is at least limit. */
 static inline uint64_t reaches(uint64_t word, uint8_t limit) {
     return (word + EACH(0x80U - limit)) & HIGH_BITS;
 }
@@ -30,7 +31,7 @@ static inline uint64_t is_within(uint64_t word, uint8_t first, uint8_t last) {
     return reaches(word, first) & ~reaches(word, (uint8_t)(last + 1U));
 }
 
-/* value, which is below 0x80, where high_bits has the high bit. */
+/* Puts value (below 0x80) into each byte whose high bit is set in high_bits. */
 static inline uint64_t where(uint64_t high_bits, uint8_t value) {
     return (high_bits - (high_bits >> 7)) & EACH(value);
 }
@@ -41,7 +42,7 @@ static inline uint64_t hex_digits(uint64_t nibbles) {
     return nibbles + EACH('0') + where(reaches(nibbles, 10), 'a' - '9' - 1);
 }
 
-/* Four bytes, the first one lowest. */
+/* Spreads four bytes, the first in the lowest position, into eight nibbles. */
 static inline uint64_t split_bytes(uint64_t bytes) {
     bytes = (bytes | bytes << 16) & UINT64_C(0x0000ffff0000ffff);
     bytes = (bytes | bytes << 8) & UINT64_C(0x00ff00ff00ff00ff);
@@ -63,14 +64,14 @@ void hex_encode(struct span in, char *text) {
     text[2 * in.len] = '\0';
 }
 
-/* Not 0 when one of them is no digit. */
+/* Returns nonzero if any character is not a hex digit. */
 static inline uint64_t hex_faults(uint64_t chars) {
     uint64_t ascii = chars & ~HIGH_BITS;
     uint64_t good = is_within(ascii, '0', '9') | is_within(ascii | EACH(0x20), 'a', 'f');
     return (chars | ~good) & HIGH_BITS;
 }
 
-/* Four bytes, the first one lowest. */
+/* Joins eight hex digits into four bytes, the first in the lowest position. */
 static inline uint32_t join_digits(uint64_t digits) {
     uint64_t nibbles = (digits & EACH(0x0f)) + 9 * (digits >> 6 & EACH(1));
     uint64_t bytes = (nibbles << 4 | nibbles >> 8) & UINT64_C(0x00ff00ff00ff00ff);
@@ -78,7 +79,7 @@ static inline uint32_t join_digits(uint64_t digits) {
     return (uint32_t)(bytes | bytes >> 16);
 }
 
-/* The last ones, which are fewer than eight. */
+/* Loads the last text.len % 8 characters, padded with '0'. */
 static inline uint64_t load_rest(struct span text) {
     char rest[] = "00000000";
     size_t len = text.len % GROUP_CHARS;
@@ -128,9 +129,9 @@ bool hex_check(struct span text) {
 
 /* ---- Base64 ---- */
 
-#define GROUP_BYTES 6U /* In eight characters. */
+#define GROUP_BYTES 6U /* Encoded in eight characters. */
 
-/* Of values below 64. What is added to them counts modulo 0x80. */
+/* Maps values below 64 to their digits. The offsets are added modulo 0x80. */
 static inline uint64_t base64_digits(uint64_t values) {
     uint64_t offsets = EACH('A') + where(reaches(values, 26), 'a' - 'A' - 26) +
                        where(reaches(values, 52), 0x80 + '0' - 'a' - 26) +
@@ -139,12 +140,12 @@ static inline uint64_t base64_digits(uint64_t values) {
     return (values + (offsets & ~HIGH_BITS)) & ~HIGH_BITS;
 }
 
-/* Three bytes, the first one highest, as four values, the first one lowest. */
+/* Splits three big-endian bytes into four 6-bit values, the first in the lowest byte. */
 static inline uint64_t split_group(uint32_t group) {
     return group >> 18 | (group >> 4 & 0x3f00) | (group << 10 & 0x3f0000) | (group & 0x3f) << 24;
 }
 
-/* Of len bytes, three at most. */
+/* Reads up to three bytes as a big-endian group, padded with zeros. */
 static inline uint32_t read_group(const uint8_t *in, size_t len) {
     return (uint32_t)in[0] << 16 | (len > 1 ? (uint32_t)in[1] << 8 : 0) | (len > 2 ? in[2] : 0);
 }
@@ -169,7 +170,7 @@ void base64_encode(struct span in, char *text) {
     text[0] = '\0';
 }
 
-/* The bytes of eight digits, the first one highest of six. faults is not 0 when one is none. */
+/* Decodes eight digits into six big-endian bytes. Makes *faults nonzero if a digit is invalid. */
 static inline uint64_t join_base64(uint64_t chars, uint64_t *faults) {
     uint64_t ascii = chars & ~HIGH_BITS;
     uint64_t upper = is_within(ascii, 'A', 'Z');
@@ -188,7 +189,7 @@ static inline uint64_t join_base64(uint64_t chars, uint64_t *faults) {
     return (groups << 24 | groups >> 32) & UINT64_C(0xffffffffffff);
 }
 
-/* Three bytes, the first one highest. */
+/* Decodes four digits into three big-endian bytes. */
 static inline uint32_t join_four(const void *text, uint64_t *faults) {
     char group[] = "AAAAAAAA";
     memcpy(group, text, 4);
@@ -206,7 +207,7 @@ RC base64_decode(struct span text, uint8_t *out, size_t *out_len) {
     if (text.len == 0) {
         return OK;
     }
-    /* How long a text is, is no secret. */
+    /* The length is not secret, so branching on the padding is safe. */
     size_t pad_len = text.ptr[text.len - 1] != '=' ? 0 : text.ptr[text.len - 2] != '=' ? 1 : 2;
     const size_t whole_len = text.len - 4;
     uint64_t faults = 0;
@@ -214,7 +215,7 @@ RC base64_decode(struct span text, uint8_t *out, size_t *out_len) {
     memcpy(last, text.ptr + whole_len, sizeof(last));
     memset(last + sizeof(last) - pad_len, 'A', pad_len);
     const uint64_t rest = join_four(last, &faults);
-    /* Bits that no byte takes must be zero, or one value had several spellings. */
+    /* Unused bits must be zero, or one value would have several encodings. */
     faults |= rest & ((UINT64_C(1) << 8 * pad_len) - 1);
     size_t at = 0;
     for (; whole_len - at >= GROUP_CHARS; at += GROUP_CHARS) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How long things took, counted by upper bounds. One thread adds and any thread reads: each number is
- * right, and those read at once may be of moments that are a few calls apart. */
+/* A histogram of durations with fixed upper bounds. One thread adds and any thread reads. Each
+ * counter is read atomically, but the counters together are not a consistent snapshot. */
 #pragma once
 
 #include <stdatomic.h>
@@ -10,12 +10,13 @@
 #define HISTOGRAM_BOUND_COUNT_MAX 12
 
 struct histogram_scale {
-    uint32_t units_per_second; /* What is added, and the bounds: 1000 for milliseconds. */
+    uint32_t units_per_second; /* Of values and bounds: 1000 for milliseconds. */
     uint32_t bound_count;
-    uint32_t bounds[HISTOGRAM_BOUND_COUNT_MAX]; /* Ascending. One more bucket has the rest. */
+    /* Ascending. An extra bucket counts larger values. */
+    uint32_t bounds[HISTOGRAM_BOUND_COUNT_MAX];
 };
 
-/* Embedded; zero is empty. */
+/* Embed it in its owner. A zeroed histogram is empty. */
 struct histogram {
     atomic_uint_least64_t counts[HISTOGRAM_BOUND_COUNT_MAX + 1];
     atomic_uint_least64_t sum;
@@ -38,14 +39,14 @@ static inline void histogram_add(struct histogram *h, const struct histogram_sca
                           memory_order_relaxed);
 }
 
-/* The same where several threads add. */
+/* Like histogram_add, for a histogram that several threads add to. */
 static inline void histogram_add_shared(struct histogram *h, const struct histogram_scale *scale,
                                         uint64_t value) {
     atomic_fetch_add_explicit(&h->counts[histogram_bucket(scale, value)], 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&h->sum, value, memory_order_relaxed);
 }
 
-/* Adds what more has to *total, which is the caller's alone. */
+/* Adds the counters of more to *total, which no other thread may use. */
 static inline void histogram_merge(struct histogram *total, const struct histogram *more) {
     for (size_t i = 0; i <= HISTOGRAM_BOUND_COUNT_MAX; i++) {
         total->counts[i] += atomic_load_explicit(&more->counts[i], memory_order_relaxed);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Size and depth limits in front of jansson's parser. */
 #include "base/json.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Counts the pages that secrets have locked. */
 #include "base/lock_limit.h"
 
 #include <stdatomic.h>
@@ -7,7 +8,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* No single secret is larger, but for requests with large values. */
+/* The largest single secret, apart from requests with large values. */
 #define SECRET_BYTES_MAX ((size_t)128 * 1024)
 
 static atomic_size_t locked_bytes;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Formats log lines and writes them to stdout without blocking. */
 #include "base/log.h"
 
 #include <poll.h>
@@ -62,7 +63,7 @@ static size_t write_head(char *line, enum log_level level, const char *event) {
     return len + (size_t)head;
 }
 
-/* A line that does not fit says so by its end. */
+/* Appends the newline, or "..." and a newline if the line was truncated. */
 static size_t end_line(char *line, size_t len) {
     static const char cut[] = "...\n";
     if (len > LINE_BYTES - sizeof(cut)) {
@@ -74,14 +75,14 @@ static size_t end_line(char *line, size_t len) {
     return len + 1;
 }
 
-/* Whether stdout takes a line at once. When nobody reads its pipe, a worker must not wait for
- * that. */
+/* Returns true if a write will not block. A worker must not stall because nobody reads the pipe. */
 static bool stdout_is_ready(void) {
     struct pollfd out = { .fd = STDOUT_FILENO, .events = POLLOUT };
     return poll(&out, 1, 0) == 1 && (out.revents & POLLOUT) != 0;
 }
 
-/* False when it did not go out whole, as on a full disk. What there is of it ends before the next one. */
+/* Returns false if the line was not written completely, for example on a full disk. A partial
+ * line is terminated before the next line is written. */
 static bool put(const char *line, size_t len) {
     static bool is_torn;
     if (is_torn && write(STDOUT_FILENO, "\n", 1) != 1) {
@@ -92,9 +93,9 @@ static bool put(const char *line, size_t len) {
     return n == (ssize_t)len;
 }
 
-/* One write a line, under a lock, so that lines of several threads do not mix. A log that cannot be
- * written has nowhere to report to; lines left out are counted in the next one that gets
- * through. */
+/* Writes each line with one write under a lock, so that lines from several threads do not mix. A
+ * failure cannot be reported anywhere, so lost lines are counted and reported before the next
+ * line that succeeds. */
 static void emit(const char *line, size_t len) {
     static uint32_t lost_count;
     (void)pthread_mutex_lock(&emit_mutex);

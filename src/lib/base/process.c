@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the process's resource usage and memory limits from /proc and /sys/fs/cgroup. */
 #include "base/process.h"
 
 #include <fcntl.h>
@@ -17,7 +18,7 @@ static void close_fd(const int *fd) {
     }
 }
 
-/* The beginning of a file that the kernel writes at once; empty when it cannot be read. */
+/* Reads the start of a kernel file with a single read. Returns an empty span on failure. */
 static struct span read_file(const char *path, uint8_t buf[static FILE_BYTES]) {
     AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t len = fd < 0 ? 0 : read(fd, buf, FILE_BYTES);
@@ -33,7 +34,7 @@ static size_t line_len(struct span text) {
     return end == NULL ? text.len : (size_t)(end - text.ptr);
 }
 
-/* What follows "NAME:" on its line. */
+/* Returns the text after "NAME:" on its line. */
 static struct span find_line(struct span text, struct span name) {
     while (text.len > 0) {
         struct span line = { text.ptr, line_len(text) };

@@ -4,14 +4,15 @@
 
 #include "base/bytes.h"
 
-/* 0: it cannot be read. */
+/* A field is 0 if it cannot be read. */
 struct process_usage {
-    uint64_t cpu_us;          /* Of all threads since the start. */
-    uint64_t resident_bytes;  /* VmRSS of /proc/self/status. */
-    uint64_t total_bytes;     /* The machine's memory: an enclave's whole, and not a container's */
-    uint64_t available_bytes; /* share. MemTotal and MemAvailable of /proc/meminfo. */
+    uint64_t cpu_us;         /* Of all threads since the start. */
+    uint64_t resident_bytes; /* VmRSS of /proc/self/status. */
+    /* MemTotal of /proc/meminfo: the whole machine or enclave, not a container's share. */
+    uint64_t total_bytes;
+    uint64_t available_bytes; /* MemAvailable of /proc/meminfo. */
 };
-/* Reads /proc anew. */
+/* Reads the current usage from /proc. Nothing is cached. */
 void process_read_usage(struct process_usage *out);
 
 /* Returns the bytes of memory that the process can have: the least of the machine's memory and the limits of
@@ -19,5 +20,5 @@ void process_read_usage(struct process_usage *out);
  * be read. root is prepended to each path: "", except in tests. */
 uint64_t process_memory_bytes_max(const char *root);
 
-/* The value of the line "NAME:  123 kB" of such a file, in bytes; 0 when there is none. */
+/* Finds the line "NAME:  123 kB" in the text of a /proc file. Returns its value in bytes, or 0. */
 uint64_t process_field(struct span text, struct span name);

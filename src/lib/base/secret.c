@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Allocates locked pages for secrets, and hardens the process against leaking them. */
 #include "base/secret.h"
 
 #include <string.h>
@@ -41,9 +42,9 @@ bool secret_equal(const uint8_t *a, const uint8_t *b, size_t len) {
     return mbedtls_ct_memcmp(a, b, len) == 0;
 }
 
-/* Whether the process may lock more than its limit: with a limit of nothing only CAP_IPC_LOCK locks
- * a page. The kernel is asked and not the capability's bit, which counts for nothing inside a user
- * namespace. Leaves the soft limit at 0. */
+/* Returns true if the process may exceed its lock limit: with a limit of 0, only CAP_IPC_LOCK
+ * can lock a page. This tries the lock instead of reading the capability, which has no effect
+ * inside a user namespace. Leaves the soft limit at 0. */
 static bool limit_does_not_bind(rlim_t hard) {
     const struct rlimit nothing = { 0, hard };
     if (setrlimit(RLIMIT_MEMLOCK, &nothing) != 0) {
@@ -55,7 +56,7 @@ static bool limit_does_not_bind(rlim_t hard) {
     return is_locked;
 }
 
-/* Under a limit that binds, mlockall would succeed and a later malloc fail. */
+/* Under an effective limit, mlockall would succeed and a later malloc would fail. */
 static RC raise_limit(void) {
     const struct rlimit unlimited = { RLIM_INFINITY, RLIM_INFINITY };
     if (setrlimit(RLIMIT_MEMLOCK, &unlimited) == 0) {
@@ -64,7 +65,8 @@ static RC raise_limit(void) {
     struct rlimit limit = { 0 };
     ENSURE(getrlimit(RLIMIT_MEMLOCK, &limit) == 0, IO);
     bool is_free = limit.rlim_max == RLIM_INFINITY || limit_does_not_bind(limit.rlim_max);
-    limit.rlim_cur = limit.rlim_max; /* For single secrets, where the caller goes on without. */
+    /* Single secrets need it if the caller continues unhardened. */
+    limit.rlim_cur = limit.rlim_max;
     ENSURE(setrlimit(RLIMIT_MEMLOCK, &limit) == 0, IO);
     ENSURE(is_free, NOMEM);
     lock_limit_set_free();

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* SipHash-2-4, as specified by Aumasson and Bernstein. */
 #include "base/siphash.h"
 
 #include <endian.h>

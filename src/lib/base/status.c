@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Formats error messages, and maps internal errors to gRPC status codes. */
 #include "base/status.h"
 
 #include <stdarg.h>
@@ -11,7 +12,7 @@ __attribute__((format(printf, 2, 0))) static void write_text(char text[static ST
     if (vsnprintf(text, STATUS_TEXT_BYTES, format, args) >= STATUS_TEXT_BYTES) {
         text_end_cut(text, STATUS_TEXT_BYTES);
     }
-    text_mend_utf8(text); /* A path may be none. */
+    text_mend_utf8(text); /* A path can contain any bytes. */
 }
 
 void status_set(struct status *status, enum status_code code, const char *format, ...) {

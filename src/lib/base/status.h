@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The outcome of a call as its caller sees it: one of gRPC's canonical codes and one sentence. */
+/* The outcome of a call as its caller sees it: one of gRPC's canonical status codes and an error
+ * message. Any thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -7,8 +8,8 @@
 
 #include "base/err.h"
 
-/* https://grpc.github.io/grpc/core/md_doc_statuscodes.html. Whole names, because OK alone is a
- * macro. */
+/* https://grpc.github.io/grpc/core/md_doc_statuscodes.html. The rows use full names because OK
+ * alone is a macro. */
 #define STATUS_MAP(X)                \
     X(STATUS_OK, 0)                  \
     X(STATUS_CANCELLED, 1)           \
@@ -33,9 +34,9 @@ enum status_code { STATUS_MAP(STATUS_ENUM) };
 #undef STATUS_ENUM
 
 #define STATUS_CODE_MAX 16u
-/* Room for the longest sentence that is written here and its NUL: what a chain's server has said (160
- * bytes), behind its host, the call, and what could not be done for that. On the wire, and for callers of
- * libnovakms, there is room for 256 bytes: what is longer ends in "..." there. */
+/* Holds the longest message and its NUL: up to 160 bytes from a chain RPC server, preceded by
+ * its host, the method and the failed operation. The wire protocol and libnovakms's API hold 256
+ * bytes, and truncate longer messages with "...". */
 #define STATUS_TEXT_BYTES 512
 
 struct status {
@@ -43,25 +44,26 @@ struct status {
     char text[STATUS_TEXT_BYTES]; /* Empty when OK. Never holds a secret. */
 };
 
-/* Why a function has failed is one sentence, in the struct status that its last parameter points to: why.
- * After a success nobody reads it. An error without words, as NOMEM is, may leave it empty:
- * status_complete gives it some.
+/* A function reports why it failed in a struct status, passed as its last parameter, why. The
+ * content is meaningless after a success. An error such as NOMEM may leave the message empty;
+ * status_complete fills it in.
  *
- * Where frames and many small values are read it is a const char **why (wire/frame.h, base/text.h): there
- * all sentences are literals, and pointing to one costs nothing. */
+ * Hot paths that parse frames and small values use a const char **why instead (wire/frame.h,
+ * base/text.h). Their messages are all literals, so setting one costs nothing. */
 
-/* Sets *status, to UTF-8 whatever the arguments are. A sentence that does not fit ends in "..."; keep
- * peer text short beforehand. */
+/* Sets the code and formats the message, which is always valid UTF-8. A message that does not
+ * fit ends in "...", so shorten text from peers first. */
 void status_set(struct status *status, enum status_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Puts words before the sentence: "chain RPC HOST: ". The code stays. */
+/* Prepends a prefix such as "chain RPC HOST: " to the message. Keeps the code. */
 void status_lead(struct status *status, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Says what rc says when there is no sentence yet. */
+/* If rc is an error and the message is empty, sets code and message from rc. */
 void status_complete(struct status *status, struct rc rc);
-/* What a caller can do about an error: UNAVAILABLE to try again, INVALID_ARGUMENT not to. */
+/* Maps an error to the status code that tells a caller what to do: for example, retry after
+ * UNAVAILABLE, but not after INVALID_ARGUMENT. */
 enum status_code status_of_err(enum err err);
-/* Fails with a sentence: return FAIL(why, TIMEOUT, "no answer within %u ms", timeout_ms); */
+/* Sets *why and yields the error: return FAIL(why, TIMEOUT, "no response in %u ms", timeout_ms); */
 #define FAIL(why, name, ...) (status_set((why), status_of_err(E_##name), __VA_ARGS__), ERR(name))
-/* "INVALID_ARGUMENT"; "UNKNOWN" for a number that is no code. */
+/* Returns a static name such as "INVALID_ARGUMENT", or "UNKNOWN" for an undefined code. */
 const char *status_name(uint32_t code);

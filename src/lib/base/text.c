@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tolerant readers for settings, lists, hex and base64, and escaping of untrusted text. */
 #include "base/text.h"
 
 #include <stdio.h>
@@ -8,10 +9,10 @@
 #include "base/secret.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
-/* Of a variable, with a mark. */
+/* Holds a variable's name with a byte-order mark in front. */
 #define NAME_BYTES 64
 
-/* ---- Around a text ---- */
+/* ---- Trimming ---- */
 
 static bool is_line_end(uint8_t c) {
     return c == '\n' || c == '\r';
@@ -21,7 +22,7 @@ static bool is_blank(uint8_t c) {
     return c == ' ' || c == '\t' || is_line_end(c);
 }
 
-/* What is nothing at either end of a text; the last but one is a no-break space. */
+/* Ignored at both ends of a text. C2 A0 is a no-break space. */
 static const char *const blanks[] = { " ", "\t", "\r", "\n", "\xc2\xa0", BYTE_ORDER_MARK };
 
 static bool cut_blank(struct span *text) {
@@ -52,7 +53,7 @@ static struct span unquote(struct span text) {
     return is_quoted ? text_trim((struct span){ text.ptr + 1, text.len - 2 }) : text;
 }
 
-/* By its mark, or by the zeros that it has beside ASCII. */
+/* Detects UTF-16 by its byte-order mark, or by the zero byte beside an ASCII character. */
 static bool is_utf16(struct span s) {
     if (s.len < 2) {
         return false;
@@ -216,10 +217,10 @@ const char *text_escape(struct span text, char *out, size_t out_bytes) {
 
 /* ---- Hex and base64 ---- */
 
-/* The characters of a text that are no blanks. */
+/* Iterates over the characters of a text that are not whitespace. */
 struct digits {
     struct span left;
-    bool is_after_gap; /* The last one came after a blank on its own line. */
+    bool is_after_gap; /* The last character followed a space on the same line. */
 };
 
 static bool next_digit(struct digits *d, uint8_t *out) {
@@ -258,18 +259,18 @@ RC text_read_hex(struct span text, struct writer *out, const char **why) {
     return rc;
 }
 
-/* With every bit set when a is b; both are bytes. */
+/* Returns all ones if the bytes a and b are equal, otherwise 0. Does not branch. */
 static uint32_t mask_equal(uint32_t a, uint32_t b) {
     return 0U - (((a ^ b) - 1) >> 31);
 }
 
-/* The alphabet for URLs and file names has - and _ where the other has + and /. */
+/* Maps - and _ of the URL-safe alphabet to + and /, without branching. */
 static uint8_t standard_digit(uint8_t c) {
     uint32_t flip = (mask_equal(c, '-') & ('-' ^ '+')) | (mask_equal(c, '_') & ('_' ^ '/'));
     return (uint8_t)(c ^ flip);
 }
 
-/* Takes up to four. OK with *len 0 at the end of the text. */
+/* Reads up to four digits. *len is 0 at the end of the text. */
 static RC next_group(struct digits *d, uint8_t group[static 4], size_t *len, const char **why) {
     uint8_t c = 0;
     *len = 0;
@@ -294,7 +295,7 @@ RC text_read_base64(struct span text, struct writer *out, const char **why) {
     size_t len = sizeof(bytes);
     struct rc rc = next_group(&digits, group, &group_len, why);
     while (rc.err == E_OK && group_len > 0) {
-        /* Nothing comes after padding. */
+        /* Nothing may follow the padding. */
         rc = len == sizeof(bytes) ? base64_decode((struct span){ group, group_len }, bytes, &len)
                                   : ERR(MALFORMED);
         if (rc.err == E_OK) {

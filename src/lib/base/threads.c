@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Helpers for starting threads. */
 #include "base/threads.h"
 
 #include <stddef.h>
@@ -9,7 +10,7 @@ void threads_begin(sigset_t *before) {
     sigset_t all;
     (void)sigfillset(&all);
     int error = pthread_sigmask(SIG_SETMASK, &all, before);
-    ASSERT(error == 0); /* Fails only for another first argument. */
+    ASSERT(error == 0); /* Only an invalid first argument makes it fail. */
 }
 
 void threads_end(const sigset_t *before) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Formats and parses Ethereum addresses. */
 #include "base/wallet.h"
 
 #include "base/hex.h"

@@ -15,13 +15,12 @@ struct wallet {
 static inline struct span wallet_span(const struct wallet *w) {
     return (struct span){ w->bytes, WALLET_BYTES };
 }
-/* Public bytes: not in constant time. */
+/* Not constant-time: addresses are public. */
 static inline bool wallet_equal(const struct wallet *a, const struct wallet *b) {
     return memcmp(a->bytes, b->bytes, WALLET_BYTES) == 0; /* TIDY-OK: public */
 }
 bool wallet_is_zero(const struct wallet *w);
-/* Writes "0x" and 40 lowercase hex digits. Gives text. */
+/* Writes "0x" and 40 lowercase hex digits. Returns text. */
 const char *wallet_format(const struct wallet *w, char text[static WALLET_TEXT_BYTES]);
-/* Takes 0x and 40 hex digits of either case; a checksum in the case is not checked. MALFORMED
- * otherwise. */
+/* Parses 0x and 40 hex digits in either case. Does not verify an EIP-55 checksum. MALFORMED. */
 RC wallet_parse(struct span text, struct wallet *out);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encodes and decodes Multicall3's aggregate3. */
 #include "ethereum/abi_many.h"
 
 #include <stdlib.h>
@@ -7,9 +8,9 @@
 #include "ethereum/abi_words.h"
 
 #define SIGNATURE "aggregate3((address,bool,bytes)[])"
-/* Of a call in the list: contract, allowFailure, where its data is, and the data's length. */
+/* The words of one call: contract, allowFailure, the data's offset and the data's length. */
 #define CALL_WORD_COUNT 4
-/* Of an answer: success, and where its data is. */
+/* The words of one result: success and the data's offset. */
 #define ANSWER_WORD_COUNT 2
 
 const struct wallet abi_many_contract = { { 0xca, 0x11, 0xbd, 0xe0, 0x59, 0x77, 0xb3,
@@ -61,7 +62,7 @@ RC abi_encode_many(const struct abi_inner_call *calls, size_t count, uint8_t **o
     return OK;
 }
 
-/* ---- Answers ---- */
+/* ---- Results ---- */
 
 static RC read_answer(struct reader *r, struct abi_inner_answer *out, struct status *why) {
     struct span word = SPAN_EMPTY;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Checks the chain's head and dates it on the monotonic clock. head.h explains the method. */
 #include "ethereum/head.h"
 
-/* The year 36812: beyond it sums of milliseconds need no more care. */
+/* The year 36812. Below this limit, sums of milliseconds cannot overflow. */
 #define TIMESTAMP_UNIX_S_MAX (1ULL << 40)
 
 static uint64_t ms_of(const struct head *head) {
@@ -37,7 +38,7 @@ static bool hash_equal(const struct head *a, const struct head *b) {
                       (struct span){ b->hash, HEAD_HASH_BYTES });
 }
 
-/* A hash stands for one number and one timestamp. */
+/* The same hash must always come with the same number and timestamp. */
 static RC check_same(const struct head *latest, const struct head *head, struct status *why) {
     if (!hash_equal(latest, head) ||
         (latest->number == head->number && latest->timestamp_unix_s == head->timestamp_unix_s)) {
@@ -59,7 +60,7 @@ static void take(struct head_anchor *anchor, const struct head *head, struct hea
     anchor->has_head = true;
 }
 
-/* age_ms by the monotonic clock, wall_age_ms by the other. */
+/* age_ms is measured on the monotonic clock, and wall_age_ms on the wall clock. */
 static RC check_age(const struct head_anchor *anchor, int64_t age_ms, int64_t wall_age_ms,
                     struct status *why) {
     int64_t stall_ms = anchor->cfg.stall_ms;

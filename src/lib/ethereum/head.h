@@ -1,27 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How old is what a block says? Age on a clock that the host cannot turn back. Pure: clocks come in
- * as arguments. One owner.
+/* Determines the age of the chain's newest block (the head) in a way that the host cannot
+ * manipulate. Pure: clock readings are arguments. One owner thread.
  *
- * What is there to work with: block timestamps, which come with the chain's consensus; the
- * monotonic clock, which only runs; and the wall clock, which the host can set. What a host can
- * also do is to hold blocks back, all of them or each for a while.
+ * There are three sources of time. Block timestamps are backed by the chain's consensus. The
+ * monotonic clock only advances. The wall clock can be set by the host, which can also withhold
+ * or delay blocks.
  *
- * When a head with timestamp T is seen at monotonic M, the true time is T or later. So T - M is a
- * lower bound of (true time - monotonic clock). The anchor keeps the greatest such bound of all
- * heads seen since start: it only grows, with each head that arrives faster than any before. The
- * state of a block with timestamp T is then as of the monotonic instant T - bound.
+ * If a head with timestamp T is seen at monotonic time M, the true time is at least T. So T - M
+ * is a lower bound on (true time - monotonic clock). The anchor keeps the greatest bound seen
+ * since startup, which grows whenever a head arrives faster than all earlier ones. The state of
+ * a block with timestamp T is then dated at monotonic time T - bound. As a result:
+ *  - A frozen head keeps its date while the monotonic clock advances, so it ages.
+ *  - Heads that are delayed or replayed slowly do not raise the bound, so they age by their
+ *    delay.
+ *  - Setting the wall clock makes nothing younger or older. The wall clock is used only to
+ *    reject a head that is too old or too far in the future. That limits the one delay that the
+ *    anchor cannot detect: a delay common to all heads since startup.
+ *  - Later timestamps get later dates, so a newer result is never mistaken for an older one.
  *
- *  - A frozen head stays at its instant while the monotonic clock runs: it ages.
- *  - Heads that are held back, or replayed slowly, keep the bound, and so age by their delay.
- *  - The wall clock has no part in it: set back it makes nothing younger, set forward nothing
- *    older. It serves to refuse only: a head too old or too far in the future by it is unreadable.
- *    That bounds the one thing the anchor cannot see, a delay that all heads since start have had.
- *  - With growing timestamps the instants grow too, so newer answers are never taken for older.
- *
- * A head is unreadable when its instant, or its timestamp by the wall clock, is older than the
- * stall; when its instant is before the monotonic clock's zero, which cannot be told; when its
- * number is further back than a reorganization may go; when it is in the future; and when it
- * contradicts what was seen of the same block. */
+ * A head is rejected if it is older than stall_ms by either clock, if its date precedes the
+ * monotonic clock's zero, if its number has gone back further than a reorganization may, if it
+ * is in the future, or if it contradicts an earlier response about the same block. */
 #pragma once
 
 #include <stdbool.h>
@@ -39,11 +38,11 @@ struct head {
 
 struct head_cfg {
     uint32_t stall_ms;              /* HEAD_STALL_SECONDS. */
-    uint32_t skew_ms;               /* How wrong the wall clock may be. */
-    uint32_t reorg_block_count_max; /* A head may be this much lower than the highest one seen. */
+    uint32_t skew_ms;               /* The tolerated error of the wall clock. */
+    uint32_t reorg_block_count_max; /* How far a head may be below the highest one seen. */
 };
 
-/* Embedded. Zero with cfg set is an anchor that has seen no head. */
+/* Embed it in its owner. Zero it and set cfg before the first head. */
 struct head_anchor {
     struct head_cfg cfg;
     bool has_head;
@@ -54,13 +53,13 @@ struct head_anchor {
 
 /* When a head was read. */
 struct head_instant {
-    uint64_t asked_mono_ms;    /* Before the question: an answer vouches for no later instant. */
-    uint64_t answered_mono_ms; /* After the answer. */
+    uint64_t asked_mono_ms;    /* Before the request. A result is never dated later. */
+    uint64_t answered_mono_ms; /* After the response. */
     uint64_t answered_unix_ms;
 };
 
-/* Takes a head in. Gives the instant for which its state vouches, at most asked_mono_ms. On error
- * *as_of_mono_ms is 0: UNAVAILABLE for a head too old (it may pass), MALFORMED for one that cannot
- * be (the anchor is unchanged). *why says which. */
+/* Checks and records a head. *as_of_mono_ms receives the time at which its state was current, at
+ * most asked_mono_ms, or 0 on error. UNAVAILABLE if the head is too old, which may be transient.
+ * MALFORMED if it is impossible; the anchor is then unchanged. *why has the details. */
 RC head_take(struct head_anchor *anchor, const struct head *head, struct head_instant at,
              uint64_t *as_of_mono_ms, struct status *why);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The JSON-RPC transport: sends a batch over HTTP, retries transient failures with backoff, and
+ * turns failures into error messages. */
 #define _GNU_SOURCE
 #include "ethereum/jsonrpc.h"
 
@@ -98,7 +100,8 @@ static void sleep_ms(uint64_t span_ms) {
     }
 }
 
-/* Before the attempt-th attempt, from the second: half of the step, and up to half more. */
+/* Returns the delay before a retry (attempt is at least 1): between half and all of the current
+ * step. */
 static uint64_t backoff_ms(const struct jsonrpc *rpc, uint32_t attempt) {
     uint64_t step_ms = (uint64_t)rpc->cfg.backoff_ms << (attempt - 1);
     if (step_ms > BACKOFF_MS_MAX) {
@@ -106,17 +109,18 @@ static uint64_t backoff_ms(const struct jsonrpc *rpc, uint32_t attempt) {
     }
     uint32_t random = 0;
     if (random_bytes((uint8_t *)&random, sizeof(random)).err != E_OK) {
-        random = UINT32_MAX; /* Then the longest wait of the step, less one. */
+        random = UINT32_MAX; /* Any value will do without randomness. */
     }
     return step_ms / 2 + random % (step_ms / 2 + 1);
 }
 
-/* Not after a timeout: a light client is still working on the request, and a copy would slow it more. */
+/* A timeout is not retried: a light client is still working on the request, and a duplicate
+ * would slow it down further. */
 static bool may_pass(struct rc rc) {
     return rc.err == E_UNAVAILABLE || rc.err == E_IO;
 }
 
-/* Exchanges until one succeeds, or the attempts or the time are used up. */
+/* Repeats the request until it succeeds, fails permanently, or runs out of attempts or time. */
 static RC exchange_again(struct jsonrpc *rpc, const char *request,
                          struct http_client_response *response, struct status *why) {
     uint64_t deadline_ms = clock_mono_ms() + rpc->cfg.total_ms;
@@ -159,7 +163,7 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
                                   rpc->cfg.answer_bytes_max, why);
     }
     if (rc.err == E_OK) {
-        *why = (struct status){ 0 }; /* An attempt before may have failed. */
+        *why = (struct status){ 0 }; /* Clear the message of an earlier attempt. */
         return OK;
     }
     status_complete(why, rc);
@@ -167,7 +171,7 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
     return rc;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static bool in_range(uint32_t value, uint32_t max) {
     return value >= 1 && value <= max;

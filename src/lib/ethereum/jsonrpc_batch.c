@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Builds JSON-RPC 2.0 requests, and validates responses, errors and Ethereum's hex values. */
 #include "ethereum/jsonrpc_batch.h"
 
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #define MESSAGE_SHOWN_BYTES 96
 /* "error -32000 (MESSAGE)" */
 #define ERROR_SHOWN_BYTES (MESSAGE_SHOWN_BYTES + 32)
-/* geth's and its successors' code for a call that reverted. */
+/* The error code that geth and its successors use for a revert. */
 #define CODE_REVERTED 3
 #define REVERT_BYTES_MAX 4096
 
@@ -60,7 +61,7 @@ RC jsonrpc_batch_request(struct jsonrpc_batch *batch, uint64_t first_id, char **
     return OK;
 }
 
-/* ---- Answer ---- */
+/* ---- Response ---- */
 
 static RC refuse(struct status *why, const char *text) {
     return FAIL(why, MALFORMED, "answer is not JSON-RPC 2.0: %s", text);
@@ -125,7 +126,7 @@ static RC take_item(struct jsonrpc_batch *batch, const json_t *item, struct stat
     return OK;
 }
 
-/* An error without a call's id answers the batch as a whole. */
+/* An error without an id applies to the whole batch. */
 static bool is_refusal(const json_t *answer) {
     const json_t *id = json_object_get(answer, "id");
     return is_error(json_object_get(answer, "error")) && (id == NULL || json_is_null(id));
@@ -198,8 +199,8 @@ RC jsonrpc_batch_answer(struct jsonrpc_batch *batch, struct span text, size_t by
 
 /* ---- Errors ---- */
 
-/* Where an error has its revert data: in data after 0x, perhaps with words before it. Helios has none, and
- * ends its message with the digits. NULL: in neither. */
+/* Returns the hex digits of an error's revert data, or NULL. Most servers put them in "data"
+ * after 0x, sometimes behind other text. Helios has no "data" and appends them to the message. */
 static const char *revert_digits(const json_t *error) {
     static const char lead[] = "execution reverted: ";
     const char *data = json_string_value(json_object_get(error, "data"));
@@ -262,7 +263,7 @@ RC jsonrpc_batch_result(const struct jsonrpc_batch *batch, size_t idx, const jso
     *out = NULL;
     if (!jsonrpc_batch_error(batch, idx, &error)) {
         *out = batch->calls[idx].result;
-        ASSERT(*out != NULL); /* An answered batch has one for each call. */
+        ASSERT(*out != NULL); /* After a response, every call has a result or an error. */
         return OK;
     }
     const char *method = batch->calls[idx].method;
@@ -301,7 +302,7 @@ RC jsonrpc_quantity(const json_t *value, uint64_t *out) {
     for (size_t i = 0; i < digits.len; i++) {
         uint64_t digit = 0;
         TRY(digit_of(digits.ptr[i], &digit));
-        number = number << 4 | digit; /* What is shifted out makes it TOO_BIG below. */
+        number = number << 4 | digit; /* An overflow is reported as TOO_BIG below. */
     }
     *out = digits.len > 16 ? UINT64_MAX : number;
     ENSURE(digits.len <= 16, TOO_BIG);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The connection to the chain: validates the head, reads single values such as the master
+ * secret's hash, and implements the registry interface. */
 #include "registry/chain.h"
 
 #include <stdlib.h>
@@ -13,7 +15,7 @@ struct chain_registry {
     struct chain *chain;
 };
 
-/* ---- Words ---- */
+/* ---- Error messages ---- */
 
 RC chain_blame(const struct chain *chain, struct rc rc, struct status *why) {
     status_lead(why, "chain RPC %s: ", jsonrpc_where(chain->rpc));
@@ -36,7 +38,8 @@ RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *w
     return rc;
 }
 
-/* The idx-th result. A revert is not the server's failure, but of what it was asked. */
+/* Returns result idx. A revert is the request's fault and not the server's, so it becomes
+ * MALFORMED. */
 static RC result_of(struct chain *chain, const struct jsonrpc_batch *batch, size_t idx,
                     const json_t **out, struct status *why) {
     struct rc rc = jsonrpc_batch_result(batch, idx, out, why);
@@ -69,7 +72,7 @@ static RC check_chain_id(struct chain *chain, const json_t *result, struct statu
 
 enum { CALL_CHAIN_ID, CALL_SYNCING, CALL_BLOCK };
 
-/* A light client says how far it is behind when it is asked for the newest block. */
+/* A syncing light client reports how far it is behind in its error for the newest block. */
 static RC check_syncing(struct chain *chain, const struct jsonrpc_batch *batch,
                         struct status *why) {
     const json_t *result = NULL;
@@ -152,10 +155,10 @@ RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why) {
     return rc;
 }
 
-/* ---- What stands for a while ---- */
+/* ---- Confirmations ---- */
 
-/* The timestamp of the block that is confirmation_count below the head. A light client has it at
- * hand, and needs no state of it. */
+/* Reads the timestamp of the block confirmation_count below the head. A light client has that
+ * header and needs none of the block's state. */
 static RC read_confirmed_time(struct chain *chain, uint64_t *unix_s, struct status *why) {
     AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
     const json_t *block = NULL;
@@ -198,7 +201,7 @@ RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct 
     return OK;
 }
 
-/* One call of the reads' block; lends from them. */
+/* Makes one call at the reads' block. *data borrows from reads. */
 static RC read_one(struct chain *chain, struct chain_reads *reads, const struct chain_want *want,
                    struct span *data, struct status *why) {
     size_t idx = 0;
@@ -209,7 +212,7 @@ static RC read_one(struct chain *chain, struct chain_reads *reads, const struct 
 
 /* ---- The master secret's hash ---- */
 
-/* What a function without arguments returns at a block. */
+/* Calls a function that has no arguments and returns one word. */
 static RC read_word(struct chain *chain, enum abi_function function, uint64_t block,
                     struct abi_word *out, struct status *why) {
     AUTO(chain_reads_close) struct chain_reads reads = { .block = block };
@@ -232,8 +235,8 @@ static bool hash_equal(const uint8_t *a, const uint8_t *b) {
     return span_equal((struct span){ a, CHAIN_HASH_BYTES }, (struct span){ b, CHAIN_HASH_BYTES });
 }
 
-/* Whether what was read at the head has been so for confirmation_count blocks, by what was read
- * before. */
+/* Returns true if earlier reads show that latest has been unchanged for confirmation_count
+ * blocks. */
 static bool has_stood(struct chain *chain, const uint8_t *latest) {
     uint64_t head = chain->head.number;
     if (!chain->has_hash || !hash_equal(chain->hash, latest) || head < chain->hash_since_block) {
@@ -244,8 +247,9 @@ static bool has_stood(struct chain *chain, const uint8_t *latest) {
     return head - chain->hash_since_block >= chain->cfg.confirmation_count;
 }
 
-/* The hash as of confirmation_count blocks below. A light client needs a proof of that block's state
- * from its server, which may have none of the past: then only time tells, a few blocks of it. */
+/* Determines the hash as of confirmation_count blocks ago. For that a light client needs a state
+ * proof from its upstream server, which may keep no past state. The hash is then confirmed only
+ * by observing it for that many blocks. */
 static RC confirm_hash(struct chain *chain, const uint8_t *latest, struct status *why) {
     uint32_t wanted_count = chain->cfg.confirmation_count;
     uint64_t head = chain->head.number;
@@ -324,7 +328,7 @@ uint32_t chain_take_rest_ms(struct chain *chain) {
     return rest_ms < CHAIN_REST_MS_MAX ? (uint32_t)rest_ms : CHAIN_REST_MS_MAX;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void set_defaults(struct registry_chain_cfg *cfg) {
     DEFAULT(cfg->connect_timeout_ms, CHAIN_RPC_CONNECT_TIMEOUT_MS);
@@ -387,7 +391,7 @@ void chain_close(struct chain **chain) {
     }
 }
 
-/* ---- As a registry ---- */
+/* ---- The registry interface ---- */
 
 static struct chain_registry *self_of(struct registry *registry) {
     return (struct chain_registry *)(void *)registry;

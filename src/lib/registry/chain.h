@@ -1,23 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The registry on chain: NovaAppRegistry and KMSRegistry (contracts/src/) through a
- * JSON-RPC server. Blocks; one owner thread.
+/* Reads the on-chain registry, NovaAppRegistry and KMSRegistry (contracts/src/), through a
+ * JSON-RPC server. The functions block, and a chain has one owner thread.
  *
- * Each answer is of one block. Before reading, one batch asks for the chain id, whether the server
- * is still syncing, and the newest block's number, timestamp and hash; all calls of an answer are
- * then made at that number. So instance, app and version belong together, and the answer is as of
- * that block (head.h). A head is used for head_reuse_ms; its age counts all the same.
+ * Every result comes from a single block. A first batch fetches the chain id, the server's sync
+ * status, and the newest block's number, timestamp and hash. All following calls are made at
+ * that block number, so instance, app and version are consistent, and the result is dated by
+ * that block (ethereum/head.h). A head is reused for head_reuse_ms, and keeps aging meanwhile.
+ * Where the chain has Multicall3, many reads share one eth_call (chain_reads.c).
  *
- * Many reads go into one eth_call, through Multicall3 where the chain has it (chain_reads.c).
+ * Nodes run on Base, whose sequencer signs a block every two seconds; a light client sees no
+ * other finality. "Confirmed" therefore means unchanged for a few blocks, according to the
+ * sequencer. That protects against a rolled-back head, but not against the sequencer.
  *
- * The node's chain is Base: its sequencer signs a block each two seconds, and a light client sees no
- * other finality. That something is confirmed means that it has stood for some blocks, so for some
- * seconds, by the sequencer's word: it guards against a head that is taken back, not against the
- * sequencer.
- *
- * What is read is checked against what was asked for: an instance of another wallet, an app or
- * version with another id, make the answer MALFORMED. Error classes tell what a failure means for
- * other questions: RETRY (UNAVAILABLE, TIMEOUT, IO) is about the server or the chain, PEER
- * (MALFORMED, TOO_BIG) about this answer, for instance because a registrant's URL is too long. */
+ * Responses are checked against the request: an instance with a different wallet, or an app or
+ * version with a different id, is MALFORMED. The error class gives a failure's scope. RETRY
+ * (UNAVAILABLE, TIMEOUT, IO) concerns the server or the chain. PEER (MALFORMED, TOO_BIG)
+ * concerns only this result, for example because a registered URL is too long. */
 #pragma once
 
 #include <stdatomic.h>
@@ -26,8 +24,8 @@
 #include "registry/registry.h"
 
 #define CHAIN_RPC_CONNECT_TIMEOUT_MS 2000
-#define CHAIN_RPC_TIMEOUT_MS 10000 /* As in the platform's own client of Helios. */
-#define CHAIN_RPC_RETRY_MS 2000    /* What retries may add to it. */
+#define CHAIN_RPC_TIMEOUT_MS 10000 /* The same as the platform's own Helios client. */
+#define CHAIN_RPC_RETRY_MS 2000    /* Additional time for retries. */
 #define CHAIN_RPC_ATTEMPT_COUNT 3
 #define CHAIN_RPC_BACKOFF_MS 200
 #define CHAIN_RPC_ANSWER_BYTES (4u * 1024 * 1024)
@@ -37,14 +35,16 @@
 #define CHAIN_REORG_BLOCK_COUNT 64
 #define CHAIN_CONFIRMATION_COUNT 3
 #define CHAIN_REFRESH_MS 10000
-/* Of the active instances of the KMS's app, whose entries are kept: each start of a node is one. */
+/* The most active instances of the KMS app whose entries are cached. Every start of a node
+ * registers a new instance. */
 #define CHAIN_ACTIVE_COUNT_MAX 16384
-/* Entries that one read brings, of those that came to the list: one eth_call more, so that who came last is
- * seen soon. A client reads seldom, and takes more at once. */
+/* How many newly listed instances one read fetches. For a node this is one extra eth_call, so
+ * the newest instance is seen quickly. A client reads rarely, and fetches more at once. */
 #define CHAIN_NEW_COUNT 50
 #define CHAIN_NEW_COUNT_MEMBERS_ONLY 200
-/* What reading costs the server behind a light client: at 0.75 s and 20 requests for an eth_call, one
- * that rests three times as long as it worked has ten requests a second. */
+/* Limits the load on a light client's upstream server. An eth_call takes about 0.75 s and 20
+ * upstream requests. Resting three times as long as the work took keeps that within ten requests
+ * per second. */
 #define CHAIN_REST_FACTOR 3
 #define CHAIN_REST_MS_MAX 120000u
 /* A slower call counts as this long, so that a long timeout does not postpone the next refresh. */
@@ -52,17 +52,17 @@
 
 struct chain; /* Opaque. */
 
-/* For 0, and for NULL clocks, the value above is taken. */
+/* Limits that are 0 default to the constants above, and NULL clocks to those of base/clock.h. */
 struct registry_chain_cfg {
     const char *rpc_url; /* Copied. */
     uint64_t chain_id;   /* Not 0. */
     struct wallet nova_app_registry;
     struct wallet kms_registry;
-    bool members_only;   /* kms_registry is not given: for lookups and member lists alone. */
+    bool members_only;   /* No kms_registry is given: only lookups and member lists work. */
     uint64_t kms_app_id; /* Not 0. */
     uint32_t connect_timeout_ms;
-    uint32_t timeout_ms; /* One exchange, */
-    uint32_t total_ms;   /* and one with its retries; 0: CHAIN_RPC_RETRY_MS more. */
+    uint32_t timeout_ms; /* For one attempt. */
+    uint32_t total_ms;   /* Including retries. 0: timeout_ms + CHAIN_RPC_RETRY_MS. */
     uint32_t attempt_count_max;
     uint32_t backoff_ms;
     uint32_t answer_bytes_max;
@@ -71,48 +71,50 @@ struct registry_chain_cfg {
     uint32_t head_reuse_ms;
     uint32_t reorg_block_count_max;
     uint32_t confirmation_count; /* HASH_CONFIRMATIONS. */
-    uint32_t refresh_ms;         /* struct registry's. */
-    const atomic_bool *stop;     /* struct jsonrpc_cfg's. */
-    uint64_t (*mono_ms)(void);   /* Other clocks, for tests. */
+    uint32_t refresh_ms;         /* As in struct registry. */
+    const atomic_bool *stop;     /* As in struct jsonrpc_cfg. */
+    uint64_t (*mono_ms)(void);   /* Tests replace the clocks. */
     uint64_t (*unix_ms)(void);
 };
 
-/* Gives *out (registry_close), NULL on error. Does not connect yet. BAD_CONFIG with the why,
- * NOMEM. */
+/* Creates a registry that the caller closes with registry_close; *out is NULL on error. Does not
+ * connect yet. BAD_CONFIG with *why, NOMEM. */
 RC registry_chain_init(struct registry **out, const struct registry_chain_cfg *cfg,
                        struct status *why);
 
 #define CHAIN_MEASUREMENT_BYTES 32
 
-/* Reads what code a version of the KMS's app is, from a registry that registry_chain_init gave: for people,
- * who can compare it with what was built. MALFORMED also when there is no such version. */
+/* Reads the code measurement of a version of the KMS app, which users can compare with their own
+ * build. registry must come from registry_chain_init. MALFORMED also if the version does not
+ * exist. */
 RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
                               uint8_t out[static CHAIN_MEASUREMENT_BYTES], struct status *why);
 
-/* The same without the registry around it, for the thread that makes a node ready. */
+/* Like registry_chain_init, but without the registry interface. The node's bootstrap uses it. */
 RC chain_init(struct chain **out, const struct registry_chain_cfg *cfg, struct status *why);
-/* Takes *chain: frees, sets NULL. Accepts a closed one. */
+/* Frees *chain and sets it to NULL. Accepts a closed chain. */
 void chain_close(struct chain **chain);
 
 #define CHAIN_HASH_BYTES 32
 
-/* KMSRegistry's masterSecretHash; zeros while there is none. */
+/* KMSRegistry's masterSecretHash, which is all zeros while unset. */
 struct chain_secret_hash {
-    uint8_t latest[CHAIN_HASH_BYTES];    /* At the head, */
-    uint8_t confirmed[CHAIN_HASH_BYTES]; /* and what had stood for confirmation_count blocks. */
+    uint8_t latest[CHAIN_HASH_BYTES];    /* At the head. */
+    uint8_t confirmed[CHAIN_HASH_BYTES]; /* Unchanged for confirmation_count blocks. */
     struct head head;
-    uint64_t as_of_mono_ms; /* Both were so as of the head. */
+    uint64_t as_of_mono_ms; /* The date of the head. */
 };
-/* Reads a new head first, as chain_read_instance. UNAVAILABLE also while the chain is shorter than
- * confirmation_count, or, where the past cannot be read, so long. *out is zero on error. */
+/* Reads a new head, and then the hash. Also returns UNAVAILABLE while the chain has fewer than
+ * confirmation_count blocks or, if the server cannot read past state, until the hash has been
+ * observed for that many blocks. *out is zero on error. */
 RC chain_read_secret_hash(struct chain *chain, struct chain_secret_hash *out, struct status *why);
-/* A wallet at the head: a node's own entry, and a peer that asks for the master secret. *facts has
- * what was read of it before, or zero, and is zero on error. is_confirmed: it was registered at
- * least confirmation_count blocks ago. */
+/* Looks up a wallet at a new head: the node's own, or that of a peer that requests the master
+ * secret. On input *facts holds the previous result or zeros; it is zero on error. *is_confirmed
+ * is true if the instance was registered at least confirmation_count blocks ago. */
 RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct auth_facts *facts,
                        bool *is_confirmed, struct status *why);
 
-/* KMSRegistry's owner, at the newest block that was read. *out is zero on error. */
+/* Reads KMSRegistry's owner at the current head. *out is zero on error. */
 RC chain_read_owner(struct chain *chain, struct wallet *out, struct status *why);
 /* Returns false only if the account has no code at the newest block that was read. */
 bool chain_may_be_contract(struct chain *chain, const struct wallet *wallet);
@@ -126,9 +128,9 @@ struct chain_cluster {
     struct wallet app_registry; /* novaAppRegistry(), which the owner can change. */
     uint8_t secret_hash[CHAIN_HASH_BYTES];
 };
-/* Reads it at a new head. *out is not to be used after an error. */
+/* Reads the cluster at a new head. *out is undefined after an error. */
 RC chain_read_cluster(struct chain *chain, struct chain_cluster *out, struct status *why);
 
-/* How long the server should be left alone after what was read since the last call, by who can
- * wait. */
+/* Returns how long callers that can wait should pause, given the load of the reads since the
+ * last call. */
 uint32_t chain_take_rest_ms(struct chain *chain);

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the chain says of wallets, all at one block. An instance's entry never changes but for its
- * status, and only one that is ACTIVE stands in its app's list. So of a wallet that is known, its
- * app, its version and that list say all; and they serve every other wallet of the app too. */
+/* Looks up wallets on chain, all at one block. Only the status of an instance's entry can
+ * change, and its app lists it only while it is ACTIVE. A known wallet is therefore refreshed by
+ * reading its app, its version and that list. The same three reads serve all other wallets of
+ * the app. */
 #include <stdlib.h>
 
 #include "registry/chain_internal.h"
 
-/* Storage that is read, about: a string takes one slot and one more for each 32 bytes. */
+/* Estimates of the storage slots read. A string takes one slot, plus one for each 32 bytes. */
 #define APP_SLOT_COUNT 12u
 #define VERSION_SLOT_COUNT 20u
 #define INSTANCE_SLOT_COUNT 14u
 #define LIST_SLOT_COUNT 2u
-/* One read goes on at most so often: instance, its app and version, and what changed meanwhile. */
+/* The most rounds of calls in one read: the instance, then its app and version, then any
+ * changes. */
 #define TURN_COUNT_MAX 8
 
 /* ---- Calls ---- */
@@ -90,17 +92,17 @@ bool chain_list_has(const struct chain_read *list, const struct wallet *wallet) 
                                              sizeof(*wallet), compare_wallets) != NULL;
 }
 
-/* ---- One question ---- */
+/* ---- One lookup ---- */
 
 struct answering {
     struct chain *chain;
     struct chain_reads *reads;
     struct registry_question *question;
-    struct auth_facts facts; /* As far as it is known. */
-    bool is_waiting;         /* For calls that are wanted now. */
+    struct auth_facts facts; /* What has been read so far. */
+    bool is_waiting;         /* Some calls have no result yet. */
 };
 
-/* Whether the call was made; otherwise it is wanted now. */
+/* Adds the call to the reads, and sets *is_made if it already has a result. */
 static RC want(struct answering *a, struct chain_want call, size_t *idx, bool *is_made) {
     TRY(chain_reads_want(a->reads, &call, idx));
     *is_made = *idx < a->reads->made_count;
@@ -108,14 +110,14 @@ static RC want(struct answering *a, struct chain_want call, size_t *idx, bool *i
     return OK;
 }
 
-/* Whether the question comes with an answer of before. */
+/* Returns true if the question carries the result of an earlier lookup. */
 static bool has_before(const struct registry_question *question) {
     return question->facts.found &&
            wallet_equal(&question->facts.instance.wallet, &question->wallet);
 }
 
-/* Whether an ACTIVE instance is still what it was shows in its app's list, unless that is long and
- * few of the app are asked about. */
+/* Returns true if an ACTIVE instance should be refreshed from its app's list. Reading the
+ * entries is cheaper if the list is long and few of its wallets are wanted. */
 static bool goes_by_list(struct answering *a) {
     const struct auth_facts *before = &a->question->facts;
     if (a->question->is_whole || !has_before(a->question) ||
@@ -193,7 +195,8 @@ static RC take_instance(struct answering *a) {
     if (place == ELSEWHERE) {
         TRY(take_entry(a));
     }
-    /* Until it is known, as it was: app and version can be asked for in the same call. */
+    /* Assume the previous entry until the new one arrives, so that app and version fit into the
+     * same call. */
     bool is_guess = place != ELSEWHERE || a->is_waiting;
     if (is_guess && has_before(a->question)) {
         a->facts.instance = a->question->facts.instance;
@@ -228,7 +231,7 @@ static RC decode_version(struct answering *a, struct chain_read *read, struct sp
     return OK;
 }
 
-/* Of an app or a version. */
+/* Reads the status of an app or a version. */
 static RC take_status(struct answering *a, struct chain_want call, unsigned *status) {
     size_t idx = 0;
     bool is_made = false;
@@ -276,15 +279,15 @@ RC chain_answer(struct chain *chain, struct chain_reads *reads, struct registry_
     return OK;
 }
 
-/* ---- All of them ---- */
+/* ---- All lookups of a read ---- */
 
 struct session {
     struct chain *chain;
     struct chain_reads reads;
     const struct registry_reading *reading;
-    bool *is_done; /* Of each question. */
+    bool *is_done; /* One flag for each question. */
     size_t list_idx;
-    bool is_synced; /* With the list. */
+    bool is_synced; /* The member list has been applied. */
     struct status *why;
 };
 
@@ -293,7 +296,8 @@ static void session_close(struct session *s) {
     free(s->is_done);
 }
 
-/* How many known wallets of each app are asked about. That a list was long is forgotten in time. */
+/* Counts each app's known wallets in this read. Remembered list lengths decay, so that a list
+ * that was once long is tried again. */
 static void count_asked(struct chain *chain, const struct registry_reading *reading) {
     for (size_t i = 0; i < CHAIN_SIZE_COUNT; i++) {
         chain->sizes[i].asked_count = 0;
@@ -307,7 +311,7 @@ static void count_asked(struct chain *chain, const struct registry_reading *read
     }
 }
 
-/* What is known at first to be read. */
+/* Adds the calls that are known to be needed from the start. */
 static RC begin(struct session *s) {
     size_t idx = 0;
     s->is_done = calloc(s->reading->question_count + 1, sizeof(*s->is_done));
@@ -324,7 +328,7 @@ static RC begin(struct session *s) {
     return OK;
 }
 
-/* An app that is not there has no instances either, but for another reason. */
+/* Reads the app first, because the list of a nonexistent app is merely empty. */
 static RC take_list(struct session *s, struct registry_listing *listing) {
     struct registry_question question = { 0 };
     struct answering a = { .chain = s->chain, .reads = &s->reads, .question = &question };
@@ -338,7 +342,7 @@ static RC take_list(struct session *s, struct registry_listing *listing) {
     return chain_members_sync(s->chain, &s->reads, s->list_idx, listing);
 }
 
-/* The list may fail alone: wallets are read all the same. */
+/* A failure to read the member list does not fail the wallet lookups. */
 static RC take_members(struct session *s) {
     struct registry_listing *listing = s->reading->listing;
     if (listing == NULL || listing->rc.err != E_OK) {

@@ -1,29 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the chain's files share. */
+/* The state of the on-chain registry reader, and the functions that its files (chain*.c) share.
+ * Only the chain's owner thread uses them. */
 #pragma once
 
 #include "ethereum/jsonrpc.h"
 #include "registry/chain.h"
 #include "registry/contracts.h"
 
-/* How many active instances an app had when they were listed last, by app id modulo the count. */
+/* The length of an app's list of active instances at the last read. Indexed by app id modulo
+ * CHAIN_SIZE_COUNT. */
 #define CHAIN_SIZE_COUNT 1024
 struct chain_size {
     uint64_t app_id;
-    size_t listed_count; /* 0: not known. */
+    size_t listed_count; /* 0 if unknown. */
     size_t asked_count;  /* Known wallets of the app in this read. */
 };
 
-/* An instance of the KMS's app that stood in the list of active ones. */
+/* An instance in the KMS app's list of active instances. */
 struct chain_member {
     struct registry_question question;
-    bool is_done;         /* In this read. */
-    uint64_t again_at_ms; /* Its record was refused: it is not read again before. */
-    uint64_t url_hash;    /* Equal URLs have equal ones. */
+    bool is_done;         /* Finished in the current read. */
+    uint64_t again_at_ms; /* If its record was rejected: when to read it again. */
+    uint64_t url_hash;    /* Equal URLs have equal hashes. */
 };
 
 struct chain {
-    struct registry_chain_cfg cfg; /* With the defaults; rpc_url is NULL. */
+    struct registry_chain_cfg cfg; /* With defaults applied. rpc_url is NULL. */
     struct jsonrpc *rpc;
     struct head_anchor anchor;
     bool has_head;
@@ -32,9 +34,9 @@ struct chain {
     uint64_t as_of_mono_ms;
     uint64_t head_read_ms; /* Monotonic. */
 
-    /* chain_reads.c: until when, and how long what was read kept the server busy. */
-    uint64_t single_until_ms; /* There is no Multicall3. */
-    uint64_t few_until_ms;    /* The server does not take as much in one call as others. */
+    /* For chain_reads.c: what was learned about the server, and the time that it spent on reads. */
+    uint64_t single_until_ms; /* Until then, assume that there is no Multicall3. */
+    uint64_t few_until_ms;    /* Until then, assume that the server needs smaller calls. */
     uint64_t busy_ms;
     /* Limits learned from timeouts; 0 means none. */
     uint32_t slot_count_max; /* Storage slots in one eth_call. */
@@ -43,71 +45,71 @@ struct chain {
     struct chain_size sizes[CHAIN_SIZE_COUNT];
 
     /* chain_members.c */
-    struct chain_member **members; /* By wallet. */
+    struct chain_member **members; /* Sorted by wallet. */
     size_t member_count;
-    size_t member_turn;                  /* Who is read whole next. */
-    const struct auth_instance **listed; /* What the last listing lends. */
+    size_t member_turn;                  /* The next member to be reread in full. */
+    const struct auth_instance **listed; /* The last listing borrows this array. */
 
-    /* The master secret's hash as it was read last, and since which block it has been so. */
+    /* The master secret's hash at the last read, and the block at which it was first seen. */
     bool has_hash;
     uint8_t hash[CHAIN_HASH_BYTES];
     uint64_t hash_since_block;
     bool has_confirmed;
-    uint8_t confirmed_hash[CHAIN_HASH_BYTES]; /* What had stood for confirmation_count blocks. */
+    uint8_t confirmed_hash[CHAIN_HASH_BYTES]; /* Unchanged for confirmation_count blocks. */
 };
 
-/* Makes chain->head the newest block, or one read at most head_reuse_ms ago unless is_new. */
+/* Sets chain->head to the newest block. Unless is_new, reuses a head younger than head_reuse_ms. */
 RC chain_refresh_head(struct chain *chain, bool is_new, struct status *why);
-/* Sends; on failure the next read begins with a new head. */
+/* Sends a batch. After a failure the next read starts with a new head. */
 RC chain_send(struct chain *chain, struct jsonrpc_batch *batch, struct status *why);
 
-/* Puts before the sentence which server it is about. Gives rc. */
+/* Prepends the server's name to the error message. Returns rc. */
 RC chain_blame(const struct chain *chain, struct rc rc, struct status *why);
-/* Puts before it that the function's return data was refused, and by whom it was given. Gives rc as this
- * room's callers expect it. */
+/* Prepends the server's name and the function whose return data was invalid. Returns TOO_BIG if
+ * rc is TOO_BIG, otherwise MALFORMED. */
 RC chain_refuse(const struct chain *chain, struct rc rc, enum abi_function function,
                 struct status *why);
 
-/* ---- Many calls of one block (chain_reads.c) ---- */
+/* ---- Many calls at one block (chain_reads.c) ---- */
 
 enum chain_read_state {
     CHAIN_READ_WANTED,
     CHAIN_READ_DONE,
     CHAIN_READ_REVERTED,
-    CHAIN_READ_FAILED /* A list that the server could not read, maybe for its length. */
+    CHAIN_READ_FAILED /* The server could not read a list, perhaps because it is too long. */
 };
 
 struct chain_read {
     enum abi_function function;
     struct abi_word args[ABI_ARG_COUNT_MAX];
-    uint32_t slot_count; /* About how much storage it reads. */
-    size_t next;         /* In its bucket: place + 1. */
+    uint32_t slot_count; /* An estimate of the storage slots that it reads. */
+    size_t next;         /* Index + 1 of the next read in its bucket, or 0. */
     enum chain_read_state state;
-    struct span data; /* What it returned, or in words why it did not. */
-    /* Decoded once, by who reads it. */
+    struct span data; /* The return data, or the error message. */
+    /* The first user decodes the data into these fields. */
     bool is_decoded;
     unsigned status;        /* Of an app or a version. */
-    struct wallet *wallets; /* Of a list, in order. */
+    struct wallet *wallets; /* Of a list; sorted. */
     size_t wallet_count;
 };
 
 #define CHAIN_READ_BUCKET_COUNT 1024
 
-/* Embedded; zero with a block is empty. The same call is made once. */
+/* A set of contract calls, without duplicates. Zero it and set block to start. */
 struct chain_reads {
     uint64_t block;
     struct chain_read *at;
     size_t count;
     size_t room;
-    size_t made_count;                       /* Those before are answered. */
-    size_t buckets[CHAIN_READ_BUCKET_COUNT]; /* Place + 1 of the first. */
-    void **owned;                            /* What the answers lend from. */
+    size_t made_count;                       /* Calls below this index have results. */
+    size_t buckets[CHAIN_READ_BUCKET_COUNT]; /* Index + 1 of each bucket's first read. */
+    void **owned;                            /* Allocations that the results borrow from. */
     size_t owned_count;
     size_t owned_room;
 };
-/* Frees. */
+/* Frees the calls and their results. */
 void chain_reads_close(struct chain_reads *reads);
-/* Has the reads free ptr; on error it is freed at once. Accepts NULL. NOMEM. */
+/* Takes ownership of ptr, even on error. Accepts NULL. NOMEM. */
 RC chain_reads_own(struct chain_reads *reads, void *ptr);
 
 struct chain_want {
@@ -115,46 +117,48 @@ struct chain_want {
     struct abi_word args[ABI_ARG_COUNT_MAX];
     uint32_t slot_count;
 };
-/* Gives the place of the call, which is made with the next chain_reads_make unless it was. NOMEM. */
+/* Adds a call for the next chain_reads_make, unless it is already in the set, and sets *idx to
+ * its index. NOMEM. */
 RC chain_reads_want(struct chain_reads *reads, const struct chain_want *want, size_t *idx);
-/* Whether it is wanted or made. */
+/* Returns true if the call is in the set, whether or not it has been made. */
 bool chain_reads_has(const struct chain_reads *reads, const struct chain_want *want);
-/* Makes the calls that were not made, in as few eth_calls as the server takes. OK: none is wanted any
- * more. After TIMEOUT the following requests are smaller. */
+/* Makes all outstanding calls, in as few eth_calls as the server accepts. After TIMEOUT the
+ * following requests are smaller. */
 RC chain_reads_make(struct chain *chain, struct chain_reads *reads, struct status *why);
-/* Lends what the idx-th returned. MALFORMED: it reverted, or there is no contract. UNAVAILABLE. */
+/* Borrows the return data of call idx. MALFORMED if it reverted or there is no contract;
+ * UNAVAILABLE. */
 RC chain_reads_data(struct chain *chain, const struct chain_reads *reads, size_t idx,
                     struct span *out, struct status *why);
 
-/* ---- What is known of wallets (chain_facts.c) ---- */
+/* ---- Wallet lookups (chain_facts.c) ---- */
 
-/* registry_ops.read's work, at one block. */
+/* Implements registry_ops.read, at a single block. */
 RC chain_read(struct chain *chain, const struct registry_reading *reading, struct status *why);
-/* Goes on with a question. Once all is read it fills facts or rc and gives true; until then what is
- * missing is wanted. Errors are not about the question alone. */
+/* Advances one lookup. If all its calls have results, sets the question's facts or rc, and
+ * *is_done. Otherwise adds the missing calls to reads. A returned error concerns all lookups. */
 RC chain_answer(struct chain *chain, struct chain_reads *reads, struct registry_question *question,
                 bool *is_done);
 
 struct chain_want chain_want_app(uint64_t app_id);
 struct chain_want chain_want_list(struct chain *chain, uint64_t app_id);
-/* Decodes a list that was made: its wallets in order. As chain_reads_data. */
+/* Decodes the result of a list call into sorted wallets. Errors are those of chain_reads_data. */
 RC chain_list(struct chain *chain, struct chain_reads *reads, size_t idx, struct status *why);
 bool chain_list_has(const struct chain_read *list, const struct wallet *wallet);
 
 /* ---- The members (chain_members.c) ---- */
 
-/* Before a read. */
+/* Prepares the members for a new read. */
 void chain_members_begin(struct chain *chain);
-/* Takes the KMS app's list in: who left it is forgotten, who came is to be read, the latest first.
- * Says in *out how many are left for a later read, or why the list is refused. */
+/* Applies the KMS app's list: drops instances that left, and queues new instances for reading,
+ * newest first. *out receives the number left for later reads, or why the list is invalid. */
 RC chain_members_sync(struct chain *chain, struct chain_reads *reads, size_t list_idx,
                       struct registry_listing *out);
-/* Takes over what was read of an instance of the KMS's app that is listed: somebody asked for it, so it
- * lives, and may be the last whose turn would come. */
+/* Adds a listed KMS instance that was just looked up by wallet. It is probably alive, and might
+ * otherwise be the last one to be read. */
 RC chain_members_adopt(struct chain *chain, const struct chain_read *list,
                        const struct registry_question *question);
-/* Goes on with those that are not known yet, as chain_answer. */
+/* Advances the members' lookups, like chain_answer. */
 RC chain_members_answer(struct chain *chain, struct chain_reads *reads);
-/* Gives those that satisfy the peer rule. */
+/* Lists the members that satisfy the peer rule. NOMEM. */
 RC chain_members_list(struct chain *chain, struct registry_listing *out);
 void chain_members_close(struct chain *chain);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The instances of the KMS's app. Each start of a node is one and stays ACTIVE until somebody stops it
- * on chain, so there may be thousands; each one's entry is read once. */
+/* Tracks the instances of the KMS app. Every start of a node registers an instance, which stays
+ * ACTIVE until somebody stops it on chain. There may be thousands, so each entry is read once
+ * and cached. */
 #include <stdlib.h>
 
 #include "base/auth_rules.h"
@@ -8,7 +9,7 @@
 #include "crypto/keccak.h"
 #include "registry/chain_internal.h"
 
-/* A record that was refused is looked at again after so long. */
+/* A rejected record is read again after this time. */
 #define REFUSED_MS 600000u
 
 static int compare_members(const void *a, const void *b) {
@@ -61,8 +62,8 @@ static void drop_departed(struct chain *chain, const struct chain_read *list) {
     chain->member_count = kept;
 }
 
-/* The registry appends: whoever is last has registered last, but for some that took the place of one
- * that left. */
+/* Walks the list backwards. The registry appends, so later entries are newer, except for those
+ * moved into the place of a removed entry. */
 static RC add_newcomers(struct chain *chain, const struct wallet *wallets, size_t count) {
     size_t known_count = chain->member_count;
     size_t new_count = chain->cfg.members_only ? CHAIN_NEW_COUNT_MEMBERS_ONLY : CHAIN_NEW_COUNT;
@@ -103,7 +104,8 @@ RC chain_members_sync(struct chain *chain, struct chain_reads *reads, size_t lis
     chain->members = members;
     ENSURE(wallets != NULL, NOMEM);
     drop_departed(chain, list);
-    TRY(abi_decode_wallets(list->data, wallets, room, &count, &out->why)); /* As chain_list did. */
+    /* In the registry's order; chain_list sorted its copy. */
+    TRY(abi_decode_wallets(list->data, wallets, room, &count, &out->why));
     struct rc rc = add_newcomers(chain, wallets, count);
     qsort(chain->members, chain->member_count, sizeof(*members), compare_members);
     out->unread_count = list->wallet_count - chain->member_count;
@@ -112,7 +114,7 @@ RC chain_members_sync(struct chain *chain, struct chain_reads *reads, size_t lis
 
 /* ---- Entries ---- */
 
-/* Without a URL it has its own. */
+/* An instance without a valid URL gets a unique hash, from its wallet. */
 static uint64_t hash_url(const struct auth_instance *instance) {
     char url[URL_NORMAL_BYTES];
     uint8_t hash[KECCAK256_BYTES];
@@ -166,7 +168,7 @@ RC chain_members_answer(struct chain *chain, struct chain_reads *reads) {
     return OK;
 }
 
-/* ---- Who may be a member ---- */
+/* ---- Selecting the members ---- */
 
 static bool is_usable(const struct chain_member *member) {
     return member->question.rc.err == E_OK && member->question.facts.instance.zk_verified;
@@ -177,7 +179,7 @@ static bool is_permitted(const struct chain *chain, const struct chain_member *m
            AUTH_VERDICT_PERMITTED;
 }
 
-/* Of one URL the latest registered first. */
+/* Groups instances by URL, with the most recently registered first. */
 static int compare_urls(const void *a, const void *b) {
     const struct chain_member *x = *(const struct chain_member *const *)a;
     const struct chain_member *y = *(const struct chain_member *const *)b;
@@ -198,7 +200,8 @@ static int compare_ids(const void *a, const void *b) {
     return (x > y) - (x < y);
 }
 
-/* A node that was restarted and registered anew at its URL is one member. */
+/* Lists only the newest instance at each URL, so a node that restarted and registered again
+ * counts once. */
 static void list_latest(struct chain *chain, const struct chain_member **members, size_t count,
                         struct registry_listing *out) {
     qsort(members, count, sizeof(*members), compare_urls);

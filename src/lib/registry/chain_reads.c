@@ -1,28 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Many reads in few eth_calls. A light client runs each eth_call itself and proves what it read: that
- * takes some 15 requests of its server one after the other, and 20 in all, whatever the call reads.
- * If that server creates no access lists, each storage slot costs one more request. The size of a request
- * therefore adapts: it shrinks after a timeout, and grows again while responses are fast. */
+/* Packs many contract reads into few eth_calls. A light client executes each eth_call itself and
+ * verifies the state that it reads. That takes about 20 upstream requests, 15 of them
+ * sequential, regardless of how much the call reads. If the upstream server creates no access
+ * lists, each storage slot costs one more request. The size of a request therefore adapts: it
+ * shrinks after a timeout, and grows again while responses are fast. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "ethereum/abi_many.h"
 #include "registry/chain_internal.h"
 
-/* Storage that one eth_call reads, and what its last read brings: the server proves it in one
- * answer. */
+/* The storage slots of one eth_call, which its last read may exceed. The upstream server proves
+ * them in one response. */
 #define SLOT_COUNT_MAX 700u
-/* The same for a server that has refused as much. */
+/* The limit after the server has rejected a full-sized call. */
 #define SLOT_COUNT_FEW 175u
-/* eth_calls in one request, which the client runs side by side: with Multicall3, and without. */
+/* eth_calls in one request, which the light client runs concurrently: with and without
+ * Multicall3. */
 #define GROUP_COUNT_MAX 8u
 #define SINGLE_COUNT_MAX 32u
-/* What was found out about the server counts for so long. */
+/* How long an observed limitation of the server is remembered. */
 #define LEARNT_MS 600000u
 /* A timeout divides the size of a request by this, and a response multiplies it by this at most. */
 #define RESIZE_FACTOR 4u
 
-/* ---- What is wanted ---- */
+/* ---- The set of calls ---- */
 
 void chain_reads_close(struct chain_reads *reads) {
     for (size_t i = 0; i < reads->owned_count; i++) {
@@ -54,7 +56,8 @@ static bool is_same(const struct chain_read *read, const struct chain_want *want
                       (struct span){ want->args[0].bytes, sizeof(want->args) });
 }
 
-/* Who registers wallets that share a bucket gains little: there are at most some thousands. */
+/* An unkeyed hash is enough: a read has at most a few thousand calls, so collisions gain an
+ * attacker little. */
 static size_t bucket_of(const struct chain_want *want) {
     const uint8_t *bytes = want->args[0].bytes;
     size_t hash = want->function;
@@ -64,7 +67,7 @@ static size_t bucket_of(const struct chain_want *want) {
     return hash % CHAIN_READ_BUCKET_COUNT;
 }
 
-/* Place + 1; 0: it is not there. */
+/* Returns the call's index + 1, or 0 if it is not in the set. */
 static size_t find(const struct chain_reads *reads, const struct chain_want *want) {
     size_t place = reads->buckets[bucket_of(want)];
     while (place != 0 && !is_same(&reads->at[place - 1], want)) {
@@ -193,7 +196,7 @@ static RC add_group(struct chain *chain, const struct chain_reads *reads, const 
     return add_call(batch, &abi_many_contract, (struct span){ data, len }, reads->block);
 }
 
-/* ---- Its answer ---- */
+/* ---- Its result ---- */
 
 static RC set_without(struct chain_reads *reads, struct chain_read *read,
                       enum chain_read_state state, const char *why) {
@@ -205,7 +208,7 @@ static RC set_without(struct chain_reads *reads, struct chain_read *read,
     return OK;
 }
 
-/* Gives *out, which the reads own: an eth_call's data. */
+/* Decodes an eth_call's data into memory that reads owns. */
 static RC take_data(struct chain *chain, struct chain_reads *reads, const json_t *result,
                     struct span *out, struct status *why) {
     uint8_t *bytes = NULL;
@@ -244,7 +247,7 @@ static RC take_many(struct chain *chain, struct chain_reads *reads, const struct
     return OK;
 }
 
-/* A call that failed as a whole. AGAIN: less at once may do. */
+/* Handles an eth_call that failed as a whole. Returns AGAIN if a smaller call might succeed. */
 static RC take_failure(struct chain *chain, const struct group *group,
                        const struct jsonrpc_error *error, struct status *why) {
     uint64_t now_ms = chain->cfg.mono_ms();
@@ -253,7 +256,7 @@ static RC take_failure(struct chain *chain, const struct group *group,
         chain->few_until_ms = now_ms + LEARNT_MS;
         return ERR(AGAIN);
     }
-    chain->few_until_ms = 0; /* It was not for that. */
+    chain->few_until_ms = 0; /* The size was not the cause. */
     struct rc rc = FAIL(why, UNAVAILABLE, "eth_call failed with error %lld (%s)",
                         (long long)error->code, error->message);
     return chain_blame(chain, rc, why);
@@ -265,7 +268,7 @@ struct answer {
     struct group group;
 };
 
-/* AGAIN: its reads are to be made in another way. */
+/* Returns AGAIN if the group's reads must be repeated in smaller or single calls. */
 static RC take_group(struct chain *chain, struct chain_reads *reads, const struct answer *answer,
                      struct status *why) {
     const struct group *group = &answer->group;
@@ -352,9 +355,10 @@ static void grow(struct chain *chain, const struct load *load, uint64_t took_ms)
     }
 }
 
-/* ---- All of them ---- */
+/* ---- Making the calls ---- */
 
-/* Shares what is to be made among eth_calls; gives how many. The rest is for the next request. */
+/* Distributes the outstanding reads over eth_calls, and returns the number of calls. Reads that
+ * do not fit wait for the next request. */
 static size_t plan(const struct chain *chain, const struct chain_reads *reads,
                    struct answer answers[static SINGLE_COUNT_MAX]) {
     uint64_t now_ms = chain->cfg.mono_ms();
@@ -367,7 +371,7 @@ static size_t plan(const struct chain *chain, const struct chain_reads *reads,
     size_t count = 0;
     uint32_t slot_count = 0;
     for (size_t i = reads->made_count; i < reads->count; i++) {
-        /* A list may be what was too much: alone. */
+        /* A long list may have caused the failure, so give it a call of its own. */
         bool is_alone = has_lists_alone && reads->at[i].function == ABI_GET_ACTIVE_INSTANCES;
         slot_count = is_alone ? slot_max : slot_count;
         if (count == 0 || is_single || slot_count >= slot_max) {

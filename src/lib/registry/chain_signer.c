@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Accounts that are contracts, and their signatures (EIP-1271). */
+/* Detects contract accounts, and asks them to verify signatures (EIP-1271). */
 #include "registry/chain_internal.h"
 
 /* The selector of isValidSignature(bytes32,bytes), which is also the value that means "valid". */

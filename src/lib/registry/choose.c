@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whom a node follows, when the registry lists more than it can. */
+/* Chooses the members that a node tracks when the registry lists more than
+ * REGISTRY_MEMBER_COUNT_MAX. */
 #include <stdlib.h>
 
 #include "registry/registry.h"
@@ -55,7 +56,7 @@ RC registry_choose(const struct registry_listing *listing, const bool *is_heard,
     return OK;
 }
 
-/* Both are in the order of their ids. */
+/* Both lists are sorted by id. */
 void registry_choose_others(const struct registry_listing *listing,
                             const struct registry_members *members, size_t turn,
                             struct registry_members *out) {

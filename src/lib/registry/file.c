@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The registry source for a JSON file: detects changes with stat, and reloads the file. */
 #define _GNU_SOURCE
 #include "registry/file.h"
 
@@ -13,17 +14,17 @@
 #include "base/file.h"
 #include "registry/file_parse.h"
 
-/* A file changed this recently may change again without a different time of change: the kernel's
- * clock for them ticks every 4 to 10 ms. */
+/* A file that changed this recently can change again without a new ctime, because the kernel's
+ * clock for file times ticks only every 4 to 10 ms. */
 #define UNSETTLED_MS 100
 
-/* What tells one state of the file from another. */
+/* Identifies one version of the file. */
 struct stamp {
     uint64_t device;
     uint64_t inode;
     int64_t size_bytes;
     int64_t modified_ns;
-    int64_t changed_ns; /* Cannot be set back by whoever writes the file. */
+    int64_t changed_ns; /* A writer cannot set this time back. */
 };
 
 struct file_registry {
@@ -31,13 +32,13 @@ struct file_registry {
     char *path;
     uint32_t recheck_ms;
     bool was_checked;
-    uint64_t checked_ms; /* Monotonic: the data was the file's at this instant. */
+    uint64_t checked_ms; /* Monotonic. The data matched the file at this time. */
     bool is_settled;     /* The stamp can be trusted to change when the file does. */
     struct stamp stamp;
-    struct rc rc; /* Of the last load; on error there is no data, and why says why. */
+    struct rc rc; /* Of the last load. After an error there is no data. */
     struct status why;
     struct registry_file_data data;
-    const struct auth_instance **listed; /* What the last listing lends. */
+    const struct auth_instance **listed; /* The last listing borrows this array. */
 };
 
 static struct file_registry *self_of(struct registry *registry) {
@@ -99,7 +100,7 @@ static RC read_all(int fd, uint8_t *ptr, size_t bytes_max, size_t *len) {
 
 /* Opens the file and takes its stamp. */
 static RC open_file(const char *path, int *fd, struct stamp *stamp, struct status *why) {
-    /* NONBLOCK: a named pipe in its place must not hang the thread. */
+    /* O_NONBLOCK: a named pipe at this path must not hang the thread. */
     *fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     struct stat st;
     if (*fd < 0 || fstat(*fd, &st) != 0) {
@@ -115,13 +116,13 @@ static RC open_file(const char *path, int *fd, struct stamp *stamp, struct statu
     return OK;
 }
 
-/* Gives *text with its len: all of the file, in one state. */
+/* Reads one consistent version of the whole file. The caller frees *text. */
 static RC read_file(const char *path, struct stamp *stamp, uint8_t **text, size_t *len,
                     struct status *why) {
     AUTO(close_fd) int fd = -1;
     TRY(open_file(path, &fd, stamp, why));
     size_t size = (size_t)stamp->size_bytes;
-    *text = malloc(size + 1); /* The byte more shows a file that grew. */
+    *text = malloc(size + 1); /* The extra byte detects a file that has grown. */
     ENSURE(*text != NULL, NOMEM);
     if (read_all(fd, *text, size + 1, len).err != E_OK) {
         return fail_errno("cannot be read", why);
@@ -132,7 +133,7 @@ static RC read_file(const char *path, struct stamp *stamp, uint8_t **text, size_
         after = stamp_of(&st);
     }
     if (*len != size || !stamp_equal(stamp, &after)) {
-        *stamp = (struct stamp){ 0 }; /* The next look reads it again. */
+        *stamp = (struct stamp){ 0 }; /* Forces the next check to reload. */
         return FAIL(why, AGAIN, "changed while it was read");
     }
     return OK;
@@ -159,9 +160,9 @@ static bool is_current(const struct file_registry *self) {
     return stamp_equal(&self->stamp, &now);
 }
 
-/* Makes the data the file's current content; on error there is none. */
+/* Reloads the file if it has changed. After an error there is no data. */
 static RC refresh(struct file_registry *self, struct status *why) {
-    uint64_t now_ms = clock_mono_ms(); /* Before the look: the answer is at least this new. */
+    uint64_t now_ms = clock_mono_ms(); /* Before the check, so the data is at least this new. */
     bool is_recent = self->was_checked && now_ms - self->checked_ms < self->recheck_ms;
     if (!is_recent && !is_current(self)) {
         registry_file_data_close(&self->data);
@@ -183,8 +184,8 @@ static RC refresh(struct file_registry *self, struct status *why) {
     return self->rc;
 }
 
-/* Those that may be members; a development node is dialled where its directory says, whatever its
- * URL. */
+/* Lists the instances that satisfy the peer rule. URLs are not checked: a development node is
+ * reached at the address in its directory. */
 static RC list_members(struct file_registry *self, struct registry_listing *out) {
     size_t count = self->data.instance_by_id.count;
     free(self->listed);

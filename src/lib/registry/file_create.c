@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the initial registry file of a development node. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -20,7 +21,7 @@ static void free_text(char **text) {
     free(*text);
 }
 
-/* An id as a number where JSON's reader takes it, else as a string. */
+/* Returns an id as a JSON number, or as a string if jansson cannot represent it. */
 static json_t *id_json(uint64_t id) {
     char text[24];
     (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)id);
@@ -37,7 +38,7 @@ static json_t *version_json(uint64_t app_id, int version_id) {
                      "versionName", "dev", "status", "ENROLLED");
 }
 
-/* The sample app has a key of its enclave, the node says itself what its key is. */
+/* Only the sample app registers a teePubkey. The node reports its own key. */
 static json_t *instance_json(uint64_t app_id, int version_id, const struct wallet *wallet,
                              const char *url, const char *tee_pubkey) {
     char text[WALLET_TEXT_BYTES];
@@ -47,7 +48,7 @@ static json_t *instance_json(uint64_t app_id, int version_id, const struct walle
                      "zkVerified", 1, "status", "ACTIVE");
 }
 
-/* Gives root as the text of a file, NULL when memory is out or there is none. */
+/* Serializes root with a final newline. Returns NULL if root is NULL or memory runs out. */
 static char *text_of(const json_t *root) {
     size_t len = json_dumpb(root, NULL, 0, JSON_INDENT(2));
     char *text = len > 0 ? calloc(1, len + 2) : NULL;
@@ -58,7 +59,8 @@ static char *text_of(const json_t *root) {
     return text;
 }
 
-/* Gives the file's text, NULL when memory is out or the URL is not UTF-8. */
+/* Returns the file's text, which the caller frees. NULL if the seed is invalid or memory runs
+ * out. */
 static char *seed_text(const struct registry_file_seed *seed) {
     char app_key[2 + HEX_TEXT_BYTES(AUTH_TEE_PUBKEY_BYTES_MAX)] = "0x";
     if (seed->app_tee_pubkey.len > AUTH_TEE_PUBKEY_BYTES_MAX) {

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses a registry file: validates each field against a table, builds sorted indexes, and
+ * checks the references between records. */
 #include "registry/file_parse.h"
 
 #include <stdio.h>
@@ -21,7 +23,7 @@ enum kind {
     KIND_URL,     /* Up to AUTH_URL_BYTES_MAX, no control characters. */
     KIND_TEE_KEY, /* 0x and hex. */
     KIND_BOOL,
-    KIND_ARRAY, /* Read by itself. */
+    KIND_ARRAY, /* Parsed separately. */
 };
 
 #define NOWHERE SIZE_MAX /* Checked, not kept. */
@@ -102,9 +104,9 @@ static const struct table version_table = { "versions", version_fields, COUNT(ve
 static const struct table instance_table = { "instances", instance_fields, COUNT(instance_fields),
                                              instance_statuses, COUNT(instance_statuses) };
 
-/* Where in the file the parser is, for the error's sentence. */
+/* The parser's position in the file, for error messages. */
 struct place {
-    const char *table; /* NULL: the file's own object. */
+    const char *table; /* NULL for the top-level object. */
     size_t idx;
     const char *field; /* NULL: the object itself. */
     struct status *why;
@@ -112,7 +114,7 @@ struct place {
 
 #define REFUSE(place, name, ...) blame(place, FAIL((place)->why, name, __VA_ARGS__))
 
-/* Puts the place before the sentence. */
+/* Prepends the position to the error message. */
 static RC blame(const struct place *place, struct rc rc) {
     const char *field = place->field == NULL ? "" : place->field;
     if (place->table != NULL) {
@@ -128,7 +130,7 @@ static struct span json_span(const json_t *value) {
     return (struct span){ (const uint8_t *)json_string_value(value), json_string_length(value) };
 }
 
-/* Of a string that is no free text, without what was typed or pasted around it. */
+/* Returns a string value without surrounding whitespace. Not for free text. */
 static struct span json_setting(const json_t *value) {
     return json_is_string(value) ? text_trim(json_span(value)) : SPAN_EMPTY;
 }
@@ -158,7 +160,7 @@ static RC read_status(const json_t *value, const struct table *table, const stru
             return OK;
         }
     }
-    ASSERT(table->status_count == 3); /* As every table with a status has. */
+    ASSERT(table->status_count == 3); /* All three status enums have three values. */
     return REFUSE(place, MALFORMED, "must be \"%s\", \"%s\" or \"%s\"", table->status_names[0],
                   table->status_names[1], table->status_names[2]);
 }
@@ -318,7 +320,7 @@ static RC read_record(json_t *object, const struct table *table, struct place *p
 
 static RC read_records(const json_t *root, const struct table *table,
                        struct registry_file_records *out, struct status *why) {
-    json_t *array = json_object_get(root, table->name); /* Seen by the root's table. */
+    json_t *array = json_object_get(root, table->name); /* root_table has checked its type. */
     size_t count = json_array_size(array);
     out->at = calloc(count > 0 ? count : 1, sizeof(*out->at));
     ENSURE(out->at != NULL, NOMEM);
@@ -368,7 +370,7 @@ static int compare_bytes(const void *a, const void *b) {
     return span_compare(wallet_span(&ka->bytes), wallet_span(&kb->bytes));
 }
 
-/* Also by place, so that the later of two equal ones is the one refused. */
+/* Breaks ties by index, so that the later of two duplicates is reported. */
 static int compare_keys(const void *a, const void *b) {
     const struct registry_file_key *ka = a;
     const struct registry_file_key *kb = b;
@@ -482,7 +484,7 @@ static RC check_references(const struct registry_file_data *data, struct status 
     return OK;
 }
 
-/* ---- The whole ---- */
+/* ---- The whole file ---- */
 
 static RC read_root(json_t *root, struct registry_file_data *data, struct status *why) {
     struct place place = { .why = why };
@@ -555,7 +557,7 @@ static void fill_facts(const struct registry_file_data *data,
     const struct registry_file_record *app = find_app(data, instance->app_id);
     const struct registry_file_record *version =
         find_version(data, instance->app_id, instance->version_id);
-    ASSERT(app != NULL); /* Both are there: check_references has seen them. */
+    ASSERT(app != NULL); /* check_references has verified both. */
     ASSERT(version != NULL);
     out->app_status = (enum auth_app_status)app->status;
     out->version_status = (enum auth_version_status)version->status;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The registry file's content (form: file.h), checked and indexed. Any thread, one owner. */
+/* The validated and indexed content of a registry file, whose format file.h describes. Any
+ * thread, but the data has one owner. */
 #pragma once
 
 #include "base/bytes.h"
@@ -7,18 +8,18 @@
 
 struct registry_file_key;
 
-/* Sorted keys to places in an array. */
+/* Sorted keys that map to array indexes. */
 struct registry_file_index {
     struct registry_file_key *keys;
     size_t count;
 };
 
-/* What an app, a version or an instance holds; app_id and version_id of apps and versions are
- * their own ids. */
+/* One app, version or instance. An app keeps its own id in instance.app_id, and a version in
+ * instance.version_id. */
 struct registry_file_record {
     struct auth_instance instance;
     uint64_t latest_version_id;
-    uint32_t status; /* The number of the name, in the enum of its kind. */
+    uint32_t status; /* A value of the app, version or instance status enum. */
 };
 
 struct registry_file_records {
@@ -26,7 +27,7 @@ struct registry_file_records {
     size_t count;
 };
 
-/* Embedded; zero is closed. */
+/* Embed it in its owner. Zeroed means closed. */
 struct registry_file_data {
     uint64_t kms_app_id;
     struct registry_file_records apps;
@@ -38,16 +39,16 @@ struct registry_file_data {
     struct registry_file_index instance_by_wallet;
 };
 
-/* Reads text, complete or not at all. TOO_BIG, MALFORMED with place, field and what is allowed in
- * reason; NOMEM. */
+/* Parses and validates text; *out is empty on error. TOO_BIG; MALFORMED, with the position, the
+ * field and the allowed values in *why; NOMEM. */
 RC registry_file_parse(struct span text, struct registry_file_data *out, struct status *why);
-/* Frees. Accepts zeroed and closed data. */
+/* Frees the records and indexes. Accepts zeroed and closed data. */
 void registry_file_data_close(struct registry_file_data *data);
 
-/* found false when the wallet has no instance. Leaves as_of_mono_ms. */
+/* Looks up a wallet. out->found is false if it has no instance. Does not set as_of_mono_ms. */
 void registry_file_find(const struct registry_file_data *data, const struct wallet *wallet,
                         struct auth_facts *out);
-/* The facts of the idx-th instance by id. Leaves as_of_mono_ms. Lends the instance; its status is
- * in the facts. */
+/* Writes the facts of instance idx, in order of id, except as_of_mono_ms. Returns the instance,
+ * borrowed from data; its status is valid only in *out. */
 const struct auth_instance *registry_file_instance_at(const struct registry_file_data *data,
                                                       size_t idx, struct auth_facts *out);

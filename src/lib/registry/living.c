@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A bounded table of the times at which instances were last heard from. */
 #include "registry/living.h"
 
 #define HEARD_COUNT_MAX (2u * REGISTRY_MEMBER_COUNT_MAX)

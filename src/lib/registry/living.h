@@ -1,44 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which instances of the KMS's app were heard lately, of those that the registry lists: each start of
- * a node is one, and the registry does not know that it has ended. Time is monotonic milliseconds.
- * One owner, or its lock. */
+/* Records when each instance of the KMS app was last heard from. Every start of a node registers
+ * an instance, and the registry does not learn when that node exits. Times are monotonic
+ * milliseconds. One owner thread, or the owner's lock. */
 #pragma once
 
 #include "base/auth_table.h"
 #include "registry/registry.h"
 
-/* Whoever has not been heard for so long is silent. */
+/* An instance that has not been heard from for this long is silent. */
 #define REGISTRY_SILENT_MS 600000u
 #define REGISTRY_SILENT_COUNT_MAX 32
 
-/* Embedded; zero is closed. */
+/* Embed it in its owner. Zeroed means closed. */
 struct registry_living {
     struct auth_table table;
-    struct auth_list heard; /* By when, oldest first. */
+    struct auth_list heard; /* Least recently heard first. */
     uint64_t since_ms;
 };
 
-/* NOMEM. */
+/* Starts listening at now_ms. hash_key must be random. NOMEM. */
 RC registry_living_init(struct registry_living *living,
                         const uint8_t hash_key[static SIPHASH_KEY_BYTES], uint64_t now_ms);
-/* Accepts a closed one. */
+/* Frees the table. Accepts a closed struct. */
 void registry_living_close(struct registry_living *living);
 void registry_living_hear(struct registry_living *living, const struct wallet *wallet,
                           uint64_t now_ms);
 bool registry_living_is_heard(const struct registry_living *living, const struct wallet *wallet,
                               uint64_t now_ms);
 
-/* Listed, and not heard for REGISTRY_SILENT_MS: an operator should stop them on chain. */
+/* Listed instances that are silent. An operator should stop them on chain. */
 struct registry_silent {
-    size_t count; /* All of them, */
+    size_t count; /* The total. */
     size_t at_count;
     struct registry_silent_instance {
         uint64_t id;
         struct wallet wallet;
-    } at[REGISTRY_SILENT_COUNT_MAX]; /* and some, those registered first. */
+    } at[REGISTRY_SILENT_COUNT_MAX]; /* The earliest registered of them. */
 };
-/* Who was registered less than REGISTRY_SILENT_MS before unix_ms may still be starting; and nobody is
- * silent before the living were listened to for as long. */
+/* Finds the silent instances of a listing. Skips those registered less than REGISTRY_SILENT_MS
+ * before unix_ms, which may still be starting. Reports none until this node has listened for
+ * that long. */
 void registry_living_find_silent(const struct registry_living *living,
                                  const struct registry_listing *listing, uint64_t now_ms,
                                  uint64_t unix_ms, struct registry_silent *out);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Extracts and compares the facts that affect authorization. */
 #include "registry/mark.h"
 
 struct registry_mark registry_mark_of(const struct auth_facts *facts) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What decides about a caller, of all that a registry says: to see whether that has changed. Any
- * thread. */
+/* A mark is the part of a wallet's facts that affects authorization. Comparing marks shows
+ * whether a refresh changed anything. Any thread. */
 #pragma once
 
 #include "base/auth_facts.h"

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Queries that work on any registry source: one wallet, the member list, and the membership
+ * check. */
 #include "registry/registry.h"
 
 RC registry_lookup(struct registry *registry, const struct wallet *wallet, struct auth_facts *out,

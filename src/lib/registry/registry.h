@@ -1,57 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who is registered: the interface of a source (a file, the chain). A source blocks, has one owner
- * thread, and gives each answer with the instant for which it vouches. A node puts a
- * registry_service before it; a client program calls it directly. */
+/* The interface to the registry of apps and instances. It has two sources: the chain (chain.h)
+ * and a development file (file.h). A source blocks, has one owner thread, and dates every result
+ * with the time at which it was true. A node uses a source through the registry service
+ * (service.h); client programs call it directly. */
 #pragma once
 
 #include "base/auth_facts.h"
 #include "base/auth_rules.h"
 #include "base/status.h"
 
-/* Members that a node follows. The registry may list more: each start of a node is an instance, and
- * stays one until somebody stops it there. */
+/* The most members that a node tracks. The registry may list more: every start of a node
+ * registers an instance, which stays active until somebody stops it. */
 #define REGISTRY_MEMBER_COUNT_MAX 256
 
-/* ---- What a source is asked ---- */
+/* ---- Requests to a source ---- */
 
-/* One wallet. */
+/* A lookup of one wallet. */
 struct registry_question {
     struct wallet wallet;
-    /* The answer; before, the last one or zero: what cannot have changed since is not read again.
-     * After an error as it was. */
+    /* The result. On input it holds the previous result or zeros, so that immutable fields need
+     * not be read again. Unchanged on error. */
     struct auth_facts facts;
-    bool is_whole; /* All of it is read again, even so. */
-    struct rc rc;  /* Why there is none, of class PEER: what the registry has of it is refused. */
+    bool is_whole; /* Read the immutable fields again too. */
+    struct rc rc;  /* A PEER error if this wallet's record is invalid. */
     struct status why;
 };
 
-/* The instances that satisfy the peer rule, by id; of those that share a URL the latest registered.
- * Lent until the next read. */
+/* The instances that satisfy the peer rule, sorted by id. If several share a URL, only the most
+ * recently registered is included. Borrowed until the next read. */
 struct registry_listing {
-    struct rc rc; /* Why it could not be read, though wallets could. */
+    struct rc rc; /* The listing can fail while the lookups succeed. */
     struct status why;
     uint64_t as_of_mono_ms; /* As in struct auth_facts. */
-    uint64_t as_of_unix_ms; /* The same instant by the chain's date; 0 for a file. */
-    uint64_t head_block;    /* The chain's head they were read at; 0 for a file. */
+    uint64_t as_of_unix_ms; /* The block's timestamp; 0 for a file. */
+    uint64_t head_block;    /* The block's number; 0 for a file. */
     const struct auth_instance *const *at;
     size_t count;
-    size_t unusable_count; /* Active ones that are left out: not verified, or with values that no
-                            * instance of this program has. */
-    size_t unread_count;   /* Those of which nothing is known yet: later reads bring them. */
+    /* Active instances that are left out because they are unverified or have unsupported values. */
+    size_t unusable_count;
+    size_t unread_count; /* Listed instances that later reads will fetch. */
 };
 
-/* What is asked at once. */
+/* Everything that one read requests. */
 struct registry_reading {
     struct registry_question *const *questions;
     size_t question_count;
-    struct registry_listing *listing; /* NULL: not asked for. */
+    struct registry_listing *listing; /* NULL if no listing is wanted. */
 };
 
-/* Of known wallets, this many are read whole each time, in turn: their room in a call costs nothing, and
- * so nothing depends for long on entries that do not change. */
+/* Every read rereads this many known wallets in full, in rotation. They fit into the call at no
+ * extra cost, and nothing then relies for long on entries being immutable. */
 #define REGISTRY_WHOLE_COUNT 16
 
-/* A signature that a contract is asked about (EIP-1271). A multisig's has 65 bytes for each signer. */
+/* A signature for a contract to verify (EIP-1271). A multisig's signature has 65 bytes for each
+ * signer. */
 #define REGISTRY_SIGNATURE_BYTES_MAX 4096
 struct registry_signed {
     struct wallet contract;
@@ -68,8 +70,8 @@ struct registry_signer {
 
 struct registry;
 
-/* What a source implements. On error, which is about all questions, *why says in one sentence
- * what was wrong and where. */
+/* The functions that a source implements. A returned error concerns the whole request, and *why
+ * says what was wrong and where. */
 struct registry_ops {
     RC(*read)
     (struct registry *registry, const struct registry_reading *reading, struct status *why);
@@ -80,53 +82,55 @@ struct registry_ops {
     (struct registry *registry, const struct registry_signed *what, struct status *why);
 };
 
-/* The head of a source's own struct. */
+/* The first member of a source's own struct. */
 struct registry {
     const struct registry_ops *ops;
     uint64_t kms_app_id; /* The app whose instances are peers; fixed for the source's life. */
-    uint32_t refresh_ms; /* How often an answer in use is worth reading again. */
-    uint32_t rest_ms;    /* After a read: how long who stands behind the source should be left
-                          * alone, by those that can wait. */
+    uint32_t refresh_ms; /* How often results in use should be read again. */
+    /* Set by each read: how long callers that can wait should pause, to spare the upstream
+     * server. */
+    uint32_t rest_ms;
 };
 
-/* ---- Asking ---- */
+/* ---- Queries ---- */
 
-/* Errors of all of them: UNAVAILABLE, TIMEOUT, IO, MALFORMED, TOO_BIG, NOMEM. They always mean that
- * the source cannot be read, never that a wallet is not there: that is OK with found false. Class
- * RETRY is about the source; PEER (MALFORMED, TOO_BIG) may be about one wallet's record alone. Each
- * blocks. */
+/* These functions block, and fail with UNAVAILABLE, TIMEOUT, IO, MALFORMED, TOO_BIG or NOMEM. An
+ * error always means that the source could not be read. An unregistered wallet is OK with found
+ * false. Class RETRY concerns the source; class PEER (MALFORMED, TOO_BIG) may concern a single
+ * wallet's record. */
 
-/* Asks for one wallet. *out is cleared on error. */
+/* Looks up one wallet. *out is zero on error. */
 RC registry_lookup(struct registry *registry, const struct wallet *wallet, struct auth_facts *out,
                    struct status *why);
 
-/* The members that are followed, by instance id. About 130 KiB: keep it on the heap. */
+/* The members that a node tracks, sorted by instance id. About 130 KiB, so keep it on the heap. */
 struct registry_members {
     uint64_t as_of_mono_ms;
     uint64_t as_of_unix_ms; /* As in struct registry_listing. */
     uint64_t head_block;
-    uint32_t listed_count; /* All that the registry lists, not followed and unread ones included; */
-    uint32_t unusable_count; /* as in struct registry_listing, and so the next. */
+    uint32_t listed_count;   /* Includes untracked and unread instances. */
+    uint32_t unusable_count; /* This and the next are as in struct registry_listing. */
     uint32_t unread_count;
     size_t count;
     struct auth_instance at[REGISTRY_MEMBER_COUNT_MAX];
 };
 RC registry_members(struct registry *registry, struct registry_members *out, struct status *why);
-/* Whom to follow of those listed, when they are too many: first whoever was heard (a flag for each
- * of the listing; NULL: nobody), then the latest registered, who is the likeliest to be alive.
- * NOMEM. */
+/* Chooses the members to track. If the listing is too long, prefers instances that were heard
+ * from, and then the most recently registered, which are the most likely to be alive. is_heard
+ * has one flag for each listed instance, or is NULL. NOMEM. */
 RC registry_choose(const struct registry_listing *listing, const bool *is_heard,
                    struct registry_members *out);
-/* Some of those listed that members does not have, others with each turn; at most
- * REGISTRY_PROBE_COUNT. One that lives among them follows whoever calls it. */
+/* registry_choose_others picks at most this many listed instances that are not in members, and
+ * different ones on each turn. The node probes them: a live instance starts tracking any node
+ * that calls it. */
 #define REGISTRY_PROBE_COUNT 32
 void registry_choose_others(const struct registry_listing *listing,
                             const struct registry_members *members, size_t turn,
                             struct registry_members *out);
 
-/* Whether wallet is a member, for a client that judges a server: OK, DENIED with the verdict's
- * text as the why, or as registry_lookup. */
+/* Lets a client check that a server's wallet is a member. Returns OK, DENIED with the verdict in
+ * *why, or an error of registry_lookup. */
 RC registry_check_member(struct registry *registry, const struct wallet *wallet,
                          struct status *why);
-/* Takes *registry: frees, sets NULL. Accepts a closed one. */
+/* Frees *registry and sets it to NULL. Accepts a closed registry. */
 void registry_close(struct registry **registry);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The registry thread: its queues, its cache of results, and the periodic round that refreshes
+ * the member list and all wallets in use. */
 #include "registry/service.h"
 
 #include <pthread.h>
@@ -12,28 +14,29 @@
 #include "registry/service_state.h"
 
 #define CFG_MS_MAX 86400000u
-/* Wallets of each kind that one read takes: some eth_calls, side by side. */
+/* The most wallets of each urgency in one read, which amounts to a few concurrent eth_calls. */
 #define TAKEN_COUNT_MAX 192u
-/* What reads for unknown wallets may cost ahead of time: after a restart all callers are unknown. */
+/* The burst allowance of the budget for unknown wallets. After a restart all callers are
+ * unknown. */
 #define BURST_MS 60000u
-/* After a failure the next round comes sooner, by so much. */
+/* After a failure the next round comes after refresh_ms divided by this. */
 #define FAILED_DIVISOR 5
 
 static struct question *question_of(struct auth_node *node) {
     return (struct question *)(void *)node;
 }
 
-/* ---- What is known; functions named locked_ are called with the lock held. ---- */
+/* ---- The cache. Functions named locked_ are called with the lock held. ---- */
 
-/* While a wallet is asked for now and then, what is known of it is read again with the others. */
+/* Returns true if the wallet was requested recently, so that every round refreshes it. */
 static bool is_in_use(const struct registry_service *service, const struct question *question,
                       uint64_t now_ms) {
     return question->has_facts && question->asked.facts.found &&
            now_ms - question->used_ms < (uint64_t)service->cfg.refresh_ms * 5 / 2;
 }
 
-/* Whether what is known answers a question. A refusal is looked at again sooner: an operator's change
- * should be seen soon. */
+/* Returns true if the cached facts can serve a lookup. A denial expires sooner, so that an
+ * operator's change takes effect quickly. */
 static bool is_enough(const struct registry_service *service, const struct question *question,
                       uint64_t now_ms) {
     const struct auth_facts *facts = &question->asked.facts;
@@ -56,7 +59,7 @@ static bool has_asker(const struct registry_asker *askers, uint32_t count,
     return false;
 }
 
-/* Whoever asks is told of changes from then on. */
+/* Subscribes the asker to changes of this wallet. */
 static void note_watcher(struct question *question, const struct registry_asker *asker) {
     if (!has_asker(question->watchers, question->watcher_count, asker) &&
         question->watcher_count < REGISTRY_SERVICE_ASKER_COUNT_MAX) {
@@ -64,7 +67,7 @@ static void note_watcher(struct question *question, const struct registry_asker 
     }
 }
 
-/* Empties the question. has_changed: who does not wait is told too. */
+/* Moves the waiting askers into *out. If has_changed, also adds the watchers. */
 static void locked_make_answer(struct question *question, bool has_changed, struct answer *out) {
     *out = (struct answer){ .wallet = question->node.wallet, .has_facts = question->has_facts };
     for (uint32_t i = 0; i < question->asker_count; i++) {
@@ -95,7 +98,7 @@ static void locked_tell(struct registry_service *service, const struct answer *a
     (void)pthread_mutex_lock(&service->lock);
 }
 
-/* What is known, told to who waits. */
+/* Serves the first lookup that the cache can satisfy. */
 static void locked_answer_held(struct registry_service *service) {
     struct question *question = question_of(service->held.head);
     struct answer answer;
@@ -135,8 +138,8 @@ static void locked_count_failure(struct registry_service *service, const struct 
     service->stats.failure = *why;
 }
 
-/* failure: why the whole read failed; NULL: it did not. What was known before a failure is kept, as it
- * makes the next read cheaper. */
+/* failure is why the whole read failed, or NULL. Earlier facts survive a failure, because they
+ * make the next read cheaper. */
 static void locked_finish(struct registry_service *service, struct question *question,
                           uint64_t asked_ms, const struct status *failure) {
     const struct status *why = failure;
@@ -163,7 +166,7 @@ static void locked_finish(struct registry_service *service, struct question *que
         auth_table_remove(&service->table, &question->node);
     } else if (question->asked.facts.found) {
         auth_list_append(&service->answered, &question->node);
-    } else { /* The first to make room: strangers may come in thousands. */
+    } else { /* Evict unregistered wallets first: an attacker can present thousands. */
         auth_list_prepend(&service->answered, &question->node);
     }
     locked_tell(service, &answer);
@@ -179,7 +182,7 @@ static void locked_fail(struct registry_service *service, const struct status *w
 
 /* ---- The member list ---- */
 
-/* Of one read. */
+/* The outcome of one read. */
 struct result {
     struct rc rc;
     struct status why;
@@ -188,13 +191,13 @@ struct result {
     struct registry_silent silent;
 };
 
-/* Before the lock is taken back: sorting thousands takes a while. */
+/* Runs without the lock, because sorting thousands of instances takes a while. */
 static RC choose(struct registry_service *service, const struct registry_listing *listing,
                  struct registry_silent *silent) {
     bool *is_heard = calloc(listing->count + 1, sizeof(*is_heard));
     ENSURE(is_heard != NULL, NOMEM);
     (void)pthread_mutex_lock(&service->lock);
-    uint64_t now_ms = clock_mono_ms(); /* Under the lock, so that nobody was heard later. */
+    uint64_t now_ms = clock_mono_ms(); /* Under the lock, so that no heard_ms is later. */
     for (size_t i = 0; i < listing->count; i++) {
         is_heard[i] = registry_living_is_heard(&service->living, &listing->at[i]->wallet, now_ms);
     }
@@ -224,7 +227,7 @@ static void locked_take_members(struct registry_service *service, const struct r
     service->members_failure = (struct status){ 0 };
 }
 
-/* Who has a connection here lives. */
+/* A KMS instance that has a connection to this node is alive. */
 static void locked_hear_callers(struct registry_service *service, uint64_t now_ms) {
     for (size_t i = 0; i < service->taken_count; i++) {
         const struct question *question = service->taken[i];
@@ -235,9 +238,9 @@ static void locked_hear_callers(struct registry_service *service, uint64_t now_m
     }
 }
 
-/* ---- All of it ---- */
+/* ---- A complete read ---- */
 
-/* Without the lock. */
+/* Runs without the lock. */
 static void ask_source(struct registry_service *service, bool is_round, struct result *out) {
     struct registry_listing listing = { 0 };
     const struct registry_reading reading = { .questions = service->asked,
@@ -253,8 +256,8 @@ static void ask_source(struct registry_service *service, bool is_round, struct r
     status_complete(&out->members_why, out->members_rc);
 }
 
-/* An instance of the KMS that is not followed has come by itself: it lives, and may have what this node
- * needs. The next list will have it. */
+/* Brings the next round forward if an untracked KMS instance has connected. It is alive and may
+ * have data that this node needs, and the next member list will include it. */
 static void locked_note_newcomer(struct registry_service *service,
                                  const struct question *question) {
     if (auth_judge(&question->asked.facts, AUTH_PEER, service->source->kms_app_id) !=
@@ -277,7 +280,7 @@ static void locked_plan_round(struct registry_service *service, uint64_t asked_m
     service->round_ms = next_ms > earliest_ms ? next_ms : earliest_ms;
 }
 
-/* What a read has cost is paid by the kinds it was made for. */
+/* Charges the cost of a read to the budget of one urgency. */
 static void locked_pay(struct registry_service *service, enum registry_urgency urgency) {
     uint64_t *paid_until_ms = &service->paid_until_ms[urgency];
     uint64_t now_ms = clock_mono_ms();
@@ -285,7 +288,7 @@ static void locked_pay(struct registry_service *service, enum registry_urgency u
     *paid_until_ms += service->source->rest_ms;
 }
 
-/* Reads for who waits, and in a round the rest as well. */
+/* Reads the queued wallets. A round also reads the member list and all wallets in use. */
 static void locked_read(struct registry_service *service, bool is_round) {
     struct result result = { 0 };
     uint64_t asked_ms = clock_mono_ms();
@@ -332,11 +335,10 @@ static void locked_read(struct registry_service *service, bool is_round) {
 static void wait_until(struct registry_service *service, uint64_t at_ms) {
     struct timespec at = { .tv_sec = (time_t)(at_ms / 1000),
                            .tv_nsec = (long)(at_ms % 1000) * 1000000 };
-    /* Woken early or late, the loop looks again. */
     (void)pthread_cond_timedwait(&service->wake, &service->lock, &at);
 }
 
-/* When the source may be asked for who waits; UINT64_MAX: nobody does. */
+/* Returns when the budgets next allow a read of queued wallets, or UINT64_MAX if none is queued. */
 static uint64_t locked_ready_ms(const struct registry_service *service) {
     uint64_t ready_ms = UINT64_MAX;
     for (size_t i = 0; i < REGISTRY_URGENCY_COUNT; i++) {
@@ -349,7 +351,7 @@ static uint64_t locked_ready_ms(const struct registry_service *service) {
     return ready_ms;
 }
 
-/* A failure that has just been is the answer to who waits. */
+/* Fails one queued lookup with the error of the recent failed read. */
 static void locked_answer_failed(struct registry_service *service) {
     for (size_t i = 0; i < REGISTRY_URGENCY_COUNT; i++) {
         if (service->waiting[i].head != NULL) {
@@ -404,7 +406,7 @@ static void *thread_main(void *arg) {
     return NULL;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static bool in_range(uint32_t value, uint32_t max) {
     return value >= 1 && value <= max;
@@ -526,7 +528,7 @@ static bool locked_has_room(const struct registry_service *service, enum registr
     return service->waiting[urgency].count < count_max[urgency];
 }
 
-/* Gives a question about a wallet of which there is none; NULL when all slots are in use. */
+/* Adds a question for a wallet that has none. Returns NULL if all slots are in use. */
 static struct question *locked_new(struct registry_service *service, const struct wallet *wallet) {
     struct auth_node *node = auth_table_add(&service->table, wallet);
     if (node == NULL && service->answered.head != NULL) {
@@ -539,7 +541,7 @@ static struct question *locked_new(struct registry_service *service, const struc
     return question_of(node);
 }
 
-/* Whether it waits, and less urgently than asked for now. */
+/* Returns true if the question is queued with a lower urgency. */
 static bool is_less_urgent(const struct registry_service *service, const struct question *question,
                            enum registry_urgency urgency) {
     for (size_t i = (size_t)urgency + 1; i < REGISTRY_URGENCY_COUNT; i++) {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The node's registry thread: owns the blocking source, answers workers' questions about wallets,
- * and keeps the member list. Workers never wait for it. Functions are for any thread, _init and
- * _close for one.
+/* The node's registry thread. It owns the blocking source, looks up wallets for the workers, and
+ * maintains the member list, so workers never block on the registry. The functions may be called
+ * from any thread, except that init and close must not overlap with other calls.
  *
- * It reads ahead of need. Once in refresh_ms it asks the source for the member list and for all
- * wallets in use, at once: a source may answer a thousand questions for the price of one. Questions
- * are answered from what was read, and who asked for a wallet lately is told by itself when that
- * changes. Only wallets that were not asked for lately are read when somebody asks. */
+ * The service prefetches. Every refresh_ms it reads the member list and all wallets in use in a
+ * single request, because a source can look up a thousand wallets for the cost of one. Lookups
+ * are served from these results, and recent askers are notified when a wallet changes. Only
+ * wallets that were not requested recently are read on demand. */
 #pragma once
 
 #include "base/siphash.h"
@@ -14,42 +14,42 @@
 #include "registry/registry.h"
 
 #define REGISTRY_SERVICE_QUEUE_COUNT_MAX 65536u
-/* Askers that may wait for one wallet at once: one for each worker, and some. */
+/* The most askers that can wait for one wallet: one for each worker, and a few more. */
 #define REGISTRY_SERVICE_ASKER_COUNT_MAX 16
 
 struct registry_service; /* Opaque. */
 
 struct registry_service_cfg {
-    uint32_t refresh_count_max;      /* Wallets queued or remembered: of those in use, */
-    uint32_t unknown_count_max;      /* and of unknown ones. 1 to
-                                        REGISTRY_SERVICE_QUEUE_COUNT_MAX. */
-    uint32_t unknown_http_count_max; /* And of unknown ones of the HTTP API; 0: none may ask. */
-    uint32_t refresh_ms;             /* How often all that is in use is read; 0: source's. */
-    uint32_t reuse_ms;        /* An answer about any other wallet serves again for so long. */
-    uint32_t failure_hold_ms; /* After a failed read, questions get its reason for this long;
-                                        but not when the answer itself was refused (class PEER),
-                                        which may be about that one wallet. */
-    uint32_t members_ttl_ms;  /* A member list older than this is not given out. */
+    uint32_t refresh_count_max; /* Capacity for wallets in use, queued or cached. */
+    /* Capacity for unknown wallets. Both range from 1 to REGISTRY_SERVICE_QUEUE_COUNT_MAX. */
+    uint32_t unknown_count_max;
+    uint32_t unknown_http_count_max; /* Capacity for the HTTP API's unknown wallets. May be 0. */
+    uint32_t refresh_ms;             /* The prefetch interval. 0: the source's default. */
+    uint32_t reuse_ms;               /* How long the result for any other wallet is reused. */
+    /* How long lookups fail immediately after a failed read. Does not apply to PEER errors,
+     * which may concern only one wallet. */
+    uint32_t failure_hold_ms;
+    uint32_t members_ttl_ms; /* An older member list is not returned. */
     uint8_t hash_key[SIPHASH_KEY_BYTES];
 };
 
-/* Gives *out, NULL on error; starts the thread. Takes *source (sets it NULL) on success only.
- * BAD_CONFIG, NOMEM. */
+/* Creates a service that the caller owns, and starts its thread; *out is NULL on error. On
+ * success, takes ownership of *source and sets it to NULL. BAD_CONFIG, NOMEM. */
 RC registry_service_init(struct registry_service **out, struct registry **source,
                          const struct registry_service_cfg *cfg);
-/* Takes *service: lets the read under way end, stops the thread, closes the source, sets NULL.
- * Questions still queued are dropped; no callback runs after it returns. Accepts a closed one. Not
- * from a callback. */
+/* Waits for the current read, stops the thread, closes the source, frees *service and sets it to
+ * NULL. Queued lookups are dropped, and no callback runs after it returns. Accepts a closed
+ * service. Must not be called from a callback. */
 void registry_service_close(struct registry_service **service);
 
-/* Runs ON THE REGISTRY THREAD: copy, post to the own loop, return. Exactly one of facts (found or
- * not) and why is NULL; both are lent for the call. */
+/* Runs on the registry thread: it should copy the result, post it to its own loop, and return.
+ * Exactly one of facts and why is NULL. All arguments are borrowed during the call. */
 typedef void (*registry_answer_cb)(void *ctx, const struct wallet *wallet,
                                    const struct auth_facts *facts, const struct status *why);
 
-/* Refreshes of wallets in use go before unknown wallets. Those have a budget, of what their reads
- * cost whoever stands behind the source; those of the HTTP API have one of their own, so that
- * neither keeps the other waiting. */
+/* Refreshes of wallets in use have priority over unknown wallets. Lookups of unknown wallets
+ * have a budget, measured in load on the source's upstream server. The HTTP API has a separate
+ * budget, so that neither protocol can starve the other. */
 enum registry_urgency { REGISTRY_REFRESH, REGISTRY_UNKNOWN, REGISTRY_UNKNOWN_HTTP };
 #define REGISTRY_URGENCY_COUNT 3
 
@@ -58,24 +58,25 @@ struct registry_asker {
     void *ctx;
 };
 
-/* Queues a question; copies wallet. Each accepted question has one answer (but see close). After it
- * the asker may be told more, without asking, while it asks for the wallet now and then: that what
- * the registry says has changed. QUOTA when the queue for this urgency, or the room for askers of
- * this wallet, is full: then no answer comes. Never blocks for the source. */
+/* Queues a lookup, and never blocks on the source. Copies wallet. Every accepted lookup gets one
+ * callback, unless the service is closed first. While the asker keeps requesting the wallet, it
+ * also gets a callback whenever the wallet's facts change. QUOTA, with no callback, if the queue
+ * for this urgency is full or the wallet has too many askers. */
 RC registry_service_ask(struct registry_service *service, const struct wallet *wallet,
                         enum registry_urgency urgency, struct registry_asker asker);
 
-/* Copies the latest member list. UNAVAILABLE with *why when there is none yet, or the latest
- * is older than members_ttl_ms. Never blocks for the source. */
+/* Copies the latest member list, and never blocks on the source. UNAVAILABLE with *why if there
+ * is no list yet, or it is older than members_ttl_ms. */
 RC registry_service_members(struct registry_service *service, struct registry_members *out,
                             struct status *why);
-/* Copies some of those that are listed and not followed, others after each read of the list: to be called
- * now and then, so that none that lives is missed for good. Gives how many. */
+/* Copies some listed instances that are not tracked, and returns their number. The selection
+ * changes with every read of the list. The node probes them periodically, so that no live
+ * instance is missed forever. */
 size_t registry_service_others(struct registry_service *service, struct registry_members *out);
-/* The instance with this wallet lives: it is followed before those that were not heard. Whoever has
- * a connection here is heard by that. */
+/* Records that the instance with this wallet is alive, which gives it priority for tracking. An
+ * instance that has a connection to this node is recorded automatically. */
 void registry_service_hear(struct registry_service *service, const struct wallet *wallet);
-/* Who is listed and was not heard for long, as of the latest member list. */
+/* Copies the instances of the latest member list that have been silent for a long time. */
 void registry_service_silent(struct registry_service *service, struct registry_silent *out);
 
 /* Returns OK if the signer has signed the text as a personal message (EIP-191), with its key or, as a
@@ -88,11 +89,11 @@ RC registry_service_verify(struct registry_service *service, const struct regist
 /* For /metrics. */
 struct registry_service_stats {
     uint32_t queued_count;
-    uint64_t read_count;    /* Reads of the source, */
-    uint64_t lookup_count;  /* wallets that it was asked for, */
-    uint64_t reused_count;  /* and questions answered without. */
-    uint64_t failed_count;  /* Failed reads of the source, member lists included, */
-    struct status failure;  /* and why the latest of them did. */
-    uint64_t refused_count; /* Questions refused with QUOTA. */
+    uint64_t read_count;    /* Reads of the source. */
+    uint64_t lookup_count;  /* Wallets in those reads. */
+    uint64_t reused_count;  /* Lookups served without a read. */
+    uint64_t failed_count;  /* Failed reads of the source, including member lists. */
+    struct status failure;  /* The latest failure. */
+    uint64_t refused_count; /* Lookups refused with QUOTA. */
 };
 void registry_service_stats(struct registry_service *service, struct registry_service_stats *out);

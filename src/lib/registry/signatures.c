@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The queue and result cache for signatures that a contract must verify (EIP-1271). */
 #include "registry/signatures.h"
 
 static const struct auth_bucket_rate rate = { REGISTRY_CHECKS_PER_MINUTE,

@@ -10,8 +10,8 @@
 #define REGISTRY_CHECK_COUNT 32
 #define REGISTRY_CHECK_BURST_COUNT 32u
 #define REGISTRY_CHECKS_PER_MINUTE 120u
-/* An accepted signature is checked again when it is used after the first time, and is not trusted after the
- * second: a multisig can change its signers. */
+/* An accepted signature is checked again if it is used after REFRESH_MS, and expires after
+ * ACCEPTED_MS, because a multisig can change its signers. */
 #define REGISTRY_CHECK_REFRESH_MS 60000u
 #define REGISTRY_CHECK_ACCEPTED_MS 300000u
 #define REGISTRY_CHECK_DENIED_MS 15000u
