@@ -257,7 +257,7 @@ static const char *send_tx(struct world *w, struct machine *m,
                            const struct bootstrap_action *action) {
     if (action->is_resend && m->tx > 0) {
         w->chain.txs[m->tx - 1].is_lost = false;
-    } else if (!action->is_dearer) {
+    } else if (!action->raises_fee) {
         m->tx = 1 + chain_send(w, &m->wallet, &action->hash);
     }
     TRACE(w, "n%u sends its hash %02x%02x", m->idx, action->hash.bytes[0], action->hash.bytes[1]);

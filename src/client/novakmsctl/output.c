@@ -205,7 +205,7 @@ json_t *ctl_json_text(const char *text) {
     if (copy == NULL) {
         return NULL;
     }
-    text_mend_utf8(copy);
+    text_fix_utf8(copy);
     json_t *string = json_string(copy);
     ctl_free(copy);
     return string;

@@ -53,7 +53,7 @@ void auth_limiter_close(struct auth_limiter **limiter) {
 }
 
 /* Evicts a wallet whose bucket is full. That is safe because a new bucket starts full. */
-static bool make_room(struct auth_limiter *limiter, uint64_t now_ms) {
+static bool evict_idle(struct auth_limiter *limiter, uint64_t now_ms) {
     struct auth_node *node = limiter->by_use.head;
     for (int i = 0; i < VICTIM_COUNT_MAX && node != NULL; i++) {
         struct limit *limit = limit_of(node);
@@ -70,7 +70,7 @@ static bool make_room(struct auth_limiter *limiter, uint64_t now_ms) {
 static struct limit *limit_add(struct auth_limiter *limiter, const struct wallet *wallet,
                                uint64_t now_ms) {
     struct auth_node *node = auth_table_add(&limiter->table, wallet);
-    if (node == NULL && make_room(limiter, now_ms)) {
+    if (node == NULL && evict_idle(limiter, now_ms)) {
         node = auth_table_add(&limiter->table, wallet);
     }
     if (node == NULL) {

@@ -154,7 +154,7 @@ struct bootstrap_action {
     /* SEND_TX: the hash to set. FETCH: the hash to fetch. PEERS: the held hash, or zero. */
     struct bootstrap_hash hash;
     bool is_resend;  /* SEND_TX: the server dropped it; send it unchanged. */
-    bool is_dearer;  /* SEND_TX: it is stuck; use the same nonce and a higher fee. */
+    bool raises_fee; /* SEND_TX: it is stuck; use the same nonce and a higher fee. */
     bool keeps_held; /* ADOPT, RESTORE. */
 };
 

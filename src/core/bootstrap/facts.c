@@ -115,7 +115,7 @@ static bool is_to_be_held(const struct bootstrap *b, enum bootstrap_task from,
         return bootstrap_hash_is_zero(&b->held) && b->state == BOOTSTRAP_GENERATING;
     }
     return facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) &&
-           bootstrap_hash_equal(hash, &b->hashes.confirmed) && kept_has_room(b);
+           bootstrap_hash_equal(hash, &b->hashes.confirmed) && kept_has_space(b);
 }
 
 static void take_secret(struct bootstrap *b, enum bootstrap_task from,

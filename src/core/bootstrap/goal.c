@@ -124,12 +124,12 @@ static void submit(struct bootstrap *b, struct bootstrap_actions *out) {
     struct bootstrap_action send = { .task = BOOTSTRAP_SEND_TX,
                                      .hash = hash,
                                      .is_resend = has_tx && b->is_tx_lost,
-                                     .is_dearer = has_tx && b->is_tx_stuck && !b->is_tx_lost };
+                                     .raises_fee = has_tx && b->is_tx_stuck && !b->is_tx_lost };
     poll(b, (struct bootstrap_action){ .task = BOOTSTRAP_HASH }, out);
     if (b->is_hash_doubtful) {
         return;
     }
-    if (!has_tx || send.is_resend || send.is_dearer) {
+    if (!has_tx || send.is_resend || send.raises_fee) {
         b->tx_hash = hash;
         task_hasten(b, BOOTSTRAP_SEND_TX);
         start(b, send, out);
@@ -176,7 +176,7 @@ static void act(struct bootstrap *b, struct bootstrap_actions *out) {
         submit(b, out);
         break;
     case BOOTSTRAP_FETCHING:
-        if (!kept_has_room(b)) {
+        if (!kept_has_space(b)) {
             break;
         }
         task_hasten(b, BOOTSTRAP_FETCH);
@@ -262,7 +262,7 @@ static void explain(const struct bootstrap *b, struct status *more) {
     const char *text = b->state == BOOTSTRAP_NOT_MEMBER ? b->verdict
                        : task < BOOTSTRAP_TASK_COUNT    ? b->tasks[task].failure
                                                         : "";
-    if (b->state == BOOTSTRAP_FETCHING && !kept_has_room(b)) {
+    if (b->state == BOOTSTRAP_FETCHING && !kept_has_space(b)) {
         text = "this node keeps as many former ones as it can: another must take its place";
     }
     if (b->state == BOOTSTRAP_ASKING && b->has_peers && text[0] == '\0') {

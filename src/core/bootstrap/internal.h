@@ -15,7 +15,7 @@ void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,
                        struct bootstrap_actions *out);
 /* Returns true if the held secret can be replaced: either it may be wiped, or there is space to
  * keep it. */
-bool kept_has_room(const struct bootstrap *b);
+bool kept_has_space(const struct bootstrap *b);
 /* Returns true if the secret with this hash should be fetched before the hash is on chain. */
 bool kept_wants(const struct bootstrap *b, const struct bootstrap_hash *hash);
 /* Keeps the pending secret as next. kept_wants must be true for it. */

@@ -27,7 +27,7 @@ static bool has(const struct bootstrap *b, const struct bootstrap_hash *hash) {
            find_former(b, hash) < b->former_count;
 }
 
-bool kept_has_room(const struct bootstrap *b) {
+bool kept_has_space(const struct bootstrap *b) {
     return !b->was_set || b->former_count < BOOTSTRAP_FORMER_COUNT_MAX;
 }
 
@@ -83,7 +83,7 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
  * (docs/reference/replication-proof.md, section 11). */
 static bool is_next_due(const struct bootstrap *b) {
     return bootstrap_hash_equal(&b->next, &b->hashes.confirmed) &&
-           b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES && kept_has_room(b);
+           b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES && kept_has_space(b);
 }
 
 void kept_follow(struct bootstrap *b, struct bootstrap_actions *out) {

@@ -91,7 +91,7 @@ bool span_is_utf8(struct span s) {
     return true;
 }
 
-void text_mend_utf8(char *text) {
+void text_fix_utf8(char *text) {
     const struct span all = span_str(text);
     size_t at = 0;
     while (at < all.len) {
@@ -108,7 +108,7 @@ void text_end_cut(char *text, size_t text_bytes) {
     static const char more[] = "...";
     ASSERT(text_bytes > sizeof(more));
     memcpy(text + text_bytes - sizeof(more), more, sizeof(more));
-    text_mend_utf8(text); /* The cut may have split a character. */
+    text_fix_utf8(text); /* The cut may have split a character. */
 }
 
 void text_copy(const char *text, char *out, size_t out_bytes) {

@@ -35,7 +35,7 @@ bool span_has_prefix(struct span s, struct span prefix);
 bool span_is_utf8(struct span s);
 /* Replaces every byte that is not valid UTF-8 with '?'. JSON and protobuf strings must be UTF-8,
  * while a path can contain any bytes. */
-void text_mend_utf8(char *text);
+void text_fix_utf8(char *text);
 /* Copies a string. If it does not fit, the copy ends in "..." and is still valid UTF-8. */
 void text_copy(const char *text, char *out, size_t out_bytes);
 /* Marks a full buffer as truncated: ends it with "..." and a NUL, and keeps it valid UTF-8. */

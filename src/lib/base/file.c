@@ -185,9 +185,9 @@ const char *file_shown(const char *path, char out[static FILE_SHOWN_BYTES]) {
     if (len < FILE_SHOWN_BYTES) {
         return path;
     }
-    size_t room = FILE_SHOWN_BYTES - sizeof(more);
+    size_t tail_len = FILE_SHOWN_BYTES - sizeof(more);
     memcpy(out, more, sizeof(more) - 1);
-    memcpy(out + sizeof(more) - 1, path + len - room, room + 1);
+    memcpy(out + sizeof(more) - 1, path + len - tail_len, tail_len + 1);
     return out;
 }
 

@@ -12,7 +12,7 @@ __attribute__((format(printf, 2, 0))) static void write_text(char text[static ST
     if (vsnprintf(text, STATUS_TEXT_BYTES, format, args) >= STATUS_TEXT_BYTES) {
         text_end_cut(text, STATUS_TEXT_BYTES);
     }
-    text_mend_utf8(text); /* A path can contain any bytes. */
+    text_fix_utf8(text); /* A path can contain any bytes. */
 }
 
 void status_set(struct status *status, enum status_code code, const char *format, ...) {

@@ -73,11 +73,11 @@ RC chain_list(struct chain *chain, struct chain_reads *reads, size_t idx, struct
         return OK;
     }
     TRY(chain_reads_data(chain, reads, idx, &data, why));
-    size_t room = data.len / ABI_WORD_BYTES;
-    struct wallet *wallets = calloc(room + 1, sizeof(*wallets));
+    size_t capacity = data.len / ABI_WORD_BYTES;
+    struct wallet *wallets = calloc(capacity + 1, sizeof(*wallets));
     ENSURE(wallets != NULL, NOMEM);
     TRY(chain_reads_own(reads, wallets));
-    struct rc rc = abi_decode_wallets(data, wallets, room, &list->wallet_count, why);
+    struct rc rc = abi_decode_wallets(data, wallets, capacity, &list->wallet_count, why);
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, list->function, why);
     }

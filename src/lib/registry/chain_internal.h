@@ -100,12 +100,12 @@ struct chain_reads {
     uint64_t block;
     struct chain_read *at;
     size_t count;
-    size_t room;
+    size_t capacity;
     size_t made_count;                       /* Calls below this index have results. */
     size_t buckets[CHAIN_READ_BUCKET_COUNT]; /* Index + 1 of each bucket's first read. */
     void **owned;                            /* Allocations that the results borrow from. */
     size_t owned_count;
-    size_t owned_room;
+    size_t owned_capacity;
 };
 /* Frees the calls and their results. */
 void chain_reads_close(struct chain_reads *reads);

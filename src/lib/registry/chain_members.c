@@ -95,17 +95,17 @@ RC chain_members_sync(struct chain *chain, struct chain_reads *reads, size_t lis
                       struct registry_listing *out) {
     TRY(chain_list(chain, reads, list_idx, &out->why));
     const struct chain_read *list = &reads->at[list_idx];
-    size_t room = list->data.len / ABI_WORD_BYTES;
-    AUTO(free_wallets) struct wallet *wallets = calloc(room + 1, sizeof(*wallets));
+    size_t capacity = list->data.len / ABI_WORD_BYTES;
+    AUTO(free_wallets) struct wallet *wallets = calloc(capacity + 1, sizeof(*wallets));
     struct chain_member **members =
-        realloc(chain->members, (chain->member_count + room + 1) * sizeof(*members));
+        realloc(chain->members, (chain->member_count + capacity + 1) * sizeof(*members));
     size_t count = 0;
     ENSURE(members != NULL, NOMEM);
     chain->members = members;
     ENSURE(wallets != NULL, NOMEM);
     drop_departed(chain, list);
     /* In the registry's order; chain_list sorted its copy. */
-    TRY(abi_decode_wallets(list->data, wallets, room, &count, &out->why));
+    TRY(abi_decode_wallets(list->data, wallets, capacity, &count, &out->why));
     struct rc rc = add_newcomers(chain, wallets, count);
     qsort(chain->members, chain->member_count, sizeof(*members), compare_members);
     out->unread_count = list->wallet_count - chain->member_count;

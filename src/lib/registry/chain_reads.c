@@ -36,15 +36,15 @@ void chain_reads_close(struct chain_reads *reads) {
 }
 
 RC chain_reads_own(struct chain_reads *reads, void *ptr) {
-    if (reads->owned_count == reads->owned_room) {
-        size_t room = reads->owned_room == 0 ? 16 : 2 * reads->owned_room;
-        void **owned = realloc(reads->owned, room * sizeof(*owned));
+    if (reads->owned_count == reads->owned_capacity) {
+        size_t capacity = reads->owned_capacity == 0 ? 16 : 2 * reads->owned_capacity;
+        void **owned = realloc(reads->owned, capacity * sizeof(*owned));
         if (owned == NULL) {
             free(ptr);
             return ERR(NOMEM);
         }
         reads->owned = owned;
-        reads->owned_room = room;
+        reads->owned_capacity = capacity;
     }
     reads->owned[reads->owned_count++] = ptr;
     return OK;
@@ -87,12 +87,12 @@ RC chain_reads_want(struct chain_reads *reads, const struct chain_want *want, si
     if (place != 0) {
         return OK;
     }
-    if (reads->count == reads->room) {
-        size_t room = reads->room == 0 ? 64 : 2 * reads->room;
-        struct chain_read *at = realloc(reads->at, room * sizeof(*at));
+    if (reads->count == reads->capacity) {
+        size_t capacity = reads->capacity == 0 ? 64 : 2 * reads->capacity;
+        struct chain_read *at = realloc(reads->at, capacity * sizeof(*at));
         ENSURE(at != NULL, NOMEM);
         reads->at = at;
-        reads->room = room;
+        reads->capacity = capacity;
     }
     struct chain_read read = { .function = want->function,
                                .slot_count = want->slot_count,

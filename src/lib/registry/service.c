@@ -518,7 +518,8 @@ void registry_service_close(struct registry_service **service) {
 
 /* ---- Any thread ---- */
 
-static bool locked_has_room(const struct registry_service *service, enum registry_urgency urgency) {
+static bool locked_has_capacity(const struct registry_service *service,
+                                enum registry_urgency urgency) {
     const struct registry_service_cfg *cfg = &service->cfg;
     const uint32_t count_max[REGISTRY_URGENCY_COUNT] = {
         [REGISTRY_REFRESH] = cfg->refresh_count_max,
@@ -558,8 +559,8 @@ static RC locked_ask(struct registry_service *service, const struct wallet *wall
     struct question *question = question_of(auth_table_find(&service->table, wallet));
     bool is_idle = question == NULL || question->node.list == &service->answered;
     bool is_held = question != NULL && is_idle && is_enough(service, question, now_ms);
-    bool has_room = locked_has_room(service, urgency);
-    ENSURE(!is_idle || is_held || has_room, QUOTA);
+    bool has_capacity = locked_has_capacity(service, urgency);
+    ENSURE(!is_idle || is_held || has_capacity, QUOTA);
     ENSURE(is_idle || question->asker_count < REGISTRY_SERVICE_ASKER_COUNT_MAX, QUOTA);
     if (question == NULL) {
         question = locked_new(service, wallet);
@@ -567,7 +568,7 @@ static RC locked_ask(struct registry_service *service, const struct wallet *wall
     }
     if (is_held) {
         auth_list_append(&service->held, &question->node);
-    } else if (is_idle || (has_room && is_less_urgent(service, question, urgency))) {
+    } else if (is_idle || (has_capacity && is_less_urgent(service, question, urgency))) {
         auth_list_append(&service->waiting[urgency], &question->node);
     }
     question->used_ms = now_ms;

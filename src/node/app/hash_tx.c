@@ -102,10 +102,10 @@ static RC sign(struct hash_tx *tx, const struct hash_tx_world *world, const stru
     return OK;
 }
 
-/* Signs a transaction with state's nonce. With is_dearer, it pays enough to replace the last
+/* Signs a transaction with state's nonce. With raises_fee, it pays enough to replace the last
  * version. */
 static RC make(struct hash_tx *tx, const struct hash_tx_world *world, const struct tx_state *state,
-               bool is_dearer, struct status *why) {
+               bool raises_fee, struct status *why) {
     struct abi_call call;
     chain_tx_set_hash(tx->secret_hash.bytes, &call);
     struct rc rc = chain_tx_try(world->chain, &world->sender, &call, why);
@@ -120,7 +120,7 @@ static RC make(struct hash_tx *tx, const struct hash_tx_world *world, const stru
         .to = world->kms_registry,
         .data = { call.bytes, call.len },
     };
-    TRY(set_fees(&next, state, is_dearer ? tx : NULL, why));
+    TRY(set_fees(&next, state, raises_fee ? tx : NULL, why));
     TRY(check_funds(&next, state, &world->sender, why));
     return sign(tx, world, &next, why);
 }
@@ -165,7 +165,7 @@ RC hash_tx_send(struct hash_tx *tx, const struct hash_tx_world *world,
     }
     if (tx->has_raw && tx->tx.nonce < state.nonce) {
         struct tx_receipt receipt = { 0 };
-        if (action->is_resend || action->is_dearer) {
+        if (action->is_resend || action->raises_fee) {
             TRY(find_receipt(tx, world, &receipt, why));
         }
         if (receipt.is_mined) {
@@ -174,9 +174,9 @@ RC hash_tx_send(struct hash_tx *tx, const struct hash_tx_world *world,
         begin(tx, world, &action->hash);
     }
     bool is_stale = tx->has_raw && world->now_ms - tx->signed_at_ms >= world->stuck_ms;
-    bool is_dearer = tx->has_raw && (action->is_dearer || tx->is_underpriced || is_stale);
-    if (!tx->has_raw || is_dearer) {
-        TRY(make(tx, world, &state, is_dearer, why));
+    bool raises_fee = tx->has_raw && (action->raises_fee || tx->is_underpriced || is_stale);
+    if (!tx->has_raw || raises_fee) {
+        TRY(make(tx, world, &state, raises_fee, why));
     }
     return deliver(tx, world, why);
 }

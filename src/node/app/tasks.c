@@ -277,7 +277,7 @@ static RC do_send(struct tasks *tasks, const struct bootstrap_action *action,
     const struct eip1559_tx *tx = &tasks->tx.tx;
     LOG(INFO, "bootstrap.tx", "nonce=%llu max_fee_wei=%llu resend=%d dearer=%d",
         (unsigned long long)tx->nonce, (unsigned long long)tx->max_fee_per_gas_wei,
-        (int)action->is_resend, (int)action->is_dearer);
+        (int)action->is_resend, (int)action->raises_fee);
     return OK;
 }
 

@@ -315,7 +315,7 @@ static struct rc fail_unmatched(const struct backup_wanted *wanted, const char *
     for (size_t i = 0; i < key.len && i < SHOWN_KEY_BYTES; i++) {
         text[i] = (char)(key.ptr[i] < ' ' || key.ptr[i] == 0x7f ? '?' : key.ptr[i]);
     }
-    text_mend_utf8(text);
+    text_fix_utf8(text);
     return FAIL(why, NOT_FOUND, "the backup has no value of app %" PRIu64 " %s \"%s%s\"",
                 wanted->app_id, what, text, key.len > SHOWN_KEY_BYTES ? "..." : "");
 }

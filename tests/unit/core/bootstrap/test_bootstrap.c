@@ -386,7 +386,7 @@ static void test_a_stuck_transaction_is_sent_dearer(void **state) {
     assert_int_equal(w.started[BOOTSTRAP_SEND_TX], 1);
     settle(&w, 15000);
     assert_int_equal(w.started[BOOTSTRAP_SEND_TX], 2);
-    assert_true(w.last[BOOTSTRAP_SEND_TX].is_dearer);
+    assert_true(w.last[BOOTSTRAP_SEND_TX].raises_fee);
     assert_false(w.last[BOOTSTRAP_SEND_TX].is_resend);
 }
 
@@ -400,7 +400,7 @@ static void test_a_forgotten_transaction_is_sent_again(void **state) {
     settle(&w, 5000);
     assert_int_equal(w.started[BOOTSTRAP_SEND_TX], 2);
     assert_true(w.last[BOOTSTRAP_SEND_TX].is_resend);
-    assert_false(w.last[BOOTSTRAP_SEND_TX].is_dearer);
+    assert_false(w.last[BOOTSTRAP_SEND_TX].raises_fee);
 }
 
 static void test_a_wallet_without_funds_says_so(void **state) {

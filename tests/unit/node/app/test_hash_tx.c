@@ -165,7 +165,7 @@ static void test_after_an_error_the_same(void **state) {
 static void test_dearer(void **state) {
     (void)state;
     send_ok();
-    action.is_dearer = true;
+    action.raises_fee = true;
     for (uint8_t i = 1; i < 20; i++) {
         send_ok();
         const struct eip1559_tx *before = &world_state.signed_tx[i - 1];
@@ -234,7 +234,7 @@ static void test_limits(void **state) {
     world_state.state.priority_fee_wei = HASH_TX_FEE_WEI_MAX / 4;
     world_state.state.base_fee_wei = HASH_TX_FEE_WEI_MAX / 4;
     send_ok();
-    action.is_dearer = true;
+    action.raises_fee = true;
     send_ok();
     send_ok();
     assert_err(hash_tx_send(&tx, &world, &action, &why), TOO_BIG);
