@@ -8,6 +8,7 @@
 
 #include "base/auth_bucket.h"
 #include "base/auth_table.h"
+#include "base/default.h"
 
 #define CFG_MS_MAX 86400000u
 
@@ -60,10 +61,6 @@ static struct entry *entry_find(const struct auth_view *view, const struct walle
     struct auth_node *last = view->permitted.head == NULL ? NULL : view->permitted.head->prev;
     bool is_last = last != NULL && wallet_equal(&last->wallet, wallet);
     return entry_of(is_last ? last : auth_table_find(&view->table, wallet));
-}
-
-static bool in_range(uint32_t value, uint32_t max) {
-    return value >= 1 && value <= max;
 }
 
 static bool cfg_is_allowed(const struct auth_view_cfg *cfg) {

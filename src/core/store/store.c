@@ -12,16 +12,8 @@
 /* Small enough that sums of the limits cannot overflow. */
 #define BYTES_MAX (UINT64_C(1) << 48)
 
-static bool is_zero(const uint8_t *bytes, size_t len) {
-    uint8_t any = 0;
-    for (size_t i = 0; i < len; i++) {
-        any |= bytes[i];
-    }
-    return any == 0;
-}
-
 static RC check_cfg(const struct store_cfg *cfg) {
-    ENSURE(!is_zero(cfg->writer, sizeof(cfg->writer)), BAD_CONFIG);
+    ENSURE(!span_is_zero((struct span){ cfg->writer, sizeof(cfg->writer) }), BAD_CONFIG);
     ENSURE(cfg->app_bytes_max <= BYTES_MAX, BAD_CONFIG);
     ENSURE(cfg->total_bytes_max <= BYTES_MAX, BAD_CONFIG);
     ENSURE(cfg->hard_bytes_max <= BYTES_MAX, BAD_CONFIG);
@@ -96,7 +88,7 @@ void store_close(struct store **store) {
 }
 
 void store_reset(struct store *s, const uint8_t writer[static STORE_WRITER_BYTES]) {
-    ASSERT(!is_zero(writer, STORE_WRITER_BYTES));
+    ASSERT(!span_is_zero((struct span){ writer, STORE_WRITER_BYTES }));
     drop_all(s);
     writers_reset(&s->writers, writer);
 }
@@ -105,7 +97,7 @@ struct store_kept store_reset_keeping(struct store *s,
                                       const uint8_t writer[static STORE_WRITER_BYTES],
                                       uint64_t after_hlc) {
     struct store_kept kept = { 0 };
-    ASSERT(!is_zero(writer, STORE_WRITER_BYTES));
+    ASSERT(!span_is_zero((struct span){ writer, STORE_WRITER_BYTES }));
     recent_forget(s);
     struct record *r = s->log.oldest;
     while (r != NULL) {

@@ -30,6 +30,14 @@ bool span_equal(struct span a, struct span b);
 int span_compare(struct span a, struct span b);
 /* Returns true if s starts with prefix. An empty prefix always matches. */
 bool span_has_prefix(struct span s, struct span prefix);
+/* Returns true if all bytes are zero. Constant-time for a given length. */
+static inline bool span_is_zero(struct span s) {
+    uint8_t any = 0;
+    for (size_t i = 0; i < s.len; i++) {
+        any |= s.ptr[i];
+    }
+    return any == 0;
+}
 /* Returns true if s is well-formed UTF-8 (RFC 3629: no surrogates, no overlong forms, at most
  * U+10FFFF). */
 bool span_is_utf8(struct span s);

@@ -7,20 +7,15 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/fds.h"
 #include "base/text.h"
 
 /* Enough for /proc/self/cgroup. In the other files, the wanted lines are near the start. */
 #define FILE_BYTES 4096
 
-static void close_fd(const int *fd) {
-    if (*fd >= 0) {
-        (void)close(*fd); /* Only read from. */
-    }
-}
-
 /* Reads the start of a kernel file with a single read. Returns an empty span on failure. */
 static struct span read_file(const char *path, uint8_t buf[static FILE_BYTES]) {
-    AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    AUTO(fds_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t len = fd < 0 ? 0 : read(fd, buf, FILE_BYTES);
     return (struct span){ buf, len > 0 ? (size_t)len : 0 };
 }

@@ -56,19 +56,11 @@ RC abi_read_word(struct reader *r, const char *field, struct status *why, struct
     return rc;
 }
 
-static bool is_zero(struct span s) {
-    uint8_t any = 0;
-    for (size_t i = 0; i < s.len; i++) {
-        any |= s.ptr[i];
-    }
-    return any == 0;
-}
-
 /* Returns the last `width` bytes of a word, if all bytes before them are zero. */
 static bool word_tail(struct span word, size_t width, struct span *tail) {
     size_t at = ABI_WORD_BYTES - width;
     *tail = (struct span){ word.ptr + at, width };
-    return is_zero((struct span){ word.ptr, at });
+    return span_is_zero((struct span){ word.ptr, at });
 }
 
 bool abi_word_number(struct span word, uint64_t *out) {
@@ -133,7 +125,7 @@ RC abi_read_bytes(struct reader *r, const char *field, struct status *why, struc
     }
     size_t pad_len = (ABI_WORD_BYTES - len % ABI_WORD_BYTES) % ABI_WORD_BYTES;
     TRY(read_span(r, len, out)); /* The check above keeps it from failing. */
-    if (read_span(r, pad_len, &pad).err != E_OK || !is_zero(pad)) {
+    if (read_span(r, pad_len, &pad).err != E_OK || !span_is_zero(pad)) {
         return abi_refuse(why, field, "its padding must be zeros to a multiple of 32");
     }
     return OK;

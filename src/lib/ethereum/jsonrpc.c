@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/default.h"
 #include "base/http_client.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -172,10 +173,6 @@ RC jsonrpc_send(struct jsonrpc *rpc, struct jsonrpc_batch *batch, struct status 
 }
 
 /* ---- Lifecycle ---- */
-
-static bool in_range(uint32_t value, uint32_t max) {
-    return value >= 1 && value <= max;
-}
 
 static bool cfg_is_allowed(const struct jsonrpc_cfg *cfg) {
     return cfg->url != NULL && in_range(cfg->connect_timeout_ms, JSONRPC_MS_MAX) &&

@@ -42,14 +42,10 @@ static json_t *call_json(const struct jsonrpc_call *call) {
                      call->method, "params", call->params);
 }
 
-static void json_close(json_t **value) {
-    json_decref(*value);
-}
-
 RC jsonrpc_batch_request(struct jsonrpc_batch *batch, uint64_t first_id, char **text) {
     *text = NULL;
     ENSURE(batch->count > 0, INVALID);
-    AUTO(json_close) json_t *list = json_array();
+    AUTO(json_decrefp) json_t *list = json_array();
     ENSURE(list != NULL, NOMEM);
     for (size_t i = 0; i < batch->count; i++) {
         batch->calls[i].id = first_id + i;

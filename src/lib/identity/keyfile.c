@@ -7,6 +7,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/fds.h"
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/lock_limit.h"
@@ -16,12 +17,6 @@
 /* 64 digits and what editors add, in UTF-16 too, so that it can be named. */
 #define FILE_BYTES_MAX 512
 #define KEY_TEXT_BYTES HEX_TEXT_BYTES(ETH_KEY_BYTES)
-
-static void close_fd(const int *fd) {
-    if (*fd >= 0) {
-        (void)close(*fd); /* Only read from, or already synced. */
-    }
-}
 
 RC identity_keyfile_from_key(struct identity_keyfile *keyfile,
                              const uint8_t key[static ETH_KEY_BYTES]) {
@@ -121,23 +116,6 @@ static RC check_file(const char *path, int fd, const char *dev_dir, struct statu
     return OK;
 }
 
-/* Reads at most text_bytes. */
-static RC read_all(int fd, uint8_t *text, size_t text_bytes, size_t *len) {
-    *len = 0;
-    while (*len < text_bytes) {
-        ssize_t got = read(fd, text + *len, text_bytes - *len);
-        if (got < 0 && errno == EINTR) {
-            continue;
-        }
-        ENSURE(got >= 0, IO);
-        if (got == 0) {
-            break;
-        }
-        *len += (size_t)got;
-    }
-    return OK;
-}
-
 /* *what ends a sentence about a file that holds no key. */
 static RC parse_key(struct identity_keyfile *keyfile, int fd, const char **what) {
     uint8_t file[FILE_BYTES_MAX + 1];
@@ -146,7 +124,7 @@ static RC parse_key(struct identity_keyfile *keyfile, int fd, const char **what)
     struct span text = SPAN_EMPTY;
     const char *hex_why = NULL;
     size_t len = 0;
-    struct rc rc = read_all(fd, file, sizeof(file), &len);
+    struct rc rc = fds_read_all(fd, file, sizeof(file), &len);
     if (rc.err == E_OK) {
         rc = text_read_document((struct span){ file, len }, &text, what);
     }
@@ -169,7 +147,7 @@ RC identity_keyfile_load_dev(struct identity_keyfile *keyfile, const char *path,
                              const char *dev_dir, struct status *why) {
     *keyfile = (struct identity_keyfile){ 0 };
     char shown[FILE_SHOWN_BYTES];
-    AUTO(close_fd) int fd = -1;
+    AUTO(fds_close) int fd = -1;
     TRY(open_to_read(path, &fd, why));
     TRY(check_file(path, fd, dev_dir, why));
     const char *what = "does not hold a secp256k1 private key in 64 hex digits";

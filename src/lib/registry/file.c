@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fds.h"
 #include "base/file.h"
 #include "registry/file_parse.h"
 
@@ -71,31 +72,8 @@ static RC fail_errno(const char *what, struct status *why) {
     return FAIL(why, IO, "%s: %s", what, strerror_r(errno, buf, sizeof(buf)));
 }
 
-static void close_fd(const int *fd) {
-    if (*fd >= 0) {
-        (void)close(*fd);
-    }
-}
-
 static void free_bytes(uint8_t **ptr) {
     free(*ptr);
-}
-
-/* Reads up to bytes_max from fd, until the end. */
-static RC read_all(int fd, uint8_t *ptr, size_t bytes_max, size_t *len) {
-    *len = 0;
-    while (*len < bytes_max) {
-        ssize_t n = read(fd, ptr + *len, bytes_max - *len);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        ENSURE(n >= 0, IO);
-        if (n == 0) {
-            break;
-        }
-        *len += (size_t)n;
-    }
-    return OK;
 }
 
 /* Opens the file and takes its stamp. */
@@ -119,12 +97,12 @@ static RC open_file(const char *path, int *fd, struct stamp *stamp, struct statu
 /* Reads one consistent version of the whole file. The caller frees *text. */
 static RC read_file(const char *path, struct stamp *stamp, uint8_t **text, size_t *len,
                     struct status *why) {
-    AUTO(close_fd) int fd = -1;
+    AUTO(fds_close) int fd = -1;
     TRY(open_file(path, &fd, stamp, why));
     size_t size = (size_t)stamp->size_bytes;
     *text = malloc(size + 1); /* The extra byte detects a file that has grown. */
     ENSURE(*text != NULL, NOMEM);
-    if (read_all(fd, *text, size + 1, len).err != E_OK) {
+    if (fds_read_all(fd, *text, size + 1, len).err != E_OK) {
         return fail_errno("cannot be read", why);
     }
     struct stat st;

@@ -13,10 +13,6 @@
 #define KMS_VERSION_ID 1
 #define APP_VERSION_ID 2
 
-static void close_json(json_t **json) {
-    json_decref(*json);
-}
-
 static void free_text(char **text) {
     free(*text);
 }
@@ -67,7 +63,7 @@ static char *seed_text(const struct registry_file_seed *seed) {
         return NULL;
     }
     hex_encode(seed->app_tee_pubkey, app_key + 2);
-    AUTO(close_json)
+    AUTO(json_decrefp)
     json_t *root = json_pack(
         "{s:o, s:[o, o], s:[o, o], s:[o, o]}", "kms_app_id", id_json(seed->kms_app_id), "apps",
         app_json(seed->kms_app_id, KMS_VERSION_ID), app_json(seed->app_id, APP_VERSION_ID),

@@ -498,10 +498,6 @@ static RC read_root(json_t *root, struct registry_file_data *data, struct status
     return check_references(data, why);
 }
 
-static void close_json(json_t **root) {
-    json_decref(*root);
-}
-
 static RC parse_text(struct span text, json_t **out, struct status *why) {
     char error[JSON_ERROR_BYTES] = "";
     const char *text_why = NULL;
@@ -525,7 +521,7 @@ static RC parse_text(struct span text, json_t **out, struct status *why) {
 RC registry_file_parse(struct span text, struct registry_file_data *out, struct status *why) {
     *out = (struct registry_file_data){ 0 };
     *why = (struct status){ 0 };
-    AUTO(close_json) json_t *root = NULL;
+    AUTO(json_decrefp) json_t *root = NULL;
     TRY(parse_text(text, &root, why));
     struct rc rc = read_root(root, out, why);
     if (rc.err != E_OK) {

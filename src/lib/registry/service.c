@@ -10,6 +10,8 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/default.h"
+#include "base/threads.h"
 #include "crypto/eth.h"
 #include "registry/service_state.h"
 
@@ -332,12 +334,6 @@ static void locked_read(struct registry_service *service, bool is_round) {
 
 /* ---- The thread ---- */
 
-static void wait_until(struct registry_service *service, uint64_t at_ms) {
-    struct timespec at = { .tv_sec = (time_t)(at_ms / 1000),
-                           .tv_nsec = (long)(at_ms % 1000) * 1000000 };
-    (void)pthread_cond_timedwait(&service->wake, &service->lock, &at);
-}
-
 /* Returns when the budgets next allow a read of queued wallets, or UINT64_MAX if none is queued. */
 static uint64_t locked_ready_ms(const struct registry_service *service) {
     uint64_t ready_ms = UINT64_MAX;
@@ -392,7 +388,8 @@ static void locked_step(struct registry_service *service) {
     } else if (ready_ms <= now_ms) {
         locked_read(service, false);
     } else if (!locked_check_signature(service)) {
-        wait_until(service, ready_ms < service->round_ms ? ready_ms : service->round_ms);
+        threads_wait_until(&service->wake, &service->lock,
+                           ready_ms < service->round_ms ? ready_ms : service->round_ms);
     }
 }
 
@@ -408,26 +405,12 @@ static void *thread_main(void *arg) {
 
 /* ---- Lifecycle ---- */
 
-static bool in_range(uint32_t value, uint32_t max) {
-    return value >= 1 && value <= max;
-}
-
 static bool cfg_is_allowed(const struct registry_service_cfg *cfg) {
     return in_range(cfg->refresh_count_max, REGISTRY_SERVICE_QUEUE_COUNT_MAX) &&
            in_range(cfg->unknown_count_max, REGISTRY_SERVICE_QUEUE_COUNT_MAX) &&
            cfg->unknown_http_count_max <= REGISTRY_SERVICE_QUEUE_COUNT_MAX &&
            cfg->reuse_ms <= CFG_MS_MAX && cfg->failure_hold_ms <= CFG_MS_MAX &&
            in_range(cfg->refresh_ms, CFG_MS_MAX) && in_range(cfg->members_ttl_ms, CFG_MS_MAX);
-}
-
-static RC wake_init(pthread_cond_t *wake) {
-    pthread_condattr_t attr;
-    ENSURE(pthread_condattr_init(&attr) == 0, NOMEM);
-    int error = pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    error = error != 0 ? error : pthread_cond_init(wake, &attr);
-    (void)pthread_condattr_destroy(&attr);
-    ENSURE(error == 0, NOMEM);
-    return OK;
 }
 
 static RC memory_init(struct registry_service *service) {
@@ -450,7 +433,7 @@ static RC memory_init(struct registry_service *service) {
 static RC thread_init(struct registry_service *service) {
     service->has_lock = pthread_mutex_init(&service->lock, NULL) == 0;
     ENSURE(service->has_lock, NOMEM);
-    TRY(wake_init(&service->wake));
+    TRY(threads_cond_init(&service->wake));
     service->has_wake = true;
     service->has_thread = pthread_create(&service->thread, NULL, thread_main, service) == 0;
     ENSURE(service->has_thread, NOMEM);

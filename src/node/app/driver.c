@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/default.h"
 #include "base/log.h"
+#include "base/threads.h"
 #include "cluster/cluster.h"
 #include "crypto/random.h"
 
@@ -205,13 +206,6 @@ static void step(struct driver *driver, struct bootstrap_event *event) {
     log_state(driver);
 }
 
-static void locked_wait_until(struct driver *driver, uint64_t at_ms) {
-    struct timespec at = { .tv_sec = (time_t)(at_ms / 1000),
-                           .tv_nsec = (long)(at_ms % 1000) * 1000000 };
-    /* The caller's loop tolerates early and late wake-ups. */
-    (void)pthread_cond_timedwait(&driver->changed, &driver->mutex, &at);
-}
-
 /* Called with the lock held; releases it during the step. */
 static void locked_step(struct driver *driver) {
     struct bootstrap_event event = { .is_tick = true };
@@ -237,7 +231,7 @@ static void *step_main(void *arg) {
             locked_step(driver);
             tick_at_ms = bootstrap_next_at_ms(&driver->bootstrap);
         } else {
-            locked_wait_until(driver, tick_at_ms);
+            threads_wait_until(&driver->changed, &driver->mutex, tick_at_ms);
         }
     }
     (void)pthread_mutex_unlock(&driver->mutex);
@@ -265,11 +259,7 @@ static RC init_bootstrap(struct driver *driver) {
 }
 
 static RC init_sync(struct driver *driver) {
-    pthread_condattr_t attr;
-    ENSURE(pthread_condattr_init(&attr) == 0, NOMEM);
-    ASSERT(pthread_condattr_setclock(&attr, CLOCK_MONOTONIC) == 0);
-    ASSERT(pthread_cond_init(&driver->changed, &attr) == 0);
-    (void)pthread_condattr_destroy(&attr);
+    TRY(threads_cond_init(&driver->changed));
     ASSERT(pthread_mutex_init(&driver->mutex, NULL) == 0);
     return OK;
 }

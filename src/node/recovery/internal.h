@@ -70,9 +70,5 @@ static inline struct recovery_given recovery_progress_of(const struct share_set 
 void recovery_tell(struct recovery *r);
 /* Returns true if any byte is not zero. */
 static inline bool is_set(const uint8_t *bytes, size_t len) {
-    uint8_t any = 0;
-    for (size_t i = 0; i < len; i++) {
-        any |= bytes[i];
-    }
-    return any != 0;
+    return !span_is_zero((struct span){ bytes, len });
 }

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/threads.h"
 #include "takeover/internal.h"
 
 /* Rounds per settle_ms. */
@@ -63,11 +64,9 @@ static bool is_under_way(const struct takeover *t, bool *is_ready) {
 /* Returns false if the thread is to stop. */
 static bool wait_for_round(struct takeover *t) {
     uint64_t at_ms = clock_mono_ms() + t->cfg.settle_ms / ROUNDS_PER_SETTLE;
-    const struct timespec at = { .tv_sec = (time_t)(at_ms / 1000),
-                                 .tv_nsec = (long)(at_ms % 1000) * 1000000 };
     (void)pthread_mutex_lock(&t->mutex);
     while (!atomic_load(&t->is_stopping) && clock_mono_ms() < at_ms) {
-        (void)pthread_cond_timedwait(&t->changed, &t->mutex, &at);
+        threads_wait_until(&t->changed, &t->mutex, at_ms);
     }
     (void)pthread_mutex_unlock(&t->mutex);
     return !atomic_load(&t->is_stopping);
@@ -128,11 +127,7 @@ bool takeover_accept(struct takeover *takeover, struct span id) {
 /* ---- Lifecycle ---- */
 
 static RC init_sync(struct takeover *t) {
-    pthread_condattr_t attr;
-    ENSURE(pthread_condattr_init(&attr) == 0, NOMEM);
-    ASSERT(pthread_condattr_setclock(&attr, CLOCK_MONOTONIC) == 0);
-    ASSERT(pthread_cond_init(&t->changed, &attr) == 0);
-    (void)pthread_condattr_destroy(&attr);
+    TRY(threads_cond_init(&t->changed));
     ASSERT(pthread_mutex_init(&t->mutex, NULL) == 0);
     return OK;
 }
