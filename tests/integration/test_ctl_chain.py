@@ -27,7 +27,7 @@ def run(*arguments, **env):
 
 def unless_busy(done):
     """None when a step did not get its seconds, or the chain its blocks."""
-    busy = (r"timed out|takes too long|no complete answer within|head has stalled| s old by |"
+    busy = (r"timed out|takes too long|no complete response within|head has stalled| s old by |"
             r"dated in the future")
     return None if done.returncode == UNAVAILABLE and re.search(busy, done.stderr) else done
 

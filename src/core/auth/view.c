@@ -139,7 +139,7 @@ static void decide_unreadable(struct auth_view *view, const struct entry *entry,
     if (entry->failed) {
         status_set(&view->why, STATUS_UNAVAILABLE, "registry cannot be read: %s", view->failure);
     } else {
-        status_set(&view->why, STATUS_UNAVAILABLE, "registry has given no answer newer than %u s",
+        status_set(&view->why, STATUS_UNAVAILABLE, "registry has returned no data newer than %u s",
                    view->cfg.ttl_ms / 1000);
     }
 }
@@ -281,7 +281,7 @@ void auth_view_apply(struct auth_view *view, const struct wallet *wallet,
         view->stats.stale_answer_count++;
         if (!is_fresh(view, entry, now_ms)) {
             (void)snprintf(view->failure, sizeof(view->failure),
-                           "its answer is older than the one before");
+                           "its response is older than the previous one");
             set_failed(view, entry, now_ms);
         }
         return;

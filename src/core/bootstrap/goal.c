@@ -263,7 +263,7 @@ static void explain(const struct bootstrap *b, struct status *more) {
                        : task < BOOTSTRAP_TASK_COUNT    ? b->tasks[task].failure
                                                         : "";
     if (b->state == BOOTSTRAP_FETCHING && !kept_has_space(b)) {
-        text = "this node keeps as many former ones as it can: another must take its place";
+        text = "this node cannot keep any more former secrets; replace it with a new node";
     }
     if (b->state == BOOTSTRAP_ASKING && b->has_peers && text[0] == '\0') {
         status_set(more, STATUS_UNAVAILABLE, "%u of %u have not answered",

@@ -276,8 +276,7 @@ static RC next_group(struct digits *d, uint8_t group[static 4], size_t *len, con
     *len = 0;
     while (*len < 4 && next_digit(d, &c)) {
         if (d->is_after_gap) {
-            *why =
-                "has a blank among its characters, which may have been a +; give it as it was made";
+            *why = "contains a space, which may have been a +; pass it exactly as it was generated";
             return ERR(MALFORMED);
         }
         group[(*len)++] = standard_digit(c);

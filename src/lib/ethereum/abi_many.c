@@ -83,7 +83,7 @@ RC abi_decode_many(struct span data, struct abi_inner_answer *out, size_t count,
     *why = (struct status){ 0 };
     TRY(abi_read_offset(&r, ABI_WORD_BYTES, "list", why));
     if (abi_read_offset(&r, count, "list", why).err != E_OK) {
-        return abi_refuse(why, "list", "must have an answer for each call");
+        return abi_refuse(why, "list", "must have a result for each call");
     }
     if (read_span(&r, count * ABI_WORD_BYTES, &offsets).err != E_OK) {
         return abi_refuse(why, "list", "the data ends before it");

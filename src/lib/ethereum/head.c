@@ -44,7 +44,7 @@ static RC check_same(const struct head *latest, const struct head *head, struct 
         (latest->number == head->number && latest->timestamp_unix_s == head->timestamp_unix_s)) {
         return OK;
     }
-    return FAIL(why, MALFORMED, "block %llu is given with another number or timestamp than before",
+    return FAIL(why, MALFORMED, "block %llu has a different number or timestamp than before",
                 (unsigned long long)head->number);
 }
 

@@ -45,21 +45,21 @@ static RC explain_failure(const struct jsonrpc *rpc, const struct http_client_re
         return FAIL(why, NOMEM, "%s", err_text(E_NOMEM));
     }
     if (err == E_TOO_BIG) {
-        return FAIL(why, TOO_BIG, "answer must have at most %u bytes", rpc->cfg.answer_bytes_max);
+        return FAIL(why, TOO_BIG, "response must have at most %u bytes", rpc->cfg.answer_bytes_max);
     }
     if (err == E_TIMEOUT && !response->is_sent && rpc->cfg.connect_timeout_ms < timeout_ms) {
         return FAIL(why, UNAVAILABLE, "cannot connect within %u ms", rpc->cfg.connect_timeout_ms);
     }
     if (err == E_TIMEOUT) {
-        return FAIL(why, TIMEOUT, "no complete answer within %u ms", timeout_ms);
+        return FAIL(why, TIMEOUT, "no complete response within %u ms", timeout_ms);
     }
     if (err == E_CLOSED) {
-        return FAIL(why, UNAVAILABLE, "it was stopped");
+        return FAIL(why, UNAVAILABLE, "the request was cancelled");
     }
     if (err == E_UNAVAILABLE) {
         return FAIL(why, UNAVAILABLE, "cannot connect: %s", response->detail);
     }
-    return FAIL(why, IO, "%s: %s", err == E_TRUNCATED ? "answer ends early" : "exchange failed",
+    return FAIL(why, IO, "%s: %s", err == E_TRUNCATED ? "response is truncated" : "request failed",
                 response->detail);
 }
 

@@ -60,7 +60,7 @@ RC jsonrpc_batch_request(struct jsonrpc_batch *batch, uint64_t first_id, char **
 /* ---- Response ---- */
 
 static RC refuse(struct status *why, const char *text) {
-    return FAIL(why, MALFORMED, "answer is not JSON-RPC 2.0: %s", text);
+    return FAIL(why, MALFORMED, "response is not JSON-RPC 2.0: %s", text);
 }
 
 static struct jsonrpc_call *call_of_id(struct jsonrpc_batch *batch, const json_t *id) {
@@ -106,7 +106,7 @@ static RC take_item(struct jsonrpc_batch *batch, const json_t *item, struct stat
     }
     struct jsonrpc_call *call = call_of_id(batch, json_object_get(item, "id"));
     if (call == NULL) {
-        return refuse(why, "id must be that of a call");
+        return refuse(why, "id must match a call");
     }
     if (call->result != NULL || call->error != NULL) {
         return refuse(why, "an id must not be answered twice");
@@ -134,13 +134,13 @@ static RC take_list(struct jsonrpc_batch *batch, const json_t *answer, struct st
     }
     size_t count = json_array_size(answer);
     if (count > batch->count) {
-        return refuse(why, "it has more answers than calls");
+        return refuse(why, "it has more responses than calls");
     }
     for (size_t i = 0; i < count; i++) {
         TRY(take_item(batch, json_array_get(answer, i), why));
     }
     if (count < batch->count) {
-        return refuse(why, "it has fewer answers than calls");
+        return refuse(why, "it has fewer responses than calls");
     }
     return OK;
 }
@@ -168,10 +168,10 @@ static RC parse(struct span text, size_t bytes_max, json_t **out, struct status 
         return OK;
     }
     if (rc.err == E_TOO_BIG) {
-        return FAIL(why, TOO_BIG, "answer is nested too deeply, or over the limit");
+        return FAIL(why, TOO_BIG, "response is nested too deeply, or over the limit");
     }
     char shown[JSON_ERROR_BYTES];
-    status_set(why, status_of_err(rc.err), "answer is not JSON: %s",
+    status_set(why, status_of_err(rc.err), "response is not JSON: %s",
                text_escape(span_str(error), shown, sizeof(shown)));
     return rc;
 }

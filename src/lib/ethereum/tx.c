@@ -94,7 +94,7 @@ RC tx_read_send(const struct jsonrpc_batch *batch, const uint8_t hash[static TX_
     }
     TRY(jsonrpc_batch_result(batch, 0, &value, why));
     if (!is_hash(value, hash)) {
-        return FAIL(why, MALFORMED, "eth_sendRawTransaction must give the transaction's hash");
+        return FAIL(why, MALFORMED, "eth_sendRawTransaction must return the transaction's hash");
     }
     *outcome = TX_SENT;
     return OK;
@@ -130,7 +130,7 @@ RC tx_read_receipt(const struct jsonrpc_batch *batch, const uint8_t hash[static 
         return OK;
     }
     if (!is_hash(json_object_get(value, "transactionHash"), hash)) {
-        return FAIL(why, MALFORMED, "the receipt is another transaction's");
+        return FAIL(why, MALFORMED, "the receipt belongs to a different transaction");
     }
     TRY(take_quantity("the receipt's blockNumber", json_object_get(value, "blockNumber"), &number,
                       why));

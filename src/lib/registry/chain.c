@@ -24,7 +24,7 @@ RC chain_blame(const struct chain *chain, struct rc rc, struct status *why) {
 
 RC chain_refuse(const struct chain *chain, struct rc rc, enum abi_function function,
                 struct status *why) {
-    status_lead(why, "%s returned what must not be: ", abi_function_name(function));
+    status_lead(why, "%s returned invalid data: ", abi_function_name(function));
     return chain_blame(chain, rc.err == E_TOO_BIG ? rc : ERR(MALFORMED), why);
 }
 
@@ -60,7 +60,7 @@ static RC check_chain_id(struct chain *chain, const json_t *result, struct statu
     uint64_t id = 0;
     struct rc rc = jsonrpc_quantity(result, &id);
     if (rc.err == E_MALFORMED) {
-        return refuse_head(chain, "eth_chainId must give a quantity", why);
+        return refuse_head(chain, "eth_chainId must return a quantity", why);
     }
     if (rc.err != E_OK || id != chain->cfg.chain_id) {
         rc = FAIL(why, MALFORMED, "the chain id is %llu, must be %llu", (unsigned long long)id,
@@ -82,7 +82,7 @@ static RC check_syncing(struct chain *chain, const struct jsonrpc_batch *batch,
         return OK;
     }
     if (!json_is_object(result)) {
-        return refuse_head(chain, "eth_syncing must give false or an object", why);
+        return refuse_head(chain, "eth_syncing must return false or an object", why);
     }
     bool has_more = jsonrpc_batch_error(batch, CALL_BLOCK, &error);
     struct rc rc = FAIL(why, UNAVAILABLE, "it is still syncing%s%s", has_more ? ": " : "",
@@ -171,7 +171,7 @@ static RC read_confirmed_time(struct chain *chain, uint64_t *unix_s, struct stat
     TRY(result_of(chain, &batch, 0, &block, why));
     TRY(take_block(chain, block, &head, &base_fee_wei, why));
     if (head.number != number) {
-        return refuse_head(chain, "eth_getBlockByNumber gave another block", why);
+        return refuse_head(chain, "eth_getBlockByNumber returned a different block", why);
     }
     *unix_s = head.timestamp_unix_s;
     return OK;
@@ -266,7 +266,7 @@ static RC confirm_hash(struct chain *chain, const uint8_t *latest, struct status
     chain->has_confirmed = chain->has_confirmed || rc.err == E_OK;
     if (!chain->has_confirmed && err_class(rc.err) == ERR_RETRY) {
         status_set(why, STATUS_UNAVAILABLE,
-                   "it was first read at block %llu, and counts %u blocks later",
+                   "the hash was first read at block %llu, and is confirmed %u blocks later",
                    (unsigned long long)chain->hash_since_block, wanted_count);
         rc = chain_blame(chain, rc, why);
     }
@@ -297,7 +297,8 @@ static RC read_address(struct chain *chain, enum abi_function function, struct w
     if (!span_equal((struct span){ word.bytes, sizeof(word.bytes) },
                     (struct span){ padded.bytes, sizeof(padded.bytes) })) {
         *out = (struct wallet){ 0 };
-        return chain_refuse(chain, FAIL(why, MALFORMED, "it is no address"), function, why);
+        return chain_refuse(chain, FAIL(why, MALFORMED, "the value is not an address"), function,
+                            why);
     }
     return OK;
 }
@@ -431,7 +432,7 @@ RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
     TRY(read_one(chain, &reads, &want, &data, why));
     struct rc rc = abi_decode_version(data, &version, why);
     if (rc.err == E_OK && version.id != version_id) {
-        rc = FAIL(why, MALFORMED, "it is another version's");
+        rc = FAIL(why, MALFORMED, "the version has a different id");
     }
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, want.function, why);

@@ -182,7 +182,7 @@ static RC take_entry(struct answering *a) {
         return refuse_record(a, rc);
     }
     if (instance->id != 0 && !wallet_equal(&instance->wallet, &a->question->wallet)) {
-        return refuse(a, ABI_GET_INSTANCE_BY_WALLET, "it is another wallet's");
+        return refuse(a, ABI_GET_INSTANCE_BY_WALLET, "the instance has a different wallet");
     }
     return OK;
 }
@@ -212,7 +212,7 @@ static RC decode_app(struct answering *a, struct chain_read *read, struct span d
         return chain_refuse(a->chain, rc, read->function, &a->question->why);
     }
     if (app.id != a->facts.instance.app_id) {
-        return refuse(a, read->function, "it is another app's");
+        return refuse(a, read->function, "the app has a different id");
     }
     read->status = app.status;
     return OK;
@@ -225,7 +225,7 @@ static RC decode_version(struct answering *a, struct chain_read *read, struct sp
         return chain_refuse(a->chain, rc, read->function, &a->question->why);
     }
     if (version.id != a->facts.instance.version_id) {
-        return refuse(a, read->function, "it is another version's");
+        return refuse(a, read->function, "the version has a different id");
     }
     read->status = version.status;
     return OK;
@@ -369,7 +369,7 @@ static RC answer_all(struct session *s) {
         }
         TRY(chain_reads_make(s->chain, &s->reads, s->why));
     }
-    return chain_blame(s->chain, FAIL(s->why, MALFORMED, "its answers contradict each other"),
+    return chain_blame(s->chain, FAIL(s->why, MALFORMED, "its responses contradict each other"),
                        s->why);
 }
 

@@ -215,7 +215,7 @@ static RC take_data(struct chain *chain, struct chain_reads *reads, const json_t
     size_t len = 0;
     struct rc rc = jsonrpc_data(result, &bytes, &len);
     if (rc.err == E_MALFORMED) {
-        status_set(why, status_of_err(rc.err), "eth_call must give 0x and pairs of hex digits");
+        status_set(why, status_of_err(rc.err), "eth_call must return 0x and pairs of hex digits");
         return chain_blame(chain, rc, why);
     }
     TRY(rc);
@@ -230,7 +230,7 @@ static RC take_many(struct chain *chain, struct chain_reads *reads, const struct
     ENSURE(answers != NULL, NOMEM);
     TRY(chain_reads_own(reads, answers));
     if (abi_decode_many(data, answers, group->count, why).err != E_OK) {
-        status_lead(why, "aggregate3 returned what must not be: ");
+        status_lead(why, "aggregate3 returned invalid data: ");
         return chain_blame(chain, ERR(MALFORMED), why);
     }
     for (size_t i = 0; i < group->count; i++) {

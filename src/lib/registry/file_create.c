@@ -88,7 +88,7 @@ RC registry_file_create(const char *path, const struct registry_file_seed *seed,
     if (rc.err != E_OK) {
         char shown[FILE_SHOWN_BYTES];
         status_set(why, status_of_err(rc.err), "registry file %s: %s", file_shown(path, shown),
-                   rc.err == E_EXISTS ? "is already there" : "cannot be written");
+                   rc.err == E_EXISTS ? "already exists" : "cannot be written");
     }
     return rc;
 }

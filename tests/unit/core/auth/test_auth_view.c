@@ -167,7 +167,7 @@ static void test_pinned_past_ttl_fails_closed(void **state) {
     assert_outcome(view, 1, START_MS + TTL_MS, AUTH_ALLOW);
     struct auth_decision d = decide(view, 1, START_MS + TTL_MS + 1);
     assert_int_equal(d.outcome, AUTH_UNREADABLE);
-    assert_string_equal(d.reason, "registry has given no answer newer than 180 s");
+    assert_string_equal(d.reason, "registry has returned no data newer than 180 s");
     unreadable(view, 1, "connection refused", START_MS + TTL_MS + 2);
     d = decide(view, 1, START_MS + TTL_MS + 2);
     assert_int_equal(d.outcome, AUTH_UNREADABLE);
@@ -230,7 +230,7 @@ static void test_older_answer_to_an_expired_entry(void **state) {
     struct auth_decision d = decide(view, 1, late_ms);
     assert_int_equal(d.outcome, AUTH_UNREADABLE);
     assert_string_equal(d.reason,
-                        "registry cannot be read: its answer is older than the one before");
+                        "registry cannot be read: its response is older than the previous one");
     auth_view_close(&view);
 }
 

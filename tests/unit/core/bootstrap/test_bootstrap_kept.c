@@ -185,7 +185,7 @@ static void test_no_former_secret_gives_way_to_another(void **state) {
     assert_int_equal(w.kept_count, BOOTSTRAP_FORMER_COUNT_MAX);
     set_hash(&w, hash_of(200));
     assert_state(&w, BOOTSTRAP_FETCHING);
-    assert_reason(&w, "another must take its place");
+    assert_reason(&w, "cannot keep any more former secrets");
     assert_int_equal(w.kept_count, BOOTSTRAP_FORMER_COUNT_MAX);
     set_hash(&w, hash_of(5));
     assert_state(&w, BOOTSTRAP_SERVING);

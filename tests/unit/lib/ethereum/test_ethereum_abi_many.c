@@ -77,8 +77,8 @@ static struct row {
     const char *why;
 } rows[] = {
     { "offset", 0, 2 * WORD, "list: its offset is not where an encoder puts it" },
-    { "fewer", 1, 1, "list: must have an answer for each call" },
-    { "more", 1, 3, "list: must have an answer for each call" },
+    { "fewer", 1, 1, "list: must have a result for each call" },
+    { "more", 1, 3, "list: must have a result for each call" },
     { "item_offset", 3, 2 * WORD, "list: its offset" },
     { "success_2", 4, 2, "success: must be 0 or 1" },
     { "data_offset", 5, 0, "returnData: its offset" },

@@ -197,10 +197,10 @@ static void test_contradiction(void **state) {
     struct head head = head_at(1000, WALL_S, 0);
     (void)take_ok(&a, head, right(0));
     head.timestamp_unix_s++;
-    take_bad(&a, head, right(1000), E_MALFORMED, "another number or timestamp");
+    take_bad(&a, head, right(1000), E_MALFORMED, "a different number or timestamp");
     head.timestamp_unix_s--;
     head.number++;
-    take_bad(&a, head, right(1000), E_MALFORMED, "another number or timestamp");
+    take_bad(&a, head, right(1000), E_MALFORMED, "a different number or timestamp");
 }
 
 /* Soon after the machine's start, when the monotonic clock is below a block's age. */

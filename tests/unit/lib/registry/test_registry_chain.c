@@ -66,7 +66,8 @@ static void test_lying_records(void **state) {
     (void)state;
     struct fake_instance *instance = add(7, APP);
     instance->is_other_wallet = true;
-    lookup_bad(7, E_MALFORMED, "getInstanceByWallet returned what must not be: it is another");
+    lookup_bad(7, E_MALFORMED,
+               "getInstanceByWallet returned invalid data: the instance has a different wallet");
     instance->is_other_wallet = false;
     instance->app_id_top = 1; /* 2^64 + 100 is not 100. */
     lookup_bad(7, E_TOO_BIG, "cannot be used: appId: must be at most 2^64-1");
@@ -98,14 +99,14 @@ static struct lie_row {
     { "chain_id_huge", "eth_chainId", "\"0x10000000000014a34\"", NULL, E_MALFORMED,
       "the chain id is 18446744073709551615, must be 84532" },
     { "chain_id_number", "eth_chainId", "84532", NULL, E_MALFORMED,
-      "eth_chainId must give a quantity" },
+      "eth_chainId must return a quantity" },
     { "chain_id_error", "eth_chainId", NULL, "{\"code\":-32601,\"message\":\"no\"}", E_UNAVAILABLE,
       "eth_chainId failed with error -32601 (no)" },
     { "syncing", "eth_syncing", "{\"currentBlock\":\"0x1\"}", NULL, E_UNAVAILABLE,
       "it is still syncing" },
     { "syncing_true", "eth_syncing", "true", NULL, E_MALFORMED,
-      "eth_syncing must give false or an object" },
-    { "syncing_null", "eth_syncing", "null", NULL, E_MALFORMED, "eth_syncing must give" },
+      "eth_syncing must return false or an object" },
+    { "syncing_null", "eth_syncing", "null", NULL, E_MALFORMED, "eth_syncing must return" },
     { "no_block", "eth_getBlockByNumber", "null", NULL, E_UNAVAILABLE, "it has no block yet" },
     { "block_text", "eth_getBlockByNumber", "\"0x1\"", NULL, E_MALFORMED, "the block's number" },
     { "block_empty", "eth_getBlockByNumber", "{}", NULL, E_MALFORMED, "the block's number" },
@@ -125,12 +126,12 @@ static struct lie_row {
     { "call_reverts", "eth_call", NULL, "{\"code\":3,\"message\":\"execution reverted\"}",
       E_MALFORMED, "reverted: execution reverted" },
     { "call_empty", "eth_call", "\"0x\"", NULL, E_MALFORMED,
-      "getInstanceByWallet returned what must not be: there is no contract at its address" },
+      "getInstanceByWallet returned invalid data: there is no contract at its address" },
     { "call_odd", "eth_call", "\"0x0\"", NULL, E_MALFORMED,
-      "eth_call must give 0x and pairs of hex digits" },
-    { "call_null", "eth_call", "null", NULL, E_MALFORMED, "eth_call must give 0x and pairs" },
+      "eth_call must return 0x and pairs of hex digits" },
+    { "call_null", "eth_call", "null", NULL, E_MALFORMED, "eth_call must return 0x and pairs" },
     { "call_short", "eth_call", "\"0x00\"", NULL, E_MALFORMED,
-      "getInstanceByWallet returned what must not be: data: the data ends before it" },
+      "getInstanceByWallet returned invalid data: data: the data ends before it" },
 };
 
 static void test_lie(void **state) {
@@ -388,7 +389,7 @@ static void test_secret_hash_without_the_past(void **state) {
     memset(fake->hash, 0x5a, sizeof(fake->hash));
     fake->state_blocks = 1;
     assert_err(SYNC(chain_read_secret_hash(chain, &hash, &why)), UNAVAILABLE);
-    assert_says("it was first read at block 1000, and counts 3 blocks later");
+    assert_says("the hash was first read at block 1000, and is confirmed 3 blocks later");
     fake_mine(fake, 0);
     fake_mine(fake, 0);
     assert_err(SYNC(chain_read_secret_hash(chain, &hash, &why)), UNAVAILABLE);

@@ -150,7 +150,7 @@ static void test_send(void **state) {
     fake_tell(fake, "eth_sendRawTransaction",
               "\"0x0000000000000000000000000000000000000000000000000000000000000001\"", NULL);
     assert_err(chain_tx_send(chain, raw, hash, &outcome, &why), MALFORMED);
-    assert_says("eth_sendRawTransaction must give the transaction's hash");
+    assert_says("eth_sendRawTransaction must return the transaction's hash");
     assert_int_equal(outcome, TX_REFUSED);
     fake_tell(fake, "eth_sendRawTransaction", "null", NULL);
     assert_err(chain_tx_send(chain, raw, hash, &outcome, &why), MALFORMED);
@@ -191,7 +191,7 @@ static struct receipt_row {
     { "other_hash",
       RECEIPT(HASH_0, "\"0x1\"", "\"0x1\""),
       E_MALFORMED,
-      "the receipt is another transaction's",
+      "the receipt belongs to a different transaction",
       { 0 } },
     { "status_2",
       RECEIPT(HASH_1, "\"0x1\"", "\"0x2\""),
@@ -208,7 +208,7 @@ static struct receipt_row {
       E_MALFORMED,
       "the receipt's blockNumber must be a quantity",
       { 0 } },
-    { "text", "\"x\"", E_MALFORMED, "the receipt is another transaction's", { 0 } },
+    { "text", "\"x\"", E_MALFORMED, "the receipt belongs to a different transaction", { 0 } },
 };
 
 static void test_receipt(void **state) {

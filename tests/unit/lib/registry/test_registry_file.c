@@ -310,7 +310,7 @@ static void test_create_refuses(void **state) {
     create();
     struct registry_file_seed s = seed();
     assert_err(registry_file_create(path, &s, &why), EXISTS);
-    assert_non_null(strstr(why.text, "is already there"));
+    assert_non_null(strstr(why.text, "already exists"));
     assert_int_equal(unlink(path), 0);
     s.app_id = s.kms_app_id;
     assert_err(registry_file_create(path, &s, &why), INVALID);
