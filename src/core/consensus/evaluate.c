@@ -32,29 +32,29 @@ static bool should_expire(const struct store_record *record) {
 }
 
 /* An operation that will probably not write starts with a Read, which displaces no other proposer. */
-static bool begin(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
+static bool begin(struct consensus *c, const struct consensus_env *env, struct consensus_op *op) {
     const struct store_record record = key_record(env, op->call.app_id, op->call.key);
-    struct slot *slot = slot_of(a, op->hash);
+    struct slot *slot = slot_of(c, op->hash);
     if (!op->is_cleanup && !has_attempt(op) && !should_write(&op->call, &record) &&
         !should_expire(&record)) {
-        round_begin(a, env, op, CONSENSUS_READ);
+        round_begin(c, env, op, CONSENSUS_READ);
         return true;
     }
     if (slot->owner != NULL && slot->owner != op) {
         return false;
     }
     slot->owner = op;
-    round_begin(a, env, op, CONSENSUS_PREPARE);
+    round_begin(c, env, op, CONSENSUS_PREPARE);
     return true;
 }
 
-static void report_found(struct consensus *a, struct consensus_op *op,
+static void report_found(struct consensus *c, struct consensus_op *op,
                          const struct store_record *record) {
     op->result = (struct consensus_result){ .stamp = record->stamp };
     if (record->state == STORE_LIVE) {
         op->value = malloc(record->ciphertext.len);
         if (op->value == NULL) {
-            op_fail(a, op, "the node is out of memory");
+            op_fail(c, op, "the node is out of memory");
             return;
         }
         memcpy(op->value, record->ciphertext.ptr, record->ciphertext.len);
@@ -63,10 +63,10 @@ static void report_found(struct consensus *a, struct consensus_op *op,
         op->result.version = store_record_version(record);
         op->result.expires_unix_ms = record->expires_unix_ms;
     }
-    op_complete(a, op, CONSENSUS_FOUND);
+    op_complete(c, op, CONSENSUS_FOUND);
 }
 
-static void report_written(struct consensus *a, struct consensus_op *op,
+static void report_written(struct consensus *c, struct consensus_op *op,
                            const struct store_stamp *stamp, bool is_durable) {
     op->result =
         (struct consensus_result){ .has_value = op->attempt.had_value,
@@ -74,7 +74,7 @@ static void report_written(struct consensus *a, struct consensus_op *op,
                                    .version = op->attempt.proposal.version,
                                    .stamp = *stamp,
                                    .expires_unix_ms = op->attempt.proposal.expires_unix_ms };
-    op_complete(a, op, CONSENSUS_WRITTEN);
+    op_complete(c, op, CONSENSUS_WRITTEN);
 }
 
 /* Returns a delete that follows the record. Its version is the open ballot. */
@@ -88,7 +88,7 @@ static struct consensus_proposal successor_of(const struct consensus_env *env,
                                         .parent_hlc = store_record_version(record).hlc };
 }
 
-static void propose_own(struct consensus *a, const struct consensus_env *env,
+static void propose_own(struct consensus *c, const struct consensus_env *env,
                         struct consensus_op *op, const struct store_record *record) {
     const struct consensus_call *call = &op->call;
     struct consensus_proposal p = successor_of(env, op, record);
@@ -103,78 +103,78 @@ static void propose_own(struct consensus *a, const struct consensus_env *env,
     struct store_written admitted;
     if (store_admit(env->store, &write, &admitted).err != E_OK) {
         op->result = (struct consensus_result){ .refusal = admitted.refusal };
-        op_complete(a, op, CONSENSUS_REFUSED);
-    } else if (!pending_has_room(a, env, &p)) {
-        round_retry(a, env, op);
+        op_complete(c, op, CONSENSUS_REFUSED);
+    } else if (!pending_has_room(c, env, &p)) {
+        round_retry(c, env, op);
     } else {
-        op->attempt = (struct attempt){ p, a->voters.epoch, had_value };
-        round_propose(a, env, op, &p);
+        op->attempt = (struct attempt){ p, c->voters.epoch, had_value };
+        round_propose(c, env, op, &p);
     }
 }
 
 /* An earlier Accept of this operation did not report a majority, but another node may have completed it.
  * Returns true if the attempt has provably lost, so that the operation starts afresh. */
-static bool resolve_attempt(struct consensus *a, const struct consensus_env *env,
+static bool resolve_attempt(struct consensus *c, const struct consensus_env *env,
                             struct consensus_op *op, const struct store_record *record) {
     const struct attempt *attempt = &op->attempt;
     const struct store_stamp version = store_record_version(record);
     if (is_same(&version, &attempt->proposal.version) || op->round.has_child) {
-        report_written(a, op, &record->stamp, true);
+        report_written(c, op, &record->stamp, true);
         return false;
     }
     /* With no record the key is unchanged, unless this very version may have been collected. */
     bool may_be_collected = !store_is_after_collected(env->store, &attempt->proposal.version);
     if (version.hlc == attempt->proposal.parent_hlc && !may_be_collected) {
-        round_propose(a, env, op, &attempt->proposal);
+        round_propose(c, env, op, &attempt->proposal);
         return false;
     }
     /* Had the attempt won, a majority of this voter set would have accepted its successor. */
-    if (store_writer_is_ballot(record->stamp.writer) && attempt->epoch == a->voters.epoch &&
+    if (store_writer_is_ballot(record->stamp.writer) && attempt->epoch == c->voters.epoch &&
         record->stamp.hlc > attempt->proposal.version.hlc &&
-        op->round.no_child_count >= round_majority(a)) {
+        op->round.no_child_count >= round_majority(c)) {
         op->attempt = (struct attempt){ 0 };
         return true;
     }
-    op_fail(a, op, "the key changed while the write was in doubt");
+    op_fail(c, op, "the key changed while the write was in doubt");
     return false;
 }
 
 /* A majority has the record, and none of it has reported a later state. */
-static void conclude(struct consensus *a, const struct consensus_env *env, struct consensus_op *op,
+static void conclude(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                      const struct store_record *record) {
-    if (has_attempt(op) && !resolve_attempt(a, env, op, record)) {
+    if (has_attempt(op) && !resolve_attempt(c, env, op, record)) {
         return;
     }
     bool writes = should_write(&op->call, record);
     if (!writes && !should_expire(record)) {
-        report_found(a, op, record);
+        report_found(c, op, record);
     } else if (op->round.ask.phase == CONSENSUS_READ) {
-        round_end(a, env, op, 0);
+        round_end(c, env, op, 0);
     } else if (writes) {
-        propose_own(a, env, op, record);
+        propose_own(c, env, op, record);
     } else {
         const struct consensus_proposal tombstone = successor_of(env, op, record);
-        round_propose(a, env, op, &tombstone);
+        round_propose(c, env, op, &tombstone);
     }
 }
 
 /* A majority has answered a Read or a Prepare. Returns false if the operation has to wait. */
-static bool evaluate(struct consensus *a, const struct consensus_env *env,
+static bool evaluate(struct consensus *c, const struct consensus_env *env,
                      struct consensus_op *op) {
     struct round *round = &op->round;
     /* Paxos phase 2a: the highest proposal may be decided, so this ballot must carry it on. */
     if (op->found != NULL && op->found->proposal.ballot > round->top.hlc &&
         !proposal_is_obsolete(env, &op->found->proposal)) {
-        round_propose(a, env, op, &op->found->proposal);
+        round_propose(c, env, op, &op->found->proposal);
         return true;
     }
     if (op->is_cleanup) {
-        op_complete(a, op, CONSENSUS_FOUND);
+        op_complete(c, op, CONSENSUS_FOUND);
         return true;
     }
     const struct store_record record = key_record(env, op->call.app_id, op->call.key);
-    if (round->top_count >= round_majority(a) && is_same(&record.stamp, &round->top)) {
-        conclude(a, env, op, &record);
+    if (round->top_count >= round_majority(c) && is_same(&record.stamp, &round->top)) {
+        conclude(c, env, op, &record);
         return true;
     }
     /* The record is still spreading. Wait briefly for the other answers or a pull, then ask again. */
@@ -185,48 +185,48 @@ static bool evaluate(struct consensus *a, const struct consensus_env *env,
     return false;
 }
 
-static bool advance_round(struct consensus *a, const struct consensus_env *env,
+static bool advance_round(struct consensus *c, const struct consensus_env *env,
                           struct consensus_op *op) {
     const struct round *round = &op->round;
-    uint32_t majority = round_majority(a);
+    uint32_t majority = round_majority(c);
     bool has_majority = round->granted_count >= majority;
     if (has_majority && round->ask.phase == CONSENSUS_ACCEPT) {
         op->state = OP_DECIDED;
         return true;
     }
-    if (round->is_void || round->refused_count > a->voters.count - majority ||
+    if (round->is_void || round->refused_count > c->voters.count - majority ||
         env->now.mono_ms >= op->ballot_ends_at_ms) {
-        round_retry(a, env, op);
+        round_retry(c, env, op);
         return true;
     }
-    if (has_majority && evaluate(a, env, op)) {
+    if (has_majority && evaluate(c, env, op)) {
         return true;
     }
     if (env->now.mono_ms < op->due_at_ms) {
         return false;
     }
-    round_end(a, env, op, 0); /* The grace period was its backoff. */
+    round_end(c, env, op, 0); /* The grace period was its backoff. */
     op->retry_count++;
-    a->stats.retry_count++;
+    c->stats.retry_count++;
     return true;
 }
 
-bool op_advance(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
+bool op_advance(struct consensus *c, const struct consensus_env *env, struct consensus_op *op) {
     if (op->state == OP_DONE || op->state == OP_DECIDED) {
         return false;
     }
-    if (a->agreement != REPLICA_AGREEMENT_ON) {
-        op_fail(a, op, replica_agreement_reason(a->agreement));
+    if (c->agreement != REPLICA_AGREEMENT_ON) {
+        op_fail(c, op, replica_agreement_reason(c->agreement));
         return true;
     }
     if (!has_attempt(op) && env->now.mono_ms >= op->call.give_up_at_ms) {
-        consensus_give_up(a, op);
+        consensus_give_up(c, op);
         return true;
     }
     if (op->state == OP_ASKING) {
-        return advance_round(a, env, op);
+        return advance_round(c, env, op);
     }
-    return env->now.mono_ms >= op->due_at_ms && begin(a, env, op);
+    return env->now.mono_ms >= op->due_at_ms && begin(c, env, op);
 }
 
 /* The record's stamp is the ballot, so records are ordered like decisions. A ballot may be ahead of the
@@ -250,32 +250,32 @@ static struct store_remote record_for(const struct consensus_env *env,
 }
 
 /* If the commit fails, the proposal stays pending on the voters, and a later ballot completes it. */
-static void commit(struct consensus *a, const struct consensus_env *env, struct consensus_op *op) {
+static void commit(struct consensus *c, const struct consensus_env *env, struct consensus_op *op) {
     const struct consensus_proposal *p = &op->round.ask.proposal;
     const struct store_remote record = record_for(env, p);
     /* Peers assume that this node issues no stamp that is older than the clock skew. */
-    bool is_late = env->now.mono_ms >= op->ballot_ends_at_ms + a->cfg.ballot_ms;
+    bool is_late = env->now.mono_ms >= op->ballot_ends_at_ms + c->cfg.ballot_ms;
     if (is_late || store_commit(env->store, &record, env->now.unix_ms).err != E_OK) {
-        round_retry(a, env, op);
+        round_retry(c, env, op);
         return;
     }
-    a->has_changed = true;
-    a->stats.finished_count += store_stamp_is_none(&record.replaced) ? 0 : 1;
+    c->has_changed = true;
+    c->stats.finished_count += store_stamp_is_none(&record.replaced) ? 0 : 1;
     if (is_same(&p->version, &op->attempt.proposal.version)) {
-        report_written(a, op, &record.stamp, false);
+        report_written(c, op, &record.stamp, false);
     } else if (op->is_cleanup) {
-        op_complete(a, op, CONSENSUS_FOUND);
+        op_complete(c, op, CONSENSUS_FOUND);
     } else {
-        round_end(a, env, op, 0);
+        round_end(c, env, op, 0);
     }
 }
 
 /* In ballot order: the version vector covers all earlier ballots of this node with each commit, and peers
  * never fetch a record that their vector covers. */
-bool op_commit_decided(struct consensus *a, const struct consensus_env *env) {
+bool op_commit_decided(struct consensus *c, const struct consensus_env *env) {
     bool has_any = false;
-    while (a->ballots != NULL && a->ballots->state == OP_DECIDED) {
-        commit(a, env, a->ballots);
+    while (c->ballots != NULL && c->ballots->state == OP_DECIDED) {
+        commit(c, env, c->ballots);
         has_any = true;
     }
     return has_any;

@@ -97,7 +97,7 @@ struct consensus {
     struct consensus_cfg cfg;
     struct siphash_key hash_key;
     uint8_t incarnation[STORE_WRITER_BYTES]; /* All state below belongs to it. */
-    struct replica_voters voters;            /* As of the last consensus_refresh, like the next. */
+    struct voters_view voters;               /* As of the last consensus_refresh, like the next. */
     enum replica_agreement agreement;
 
     struct slot *slots;
@@ -129,11 +129,11 @@ static inline uint64_t min_u64(uint64_t a, uint64_t b) {
 static inline size_t proposal_bytes(const struct consensus_proposal *p) {
     return p->key.len + p->ciphertext.len;
 }
-static inline struct slot *slot_of(const struct consensus *a, uint64_t hash) {
-    return &a->slots[hash % a->cfg.slot_count];
+static inline struct slot *slot_of(const struct consensus *c, uint64_t hash) {
+    return &c->slots[hash % c->cfg.slot_count];
 }
-static inline bool can_vote(const struct consensus *a) {
-    return a->agreement == REPLICA_AGREEMENT_ON && a->voters.own_idx < a->voters.count;
+static inline bool can_vote(const struct consensus *c) {
+    return c->agreement == REPLICA_AGREEMENT_ON && c->voters.own_idx < c->voters.count;
 }
 static inline bool has_attempt(const struct consensus_op *op) {
     return !store_stamp_is_none(&op->attempt.proposal.version);
@@ -141,7 +141,7 @@ static inline bool has_attempt(const struct consensus_op *op) {
 
 /* ---- pending.c ---- */
 
-uint64_t key_hash(const struct consensus *a, uint64_t app_id, struct span key);
+uint64_t key_hash(const struct consensus *c, uint64_t app_id, struct span key);
 /* Returns the key's record in any state, borrowed from the store. Without a record the stamp is none and
  * the state is STORE_TOMBSTONE. */
 struct store_record key_record(const struct consensus_env *env, uint64_t app_id, struct span key);
@@ -152,69 +152,69 @@ RC proposal_move(struct consensus_proposal *p, struct arena *arena);
 /* Returns true if the local store has passed the proposal: it can never take effect. */
 bool proposal_is_obsolete(const struct consensus_env *env, const struct consensus_proposal *p);
 /* Returns the pending proposal of p's key, or NULL. */
-struct pending *pending_find(const struct consensus *a, uint64_t hash,
+struct pending *pending_find(const struct consensus *c, uint64_t hash,
                              const struct consensus_proposal *p);
 /* Returns true if the limits allow one more proposal. May drop obsolete ones. */
-bool pending_has_room(struct consensus *a, const struct consensus_env *env,
+bool pending_has_room(struct consensus *c, const struct consensus_env *env,
                       const struct consensus_proposal *p);
 /* Stores a copy, unless the key has a proposal with a ballot at least as high. Ignores the limits. NOMEM. */
-RC pending_put(struct consensus *a, const struct consensus_env *env,
+RC pending_put(struct consensus *c, const struct consensus_env *env,
                const struct consensus_proposal *p);
 /* Drops obsolete proposals: all of them, or only up to the first that is not obsolete. */
-void pending_sweep(struct consensus *a, const struct consensus_env *env, bool is_full);
-void pending_clear(struct consensus *a);
+void pending_sweep(struct consensus *c, const struct consensus_env *env, bool is_full);
+void pending_clear(struct consensus *c);
 
 /* ---- voter.c ---- */
 
 /* Returns the ballot that a Prepare for this hash must exceed. */
-uint64_t voter_promised(const struct consensus *a, uint64_t hash);
+uint64_t voter_promised(const struct consensus *c, uint64_t hash);
 /* Promises the ballot for every key. */
-void voter_raise_floor(struct consensus *a, uint64_t ballot);
+void voter_raise_floor(struct consensus *c, uint64_t ballot);
 /* Answers one ask. The answer's pending proposal is borrowed until the next call. */
-void voter_answer(struct consensus *a, const struct consensus_env *env,
+void voter_answer(struct consensus *c, const struct consensus_env *env,
                   const struct consensus_ask *ask, struct consensus_answer *out);
 
 /* ---- round.c ---- */
 
 /* Starts a Read, or a Prepare with a new ballot. Backs off if the clock allows no ballot. */
-void round_begin(struct consensus *a, const struct consensus_env *env, struct consensus_op *op,
+void round_begin(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                  enum consensus_phase phase);
 /* Starts the Accept of the open ballot. Borrows key and value until the round ends. */
-void round_propose(struct consensus *a, const struct consensus_env *env, struct consensus_op *op,
+void round_propose(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                    const struct consensus_proposal *p);
 /* Counts one voter's answer. */
-void round_count(const struct consensus *a, const struct consensus_env *env,
+void round_count(const struct consensus *c, const struct consensus_env *env,
                  struct consensus_op *op, const struct consensus_answer *answer);
-uint32_t round_majority(const struct consensus *a);
+uint32_t round_majority(const struct consensus *c);
 /* Returns a random delay that grows with the operation's retries. */
 uint64_t round_backoff_ms(const struct consensus_env *env, const struct consensus_op *op);
 /* Ends the round and its ballot. The next round starts after delay_ms. */
-void round_end(struct consensus *a, const struct consensus_env *env, struct consensus_op *op,
+void round_end(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                uint64_t delay_ms);
 /* Ends the round and its ballot, and backs off. */
-void round_retry(struct consensus *a, const struct consensus_env *env, struct consensus_op *op);
+void round_retry(struct consensus *c, const struct consensus_env *env, struct consensus_op *op);
 /* Completes the operation with op->result and this outcome. */
-void op_complete(struct consensus *a, struct consensus_op *op, enum consensus_outcome outcome);
+void op_complete(struct consensus *c, struct consensus_op *op, enum consensus_outcome outcome);
 /* Completes the operation as UNKNOWN if it has an attempt, otherwise as UNAVAILABLE. */
-void op_fail(struct consensus *a, struct consensus_op *op, const char *reason);
+void op_fail(struct consensus *c, struct consensus_op *op, const char *reason);
 
 /* ---- evaluate.c ---- */
 
 /* Makes one transition of an operation in progress. Returns false if it has to wait. */
-bool op_advance(struct consensus *a, const struct consensus_env *env, struct consensus_op *op);
+bool op_advance(struct consensus *c, const struct consensus_env *env, struct consensus_op *op);
 /* Commits decided ballots, up to the first one that is still open. Returns true if there was any. */
-bool op_commit_decided(struct consensus *a, const struct consensus_env *env);
+bool op_commit_decided(struct consensus *c, const struct consensus_env *env);
 
 /* ---- consensus.c ---- */
 
 /* Follows changes of the incarnation and of the voter set. Every entry point calls it first. */
-void consensus_refresh(struct consensus *a, const struct consensus_env *env);
+void consensus_refresh(struct consensus *c, const struct consensus_env *env);
 
 /* ---- handover.c ---- */
 
 /* Reads this voter's proposals with a sequence above `after` into the arena. NOMEM. */
-RC handover_read(const struct consensus *a, uint64_t after, struct arena *arena,
+RC handover_read(const struct consensus *c, uint64_t after, struct arena *arena,
                  struct consensus_handover *out);
 /* Imports a page from voter voter_idx. NOMEM, QUOTA: request it again. */
-RC handover_import(struct consensus *a, const struct consensus_env *env, uint32_t voter_idx,
+RC handover_import(struct consensus *c, const struct consensus_env *env, uint32_t voter_idx,
                    const struct consensus_handover *page);

@@ -1,47 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* That nothing is missing here (docs/reference/replication-proof.md, section 9). */
-#include "replica/council.h"
 #include "replica/internal.h"
 
 uint64_t replica_ask_absence(struct replica *r) {
-    r->absence_turn = ++r->turn;
+    r->absence_turn = ++r->membership.turn;
     return r->absence_turn;
 }
 
 /* N - W others meet every set of W members that this node is not in. One more, while such a set may
  * be of other members than this node counts, or this node may lack what it had acknowledged. */
 static uint32_t needed_count(const struct replica *r) {
-    size_t least = start_needed_count(r);
+    size_t least = membership_read_count(&r->membership);
     bool is_sure = r->is_whole && !r->is_changing;
     return (uint32_t)(is_sure && least > 0 ? least - 1 : least);
 }
 
 struct since {
     uint64_t turn;
-    uint64_t voter_set;
+    uint64_t set_number;
 };
 
-static bool was_asked(const struct member *m, const uint8_t incarnation[static STORE_WRITER_BYTES],
+static bool was_asked(const struct peer *p, const uint8_t incarnation[static STORE_WRITER_BYTES],
                       const void *arg) {
     const struct since *since = arg;
-    return m->clean.turn > since->turn && id_equal(m->clean.by, incarnation) &&
-           m->clean.former >= since->voter_set;
+    return p->pass.turn > since->turn && id_equal(p->pass.by, incarnation) &&
+           p->pass.caught_up_number >= since->set_number;
 }
 
 void replica_prove_absence(const struct replica *r, uint64_t moment, struct replica_absence *out) {
     *out = (struct replica_absence){ .needed_count = needed_count(r) };
     for (size_t i = 0; i < r->count; i++) {
-        out->asked_count += r->members[i].clean.turn > moment ? 1 : 0;
+        out->asked_count += r->members[i].peer.pass.turn > moment ? 1 : 0;
     }
     out->is_proven = r->in_service && out->asked_count >= out->needed_count;
-    if (r->voter_set.number != 0) {
-        const struct since since = { moment, r->voter_set.number };
-        const struct voter_set_question q = {
-            .holds = was_asked, .arg = &since, .own = voter_set_has_own_former(r), .is_read = true
-        };
-        out->is_proven = (out->is_proven || !voter_set_is_mixed(r)) && voter_set_holds(r, &q);
+    if (voters_current(r->voters)->number != 0) {
+        const struct since since = { moment, voters_current(r->voters)->number };
+        const struct voters_question q = { .holds = was_asked,
+                                           .arg = &since,
+                                           .own = voters_is_caught_up(r->voters),
+                                           .is_read = true };
+        out->is_proven = (out->is_proven || !voters_count_listed(r->voters)) &&
+                         voters_have_quorum(r->voters, &q);
         out->is_proven = r->in_service && out->is_proven;
-        out->needed_count = voter_set_needed_count(r);
+        out->needed_count = voters_read_count(r->voters);
     }
 }
 

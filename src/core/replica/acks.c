@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
 
 /* A state counts for so many intervals. */
@@ -12,7 +11,7 @@
 
 /* Whether the member's latest vector stands for what its living boot holds. */
 static bool counts(const struct member *m) {
-    return m->shown.latest != NULL && incarnations_is_present(&m->incarnations, m->shown.by);
+    return m->shown.latest != NULL && incarnations_is_present(&m->peer.incarnations, m->shown.by);
 }
 
 static bool has_acked(const struct member *m, const struct store_stamp *stamp) {
@@ -27,20 +26,21 @@ uint32_t replica_acks(const struct replica *r, const struct store_stamp *stamp) 
     return count;
 }
 
-static bool has_stamp(const struct member *m, const uint8_t incarnation[static STORE_WRITER_BYTES],
+static bool has_stamp(const struct peer *p, const uint8_t incarnation[static STORE_WRITER_BYTES],
                       const void *arg) {
+    const struct member *m = member_of(p);
     return id_equal(m->shown.by, incarnation) && has_acked(m, arg);
 }
 
 bool replica_has_quorum(const struct replica *r, const struct store_stamp *stamp) {
-    const struct voter_set_question q = { .holds = has_stamp, .arg = stamp, .own = true };
-    bool counts_listed = r->voter_set.number == 0 || voter_set_is_mixed(r);
-    return (r->voter_set.number == 0 || voter_set_holds(r, &q)) &&
-           (!counts_listed || replica_acks(r, stamp) >= replica_acks_for_quorum(r));
+    const struct voters_question q = { .holds = has_stamp, .arg = stamp, .own = true };
+    return voters_have_quorum(r->voters, &q) &&
+           (!voters_count_listed(r->voters) ||
+            replica_acks(r, stamp) >= replica_acks_for_quorum(r));
 }
 
 uint32_t replica_acks_for_quorum(const struct replica *r) {
-    return (uint32_t)((listed_other_count(r) + 1) / 2);
+    return membership_write_count(&r->membership);
 }
 
 uint32_t replica_other_count(const struct replica *r) {
@@ -50,7 +50,8 @@ uint32_t replica_other_count(const struct replica *r) {
 bool replica_living_have(const struct replica *r, const struct store_stamp *stamp) {
     for (size_t i = 0; i < r->count; i++) {
         const struct member *m = &r->members[i];
-        if (member_heard_ms(m) != 0 && !member_is_silent(r, m) && !has_acked(m, stamp)) {
+        if (peer_heard_ms(&m->peer) != 0 && !membership_is_silent(&r->membership, &m->peer) &&
+            !has_acked(m, stamp)) {
             return false;
         }
     }
@@ -68,16 +69,16 @@ static struct poll ask_around(const struct replica *r, uint64_t now_ms) {
     struct poll poll = { 0 };
     for (size_t i = 0; i < r->count; i++) {
         const struct member *m = &r->members[i];
-        if (m->said.ms == 0 || !m->said.in_service ||
-            now_ms - m->said.ms > HEARD_INTERVALS * span_ms) {
+        if (m->peer.said.ms == 0 || !m->peer.said.in_service ||
+            now_ms - m->peer.said.ms > HEARD_INTERVALS * span_ms) {
             continue;
         }
         poll.heard_count++;
-        if (m->said.head_block > r->head_block &&
-            m->said.head_block - r->head_block > r->cfg.head_lag_max) {
+        if (m->peer.said.head_block > r->head_block &&
+            m->peer.said.head_block - r->head_block > r->cfg.head_lag_max) {
             poll.behind_count++;
         }
-        if (llabs((long long)m->said.clock_ahead_ms) > r->cfg.clock_skew_ms) {
+        if (llabs((long long)m->peer.said.clock_ahead_ms) > r->cfg.clock_skew_ms) {
             poll.skewed_count++;
         }
     }
@@ -99,7 +100,7 @@ bool replica_is_level(const struct replica *r, const struct replica_now *now, st
                    poll.skewed_count, poll.heard_count, r->cfg.clock_skew_ms);
         return false;
     }
-    if (voter_set_waits_for_voter(r, now->mono_ms)) {
+    if (now->mono_ms < r->voter_due_ms && voters_may_join(r->voters)) {
         status_set(why, STATUS_UNAVAILABLE, "it does not count for QUORUM yet");
         return false;
     }

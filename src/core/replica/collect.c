@@ -12,14 +12,9 @@
  * any vector used now was shown, so a later boot has pulled only from those who knew as much. */
 static bool has_settled(const struct replica *r, struct member *m, uint64_t now_ms) {
     shown_age(&m->shown, r->cfg.settle_ms, now_ms);
-    return m->shown.settled != NULL && incarnations_is_present(&m->incarnations, m->shown.by) &&
-           now_ms - m->incarnations.present_ms <= r->cfg.settle_ms;
-}
-
-uint64_t member_all_unix_ms(const struct replica *r, const struct member *m) {
-    uint64_t skew_ms = r->cfg.clock_skew_ms;
-    bool is_sure = m->incarnations.heard_count == 0 && m->clean.unix_ms > skew_ms;
-    return is_sure ? m->clean.unix_ms - skew_ms : 0;
+    return m->shown.settled != NULL &&
+           incarnations_is_present(&m->peer.incarnations, m->shown.by) &&
+           now_ms - m->peer.incarnations.present_ms <= r->cfg.settle_ms;
 }
 
 bool rest_covers(const struct store *s, uint64_t hlc) {
@@ -118,8 +113,8 @@ static bool has_arrived(const struct replica *r, const struct bound *b, uint64_t
  * (end_boot). Not for who fell silent: one start a day that nobody stops on chain would keep it for ever. */
 static void renew(const struct replica *r, struct bound *b, const struct replica_now *now) {
     uint64_t arrived_unix_ms = now->unix_ms - (now->mono_ms - b->at_ms) + r->cfg.settle_ms;
-    for (size_t i = 0; i < r->departed_count && i < REPLICA_MEMBER_COUNT_MAX; i++) {
-        const struct departed *d = &r->departed[i];
+    for (size_t i = 0; i < r->membership.departed_count && i < REPLICA_MEMBER_COUNT_MAX; i++) {
+        const struct departed *d = &r->membership.departed[i];
         bool was_pulled = d->all_unix_ms + r->cfg.clock_skew_ms >= arrived_unix_ms;
         if (d->is_set && d->left_ms == d->unlisted_ms && d->left_ms > b->at_ms && !was_pulled) {
             b->at_ms = d->left_ms;
@@ -148,7 +143,7 @@ uint64_t members_pulled_unix_ms(const struct replica *r, const struct replica_no
     uint64_t unix_ms = now->unix_ms;
     for (size_t i = 0; i < r->count; i++) {
         const struct member *m = &r->members[i];
-        bool is_given_up = m->is_away && now->mono_ms - member_heard_ms(m) >= patience_ms;
+        bool is_given_up = m->is_away && now->mono_ms - peer_heard_ms(&m->peer) >= patience_ms;
         if (!is_given_up && m->clean.unix_ms != 0 && m->clean.unix_ms < unix_ms) {
             unix_ms = m->clean.unix_ms;
         }
@@ -196,7 +191,8 @@ static void compact(struct replica *r, struct store *s, const struct replica_now
 
 static bool knows_members(const struct replica *r, uint64_t now_ms) {
     uint64_t age_max_ms = r->cfg.members_age_max_ms;
-    return r->has_members && (age_max_ms == 0 || now_ms - r->members_ms <= age_max_ms);
+    return r->membership.has_list &&
+           (age_max_ms == 0 || now_ms - r->membership.list_ms <= age_max_ms);
 }
 
 void replica_collect(struct replica *r, struct store *s, size_t step_max,

@@ -8,6 +8,8 @@
 
 #include "replica/internal.h"
 
+/* Digests are compared once in this many intervals. */
+#define DIGEST_INTERVALS 6
 /* A suspected app that is not compared again in ten minutes is gone. */
 #define SUSPECT_HLC (UINT64_C(600000) << STORE_HLC_LOGICAL_BITS)
 
@@ -24,6 +26,10 @@ struct comparison {
     struct replica_digest at[];
 };
 
+uint64_t digest_interval_ms(const struct replica *r) {
+    return (uint64_t)DIGEST_INTERVALS * r->cfg.interval_ms;
+}
+
 void comparison_close(struct comparison **comparison) {
     if (*comparison != NULL) {
         vector_close(&(*comparison)->known);
@@ -35,7 +41,7 @@ void comparison_close(struct comparison **comparison) {
 /* Whether a pass of the member goes on. One whose sender has died in the middle of it is over: the
  * others take from here what came with it. */
 static bool has_open_pass(const struct member *m) {
-    return m->has_partial && m->reach != REACH_SILENT && m->reach != REACH_STARTING;
+    return m->has_partial && m->peer.reach != REACH_SILENT && m->peer.reach != REACH_STARTING;
 }
 
 /* A page may bring what was written after its vector was copied: the next one covers that. What is not
@@ -75,7 +81,7 @@ static bool is_ordered(const struct replica_digests *theirs, uint64_t after_app_
 }
 
 static bool is_sound(const struct member *m, const struct replica_digests *theirs) {
-    return id_equal(theirs->state.incarnation, m->incarnations.present) &&
+    return id_equal(theirs->state.incarnation, m->peer.incarnations.present) &&
            theirs->count <= REPLICA_DIGEST_APP_COUNT_MAX && (theirs->count > 0 || !theirs->more) &&
            theirs->known.count <= REPLICA_KNOWN_COUNT_MAX &&
            is_ordered(theirs, m->compared.after_app_id);
@@ -90,7 +96,7 @@ static RC keep(struct replica *r, const struct member *m, const struct replica_d
         free(c);
         return rc;
     }
-    c->wallet = m->wallet;
+    c->wallet = m->peer.wallet;
     memcpy(c->incarnation, theirs->state.incarnation, sizeof(c->incarnation));
     c->until_ms = until_ms;
     c->done_app_id = m->compared.after_app_id;
@@ -261,7 +267,7 @@ bool digest_go_on(struct replica *r, const struct store *s, const struct replica
         return false;
     }
     struct member *m = member_find(r, &c->wallet);
-    if (m == NULL || !id_equal(m->incarnations.present, c->incarnation) ||
+    if (m == NULL || !id_equal(m->peer.incarnations.present, c->incarnation) ||
         now->mono_ms >= c->until_ms) {
         comparison_close(&r->comparison);
         return false;

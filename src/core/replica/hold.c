@@ -53,7 +53,7 @@ bool replica_is_held(const struct replica *r, uint8_t id[static REPLICA_HOLD_BYT
 
 void replica_end_hold(struct replica *r) {
     uint8_t id[REPLICA_HOLD_BYTES];
-    r->vote.begins_anew = replica_is_held(r, id) && !replica_hold_is_takeover(id);
+    voters_note_recovery(r->voters, replica_is_held(r, id) && !replica_hold_is_takeover(id));
     remove_hold(r, find_hold(r, r->secret_hash));
     r->source = r->source == SOURCE_NONE ? SOURCE_OWN : r->source;
 }
@@ -89,7 +89,7 @@ bool hold_is_due(const struct replica *r) {
 void hold_if_incomplete(struct replica *r) {
     uint8_t id[REPLICA_HOLD_BYTES];
     if (hold_is_due(r)) {
-        memcpy(id, r->own, sizeof(id));
+        memcpy(id, r->membership.own, sizeof(id));
         memcpy(id, REPLICA_HOLD_SNAPSHOT, sizeof(REPLICA_HOLD_SNAPSHOT) - 1);
         replica_set_hold(r, r->secret_hash, id);
     }

@@ -43,7 +43,7 @@ static bool open_lost(struct replica *r, uint64_t now_ms) {
 /* The first bytes of a wallet are as good as all: who makes two that are equal has one vote less. */
 static uint64_t vote_of(const struct member *m) {
     uint64_t by = 0;
-    memcpy(&by, m->wallet.bytes, sizeof(by));
+    memcpy(&by, m->peer.wallet.bytes, sizeof(by));
     return by;
 }
 

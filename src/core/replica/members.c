@@ -5,95 +5,6 @@
 
 #include "replica/internal.h"
 
-/* A member was reached if its last pull ended well at most this many intervals ago. */
-#define REACHED_INTERVALS 2
-
-struct member *member_find(struct replica *r, const struct wallet *wallet) {
-    for (size_t i = 0; i < r->count; i++) {
-        if (wallet_equal(&r->members[i].wallet, wallet)) {
-            return &r->members[i];
-        }
-    }
-    return NULL;
-}
-
-struct task *ahead_of_ticket(struct replica *r, uint32_t ticket, struct member **out) {
-    for (size_t i = 0; i < r->count; i++) {
-        struct member *m = &r->members[i];
-        for (size_t k = 0; k < m->ahead_count; k++) {
-            if (m->ahead[k].ticket == ticket) {
-                *out = m;
-                return &m->ahead[k];
-            }
-        }
-    }
-    return NULL;
-}
-
-struct member *member_of_ticket(struct replica *r, uint32_t ticket) {
-    for (size_t i = 0; i < r->count; i++) {
-        const struct task *t = &r->members[i].task;
-        if (t->kind != REPLICA_IDLE && t->ticket == ticket) {
-            return &r->members[i];
-        }
-    }
-    return NULL;
-}
-
-void member_close(struct member *m) {
-    shown_clear(&m->shown);
-    vector_close(&m->partial);
-    free(m->url);
-    *m = (struct member){ 0 };
-}
-
-void member_restart(struct member *m) {
-    shown_clear(&m->shown);
-    vector_close(&m->partial);
-    /* Its boots are no matter of ours: what was proven of them stays so. */
-    struct member fresh = { .wallet = m->wallet,
-                            .url = m->url,
-                            .instance_id = m->instance_id,
-                            .incarnations = m->incarnations,
-                            .spoke = m->spoke,
-                            .returned = m->returned,
-                            .seen_ms = m->seen_ms, /* Or one that was never heard would be away. */
-                            .lead = { .first_until_ms = m->lead.first_until_ms },
-                            .said = m->said,
-                            .reach = m->reach == REACH_ANSWERS ? REACH_ANSWERS : REACH_NONE };
-    fresh.said.in_service = false;
-    fresh.said.answered_ms = 0;
-    *m = fresh;
-}
-
-void member_hear(struct member *m, const struct replica_state *state,
-                 const struct replica_now *now) {
-    m->said.ms = now->mono_ms;
-    m->said.unix_ms = state->unix_ms;
-    m->said.head_block = state->head_block;
-    /* Both are below 2^63, or the clock is so far off that any number says it. */
-    m->said.clock_ahead_ms =
-        (int64_t)(state->unix_ms & INT64_MAX) - (int64_t)(now->unix_ms & INT64_MAX);
-    m->said.in_service = state->in_service;
-}
-
-bool member_is_reachable(const struct replica *r, const struct member *m, uint64_t now_ms) {
-    uint64_t span_ms = r->cfg.interval_ms > r->cfg.wait_ms ? r->cfg.interval_ms : r->cfg.wait_ms;
-    return m->reach == REACH_ANSWERS && now_ms - m->ok_ms <= REACHED_INTERVALS * span_ms;
-}
-
-uint64_t member_heard_ms(const struct member *m) {
-    return m->said.ms > m->said.answered_ms ? m->said.ms : m->said.answered_ms;
-}
-
-bool member_is_silent(const struct replica *r, const struct member *m) {
-    uint64_t heard_ms = member_heard_ms(m);
-    /* now_ms is of the last step, and an answer may be later: a difference would wrap. */
-    return r->now_ms >= (heard_ms == 0 ? r->vote.voter_set_ms : heard_ms) + r->cfg.voter_silence_ms;
-}
-
-/* ---- replica_set_members ---- */
-
 static bool same_text(const char *a, const char *b) {
     return span_equal(span_str(a), span_str(b));
 }
@@ -145,15 +56,16 @@ static RC roster_add(struct roster *roster, const struct replica_member *wanted)
     ENSURE(url != NULL, NOMEM);
     memcpy(url, wanted->url, len);
     roster->members[roster->count++] =
-        (struct member){ .wallet = wanted->wallet, .url = url, .instance_id = wanted->instance_id };
+        (struct member){ .peer = { .wallet = wanted->wallet, .instance_id = wanted->instance_id },
+                         .url = url };
     return OK;
 }
 
 static RC roster_fill(struct roster *roster, const struct replica_member *self,
                       const struct replica_member *members, size_t count) {
-    size_t room = count < REPLICA_MEMBER_COUNT_MAX ? count : REPLICA_MEMBER_COUNT_MAX;
-    roster->members = calloc(room + 1, sizeof(*roster->members));
-    roster->settled = calloc(room + 1, sizeof(*roster->settled));
+    size_t capacity = count < REPLICA_MEMBER_COUNT_MAX ? count : REPLICA_MEMBER_COUNT_MAX;
+    roster->members = calloc(capacity + 1, sizeof(*roster->members));
+    roster->settled = calloc(capacity + 1, sizeof(*roster->settled));
     ENSURE(roster->members != NULL, NOMEM);
     ENSURE(roster->settled != NULL, NOMEM);
     for (size_t i = 0; i < count; i++) {
@@ -164,98 +76,10 @@ static RC roster_fill(struct roster *roster, const struct replica_member *self,
     return OK;
 }
 
-uint64_t member_had_unix_ms(const struct member *m) {
-    return m->clean.unix_ms != 0 ? m->clean.unix_ms : m->since_unix_ms;
-}
-
-void note_bound(struct replica *r, const struct member *m, uint64_t now_ms) {
-    uint64_t skew_ms = r->cfg.clock_skew_ms;
-    uint64_t had_unix_ms = member_had_unix_ms(m);
-    uint64_t all_unix_ms = had_unix_ms > skew_ms ? had_unix_ms - skew_ms : 0;
-    struct bound *b = &r->new_bound;
-    if (!b->is_set || all_unix_ms < b->all_unix_ms) {
-        b->all_unix_ms = all_unix_ms;
-    }
-    b->is_set = true;
-    b->at_ms = now_ms;
-}
-
-static void note_departed(struct replica *r, const struct member *m, uint64_t now_ms) {
-    note_bound(r, m, now_ms);
-    r->has_orphans = r->has_orphans || m->has_partial;
-    struct departed *d = &r->departed[r->departed_count++ % REPLICA_MEMBER_COUNT_MAX];
-    *d = (struct departed){ .is_set = true,
-                            .wallet = m->wallet,
-                            .all_unix_ms = member_all_unix_ms(r, m),
-                            .left_ms = now_ms };
-    memcpy(d->incarnation, m->incarnations.present, sizeof(d->incarnation));
-}
-
-const struct departed *departed_find(const struct replica *r, const struct wallet *wallet) {
-    for (size_t i = 0; i < r->departed_count && i < REPLICA_MEMBER_COUNT_MAX; i++) {
-        if (r->departed[i].is_set && wallet_equal(&r->departed[i].wallet, wallet)) {
-            return &r->departed[i];
-        }
-    }
-    return NULL;
-}
-
-void departed_note_unlisted(struct replica *r, const struct wallet *wallet, uint64_t at_ms) {
-    for (size_t i = 0; i < r->departed_count && i < REPLICA_MEMBER_COUNT_MAX; i++) {
-        if (r->departed[i].is_set && wallet_equal(&r->departed[i].wallet, wallet)) {
-            r->departed[i].unlisted_ms = at_ms;
-        }
-    }
-}
-
-static void note_returned(struct replica *r, struct member *m) {
-    for (size_t i = 0; i < r->departed_count && i < REPLICA_MEMBER_COUNT_MAX; i++) {
-        struct departed *d = &r->departed[i];
-        if (d->is_set && wallet_equal(&d->wallet, &m->wallet)) {
-            m->returned = *d;
-            *d = (struct departed){ 0 };
-        }
-    }
-}
-
-void members_age(struct replica *r, uint64_t now_ms) {
-    struct status why;
-    if (r->was_listed && r->self_id == 0) {
-        /* The members ignore a node that is not listed, so their silence does not count. */
-        for (size_t i = 0; i < r->count; i++) {
-            r->members[i].seen_ms = now_ms;
-        }
-        return;
-    }
-    if (r->cfg.silent_keep_ms == 0 || r->voter_set.number == 0 || !replica_can_agree(r, &why)) {
-        return; /* It may be this node that is away. */
-    }
-    for (size_t i = 0; i < r->count; i++) {
-        struct member *m = &r->members[i];
-        uint64_t heard_ms = member_heard_ms(m);
-        uint64_t since_ms = heard_ms > m->seen_ms ? heard_ms : m->seen_ms;
-        /* One of the first release takes part in no agreement, and waits for everybody: so is it waited
-         * for. */
-        bool is_old = heard_ms != 0 && id_is_zero(m->spoke.by);
-        if (!m->is_away && !is_old && now_ms - since_ms >= r->cfg.silent_keep_ms) {
-            m->is_away = true;
-            note_departed(r, m, now_ms);
-        }
-    }
-}
-
-void member_is_seen(struct replica *r, struct member *m, uint64_t now_ms) {
-    m->seen_ms = now_ms;
-    if (m->is_away) {
-        m->is_away = false;
-        note_returned(r, m);
-    }
-}
-
 static bool has_changed(struct replica *r, const struct roster *roster) {
     bool has_changed = roster->count != r->count;
     for (size_t i = 0; i < roster->count && !has_changed; i++) {
-        const struct replica_member wanted = { .wallet = roster->members[i].wallet,
+        const struct replica_member wanted = { .wallet = roster->members[i].peer.wallet,
                                                .url = roster->members[i].url };
         has_changed = find_same(r, &wanted) == NULL;
     }
@@ -269,23 +93,23 @@ static uint64_t since_of(const struct replica *r, const struct member *m,
     if (m->returned.is_set) {
         return m->returned.all_unix_ms;
     }
-    uint64_t back_ms = now->mono_ms - r->members_ms + r->cfg.settle_ms;
-    return r->has_members && now->unix_ms > back_ms ? now->unix_ms - back_ms : 0;
+    uint64_t back_ms = now->mono_ms - r->membership.list_ms + r->cfg.settle_ms;
+    return r->membership.has_list && now->unix_ms > back_ms ? now->unix_ms - back_ms : 0;
 }
 
 /* Moves what is known of those that stay; the others are left where they are, to be closed. */
 static void move_state(struct replica *r, struct roster *roster, const struct replica_now *now) {
     for (size_t i = 0; i < roster->count; i++) {
-        struct replica_member wanted = { roster->members[i].wallet, roster->members[i].url,
-                                         roster->members[i].instance_id };
+        struct replica_member wanted = { roster->members[i].peer.wallet, roster->members[i].url,
+                                         roster->members[i].peer.instance_id };
         struct member *old = find_same(r, &wanted);
         if (old != NULL) {
             free(roster->members[i].url);
             roster->members[i] = *old;
-            roster->members[i].instance_id = wanted.instance_id;
+            roster->members[i].peer.instance_id = wanted.instance_id;
             *old = (struct member){ 0 };
         } else {
-            note_returned(r, &roster->members[i]);
+            membership_take_departed(&r->membership, &wanted.wallet, &roster->members[i].returned);
             roster->members[i].since_unix_ms = since_of(r, &roster->members[i], now);
             roster->members[i].seen_ms = now->mono_ms;
         }
@@ -302,7 +126,7 @@ static void start_again(struct replica *r) {
         task_end(&r->members[i]);
     }
     r->in_service = false;
-    r->vote.is_voter_void = true;
+    voters_suspend(r->voters);
     r->is_whole = false;
     r->start.is_set = false;
     r->is_founder = false;
@@ -325,25 +149,25 @@ static uint64_t own_id(const struct replica_member *self, const struct replica_m
 /* Whoever does not stand in the registry is not waited for when vectors are shortened. */
 static void note_self(struct replica *r, uint64_t id) {
     bool is_listed = id != 0;
-    bool is_same = is_listed && id == r->self_id;
-    if (r->has_members && !is_same) {
+    bool is_same = is_listed && id == r->membership.self_id;
+    if (r->membership.has_list && !is_same) {
         r->was_away = true;
         for (size_t i = 0; i < r->count; i++) {
             r->members[i].knows_no_more = false;
         }
     }
-    if (id != r->self_id && r->was_listed) {
+    if (id != r->membership.self_id && r->membership.was_listed) {
         start_again(r);
         r->has_been_unlisted = true;
     }
-    r->self_id = id;
-    r->was_listed = r->was_listed || is_listed;
+    r->membership.self_id = id;
+    r->membership.was_listed = r->membership.was_listed || is_listed;
 }
 
 /* With a member less a starting node needs fewer others. What these have acknowledged together with
  * the one that left, since they were pulled, they may be the last to have. */
 static void forget_passes(struct replica *r) {
-    r->left_turn = ++r->turn;
+    r->left_turn = ++r->membership.turn;
     r->is_whole = false;
     for (size_t i = 0; i < r->count; i++) {
         r->members[i].is_complete = false;
@@ -359,7 +183,7 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
     if (is_other) {
         newcomer_members_changed(r);
     }
-    absence_members_told(r, is_other || !r->has_members, now->mono_ms);
+    absence_members_told(r, is_other || !r->membership.has_list, now->mono_ms);
     move_state(r, &roster, now);
     bool has_left = false;
     for (size_t i = 0; i < r->count; i++) {
@@ -369,7 +193,7 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
             has_left = true;
         }
         if (old->url != NULL) {
-            departed_note_unlisted(r, &old->wallet, now->mono_ms);
+            membership_note_unlisted(&r->membership, &old->peer.wallet, now->mono_ms);
         }
         member_close(old);
     }
@@ -378,13 +202,15 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
     r->members = roster.members;
     r->settled = roster.settled;
     r->count = roster.count;
+    r->membership.count = roster.count;
+    for (size_t i = 0; i < r->count; i++) {
+        r->membership.peers[i] = &r->members[i].peer;
+    }
     r->next_idx = 0;
     note_self(r, own_id(self, members, count));
-    r->self = self->wallet;
-    r->first_members_ms = r->has_members ? r->first_members_ms : now->mono_ms;
-    r->has_members = true;
-    r->members_ms = now->mono_ms;
-    r->vote.listed_ms = r->vote.listed_ms == 0 ? now->mono_ms : r->vote.listed_ms;
+    r->membership.self = self->wallet;
+    r->first_members_ms = r->membership.has_list ? r->first_members_ms : now->mono_ms;
+    membership_note_list(&r->membership, now->mono_ms);
     roster = (struct roster){ 0 };
     if (has_left) {
         forget_passes(r);
@@ -394,16 +220,16 @@ RC replica_set_members(struct replica *r, const struct replica_member *self,
 }
 
 void replica_set_wallet(struct replica *r, const struct wallet *wallet) {
-    if (!r->has_members) {
-        r->self = *wallet;
+    if (!r->membership.has_list) {
+        r->membership.self = *wallet;
     }
 }
 
 void replica_set_listed(struct replica *r, size_t other_count) {
-    r->listed_count = other_count;
+    r->membership.listed_count = other_count;
 }
 
 void replica_note_unread(struct replica *r) {
     /* One that counts may be among them: its time begins with the next list. */
-    r->vote.listed_ms = r->members_ms;
+    r->membership.set_list_ms = r->membership.list_ms;
 }

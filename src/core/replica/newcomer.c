@@ -4,7 +4,6 @@
  * service. A member that never was has acknowledged nothing, and so has nothing to lose. */
 #include <string.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
 
 static size_t admitted_count(const struct replica *r) {
@@ -19,8 +18,9 @@ static size_t admitted_count(const struct replica *r) {
  * as soon as this node has accepted it. With two seats a node can start from the other one, and this node
  * does not know of it: members of the first release would count it. */
 static bool is_in_each_majority(const struct replica *r) {
-    uint32_t voter_count = r->voter_set.count + (r->voter_set.accepted != 0 ? 1 : 0);
-    return voter_count < (voter_set_has_heard_old(r) ? 2 : 3);
+    const struct voter_set *set = voters_current(r->voters);
+    uint32_t voter_count = set->count + (set->accepted != 0 ? 1 : 0);
+    return voter_count < (voters_has_heard_old(r->voters) ? 2 : 3);
 }
 
 /* Whether nobody can have come into service without a page from here: those who got one are too few
@@ -28,7 +28,7 @@ static bool is_in_each_majority(const struct replica *r) {
  * monotonic clocks are not the same. */
 static bool knows_all(const struct replica *r, uint64_t now_ms) {
     return r->has_shared && now_ms - r->shared_ms < r->cfg.start_wait_ms / 2 &&
-           is_in_each_majority(r) && admitted_count(r) < start_needed_count(r);
+           is_in_each_majority(r) && admitted_count(r) < membership_read_count(&r->membership);
 }
 
 bool newcomer_admit(struct replica *r, struct member *m, const struct replica_state *state,

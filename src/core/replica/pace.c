@@ -5,7 +5,6 @@
  *
  * A member is delayed only while faster members that are not delayed make a majority. If one of those
  * stops responding, writes wait REPLICA_PACE_US longer at most. */
-#include "replica/council.h"
 #include "replica/internal.h"
 
 struct contest {
@@ -18,12 +17,13 @@ static bool was_served_recently(const struct pace *pace, uint64_t now_us) {
 }
 
 /* Returns true if m can acknowledge the next write sooner than the candidate. */
-static bool is_faster(const struct member *m, const uint8_t incarnation[static STORE_WRITER_BYTES],
+static bool is_faster(const struct peer *p, const uint8_t incarnation[static STORE_WRITER_BYTES],
                       const void *arg) {
+    const struct member *m = member_of(p);
     const struct contest *contest = arg;
     const struct pace *pace = &m->pace;
     bool acknowledges = m->shown.latest != NULL && id_equal(m->shown.by, incarnation) &&
-                        incarnations_is_present(&m->incarnations, incarnation);
+                        incarnations_is_present(&m->peer.incarnations, incarnation);
     return m != contest->candidate && acknowledges && !pace->is_delayed &&
            was_served_recently(pace, contest->now_us) && pace->round_trip_us != 0 &&
            pace->round_trip_us <= contest->candidate->pace.round_trip_us;
@@ -33,12 +33,11 @@ static bool is_faster(const struct member *m, const uint8_t incarnation[static S
 static bool faster_make_majority(const struct replica *r, const struct contest *contest) {
     uint32_t count = 0;
     for (const struct member *m = r->members; m < r->members + r->count; m++) {
-        count += is_faster(m, m->shown.by, contest) ? 1 : 0;
+        count += is_faster(&m->peer, m->shown.by, contest) ? 1 : 0;
     }
-    const struct voter_set_question q = { .holds = is_faster, .arg = contest, .own = true };
-    bool counts_listed = r->voter_set.number == 0 || voter_set_is_mixed(r);
-    return count > 0 && (r->voter_set.number == 0 || voter_set_holds(r, &q)) &&
-           (!counts_listed || count >= replica_acks_for_quorum(r));
+    const struct voters_question q = { .holds = is_faster, .arg = contest, .own = true };
+    return count > 0 && voters_have_quorum(r->voters, &q) &&
+           (!voters_count_listed(r->voters) || count >= membership_write_count(&r->membership));
 }
 
 void replica_pace_request(struct replica *r, const struct wallet *member, uint64_t now_us) {

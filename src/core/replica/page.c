@@ -3,11 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
 
 /* A page that brought nothing, and came at once, is not followed by the next request sooner. */
 #define PAUSE_MS 50
+/* After a member has sent a RESET, pulls from the others wait this long for each of its pages. */
+#define FIRST_MS 2000u
 
 /* Whether anything was ever collected here. */
 static bool has_floor(const struct store *s) {
@@ -37,7 +38,7 @@ static const char *origin_fault(const struct replica *r, const struct store *s,
     if (id_is_zero(state->incarnation)) {
         return "the page names no incarnation of its sender";
     }
-    if (incarnations_is_retired(&m->incarnations, state->incarnation)) {
+    if (incarnations_is_retired(&m->peer.incarnations, state->incarnation)) {
         return "the page comes from an earlier incarnation of its sender";
     }
     if (!hash_equal(state->secret_hash, r->secret_hash)) {
@@ -91,10 +92,10 @@ static const char *page_fault(const struct replica *r, const struct store *s,
         fault = "the page was asked for too long ago";
     }
     if (fault == NULL) {
-        fault = known_fault(r, s, &page->known, now->unix_ms);
+        fault = known_fault(s, &page->known, now->unix_ms, r->cfg.clock_skew_ms);
     }
     if (fault == NULL) {
-        fault = known_fault(r, s, &page->floor, now->unix_ms);
+        fault = known_fault(s, &page->floor, now->unix_ms, r->cfg.clock_skew_ms);
     }
     if (fault == NULL && could_revive(s, &page->known)) {
         fault = "the member does not know of all that was collected here yet";
@@ -198,7 +199,7 @@ static bool may_join_floor(struct replica *r, const struct store *s, const struc
 static void end_incarnation(struct replica *r, const struct member *before, uint64_t now_ms) {
     struct bound *old = &r->old_bound;
     bool was_pulled = before->clean.ms >= old->at_ms + r->cfg.settle_ms;
-    if (!id_is_zero(before->incarnations.present) && !was_pulled) {
+    if (!id_is_zero(before->peer.incarnations.present) && !was_pulled) {
         old->at_ms = now_ms;
     }
     note_bound(r, before, now_ms);
@@ -208,7 +209,7 @@ static void end_incarnation(struct replica *r, const struct member *before, uint
 static void confirm(struct replica *r, struct member *m, const struct replica_page *page,
                     const struct replica_now *now) {
     const struct member before = *m;
-    if (incarnations_confirm(&m->incarnations, page->state.incarnation, m->task.turn,
+    if (incarnations_confirm(&m->peer.incarnations, page->state.incarnation, m->task.turn,
                              m->task.sent_ms)) {
         end_incarnation(r, &before, now->mono_ms);
         m->clean.ms = 0;
@@ -229,15 +230,16 @@ static void confirm(struct replica *r, struct member *m, const struct replica_pa
         m->compared.next_at_ms = 0;
         if (!id_equal(m->shown.by, page->state.incarnation)) {
             shown_clear(&m->shown);
+            m->peer.has_asked = false;
         }
     }
     member_is_seen(r, m, now->mono_ms);
     note_returned_incarnation(m, page->state.incarnation, &page->known);
     member_hear(m, &page->state, now);
     newcomer_hear(r, m, &page->state);
-    voter_set_hear(r, m, &page->state, now);
-    m->said.answered_ms = now->mono_ms;
-    m->reach = m->reach == REACH_ANSWERS ? REACH_ANSWERS : REACH_NONE;
+    member_hear_vote(r, m, &page->state, now);
+    m->peer.said.answered_ms = now->mono_ms;
+    m->peer.reach = m->peer.reach == REACH_ANSWERS ? REACH_ANSWERS : REACH_NONE;
 }
 
 static enum replica_verdict drop(struct replica *r, struct member *m, const char *fault,
@@ -274,7 +276,7 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
         return drop(r, NULL, "the page follows another one than the one before it", now, why);
     }
     confirm(r, m, page, now);
-    incarnations_hear_all(r, page->heard, page->heard_count);
+    member_hear_all(r, page->heard, page->heard_count);
     if (page->reset && !m->task.has_known) {
         return drop(r, m, "the member asks for a reset of one who knows nothing", now, why);
     }
@@ -285,7 +287,7 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
                                : "this node was away, and the member's vector was shortened "
                                  "without waiting for it");
         task_fail(r, m, now, why->text);
-        m->reach = REACH_ANSWERS; /* From service: its data is waited for. */
+        m->peer.reach = REACH_ANSWERS; /* From service: its data is waited for. */
         m->lead.first_until_ms = now->mono_ms + FIRST_MS;
         return REPLICA_RESET;
     }
@@ -303,7 +305,7 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
 }
 
 /* Whether time, or what the operator does about memory, mends it. */
-static bool is_for_good(enum store_refusal refusal) {
+static bool is_permanent(enum store_refusal refusal) {
     return refusal != STORE_REFUSED_SKEW && refusal != STORE_REFUSED_HARD_BYTES &&
            refusal != STORE_REFUSED_WRITERS && refusal != STORE_REFUSED_MEMORY;
 }
@@ -311,8 +313,8 @@ static bool is_for_good(enum store_refusal refusal) {
 static void refuse(struct task *t, enum store_refusal refusal) {
     t->refused_count++;
     t->refusal = refusal;
-    t->lacks_room = t->lacks_room || refusal == STORE_REFUSED_HARD_BYTES;
-    t->is_refused_for_good = t->is_refused_for_good || is_for_good(refusal);
+    t->lacks_space = t->lacks_space || refusal == STORE_REFUSED_HARD_BYTES;
+    t->is_permanently_refused = t->is_permanently_refused || is_permanent(refusal);
 }
 
 static void merge_one(struct replica *r, struct store *s, struct member *m,
@@ -413,11 +415,11 @@ static void look_beyond(struct member *m, const struct replica_page *page) {
 static void fail_refused(struct replica *r, struct member *m, const struct replica_page *page,
                          const struct replica_now *now) {
     const struct task *t = &m->task;
-    if (t->lacks_room && !t->is_repair) {
+    if (t->lacks_space && !t->is_repair) {
         look_beyond(m, page);
     }
     char reason[REPLICA_ERROR_BYTES];
-    m->has_record_alarm = m->has_record_alarm || t->is_refused_for_good;
+    m->has_record_alarm = m->has_record_alarm || t->is_permanently_refused;
     (void)snprintf(reason, sizeof(reason),
                    "%u records of its page were refused, the last one as %s",
                    (unsigned)t->refused_count,
@@ -479,12 +481,7 @@ static bool join(struct replica *r, struct store *s, struct member *m,
     m->clean.unix_ms = asked_unix_ms(m, page, now);
     m->clean.ms = now->mono_ms;
     m->clean.pulled_unix_ms = page->state.pulled_unix_ms;
-    m->clean.turn = m->task.turn;
-    m->clean.voter_set = page->state.voter_set.number;
-    uint64_t had_number = id_equal(m->clean.by, page->state.incarnation) ? m->clean.former : 0;
-    uint64_t has_number = voter_set_former_number(&m->wallet, &page->state);
-    m->clean.former = has_number > had_number ? has_number : had_number;
-    memcpy(m->clean.by, page->state.incarnation, sizeof(m->clean.by));
+    member_note_pass(m, &page->state);
     m->is_complete = m->task.turn > r->left_turn;
     hold_note_pass(r, &page->state);
     m->has_admitted = page->newcomer;
@@ -515,7 +512,7 @@ static void succeed(struct replica *r, struct member *m, const struct replica_pa
     uint64_t sent_ms = m->task.sent_ms;
     r->stats.pull_ok_count++;
     m->cursor.is_at_end = is_last(m, page);
-    m->reach = REACH_ANSWERS;
+    m->peer.reach = REACH_ANSWERS;
     m->has_record_alarm = false;
     m->ok_ms = now->mono_ms;
     m->fail_count = 0;
@@ -527,7 +524,7 @@ static void succeed(struct replica *r, struct member *m, const struct replica_pa
     }
     if (m->cursor.is_at_end && r->cfg.wait_ms == 0) {
         m->next_at_ms = now->mono_ms + r->cfg.interval_ms;
-    } else if (is_idle && !m->task.is_anew && (m->cursor.is_at_end || page->more) &&
+    } else if (is_idle && !m->task.is_urgent && (m->cursor.is_at_end || page->more) &&
                now->mono_ms - sent_ms < PAUSE_MS) {
         m->next_at_ms = sent_ms + PAUSE_MS;
     }

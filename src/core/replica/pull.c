@@ -3,11 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
 
-/* Digests are compared each time after so many intervals. */
-#define DIGEST_INTERVALS 6
 /* While this node is starting: whoever answers so fast is pulled from alone. */
 #define ALONE_MS 250u
 #define FIRST_PAGE_BYTES 4096u
@@ -15,64 +12,6 @@
 #define START_POLL_MS 500u
 /* While a change of the council is voted on, somebody's turn may come. */
 #define VOTE_LOOK_MS 250u
-
-uint64_t digest_interval_ms(const struct replica *r) {
-    return (uint64_t)DIGEST_INTERVALS * r->cfg.interval_ms;
-}
-
-void task_end(struct member *m) {
-    m->task = (struct task){ 0 };
-    ahead_drop(m, m->ahead);
-}
-
-void ahead_drop(struct member *m, const struct task *from) {
-    size_t kept_count = (size_t)(from - m->ahead);
-    memset(&m->ahead[kept_count], 0, (REPLICA_AHEAD_COUNT_MAX - kept_count) * sizeof(m->ahead[0]));
-    m->ahead_count = kept_count < m->ahead_count ? kept_count : m->ahead_count;
-}
-
-void task_advance(struct member *m) {
-    const struct task *next = m->ahead;
-    bool is_next = m->ahead_count > 0 && next->was_asked &&
-                   (next->is_follow || next->since == m->cursor.since) &&
-                   id_equal(next->own, m->task.own) &&
-                   id_equal(next->theirs, m->incarnations.present);
-    if (!is_next) {
-        task_end(m);
-        return;
-    }
-    m->task = *next;
-    m->task.since = m->cursor.since; /* Of one that follows: known now. */
-    m->ahead_count--;
-    memmove(m->ahead, m->ahead + 1, m->ahead_count * sizeof(m->ahead[0]));
-    ahead_drop(m, m->ahead + m->ahead_count);
-}
-
-static uint64_t backoff_ms(const struct replica *r, const struct member *m, uint32_t random) {
-    uint64_t max_ms = r->cfg.backoff_max_ms;
-    max_ms *= m->fail_count > SILENT_FAIL_COUNT ? SILENT_FACTOR : 1;
-    uint64_t delay_ms = r->cfg.backoff_min_ms;
-    for (uint32_t i = 1; i < m->fail_count && delay_ms < max_ms; i++) {
-        delay_ms *= 2;
-    }
-    delay_ms = delay_ms < max_ms ? delay_ms : max_ms;
-    return delay_ms / 2 + random % (delay_ms - delay_ms / 2 + 1);
-}
-
-void task_fail(struct replica *r, struct member *m, const struct replica_now *now,
-               const char *reason) {
-    task_end(m);
-    r->stats.pull_failed_count++;
-    m->reach = m->reach == REACH_ANSWERS ? REACH_NONE : m->reach;
-    m->cursor.is_at_end = false;
-    m->lead.first_until_ms = 0;
-    m->lead.turn = 0;
-    m->fail_count += m->fail_count < UINT32_MAX ? 1 : 0;
-    /* The same random number may serve several members: their places spread them. */
-    uint32_t spread = now->random + (uint32_t)(m - r->members) * 2654435761u;
-    m->next_at_ms = now->mono_ms + backoff_ms(r, m, spread);
-    text_copy(reason, m->error, sizeof(m->error));
-}
 
 static uint32_t new_ticket(struct replica *r) {
     r->last_ticket += r->last_ticket == UINT32_MAX ? 2 : 1; /* Never 0. */
@@ -83,35 +22,35 @@ static uint32_t new_ticket(struct replica *r) {
 static void note_lead(struct replica *r, struct member *m, uint64_t since) {
     bool has_pass = !r->in_service && since > 0 && !m->cursor.is_at_end && !m->is_complete;
     if (has_pass && m->lead.turn == 0) {
-        m->lead.turn = ++r->turn;
+        m->lead.turn = ++r->membership.turn;
     }
 }
 
-/* is_anew: for a read that has found nothing; it may take the place of a pull that waits. */
-static void begin_task(struct replica *r, struct member *m, bool is_anew,
+/* is_urgent: for a read that has found nothing; it may take the place of a pull that waits. */
+static void begin_task(struct replica *r, struct member *m, bool is_urgent,
                        const struct replica_now *now, struct replica_todo *out) {
     uint32_t ended = m->task.ticket;
-    bool digest = !is_anew && m->cursor.is_at_end &&
+    bool digest = !is_urgent && m->cursor.is_at_end &&
                   (m->repair == REPAIR_NONE || m->repair == REPAIR_DONE) && r->in_service &&
                   now->mono_ms >= m->compared.next_at_ms;
     m->task = (struct task){ .kind = digest ? REPLICA_DIGEST : REPLICA_PULL,
                              .ticket = new_ticket(r),
-                             .is_anew = is_anew,
+                             .is_urgent = is_urgent,
                              .sent_ms = now->mono_ms };
     note_lead(r, m, m->cursor.since);
     *out = (struct replica_todo){
-        .kind = m->task.kind, .wallet = m->wallet, .ticket = m->task.ticket, .ended = ended
+        .kind = m->task.kind, .wallet = m->peer.wallet, .ticket = m->task.ticket, .ended = ended
     };
     out->after_app_id = digest ? m->compared.after_app_id : 0;
 }
 
 /* A store with another writer than before holds nothing of what the cursors stand for. */
 static void note_writer(struct replica *r, const struct store *s, const struct replica_now *now) {
-    if (r->has_own && !id_equal(r->own, store_writer(s))) {
+    if (r->membership.has_own && !id_equal(r->membership.own, store_writer(s))) {
         replica_restart(r, now);
     }
-    r->has_own = true;
-    memcpy(r->own, store_writer(s), STORE_WRITER_BYTES);
+    r->membership.has_own = true;
+    memcpy(r->membership.own, store_writer(s), STORE_WRITER_BYTES);
 }
 
 /* Until when the member's next page can be expected soon; 0: no pass goes on. That a page takes
@@ -167,12 +106,25 @@ static uint64_t next_at_ms(const struct replica *r, const struct member *m) {
 }
 
 /* Whether the member is to be asked now, also in place of a pull that waits there for news. */
-static bool wants_anew(const struct replica *r, const struct member *m, bool is_open) {
+static bool wants_urgent_pull(const struct replica *r, const struct member *m, bool is_open) {
     bool is_waiting = m->task.kind == REPLICA_PULL && m->task.can_wait && !m->task.is_merging;
-    bool is_due = (is_open && m->clean.turn < r->absence_turn) ||
-                  ((is_open || !r->in_service) && voter_set_has_news(r, m)) ||
-                  (r->in_service && m->asked_turn < r->vote.news_turn);
+    bool is_due =
+        (is_open && m->peer.pass.turn < r->absence_turn) ||
+        ((is_open || !r->in_service) && voters_has_newly_caught_up(r->voters, &m->peer)) ||
+        (r->in_service && m->asked_turn < voters_news_turn(r->voters));
     return is_due && m->fail_count == 0 && (m->task.kind == REPLICA_IDLE || is_waiting);
+}
+
+/* Returns true while a change of the voter set is under way. */
+static bool step_voters(struct replica *r, const struct replica_now *now) {
+    const struct voters_step step = { .now_ms = now->mono_ms,
+                                      .unix_ms = now->unix_ms,
+                                      .has_secret = r->has_secret,
+                                      .in_service = r->in_service,
+                                      .is_founder = r->is_founder };
+    const struct voters_progress progress = voters_step(r->voters, &step);
+    r->stats.durability_reset_count += progress.has_lost_quorum ? 1 : 0;
+    return progress.is_voting;
 }
 
 void replica_next(struct replica *r, const struct store *s, const struct replica_now *now,
@@ -181,7 +133,7 @@ void replica_next(struct replica *r, const struct store *s, const struct replica
     start_update(r, now->mono_ms);
     hold_update(r);
     absence_age(r, now->mono_ms);
-    voter_set_step(r, now);
+    bool is_voting = step_voters(r, now);
     bool compares = digest_go_on(r, s, now);
     *out = (struct replica_todo){ .at_ms = now->mono_ms + (compares ? 0 : r->cfg.interval_ms) };
     if (!r->has_secret) {
@@ -192,21 +144,21 @@ void replica_next(struct replica *r, const struct store *s, const struct replica
         start_at_ms < out->at_ms) {
         out->at_ms = start_at_ms;
     }
-    if (r->vote.is_under_way && now->mono_ms + VOTE_LOOK_MS < out->at_ms) {
+    if (is_voting && now->mono_ms + VOTE_LOOK_MS < out->at_ms) {
         out->at_ms = now->mono_ms + VOTE_LOOK_MS;
     }
     bool is_open = absence_is_open(r);
     for (size_t i = 0; i < r->count; i++) {
         size_t idx = (r->next_idx + i) % r->count;
         struct member *m = &r->members[idx];
-        bool is_anew = wants_anew(r, m, is_open);
-        if (m->task.kind != REPLICA_IDLE && !is_anew) {
+        bool is_urgent = wants_urgent_pull(r, m, is_open);
+        if (m->task.kind != REPLICA_IDLE && !is_urgent) {
             continue;
         }
-        uint64_t at_ms = is_anew ? now->mono_ms : next_at_ms(r, m);
+        uint64_t at_ms = is_urgent ? now->mono_ms : next_at_ms(r, m);
         if (at_ms <= now->mono_ms) {
             r->next_idx = (idx + 1) % r->count;
-            begin_task(r, m, is_anew, now, out);
+            begin_task(r, m, is_urgent, now, out);
             return;
         }
         out->at_ms = at_ms < out->at_ms ? at_ms : out->at_ms;
@@ -238,15 +190,17 @@ bool replica_ahead(struct replica *r, const struct replica_arrival *arrival,
                         .is_follow = m->ahead_count > 0,
                         .sent_ms = now->mono_ms };
     m->ahead_count++;
-    *out = (struct replica_todo){ .kind = REPLICA_PULL, .wallet = m->wallet, .ticket = t->ticket };
+    *out = (struct replica_todo){ .kind = REPLICA_PULL,
+                                  .wallet = m->peer.wallet,
+                                  .ticket = t->ticket };
     return true;
 }
 
 /* Who is not at the end, or does not know which boot it asks, wants an answer at once; and a
  * starting node hears soon of a boot that began meanwhile. */
 static uint32_t wait_ms(const struct replica *r, const struct member *m) {
-    if (!m->cursor.is_at_end || m->task.is_repair || m->task.is_anew ||
-        m->incarnations.heard_count > 0) {
+    if (!m->cursor.is_at_end || m->task.is_repair || m->task.is_urgent ||
+        m->peer.incarnations.heard_count > 0) {
         return 0;
     }
     return r->in_service || r->cfg.wait_ms < START_POLL_MS ? r->cfg.wait_ms : START_POLL_MS;
@@ -267,16 +221,16 @@ RC replica_pull_request(struct replica *r, const struct store *s, const struct r
     ENSURE(t != NULL && t->kind == REPLICA_PULL, NOT_FOUND);
     bool is_ahead = t != &m->task;
     t->is_repair =
-        !is_ahead && !t->is_anew && (m->repair == REPAIR_WANTED || m->repair == REPAIR_UNDER_WAY);
+        !is_ahead && !t->is_urgent && (m->repair == REPAIR_WANTED || m->repair == REPAIR_UNDER_WAY);
     if (!t->is_repair) {
         TRY(store_known_copy(s, ask->entries, ask->entry_count_max, &out->known));
     }
     if (r->is_mixed && store_knows_nothing(s)) {
         out->known.rest_hlc = 1; /* Not empty, and true: nothing was ever stamped so low. */
     }
-    t->is_beyond = !is_ahead && !t->is_anew && !t->is_repair && m->cursor.looks_beyond;
+    t->is_beyond = !is_ahead && !t->is_urgent && !t->is_repair && m->cursor.looks_beyond;
     t->was_asked = true;
-    t->turn = ++r->turn;
+    t->turn = ++r->membership.turn;
     m->asked_turn = is_ahead ? m->asked_turn : t->turn;
     t->sent_ms = now->mono_ms;
     t->has_known = !known_is_empty(&out->known);
@@ -285,10 +239,10 @@ RC replica_pull_request(struct replica *r, const struct store *s, const struct r
         t->since = t->is_repair ? m->cursor.repair : since;
     }
     memcpy(t->own, store_writer(s), sizeof(t->own));
-    memcpy(t->theirs, m->incarnations.present, sizeof(t->theirs));
+    memcpy(t->theirs, m->peer.incarnations.present, sizeof(t->theirs));
     m->repair = t->is_repair ? REPAIR_UNDER_WAY : m->repair;
     replica_own_state(r, s, now, &out->state);
-    out->state.in_service = out->state.in_service && voter_set_may_acknowledge(r, m);
+    out->state.in_service = out->state.in_service && voters_may_acknowledge(r->voters, &m->peer);
     memcpy(out->responder_incarnation, t->theirs, sizeof(t->theirs));
     out->since = t->since;
     out->follow = t->is_follow;
@@ -310,8 +264,8 @@ void replica_pull_failed(struct replica *r, uint32_t ticket, bool is_starting, c
         return;
     }
     task_fail(r, m, now, reason);
-    m->reach = is_starting ? REACH_STARTING : REACH_SILENT;
-    m->said.in_service = m->said.in_service && !is_starting;
-    m->said.answered_ms = is_starting ? now->mono_ms : m->said.answered_ms;
+    m->peer.reach = is_starting ? REACH_STARTING : REACH_SILENT;
+    m->peer.said.in_service = m->peer.said.in_service && !is_starting;
+    m->peer.said.answered_ms = is_starting ? now->mono_ms : m->peer.said.answered_ms;
     start_update(r, now->mono_ms);
 }

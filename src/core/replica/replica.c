@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
 
 static RC check_cfg(const struct replica_cfg *cfg) {
@@ -21,10 +20,15 @@ static RC check_cfg(const struct replica_cfg *cfg) {
 RC replica_init(struct replica **out, const struct replica_cfg *cfg) {
     *out = NULL;
     TRY(check_cfg(cfg));
-    struct replica *r = calloc(1, sizeof(*r));
+    AUTO(replica_close) struct replica *r = calloc(1, sizeof(*r));
     ENSURE(r != NULL, NOMEM);
     r->cfg = *cfg;
+    r->membership.cfg = (struct membership_cfg){ .voter_silence_ms = cfg->voter_silence_ms,
+                                                 .leave_ms = cfg->leave_ms,
+                                                 .silent_keep_ms = cfg->silent_keep_ms };
+    TRY(voters_init(&r->voters, &r->membership));
     *out = r;
+    r = NULL;
     return OK;
 }
 
@@ -38,6 +42,7 @@ void replica_close(struct replica **replica) {
     }
     comparison_close(&r->comparison);
     lost_close(&r->lost);
+    voters_close(&r->voters);
     free(r->members);
     free(r->settled);
     free(r);
@@ -56,7 +61,7 @@ static void start_over(struct replica *r) {
     r->is_whole = false;
     r->is_founder = false;
     r->has_shared = false;
-    r->has_own = false;
+    r->membership.has_own = false;
     r->compacted_unix_ms = 0;
     r->was_away = false;
     r->has_orphans = false;
@@ -71,7 +76,7 @@ void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HAS
     if (!is_same) {
         start_over(r);
         r->start.is_set = false;
-        voter_set_begin(r, hash, is_new);
+        voters_begin(r->voters, is_new ? NULL : giver_voter_set(r, hash));
         memcpy(r->secret_hash, hash, REPLICA_HASH_BYTES);
         r->has_secret = true;
         r->is_founder = is_new;
@@ -101,6 +106,26 @@ void replica_own_state(const struct replica *r, const struct store *s,
                                    .start_wait_ms = start_told_wait_ms(r, now->mono_ms) };
     memcpy(out->incarnation, store_writer(s), STORE_WRITER_BYTES);
     memcpy(out->secret_hash, r->secret_hash, REPLICA_HASH_BYTES);
-    voter_set_copy(r, &out->voter_set);
+    voters_copy(r->voters, &out->voter_set);
     hold_tell(r, r->secret_hash, out);
+}
+
+void replica_giver_state(const struct replica *r, const struct store *s,
+                         const uint8_t hash[static REPLICA_HASH_BYTES],
+                         const struct replica_now *now, struct replica_state *out) {
+    replica_own_state(r, s, now, out);
+    hold_tell(r, hash, out);
+    const struct voter_set *inherited = giver_voter_set(r, hash);
+    bool is_own = r->has_secret && hash_equal(r->secret_hash, hash);
+    if (r->cfg.voter_silence_ms == 0 || (is_own && voters_current(r->voters)->number != 0)) {
+        return;
+    }
+    if (is_own && r->is_founder) { /* Send the set that this node is about to found. */
+        const struct voter self = voter_of(&r->membership.self, store_writer(s));
+        out->voter_set = voter_set_first(&self, VOTER_SET_AT_BIRTH);
+        out->voter_set.is_told = true;
+    } else if (!is_own && inherited != NULL) {
+        out->voter_set = *inherited;
+        memcpy(out->secret_hash, hash, REPLICA_HASH_BYTES);
+    }
 }

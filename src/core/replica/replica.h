@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "base/wallet.h"
 #include "store/store.h"
+#include "voters/voter_set.h"
 
 struct replica; /* Opaque. */
 struct replica_state;
@@ -36,8 +37,6 @@ struct replica_state;
 #define REPLICA_ERROR_BYTES 257
 #define REPLICA_DIGEST_APP_COUNT_MAX 1024u
 #define REPLICA_START_WAIT_MS_MAX 3600000u
-/* Boots that count for QUORUM at once. More members than these serve, and are not counted. */
-#define VOTER_COUNT_MAX 32u
 
 struct replica_cfg {
     uint32_t interval_ms;    /* DATA_SYNC_INTERVAL_SECONDS: from each member at least this often. */
@@ -124,33 +123,6 @@ void replica_note_giver(struct replica *r, const struct replica_state *giver,
 void replica_note_shared(struct replica *r, const struct replica_now *now);
 /* The newest block this node has seen. */
 void replica_set_head(struct replica *r, uint64_t head_block);
-
-/* ---- Who counts ---- */
-
-struct voter {
-    struct wallet wallet;
-    uint8_t incarnation[STORE_WRITER_BYTES]; /* Its incarnation. */
-};
-
-/* The boots that count (docs/reference/replication-proof.md, section 10), and how their owner votes on the next
- * change. */
-struct voter_set {
-    bool is_told;    /* Of a message: its sender knows of councils. */
-    uint64_t number; /* Each follows the one before it. 0: none is known, and the registry's members
-                      * count. */
-    uint32_t count;
-    struct voter voters[VOTER_COUNT_MAX]; /* By wallet, then boot; growing. */
-    struct voter changed;                 /* Who joined or left last. All zero: it was founded. */
-    uint64_t pulled;     /* Bit n: its owner has pulled seat n to the end since both know of it. */
-    uint64_t promised;   /* No ballot below is accepted any more. */
-    struct voter wanted; /* What that ballot is to change, if nothing was accepted before. */
-    uint64_t accepted;   /* The ballot in which next was accepted; 0: nothing was. */
-    struct voter next;   /* Joins if it has no seat, else leaves. */
-    bool is_mixed; /* Its sender has heard members that know of no council: of the first release. */
-};
-
-/* Whether it can be true: seats in their order, and room for its next change. */
-bool voter_set_is_valid(const struct voter_set *voter_set);
 
 /* ---- After a recovery (docs/operators/recovery.md) ---- */
 

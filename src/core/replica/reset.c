@@ -10,7 +10,7 @@
 /* A kept record is in no version vector. It reaches the members only if they wait for this node before they
  * shorten their vectors, which they do unless they have taken it for away. */
 static bool is_waited_for(const struct replica *r, uint64_t now_ms) {
-    return r->cfg.voter_silence_ms != 0 && r->self_id != 0 && !r->has_been_unlisted &&
+    return r->cfg.voter_silence_ms != 0 && r->membership.self_id != 0 && !r->has_been_unlisted &&
            now_ms - r->first_members_ms < r->cfg.silent_keep_ms;
 }
 

@@ -2,7 +2,6 @@
 /* What to answer a member that pulls (docs/reference/replication-proof.md, section 5). */
 #include <string.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
 
 static void refuse(struct status *why, enum status_code code, const char *text) {
@@ -23,22 +22,22 @@ static const char *request_fault(const struct replica *r, const struct store *s,
     if (id_equal(q->responder_incarnation, store_writer(s)) && q->since > store_log_last(s)) {
         return "since lies behind the end of this node's log";
     }
-    return known_fault(r, s, &q->known, now_unix_ms);
+    return known_fault(s, &q->known, now_unix_ms, r->cfg.clock_skew_ms);
 }
 
 /* Takes in what it says of itself. A message that was held up for long, or comes from another boot
  * than the one that answers, may be old: it must not decide where the clocks stand. */
 static void hear_state(struct member *m, const struct replica_state *state,
                        const struct replica_now *now) {
-    bool is_present = incarnations_is_present(&m->incarnations, state->incarnation);
-    if (is_present && state->unix_ms > m->said.unix_ms) {
+    bool is_present = incarnations_is_present(&m->peer.incarnations, state->incarnation);
+    if (is_present && state->unix_ms > m->peer.said.unix_ms) {
         member_hear(m, state, now);
     }
     /* Who is in service, and was not when it was asked last, is asked again at once. */
-    if (state->in_service && (!is_present || m->reach == REACH_STARTING) &&
+    if (state->in_service && (!is_present || m->peer.reach == REACH_STARTING) &&
         m->next_at_ms > now->mono_ms) {
         m->next_at_ms = now->mono_ms;
-        m->reach = m->reach == REACH_STARTING ? REACH_SILENT : m->reach;
+        m->peer.reach = m->peer.reach == REACH_STARTING ? REACH_SILENT : m->peer.reach;
     }
     if (m->fail_count > SILENT_FAIL_COUNT) {
         m->next_at_ms = now->mono_ms;
@@ -51,7 +50,8 @@ static void hear_state(struct member *m, const struct replica_state *state,
 static RC take_vector(const struct replica *r, struct member *m, const struct replica_request *q,
                       const struct replica_now *now) {
     TRY(shown_ask(&m->shown, &q->known));
-    const uint8_t *present = m->incarnations.present;
+    m->peer.has_asked = true;
+    const uint8_t *present = m->peer.incarnations.present;
     if (q->state.in_service && (id_is_zero(present) || id_equal(present, q->state.incarnation))) {
         shown_acknowledge(&m->shown, q->state.incarnation, now->mono_ms);
     }
@@ -82,12 +82,12 @@ static bool judge_request(const struct replica *r, const struct store *s,
 /* Takes in what the request says. False when it is refused. */
 static bool take_request(struct replica *r, struct member *m, const struct replica_request *q,
                          const struct replica_now *now, struct status *why) {
-    if (!incarnations_hear(&m->incarnations, q->state.incarnation, &r->turn)) {
+    if (!incarnations_hear(&m->peer.incarnations, q->state.incarnation, &r->membership.turn)) {
         refuse(why, STATUS_FAILED_PRECONDITION,
                "the request comes from an earlier incarnation of its sender");
         return false;
     }
-    incarnations_hear_all(r, q->heard, q->heard_count);
+    member_hear_all(r, q->heard, q->heard_count);
     member_is_seen(r, m, now->mono_ms);
     note_returned_incarnation(m, q->state.incarnation, &q->known);
     struct rc rc = take_vector(r, m, q, now);
@@ -101,7 +101,7 @@ static bool take_request(struct replica *r, struct member *m, const struct repli
     }
     hear_state(m, &q->state, now);
     newcomer_hear(r, m, &q->state);
-    voter_set_hear(r, m, &q->state, now);
+    member_hear_vote(r, m, &q->state, now);
     m->relay_at_ms = 0;
     return true;
 }

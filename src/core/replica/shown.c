@@ -3,7 +3,8 @@
  * that covers the other is the later, in whatever order they came. */
 #include <string.h>
 
-#include "replica/internal.h"
+#include "replica/vector.h"
+#include "voters/incarnations.h"
 
 void shown_clear(struct shown *shown) {
     vector_close(&shown->asked);

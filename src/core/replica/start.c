@@ -2,23 +2,12 @@
 /* When a starting node has enough to serve (docs/reference/replication-proof.md, section 11). */
 #include <stdio.h>
 
-#include "replica/council.h"
 #include "replica/internal.h"
-
-size_t listed_other_count(const struct replica *r) {
-    return r->listed_count > r->count ? r->listed_count : r->count;
-}
-
-size_t start_needed_count(const struct replica *r) {
-    size_t n = listed_other_count(r) + 1;
-    size_t w = n / 2 + 1;
-    return r->count == 0 ? 0 : n - w + 1;
-}
 
 /* Whether all of the member's data is here, and the boot that gave it is the one alive: one that
  * has started again meanwhile may acknowledge without having heard of this node's start. */
 static bool is_complete(const struct member *m) {
-    return m->is_complete && m->incarnations.heard_count == 0;
+    return m->is_complete && m->peer.incarnations.heard_count == 0;
 }
 
 static size_t complete_count(const struct replica *r) {
@@ -29,11 +18,12 @@ static size_t complete_count(const struct replica *r) {
     return count;
 }
 
-static bool has_given_all(const struct member *m,
+static bool has_given_all(const struct peer *p,
                           const uint8_t incarnation[static STORE_WRITER_BYTES], const void *arg) {
+    const struct member *m = member_of(p);
     const struct replica *r = arg;
-    return is_complete(m) && id_equal(m->incarnations.present, incarnation) &&
-           m->clean.former >= r->voter_set.number;
+    return is_complete(m) && id_equal(m->peer.incarnations.present, incarnation) &&
+           m->peer.pass.caught_up_number >= voters_current(r->voters)->number;
 }
 
 /* Whether nobody can hold what this node must have and has not. */
@@ -43,18 +33,18 @@ static bool has_enough(const struct replica *r) {
         const struct member *m = &r->members[i];
         is_newcomer = is_newcomer || (is_complete(m) && m->has_admitted);
     }
-    const struct voter_set_question q = { .holds = has_given_all, .arg = r, .is_read = true };
-    bool counts_listed = r->voter_set.number == 0 || voter_set_is_mixed(r);
+    const struct voters_question q = { .holds = has_given_all, .arg = r, .is_read = true };
     return is_newcomer || r->is_founder || r->count == 0 ||
-           ((r->voter_set.number == 0 || voter_set_holds(r, &q)) &&
-            (!counts_listed || complete_count(r) >= start_needed_count(r)));
+           (voters_have_quorum(r->voters, &q) &&
+            (!voters_count_listed(r->voters) ||
+             complete_count(r) >= membership_read_count(&r->membership)));
 }
 
 /* Whether whoever answers from service has been pulled to the end: with the others, waiting longer
  * is of no use. */
 static bool has_all_that_answer(const struct replica *r) {
     for (size_t i = 0; i < r->count; i++) {
-        if (r->members[i].reach == REACH_ANSWERS && !is_complete(&r->members[i])) {
+        if (r->members[i].peer.reach == REACH_ANSWERS && !is_complete(&r->members[i])) {
             return false;
         }
     }
@@ -91,17 +81,17 @@ static void begin_service(struct replica *r, uint64_t now_ms) {
 
 void start_update(struct replica *r, uint64_t now_ms) {
     if (r->in_service && !r->is_whole) {
-        r->is_whole = complete_count(r) >= start_needed_count(r);
+        r->is_whole = complete_count(r) >= membership_read_count(&r->membership);
     }
-    bool has_left = r->was_listed && r->self_id == 0;
-    if (r->in_service || !r->has_members || !r->has_secret || has_left) {
+    bool has_left = membership_has_left(&r->membership);
+    if (r->in_service || !r->membership.has_list || !r->has_secret || has_left) {
         return;
     }
     if (!r->start.is_set) {
         r->start.is_set = true;
         r->start.ms = now_ms;
     }
-    if (hold_is_due(r) && !r->has_own) {
+    if (hold_is_due(r) && !r->membership.has_own) {
         return; /* The id of a hold comes from the incarnation, which replica_next tells. */
     }
     if (has_enough(r)) {
@@ -123,15 +113,16 @@ bool replica_in_service(const struct replica *r, struct status *why) {
     }
     if (!r->has_secret) {
         status_set(why, STATUS_UNAVAILABLE, "it holds no master secret yet");
-    } else if (!r->has_members) {
+    } else if (!r->membership.has_list) {
         status_set(why, STATUS_UNAVAILABLE, "it does not know the cluster's members yet");
-    } else if (r->was_listed && r->self_id == 0) {
+    } else if (membership_has_left(&r->membership)) {
         status_set(why, STATUS_UNAVAILABLE, "the registry does not list this node any more");
     } else {
         status_set(why, STATUS_UNAVAILABLE,
                    "it has all data of %zu other members in service, and needs those of %zu",
                    complete_count(r),
-                   r->voter_set.number != 0 ? voter_set_needed_count(r) : start_needed_count(r));
+                   voters_current(r->voters)->number != 0 ? voters_read_count(r->voters)
+                                                          : membership_read_count(&r->membership));
     }
     return false;
 }

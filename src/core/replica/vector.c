@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "replica/vector.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "replica/internal.h"
+#include "replica/replica.h"
+#include "voters/incarnations.h"
 
 static int compare_entries(const void *a, const void *b) {
     const struct store_known_entry *x = a;
@@ -88,12 +91,12 @@ bool known_is_empty(const struct store_known *known) {
     return known->count == 0 && known->rest_hlc == 0;
 }
 
-static const char *entry_fault(const struct replica *r, const struct store *s,
-                               const struct store_known_entry *e, uint64_t now_unix_ms) {
+static const char *entry_fault(const struct store *s, const struct store_known_entry *e,
+                               uint64_t now_unix_ms, uint32_t clock_skew_ms) {
     if (id_is_zero(e->writer)) {
         return "known names an all zero writer";
     }
-    if (store_hlc_is_future(e->hlc, now_unix_ms, r->cfg.clock_skew_ms)) {
+    if (store_hlc_is_future(e->hlc, now_unix_ms, clock_skew_ms)) {
         return "known lies in the future: ahead of this node's clock by more than the skew allowed";
     }
     struct store_stamp stamp = { .hlc = e->hlc };
@@ -104,19 +107,18 @@ static const char *entry_fault(const struct replica *r, const struct store *s,
     return NULL;
 }
 
-const char *known_fault(const struct replica *r, const struct store *s,
-                        const struct store_known *known, uint64_t now_unix_ms) {
+const char *known_fault(const struct store *s, const struct store_known *known,
+                        uint64_t now_unix_ms, uint32_t clock_skew_ms) {
     if (known->count > REPLICA_KNOWN_COUNT_MAX) {
         return "known has too many entries";
     }
-    if (store_hlc_is_future(known->rest_hlc, now_unix_ms, r->cfg.clock_skew_ms)) {
+    if (store_hlc_is_future(known->rest_hlc, now_unix_ms, clock_skew_ms)) {
         return "known.rest_hlc lies in the future: ahead of this node's clock by more than the "
-               "skew "
-               "allowed";
+               "skew allowed";
     }
     const char *fault = NULL;
     for (size_t i = 0; i < known->count && fault == NULL; i++) {
-        fault = entry_fault(r, s, &known->entries[i], now_unix_ms);
+        fault = entry_fault(s, &known->entries[i], now_unix_ms, clock_skew_ms);
     }
     return fault;
 }

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replica/council.h"
 #include "replica/internal.h"
 
 /* Where there is a council, others that the registry lists may be long over. */
 void replica_stats(const struct replica *r, struct replica_stats *out) {
     *out = r->stats;
-    out->voter_count = r->voter_set.count;
+    out->voter_count = voters_current(r->voters)->count;
     out->other_count = 0;
     out->reachable_count = 0;
     for (size_t i = 0; i < r->count; i++) {
-        if (r->voter_set.number == 0 || voter_set_has(r, &r->members[i])) {
+        if (voters_current(r->voters)->number == 0 ||
+            voters_include(r->voters, &r->members[i].peer)) {
             out->other_count++;
-            out->reachable_count += r->members[i].reach == REACH_ANSWERS ? 1 : 0;
+            out->reachable_count += r->members[i].peer.reach == REACH_ANSWERS ? 1 : 0;
         }
     }
 }
@@ -23,17 +23,17 @@ bool replica_view(const struct replica *r, size_t idx, const struct replica_now 
         return false;
     }
     const struct member *m = &r->members[idx];
-    *out = (struct replica_view){ .wallet = m->wallet,
+    *out = (struct replica_view){ .wallet = m->peer.wallet,
                                   .url = m->url,
                                   .is_away = m->is_away,
                                   .reachable = member_is_reachable(r, m, now->mono_ms),
-                                  .in_service = m->said.in_service,
+                                  .in_service = m->peer.said.in_service,
                                   .position = m->cursor.since,
                                   .lag_count = m->cursor.last > m->cursor.since
                                                    ? m->cursor.last - m->cursor.since
                                                    : 0,
                                   .lag_ms = m->lag_ms == 0 ? 0 : now->mono_ms - m->lag_ms,
-                                  .heard_ms = m->said.answered_ms,
+                                  .heard_ms = m->peer.said.answered_ms,
                                   .has_alarm = m->has_record_alarm || m->compared.has_alarm,
                                   .error = m->error };
     return true;
@@ -48,19 +48,9 @@ static void check_shown(const struct shown *shown) {
            vector_covers(shown->candidate, shown->settled));
 }
 
-static void check_incarnations(const struct incarnations *b) {
-    ASSERT(b->heard_count <= HEARD_COUNT_MAX);
-    for (uint32_t i = 0; i < b->heard_count; i++) {
-        ASSERT(!id_is_zero(b->heard[i].incarnation));
-        ASSERT(!id_equal(b->heard[i].incarnation, b->present));
-        ASSERT(!incarnations_is_retired(b, b->heard[i].incarnation));
-    }
-    ASSERT(id_is_zero(b->present) || !incarnations_is_retired(b, b->present));
-}
-
 static void check_member(const struct replica *r, const struct member *m) {
     check_shown(&m->shown);
-    check_incarnations(&m->incarnations);
+    incarnations_check(&m->peer.incarnations);
     ASSERT(m->url != NULL);
     ASSERT(m->task.kind == REPLICA_IDLE || m->task.ticket != 0);
     ASSERT(!m->task.is_merging || m->task.was_asked);
@@ -73,19 +63,21 @@ static void check_member(const struct replica *r, const struct member *m) {
         ASSERT(!t->is_merging && !t->is_repair);
         ASSERT(i + 1 >= m->ahead_count || t->was_asked);
     }
-    ASSERT(m->cursor.since == 0 || !id_is_zero(m->incarnations.present));
+    ASSERT(m->cursor.since == 0 || !id_is_zero(m->peer.incarnations.present));
     ASSERT(!m->is_complete || r->has_secret);
-    ASSERT(m->lead.turn <= r->turn);
+    ASSERT(m->lead.turn <= r->membership.turn);
 }
 
 void replica_check(const struct replica *r, const struct store *s) {
     ASSERT(r->count <= REPLICA_MEMBER_COUNT_MAX);
-    ASSERT(!r->in_service || (r->has_secret && r->has_members));
-    ASSERT(!r->has_own || r->own[0] == store_writer(s)[0]);
+    ASSERT(r->count == r->membership.count);
+    ASSERT(!r->in_service || (r->has_secret && r->membership.has_list));
+    ASSERT(!r->membership.has_own || r->membership.own[0] == store_writer(s)[0]);
     for (size_t i = 0; i < r->count; i++) {
         check_member(r, &r->members[i]);
+        ASSERT(r->membership.peers[i] == &r->members[i].peer);
         for (size_t k = 0; k < i; k++) {
-            ASSERT(!wallet_equal(&r->members[i].wallet, &r->members[k].wallet));
+            ASSERT(!wallet_equal(&r->members[i].peer.wallet, &r->members[k].peer.wallet));
             ASSERT(r->members[i].lead.turn == 0 ||
                    r->members[i].lead.turn != r->members[k].lead.turn);
         }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "replica/replica.h"
+#include "voters/voters.h"
 
 /* Whether the cluster can decide conditional writes. */
 enum replica_agreement {
@@ -17,18 +18,8 @@ enum replica_agreement replica_agreement(const struct replica *r, const struct s
 /* Returns a static message that says why conditional writes are unavailable; NULL for ON. */
 const char *replica_agreement_reason(enum replica_agreement agreement);
 
-struct replica_voters {
-    uint64_t epoch; /* Changes whenever the voter set does. */
-    uint32_t
-        count; /* All voters, including those that have exited. A development node is its own. */
-    const struct voter *at; /* Borrowed until the next call that changes the replica. */
-    uint32_t own_idx;       /* `count` if this node cannot vote now. */
-    bool is_voter;          /* True also while this node cannot vote yet. */
-    uint64_t loss_epoch;    /* The last epoch whose set was founded after a lost majority; or 0. */
-    uint32_t handover_mask; /* Bit n: voter n has not handed its proposals over to this node. */
-};
 /* Fills *out. A node votes only if it has the previous voter set's data and proposals. */
-void replica_voters(const struct replica *r, struct replica_voters *out);
+void replica_voters(const struct replica *r, struct voters_view *out);
 /* Returns only the epoch. */
 uint64_t replica_voters_epoch(const struct replica *r);
 

@@ -110,7 +110,7 @@ static void decide(size_t idx, unsigned voters, const char *value) {
 }
 
 static bool is_voter(size_t idx) {
-    struct replica_voters voters;
+    struct voters_view voters;
     replica_voters(c.nodes[idx].replica, &voters);
     return voters.own_idx < voters.count;
 }
