@@ -63,7 +63,7 @@ def test_two_of_three_end_and_are_stopped_on_chain() -> None:
             int(cluster.net.chain.call(registry, "getInstanceByWallet(address)",
                                        cluster.node(number)["wallet"])[1], 16) for number in others}
         with cluster.connect_known(first) as conn:
-            with fails(UNAVAILABLE, "stop on chain those that are over"):
+            with fails(UNAVAILABLE, "stop on chain those that have exited"):
                 conn.call("Put", key=b"of/one", value=b"2", durability=QUORUM)
             conn.call("Put", key=b"here", value=b"3")
         stop_on_chain(cluster, others)

@@ -377,7 +377,7 @@ static void take_reset(struct world *w, struct machine *m, const struct message 
 static void drop_page(struct world *w, struct machine *m, struct call *call, const char *why) {
     TRACE(w, "n%u drops a page of n%u: %s", m->idx, call->to, why);
     world_count(w, TALLY_PAGE_DROPPED);
-    if (strstr(why, "follows another one") != NULL) {
+    if (strstr(why, "does not follow the previous page") != NULL) {
         world_count(w, TALLY_PAGE_FOLLOWS_OTHER);
     }
     close_call(w, call);

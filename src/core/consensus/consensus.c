@@ -9,9 +9,9 @@
 
 #include "consensus/internal.h"
 
-/* Pending proposals are checked so many times per cleanup_ms. */
+/* Pending proposals are checked this many times per cleanup_ms. */
 #define SWEEPS_PER_CLEANUP 4u
-/* An operation makes at most so many transitions in a row, and a step so many passes. */
+/* The most transitions that an operation makes in a row, and the most passes of a step. */
 #define TRANSITION_COUNT_MAX 16u
 #define PASS_COUNT_MAX 4u
 

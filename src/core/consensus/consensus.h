@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Conditional writes and linearizable reads. Each key is a register, and a majority of the voters decides
- * its next value by Paxos, as in CASPaxos. Undecided proposals stay in this module. A decided value
- * becomes an ordinary record in the store and spreads by pulls. docs/developers/conditional-writes.md has the
- * protocol and the argument for its safety.
+/* Conditional writes and linearizable reads. Each key is a register, and a majority of the voters
+ * decides its next value by Paxos, as in CASPaxos. Undecided proposals stay in this module. A
+ * decided value becomes an ordinary record in the store and spreads by replication.
+ * docs/developers/conditional-writes.md has the protocol and the argument for its safety.
  *
- * This header is for callers; consensus/exchange.h is for the code that carries messages between nodes.
- * Pure: no I/O, clock, randomness or threads. One lock guards this module, the store and the replica,
- * and the caller holds it. */
+ * This header is for callers; consensus/exchange.h is for the code that carries messages between
+ * nodes. Pure: no I/O, clock, randomness or threads. One lock guards this module, the store and the
+ * replica, and the caller holds it. */
 #pragma once
 
 #include "replica/voters.h"
@@ -22,10 +22,10 @@ struct consensus_cfg {
     uint32_t slot_count;        /* Promise slots. Keys that share a slot may cause a retry. */
     uint32_t history_count;     /* Accepted proposals whose parent version is remembered. */
     uint32_t op_count_max;      /* Operations in progress; one application may use half of them. */
-    uint32_t pending_count_max; /* Accepted proposals whose record has not arrived yet, */
-    size_t
-        pending_bytes_max; /* and their keys and values. One application may use a quarter of each
-                                 * limit, and at least one proposal. */
+    uint32_t pending_count_max; /* Accepted proposals whose record has not arrived yet. */
+    /* Their keys and values. One application may use a quarter of each limit, and at least one
+     * proposal. */
+    size_t pending_bytes_max;
     uint32_t batch_count_max; /* Items in one message; at most CONSENSUS_BATCH_COUNT_MAX. */
 };
 #define CONSENSUS_BATCH_COUNT_MAX 64u
@@ -55,8 +55,8 @@ struct consensus_call {
     uint64_t ttl_ms;            /* Of a put; 0 means never. */
     struct store_stamp version; /* For CONSENSUS_IF_VERSION. */
     uint64_t after_hlc;         /* The write's stamp is greater. */
-    uint64_t
-        give_up_at_ms; /* Monotonic. An operation that has proposed nothing by then is unavailable. */
+    /* Monotonic. An operation that has proposed nothing by then is unavailable. */
+    uint64_t give_up_at_ms;
 };
 
 enum consensus_outcome {

@@ -88,6 +88,7 @@ static struct consensus_proposal successor_of(const struct consensus_env *env,
                                         .parent_hlc = store_record_version(record).hlc };
 }
 
+/* Paxos phase 2a: no earlier proposal needs completion, so the proposer may choose its own value. */
 static void propose_own(struct consensus *c, const struct consensus_env *env,
                         struct consensus_op *op, const struct store_record *record) {
     const struct consensus_call *call = &op->call;
@@ -139,7 +140,7 @@ static bool resolve_attempt(struct consensus *c, const struct consensus_env *env
     return false;
 }
 
-/* A majority has the record, and none of it has reported a later state. */
+/* A majority has the record, and no voter in it has reported a later state. */
 static void conclude(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                      const struct store_record *record) {
     if (has_attempt(op) && !resolve_attempt(c, env, op, record)) {
@@ -190,6 +191,7 @@ static bool advance_round(struct consensus *c, const struct consensus_env *env,
     const struct round *round = &op->round;
     uint32_t majority = round_majority(c);
     bool has_majority = round->granted_count >= majority;
+    /* The learner's rule in Paxos: a value is chosen once a majority has accepted it in one ballot. */
     if (has_majority && round->ask.phase == CONSENSUS_ACCEPT) {
         op->state = OP_DECIDED;
         return true;

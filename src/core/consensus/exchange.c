@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Carries the rounds between nodes. This file batches the operations' asks into one request for
+ * each voter, matches the responses to the rounds, and serves the requests of other nodes. Both
+ * sides must have the same voter set. */
 #include "consensus/exchange.h"
 
 #include "consensus/internal.h"
@@ -119,11 +122,12 @@ void consensus_take_response(struct consensus *c, const struct consensus_env *en
     bool is_good = response != NULL &&
                    replica_hear_voters(env->replica, &voter.wallet, &response->state, &env->now);
     consensus_refresh(c, env);
-    if (link->ticket != ticket) { /* The response has told of a later voter set. */
+    if (link->ticket != ticket) { /* The response has announced a later voter set. */
         return;
     }
     link->ticket = 0;
-    /* A restarted node has forgotten its promises, and is not the voter that it was. */
+    /* A Paxos acceptor must never forget its promises. A restarted node has, so it is a different
+     * voter. */
     is_good = is_good && response->is_served && response->answer_count == link->ask_count &&
               store_writer_is_of(voter.incarnation, response->state.incarnation);
     if (link->ask_count > 0) {
@@ -154,7 +158,8 @@ static RC answer_asks(struct consensus *c, const struct consensus_env *env,
             continue;
         }
         if (bytes > 0 && bytes + proposal_bytes(&answer->pending) > CONSENSUS_BATCH_BYTES_MAX) {
-            /* A promise without its proposal must not count. The proposer tries again. */
+            /* Paxos phase 1b: a promise must not count without the accepted proposal. The proposer
+             * retries. */
             *answer = (struct consensus_answer){ .outranked_by = request->asks[i].proposal.ballot };
             continue;
         }

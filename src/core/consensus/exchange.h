@@ -38,8 +38,8 @@ enum consensus_fate { CONSENSUS_FATE_FORGOTTEN, CONSENSUS_FATE_NO_CHILD, CONSENS
 
 struct consensus_answer {
     bool is_granted;
-    uint64_t
-        outranked_by; /* Refused: the ballot must exceed this. 0: refused for another reason. */
+    /* Refused: the ballot must exceed this. 0: refused for another reason. */
+    uint64_t outranked_by;
     struct store_stamp record;
     bool is_live;
     bool has_collected;
@@ -79,7 +79,8 @@ struct consensus_outgoing {
  * carrier must call consensus_take_response once, after timeout_ms at the latest. */
 bool consensus_next_request(struct consensus *c, const struct consensus_env *env,
                             struct arena *arena, struct consensus_outgoing *out);
-/* Takes in the response to a request; NULL if the call failed. Ignores a ticket that is out of date. */
+/* Processes the response to a request; NULL if the call failed. Ignores a ticket that is out of
+ * date. */
 void consensus_take_response(struct consensus *c, const struct consensus_env *env, uint64_t ticket,
                              const struct consensus_response *response);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Moves the voters' state to the next voter set. Before a node votes in a new set, it imports the promises
- * and pending proposals of a read quorum of the previous set. Each of those nodes has already stopped
- * voting in the previous set, so that set can decide nothing that the new one does not know. */
+/* Moves the voters' state to the next voter set (rule C2 of docs/reference/replication.md). Before
+ * a node votes in a new set, it imports the promises and pending proposals of a read quorum of the
+ * previous set. Each of those nodes has already stopped voting in the previous set, so that set can
+ * decide nothing that the new one does not know. */
 #include "consensus/internal.h"
 
 /* A promise is at most twice the skew ahead of its voter's clock, which may be ahead of this one. */

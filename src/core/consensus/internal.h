@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* State and functions that the files of the module share. From the bottom up: pending.c stores accepted
- * proposals; voter.c answers Read, Prepare and Accept; round.c collects a majority of answers; evaluate.c
- * decides what an operation does with them; consensus.c has the timers; handover.c and exchange.c have the
- * messages. */
+/* State and functions that the files of the module share. From the bottom up: pending.c stores
+ * accepted proposals; voter.c is the Paxos acceptor; round.c collects a majority of answers;
+ * evaluate.c is the proposer and learner; consensus.c has the timers; handover.c and exchange.c
+ * have the messages. */
 #pragma once
 
 #include "consensus/exchange.h"
@@ -59,8 +59,8 @@ struct round {
     uint32_t refused_count;
     bool is_void;           /* Outranked, or out of memory. */
     bool is_in_grace;       /* A majority has answered, but does not agree on the record yet. */
-    struct store_stamp top; /* The highest record among the answers, */
-    uint32_t top_count;     /* and the voters that have it. */
+    struct store_stamp top; /* The highest record among the answers. */
+    uint32_t top_count;     /* The voters that have that record. */
     uint32_t no_child_count;
     bool has_child;
 };
@@ -108,7 +108,7 @@ struct consensus {
     uint64_t last_sequence;
     uint64_t sweep_at_ms;
     struct parent *parents; /* A ring of history_count. */
-    uint64_t parent_count;  /* Ever. */
+    uint64_t parent_count;  /* In total. */
     uint64_t forgotten_hlc; /* The highest that has left the ring. */
 
     struct consensus_op *ops;
@@ -176,10 +176,12 @@ void voter_answer(struct consensus *c, const struct consensus_env *env,
 
 /* ---- round.c ---- */
 
-/* Starts a Read, or a Prepare with a new ballot. Backs off if the clock allows no ballot. */
+/* Starts a Read, or a Prepare with a new ballot (Paxos phase 1a). Backs off if the clock allows no
+ * ballot. */
 void round_begin(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                  enum consensus_phase phase);
-/* Starts the Accept of the open ballot. Borrows key and value until the round ends. */
+/* Starts the Accept of the open ballot (Paxos phase 2a). Borrows key and value until the round
+ * ends. */
 void round_propose(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                    const struct consensus_proposal *p);
 /* Counts one voter's answer. */

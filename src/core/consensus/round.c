@@ -31,6 +31,7 @@ static struct store_stamp record_of(const struct consensus_env *env, const struc
     return is_collected_here ? STORE_STAMP_NONE : answer->record;
 }
 
+/* Paxos phase 2a needs the accepted proposal with the highest ballot among the promises. */
 static void note_pending(struct consensus_op *op, const struct consensus_proposal *pending) {
     if (pending->ballot <= (op->found == NULL ? 0 : op->found->proposal.ballot)) {
         return;
@@ -87,6 +88,7 @@ static void ask_self(struct consensus *c, const struct consensus_env *env,
     }
 }
 
+/* Paxos phase 1a: chooses a ballot above every ballot and record that this node knows for the key. */
 static RC open_ballot(struct consensus *c, const struct consensus_env *env, struct consensus_op *op,
                       uint64_t record_hlc) {
     uint64_t after = max_u64(max_u64(c->last_ballot, op->call.after_hlc),

@@ -36,7 +36,8 @@ static enum consensus_fate fate_of(const struct consensus *c, uint64_t hash, uin
     return version_hlc > c->forgotten_hlc ? CONSENSUS_FATE_NO_CHILD : CONSENSUS_FATE_FORGOTTEN;
 }
 
-/* A Prepare must exceed the promise, so two proposers cannot both obtain a majority for one ballot. */
+/* The acceptor's rule in Paxos: never answer a ballot below a promise. A Prepare must exceed the
+ * promise, so two proposers cannot both obtain a majority for one ballot. */
 static bool admits(const struct consensus *c, const struct consensus_env *env,
                    const struct consensus_ask *ask, uint64_t hash, struct consensus_answer *out) {
     uint64_t ballot = ask->proposal.ballot;
@@ -51,7 +52,7 @@ static bool admits(const struct consensus *c, const struct consensus_env *env,
     return !store_hlc_is_future(ballot, env->now.unix_ms, c->cfg.clock_skew_ms);
 }
 
-/* Paxos phase 1b. */
+/* Paxos phase 1b: promises the ballot, and reports the accepted proposal. */
 static void prepare(struct consensus *c, const struct consensus_env *env,
                     const struct consensus_ask *ask, uint64_t hash, struct consensus_answer *out) {
     promise(c, hash, ask->proposal.ballot);
@@ -64,7 +65,7 @@ static void prepare(struct consensus *c, const struct consensus_env *env,
     }
 }
 
-/* Paxos phase 2b. Returns false if there is no room for the proposal. */
+/* Paxos phase 2b: accepts the proposal. Returns false if the limits do not allow it. */
 static bool accept(struct consensus *c, const struct consensus_env *env,
                    const struct consensus_proposal *p, uint64_t hash) {
     if (!pending_has_room(c, env, p) || pending_put(c, env, p).err != E_OK) {

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* That nothing is missing here (docs/reference/replication-proof.md, section 9). */
+/* Proofs of absence. A read that finds nothing can ask for proof that no QUORUM write is missing
+ * here. The node then fully pulls a read quorum, with requests made after the read
+ * (docs/reference/replication-proof.md, section 9). */
 #include "replica/internal.h"
 
 uint64_t replica_ask_absence(struct replica *r) {
@@ -7,8 +9,9 @@ uint64_t replica_ask_absence(struct replica *r) {
     return r->absence_turn;
 }
 
-/* N - W others meet every set of W members that this node is not in. One more, while such a set may
- * be of other members than this node counts, or this node may lack what it had acknowledged. */
+/* Without a voter set, N - W other members intersect every write quorum that excludes this node.
+ * One more is needed if a quorum may have had other members, or if this node may lack writes that
+ * it acknowledged. */
 static uint32_t needed_count(const struct replica *r) {
     size_t least = membership_read_count(&r->membership);
     bool is_sure = r->is_whole && !r->is_changing;

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the members have acknowledged, and whether this node is level with them. */
+/* Counts the members' acknowledgements of a write. A member acknowledges a write by sending a pull
+ * request whose version vector covers it. This file also compares this node's clock and newest
+ * block with the members'. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "replica/internal.h"
 
-/* A state counts for so many intervals. */
+/* A member's reported state stays valid for this many intervals. */
 #define HEARD_INTERVALS 3
 
-/* Whether the member's latest vector stands for what its living boot holds. */
+/* Returns true if the member's latest vector comes from its present incarnation, which is not in
+ * doubt. */
 static bool counts(const struct member *m) {
     return m->shown.latest != NULL && incarnations_is_present(&m->peer.incarnations, m->shown.by);
 }
@@ -60,8 +63,8 @@ bool replica_living_have(const struct replica *r, const struct store_stamp *stam
 
 struct poll {
     size_t heard_count;
-    size_t behind_count; /* Those whose head is far before ours. */
-    size_t skewed_count; /* Those whose clock is far from ours. */
+    size_t behind_count; /* Members whose newest block is far ahead of ours. */
+    size_t skewed_count; /* Members whose clock is far from ours. */
 };
 
 static struct poll ask_around(const struct replica *r, uint64_t now_ms) {
@@ -90,7 +93,8 @@ bool replica_is_level(const struct replica *r, const struct replica_now *now, st
     struct poll poll = ask_around(r, now->mono_ms);
     if (2 * poll.behind_count > poll.heard_count) {
         status_set(why, STATUS_UNAVAILABLE,
-                   "%zu of %zu members are past its newest block by more than %" PRIu32 " blocks",
+                   "%zu of %zu members are ahead of its newest block by more than %" PRIu32
+                   " blocks",
                    poll.behind_count, poll.heard_count, r->cfg.head_lag_max);
         return false;
     }
@@ -101,20 +105,20 @@ bool replica_is_level(const struct replica *r, const struct replica_now *now, st
         return false;
     }
     if (now->mono_ms < r->voter_due_ms && voters_may_join(r->voters)) {
-        status_set(why, STATUS_UNAVAILABLE, "it does not count for QUORUM yet");
+        status_set(why, STATUS_UNAVAILABLE, "it is not a voter yet");
         return false;
     }
     return true;
 }
 
-/* The entry of a writer itself, 0 without one. */
+/* Returns the writer's own entry, ignoring rest_hlc; 0 if it has none. */
 static uint64_t known_own_hlc(const struct store_known *known, const uint8_t *writer) {
     for (size_t i = 0; i < known->count; i++) {
         if (id_equal(known->entries[i].writer, writer)) {
             return known->entries[i].hlc;
         }
     }
-    return 0; /* It wrote nothing, or nothing lately. */
+    return 0; /* It has no recent writes. */
 }
 
 bool replica_is_drained(const struct replica *r, const struct store *s,

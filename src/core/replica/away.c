@@ -48,14 +48,14 @@ void members_age(struct replica *r, uint64_t now_ms) {
     }
     if (r->cfg.silent_keep_ms == 0 || voters_current(r->voters)->number == 0 ||
         !voters_have_majority(r->voters, &why)) {
-        return; /* It may be this node that is away. */
+        return; /* This node itself may be the one that is cut off. */
     }
     for (size_t i = 0; i < r->count; i++) {
         struct member *m = &r->members[i];
         uint64_t heard_ms = peer_heard_ms(&m->peer);
         uint64_t since_ms = heard_ms > m->seen_ms ? heard_ms : m->seen_ms;
-        /* One of the first release takes part in no agreement, and waits for everybody: so is it waited
-         * for. */
+        /* A pre-voting member (voters/voters.h) never gives up on another member, so it is never
+         * given up on either. */
         bool is_old = heard_ms != 0 && id_is_zero(m->peer.report.by);
         if (!m->is_away && !is_old && now_ms - since_ms >= r->cfg.silent_keep_ms) {
             m->is_away = true;

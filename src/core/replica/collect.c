@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What may be forgotten: rules R3 and R5 of docs/reference/replication.md. */
+/* Garbage collection (rules R3 and R5 of docs/reference/replication.md). A tombstone is collected
+ * once every member has known of it for long enough. The version vector is shortened by replacing
+ * its old entries with one value, rest_hlc. A member that was away during that must drop its
+ * data. */
 #include <string.h>
 
 #include "replica/internal.h"
 
-/* Vectors are shortened to multiples of this part of compact_after_ms, so that those of different
- * nodes are equal but for a moment: only then digests can be compared. */
+/* rest_hlc advances in steps of this fraction of compact_after_ms. Different nodes then have equal
+ * values nearly all the time, which the digest comparison needs. */
 #define COMPACT_PARTS 8
 
-/* Whether the member's settled vector may be used: its boot answered a request that was sent after
- * any vector used now was shown, so a later boot has pulled only from those who knew as much. */
+/* Rule R3. Returns true if the member's settled vector may be used. Its incarnation must have
+ * responded to a request that was sent after all vectors now in use. Any later incarnation has then
+ * pulled only from nodes that knew at least as much. */
 static bool has_settled(const struct replica *r, struct member *m, uint64_t now_ms) {
     shown_age(&m->shown, r->cfg.settle_ms, now_ms);
     return m->shown.settled != NULL &&
@@ -18,7 +22,7 @@ static bool has_settled(const struct replica *r, struct member *m, uint64_t now_
 }
 
 bool rest_covers(const struct store *s, uint64_t hlc) {
-    /* No writer is all zero: what the vector says of it is what it says of the rest. */
+    /* No writer is all zero, so the vector's value for that writer is rest_hlc. */
     struct store_stamp stamp = { .hlc = hlc };
     return store_covers(s, &stamp);
 }
@@ -32,8 +36,8 @@ void note_returned_incarnation(struct member *m,
     }
 }
 
-/* R5: whether this boot of the member, which knows that, had left, and what it wrote may since have
- * come to count as known without being here. */
+/* Rule R5. Returns true if this incarnation had left, and this node's shortened vector may now
+ * cover writes of it that never arrived. */
 static bool was_left_behind(const struct store *s, const struct member *m,
                             const uint8_t incarnation[static STORE_WRITER_BYTES],
                             const struct store_known *known) {
@@ -41,21 +45,22 @@ static bool was_left_behind(const struct store *s, const struct member *m,
         return false;
     }
     if (id_is_zero(m->returned.incarnation)) {
-        /* It left before it had answered once, so nothing is known of what it has. */
+        /* It left before it ever responded, so its data is unknown. */
         return !known_is_empty(known) && rest_covers(s, known->rest_hlc + 1);
     }
     return id_equal(m->returned.incarnation, incarnation) &&
            rest_covers(s, (m->returned.all_unix_ms + 1) << STORE_HLC_LOGICAL_BITS);
 }
 
-/* R5: the same for what any other member may have come to count as known meanwhile. */
+/* Rule R5. The same for the vectors that other members may have shortened meanwhile. */
 static bool was_away_too_long(const struct replica *r, const struct member *m,
                               const uint8_t incarnation[static STORE_WRITER_BYTES],
                               uint64_t now_ms) {
     if (!m->returned.is_set || r->was_away || r->cfg.compact_after_ms == 0) {
         return false;
     }
-    /* Another may have seen it leave so much earlier, and see it come back so much later. */
+    /* Another node may have seen the departure this much earlier, and the return this much
+     * later. */
     uint64_t view_ms = r->cfg.members_age_max_ms;
     const uint8_t *left =
         id_is_zero(m->returned.incarnation) ? m->returned.first : m->returned.incarnation;
@@ -63,13 +68,13 @@ static bool was_away_too_long(const struct replica *r, const struct member *m,
            now_ms - m->returned.left_ms + 2 * view_ms >= r->cfg.compact_after_ms;
 }
 
-/* Up to where vectors are shortened when all up to that time is known. */
+/* Rounds a time down to a step of rest_hlc. */
 static uint64_t part_unix_ms(const struct replica *r, uint64_t all_unix_ms) {
     return all_unix_ms - all_unix_ms % (r->cfg.compact_after_ms / COMPACT_PARTS + 1);
 }
 
-/* Whether nobody can have shortened its vector further by now. Who was cut off from all could not: so
- * it was only this node that did not hear the member. */
+/* Returns true if the member's vector is shortened as far as any vector can be by now. A member
+ * that was cut off from all nodes could not have done that, so only this node failed to hear it. */
 static bool has_kept_up(const struct replica *r, const struct store_known *known,
                         uint64_t now_unix_ms) {
     uint64_t back_ms = r->cfg.compact_after_ms;
@@ -84,8 +89,8 @@ bool must_drop(const struct replica *r, const struct store *s, const struct memb
            !has_kept_up(r, back->known, now->unix_ms);
 }
 
-/* Once every member has shown that it knows everything up to some time, whoever does not has been
- * away: the floor says so to all, also to those that start later (R2). */
+/* Once every member's vector covers all writers up to some time, a node whose vector does not must
+ * have been away. Raising the horizon passes that on to all nodes, including future ones (R2). */
 static void raise_floor(const struct replica *r, struct store *s, uint64_t now_unix_ms) {
     uint64_t rest_hlc = r->settled_count == 0 ? 0 : UINT64_MAX;
     for (size_t i = 0; i < r->settled_count; i++) {
@@ -94,12 +99,12 @@ static void raise_floor(const struct replica *r, struct store *s, uint64_t now_u
     if (rest_hlc > 0 && rest_covers(s, rest_hlc)) {
         struct store_known floor = { .rest_hlc = rest_hlc };
         struct rc rc = store_join_floor(s, &floor, now_unix_ms);
-        (void)rc; /* Of the past, and without entries: nothing to refuse. */
+        (void)rc; /* A time in the past without entries cannot be refused. */
     }
 }
 
-/* Whether whatever was on its way then has come: every member was pulled to the end since nobody
- * can have taken it from its writer any more. */
+/* Returns true if the writes that the bound waits for have arrived: every member was fully pulled
+ * after the last moment at which it could have received them from their writer. */
 static bool has_arrived(const struct replica *r, const struct bound *b, uint64_t now_ms) {
     bool is_over = now_ms - b->at_ms >= r->cfg.compact_after_ms;
     for (size_t i = 0; i < r->count && is_over; i++) {
@@ -108,9 +113,10 @@ static bool has_arrived(const struct replica *r, const struct bound *b, uint64_t
     return is_over;
 }
 
-/* What the bound waits for may have been with a member that has left since, and have gone on to one that
- * was pulled before: if that one was not pulled meanwhile, the bound begins anew, as for a boot that ended
- * (end_boot). Not for who fell silent: one start a day that nobody stops on chain would keep it for ever. */
+/* A member that has left since may have passed the awaited writes to a member that was already
+ * pulled. Unless the departed member was pulled meanwhile, the bound starts again, as in
+ * end_incarnation. Members that only fell silent do not restart it: one restart a day that nobody
+ * stops on chain would keep the bound for ever. */
 static void renew(const struct replica *r, struct bound *b, const struct replica_now *now) {
     uint64_t arrived_unix_ms = now->unix_ms - (now->mono_ms - b->at_ms) + r->cfg.settle_ms;
     for (size_t i = 0; i < r->membership.departed_count && i < REPLICA_MEMBER_COUNT_MAX; i++) {
@@ -122,8 +128,9 @@ static void renew(const struct replica *r, struct bound *b, const struct replica
     }
 }
 
-/* Up to where the bounds let the vector be shortened. Those noted while the old one still holds
- * wait together for their turn, so that boots may end more often than one bound takes to end. */
+/* Limits all_unix_ms by the bounds. Bounds that are recorded while the old one applies are merged
+ * and wait for their turn. Shortening thus advances even if incarnations end faster than a bound
+ * expires. */
 static uint64_t bounded(struct replica *r, uint64_t all_unix_ms, const struct replica_now *now) {
     renew(r, &r->old_bound, now);
     if (!r->old_bound.is_set || has_arrived(r, &r->old_bound, now->mono_ms)) {
@@ -151,8 +158,8 @@ uint64_t members_pulled_unix_ms(const struct replica *r, const struct replica_no
     return unix_ms;
 }
 
-/* A member may be away for this node alone. Then its writes come by way of the others, and are here as far
- * as those had them. */
+/* A member may be away only from this node's point of view. Its writes then arrive through the
+ * others, and are complete only as far as the others had pulled them. */
 static uint64_t relayed(const struct replica *r, uint64_t all_unix_ms) {
     uint64_t skew_ms = r->cfg.clock_skew_ms;
     uint64_t least_unix_ms = all_unix_ms;
@@ -170,7 +177,7 @@ static uint64_t relayed(const struct replica *r, uint64_t all_unix_ms) {
 
 static void compact(struct replica *r, struct store *s, const struct replica_now *now) {
     uint64_t back_ms = r->cfg.compact_after_ms;
-    /* Who left before this node started may come back, too: see note_bound. */
+    /* A member that left before this node started may also return; see note_bound. */
     if (back_ms == 0 || now->mono_ms - r->start.ms < back_ms) {
         return;
     }
@@ -183,7 +190,8 @@ static void compact(struct replica *r, struct store *s, const struct replica_now
     all_unix_ms = part_unix_ms(r, relayed(r, all_unix_ms));
     if (all_unix_ms > r->compacted_unix_ms && all_unix_ms <= STORE_UNIX_MS_MAX) {
         r->compacted_unix_ms = all_unix_ms;
-        /* Refused only when compact_after_ms is shorter than the retention: then never. */
+        /* Fails only if compact_after_ms is shorter than the retention. Then the vector is never
+         * shortened. */
         struct rc rc = store_compact_known(s, all_unix_ms << STORE_HLC_LOGICAL_BITS, now->unix_ms);
         (void)rc;
     }
@@ -211,8 +219,7 @@ void replica_collect(struct replica *r, struct store *s, size_t step_max,
         r->settled[r->settled_count++] =
             has ? vector_known(m->shown.settled) : (struct store_known){ 0 };
     }
-    /* One vector that covers nothing keeps every dead record; expired values still give up their
-     * bytes. */
+    /* A single empty vector keeps every dead record. Expired values are still freed. */
     static const struct store_known nothing;
     struct store_collect c = { .now_unix_ms = now->unix_ms,
                                .members = is_allowed ? r->settled : &nothing,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Digests check the protocol itself: who knows the same must hold the same. A member's digests are of
- * one moment, and nobody stands still for them: they are compared with what this node would hold if
- * it knew just what the member knew then (docs/reference/replication-proof.md, section 12). */
+/* Digests check the protocol itself: nodes with the same version vector must hold the same data.
+ * Writes continue during a comparison, so a member's digests are compared with what this node held
+ * at the member's vector (docs/reference/replication-proof.md, section 12). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,17 +10,17 @@
 
 /* Digests are compared once in this many intervals. */
 #define DIGEST_INTERVALS 6
-/* A suspected app that is not compared again in ten minutes is gone. */
+/* A suspect that is not compared again within ten minutes loses its slot. */
 #define SUSPECT_HLC (UINT64_C(600000) << STORE_HLC_LOGICAL_BITS)
 
-/* What a member gave, until it is compared. */
+/* A member's digests, until they have been compared. */
 struct comparison {
-    struct wallet wallet; /* Of the member, */
+    struct wallet wallet;
     uint8_t incarnation[STORE_WRITER_BYTES];
-    struct vector *known; /* and what it knew. */
-    uint64_t until_ms;    /* Then it is given up. */
-    uint64_t done_app_id; /* Up to here all is equal; */
-    uint64_t last_app_id; /* up to here it tells. */
+    struct vector *known; /* The member's version vector at that time. */
+    uint64_t until_ms;    /* The comparison is abandoned at this time. */
+    uint64_t done_app_id; /* No difference was found up to this application. */
+    uint64_t last_app_id; /* The digests cover the applications up to this one. */
     size_t done_count;
     size_t count;
     struct replica_digest at[];
@@ -38,14 +38,14 @@ void comparison_close(struct comparison **comparison) {
     }
 }
 
-/* Whether a pass of the member goes on. One whose sender has died in the middle of it is over: the
- * others take from here what came with it. */
+/* Returns true if a pass from the member is in progress. A pass whose sender has died does not
+ * count: the other nodes pull its records from here. */
 static bool has_open_pass(const struct member *m) {
     return m->has_partial && m->peer.reach != REACH_SILENT && m->peer.reach != REACH_STARTING;
 }
 
-/* A page may bring what was written after its vector was copied: the next one covers that. What is not
- * covered for longer is everywhere without. */
+/* A page may contain writes that are later than its vector; the next vector covers them. A record
+ * that stays uncovered for longer is uncovered on every node. */
 bool replica_is_comparable(const struct replica *r, const struct store *s,
                            const struct replica_now *now) {
     for (size_t i = 0; i < r->count; i++) {
@@ -56,7 +56,7 @@ bool replica_is_comparable(const struct replica *r, const struct store *s,
     return r->in_service && !store_is_ahead(s, now->unix_ms - r->cfg.interval_ms);
 }
 
-/* ---- What came ---- */
+/* ---- Receiving ---- */
 
 static void end_task(struct member *m, const struct replica_now *now, uint64_t again_ms) {
     task_end(m);
@@ -69,7 +69,7 @@ static struct member *find_digest_task(struct replica *r, uint32_t ticket) {
     return m != NULL && m->task.kind == REPLICA_DIGEST ? m : NULL;
 }
 
-/* By app id and growing, so that none is there twice. */
+/* Returns true if the app ids are strictly increasing. */
 static bool is_ordered(const struct replica_digests *theirs, uint64_t after_app_id) {
     for (size_t i = 0; i < theirs->count; i++) {
         if (theirs->at[i].app_id <= after_app_id) {
@@ -105,7 +105,7 @@ static RC keep(struct replica *r, const struct member *m, const struct replica_d
     if (c->count > 0) {
         memcpy(c->at, theirs->at, c->count * sizeof(c->at[0]));
     }
-    comparison_close(&r->comparison); /* One that has waited for longer may wait in vain. */
+    comparison_close(&r->comparison); /* An older comparison may never be able to start. */
     r->comparison = c;
     return OK;
 }
@@ -119,7 +119,7 @@ void replica_digest_end(struct replica *r, const struct replica_digests *theirs,
     end_task(m, now, r->cfg.interval_ms);
     if (is_sound(m, theirs)) {
         struct rc rc = keep(r, m, theirs, m->compared.next_at_ms);
-        (void)rc; /* Without memory for it, it is asked for again. */
+        (void)rc; /* If memory is out, the digests are requested again. */
     }
 }
 
@@ -132,8 +132,8 @@ void replica_digest_failed(struct replica *r, uint32_t ticket, const struct repl
 
 /* ---- Comparing ---- */
 
-/* Whether this node knows of all that the member knew. What that says of all other writers is a day
- * old. */
+/* Returns true if this node's vector covers all entries of the member's. rest_hlc is a day old, and
+ * is ignored. */
 static bool has_caught_up(const struct store *s, const struct vector *known) {
     for (size_t i = 0; i < known->count; i++) {
         struct store_stamp stamp = { .hlc = known->entries[i].hlc };
@@ -151,9 +151,9 @@ static bool digest_equal(struct store_digest a, struct store_digest b) {
     return a.low == b.low && a.high == b.high;
 }
 
-/* Whether a and b differ for certain. What is under way while an app's data is written can make a
- * difference, but it makes another one when it has arrived. Who is suspected keeps the place until it is
- * compared again: or two apps would hide each other for ever. */
+/* Returns true if a and b certainly differ. Writes in flight can cause a difference, but it changes
+ * once they have arrived. A suspect keeps its slot until it is compared again; otherwise two
+ * applications could displace each other for ever. */
 static bool differs(struct member *m, const struct store_app_digest *a, struct store_digest b) {
     struct suspect *suspect = &m->compared.suspects[a->app_id % SUSPECT_COUNT];
     bool is_own = suspect->app_id == a->app_id;
@@ -174,8 +174,8 @@ static bool differs(struct member *m, const struct store_app_digest *a, struct s
     return false;
 }
 
-/* Compares ours[0..count) with theirs up to the app id `end`. A namespace that one of the two has not
- * is one whose digest is zero. */
+/* Compares ours[0..count) with the member's digests, up to the app id `end`. A missing namespace
+ * has the digest zero. */
 static bool are_equal(struct member *m, struct comparison *c, const struct store_app_digest *ours,
                       size_t count, uint64_t end) {
     bool is_equal = true;
@@ -202,7 +202,7 @@ static bool are_equal(struct member *m, struct comparison *c, const struct store
     return is_equal;
 }
 
-/* The next namespaces: a short section under the lock. */
+/* Compares the next few namespaces, so that the lock is not held for long. */
 static enum result compare_some(const struct store *s, struct member *m, struct comparison *c) {
     struct store_app_digest ours[REPLICA_DIGEST_STEP];
     const struct store_known known = vector_known(c->known);
@@ -233,17 +233,17 @@ static void note_different(struct replica *r, struct member *m) {
         m->compared.has_alarm = true;
         m->repair = REPAIR_NONE;
         (void)snprintf(m->error, sizeof(m->error),
-                       "its data differ from this node's, and did so after a repair");
+                       "its data differs from this node's, even after a repair");
     } else if (!m->compared.has_alarm) {
-        m->repair = REPAIR_WANTED; /* With the alarm one more would bring nothing. */
-        m->cursor.repair = 0;      /* One that was given up may have left it anywhere. */
+        m->repair = REPAIR_WANTED; /* After an alarm another repair would not help. */
+        m->cursor.repair = 0;      /* An abandoned repair may have left it anywhere. */
     }
 }
 
 static void conclude(struct replica *r, struct member *m, const struct comparison *c,
                      enum result result, uint64_t now_ms) {
     if (result == RESULT_UNSURE) {
-        return; /* It is asked again when it would have been given up. */
+        return; /* The digests are requested again at until_ms. */
     }
     if (result == RESULT_EQUAL && c->last_app_id != UINT64_MAX) {
         m->compared.after_app_id = c->last_app_id;

@@ -71,7 +71,7 @@ void hold_note_pass(struct replica *r, const struct replica_state *state) {
         r->source = source > r->source ? source : r->source;
         return;
     }
-    /* Nodes that started a hold each agree on the lowest id, which the owner then signs. */
+    /* Nodes that each started a hold converge on the lowest id, which the owner then signs. */
     const struct span theirs = { state->hold, REPLICA_HOLD_BYTES };
     bool is_lower = replica_is_held(r, id) && replica_hold_is_snapshot(id) &&
                     replica_hold_is_snapshot(state->hold) &&

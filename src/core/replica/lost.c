@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Records that were lost here: the vector covers them, and nothing of their key is here. So it is with
- * what was deleted and collected, too, which must not come back (docs/reference/replication-proof.md, section
- * 12). */
+/* Tells lost records from deleted ones during a repair. In both cases the version vector covers the
+ * record and the store lacks its key. A lost record must be restored, and a collected delete must
+ * not be undone (docs/reference/replication-proof.md, section 12). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "replica/internal.h"
 
-/* Versions that wait for a second member. More are found by the next comparison. */
+/* The most versions that await a second member. The next comparison finds the rest. */
 #define SHOWN_COUNT_MAX 16384u
 #define SLOT_COUNT (2 * SHOWN_COUNT_MAX) /* A power of two. */
 
@@ -16,7 +16,7 @@ struct lost {
     size_t count;
     struct slot {
         uint64_t version; /* Its hash; 0: none. */
-        uint64_t by;      /* The member that showed it first. */
+        uint64_t by;      /* The member that sent it first. */
     } slots[SLOT_COUNT];
 };
 
@@ -25,8 +25,8 @@ void lost_close(struct lost **lost) {
     *lost = NULL;
 }
 
-/* What a member has shown counts for settle_ms: nobody has collected since then what it had not
- * heard of. */
+/* A member's evidence is valid for settle_ms. Within that time no node can collect a delete that
+ * the member had not seen. */
 static bool open_lost(struct replica *r, uint64_t now_ms) {
     if (r->lost != NULL && now_ms - r->lost->since_ms >= r->cfg.settle_ms) {
         lost_close(&r->lost);
@@ -40,14 +40,15 @@ static bool open_lost(struct replica *r, uint64_t now_ms) {
     return r->lost != NULL;
 }
 
-/* The first bytes of a wallet are as good as all: who makes two that are equal has one vote less. */
+/* A prefix of the wallet suffices: two members with the same prefix only lose a vote. */
 static uint64_t vote_of(const struct member *m) {
     uint64_t by = 0;
     memcpy(&by, m->peer.wallet.bytes, sizeof(by));
     return by;
 }
 
-/* Whether another member has shown this very version. If none has, it is noted that this one does. */
+/* Returns true if another member has sent the same version. Otherwise records that this member
+ * has. */
 static bool is_shown_by_two(struct replica *r, const struct member *m, uint64_t version,
                             uint64_t now_ms) {
     if (!open_lost(r, now_ms)) {
@@ -84,7 +85,7 @@ void lost_ask_others(struct replica *r, struct member *shown_by, uint64_t now_ms
         if (m->compared.repaired_ms < r->lost->since_ms && m->repair == REPAIR_NONE) {
             m->compared.next_at_ms = m->compared.next_at_ms == 0 ? 0 : now_ms;
             m->compared.after_app_id = 0;
-            m->compared.has_alarm = false; /* It may have a second repair. */
+            m->compared.has_alarm = false; /* Allow a second repair. */
         }
     }
 }

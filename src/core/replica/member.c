@@ -49,11 +49,11 @@ void member_close(struct member *m) {
 void member_restart(struct member *m) {
     shown_clear(&m->shown);
     vector_close(&m->partial);
-    /* Its boots are no matter of ours: what was proven of them stays so. */
+    /* The member's incarnations do not depend on this node's, so they are kept. */
     struct member fresh = { .peer = m->peer,
                             .url = m->url,
                             .returned = m->returned,
-                            .seen_ms = m->seen_ms, /* Or one that was never heard would be away. */
+                            .seen_ms = m->seen_ms, /* Or a member never heard would be away. */
                             .lead = { .first_until_ms = m->lead.first_until_ms } };
     fresh.peer.said.in_service = false;
     fresh.peer.said.answered_ms = 0;
@@ -68,7 +68,7 @@ void member_hear(struct member *m, const struct replica_state *state,
     m->peer.said.ms = now->mono_ms;
     m->peer.said.unix_ms = state->unix_ms;
     m->peer.said.head_block = state->head_block;
-    /* Both are below 2^63, or the clock is so far off that any number says it. */
+    /* Both are below 2^63, unless the clock is so wrong that any result shows it. */
     m->peer.said.clock_ahead_ms =
         (int64_t)(state->unix_ms & INT64_MAX) - (int64_t)(now->unix_ms & INT64_MAX);
     m->peer.said.in_service = state->in_service;
@@ -128,7 +128,7 @@ void member_hear_all(struct replica *r, const struct replica_heard *heard, size_
         if (m != NULL) {
             bool can_live =
                 incarnations_hear(&m->peer.incarnations, heard[i].incarnation, &r->membership.turn);
-            (void)can_live; /* Known to be over: whoever told of it has not heard that yet. */
+            (void)can_live; /* If it is retired, the sender has not learned that yet. */
         }
     }
 }
@@ -157,7 +157,7 @@ void task_advance(struct member *m) {
         return;
     }
     m->task = *next;
-    m->task.since = m->cursor.since; /* Of one that follows: known now. */
+    m->task.since = m->cursor.since; /* Only now known for a pipelined pull. */
     m->ahead_count--;
     memmove(m->ahead, m->ahead + 1, m->ahead_count * sizeof(m->ahead[0]));
     ahead_drop(m, m->ahead + m->ahead_count);
@@ -183,7 +183,7 @@ void task_fail(struct replica *r, struct member *m, const struct replica_now *no
     m->lead.first_until_ms = 0;
     m->lead.turn = 0;
     m->fail_count += m->fail_count < UINT32_MAX ? 1 : 0;
-    /* The same random number may serve several members: their places spread them. */
+    /* Several members may get the same random number, so mix in the index. */
     uint32_t spread = now->random + (uint32_t)(m - r->members) * 2654435761u;
     m->next_at_ms = now->mono_ms + backoff_ms(r, m, spread);
     text_copy(reason, m->error, sizeof(m->error));

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who the members are: one for each URL, and what is kept of each. */
+/* Applies a new list of members from the registry. There is one member for each URL. Members that
+ * stay keep their state, and departures and returns are recorded. If this node's own registration
+ * has changed, it leaves service. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,8 +15,8 @@ static bool is_self(const struct replica_member *self, const struct replica_memb
     return same_text(self->url, m->url) || wallet_equal(&self->wallet, &m->wallet);
 }
 
-/* Whether an entry is superseded by another one of the same URL, or of the same wallet: one wallet
- * is one process, which cannot be two members. */
+/* Returns true if a later entry has the same URL or the same wallet. One wallet is one process,
+ * which cannot be two members. */
 static bool is_superseded(const struct replica_member *members, size_t count, size_t idx) {
     const struct replica_member *m = &members[idx];
     for (size_t i = 0; i < count; i++) {
@@ -86,8 +88,9 @@ static bool has_changed(struct replica *r, const struct roster *roster) {
     return has_changed;
 }
 
-/* Whoever is listed for the first time has stamped nothing before the list without it was read, and
- * that could be old by then. Of those that stood there before this node began nothing is known. */
+/* A newly listed member wrote nothing before the last list without it, which may have been
+ * settle_ms old when it was read. Nothing is known about members that were listed before this node
+ * started. */
 static uint64_t since_of(const struct replica *r, const struct member *m,
                          const struct replica_now *now) {
     if (m->returned.is_set) {
@@ -97,7 +100,7 @@ static uint64_t since_of(const struct replica *r, const struct member *m,
     return r->membership.has_list && now->unix_ms > back_ms ? now->unix_ms - back_ms : 0;
 }
 
-/* Moves what is known of those that stay; the others are left where they are, to be closed. */
+/* Moves the state of the members that stay into the roster. The caller closes the others. */
 static void move_state(struct replica *r, struct roster *roster, const struct replica_now *now) {
     for (size_t i = 0; i < roster->count; i++) {
         struct replica_member wanted = { roster->members[i].peer.wallet, roster->members[i].url,
@@ -116,9 +119,9 @@ static void move_state(struct replica *r, struct roster *roster, const struct re
     }
 }
 
-/* A node that is no member misses what is collected meanwhile. It keeps what it holds, but gives it
- * to nobody until it is a member again and has pulled as a starting node does, and has been told to
- * begin again if it must. */
+/* Rule R4. An unlisted node misses the deletes that are collected meanwhile. It keeps its data, but
+ * serves nothing until it is listed again and has pulled like a starting node. The members reset it
+ * if necessary. */
 static void start_again(struct replica *r) {
     for (size_t i = 0; i < r->count; i++) {
         r->members[i].is_complete = false;
@@ -132,8 +135,8 @@ static void start_again(struct replica *r) {
     r->is_founder = false;
 }
 
-/* Of this node's entry. 0: it has none, or another node has been registered at its URL since. The others
- * follow that one, and take this node for one that has left. */
+/* Returns this node's instance id. Returns 0 if it is not listed, or if another node has since been
+ * registered at its URL: the members then follow that node, and treat this one as departed. */
 static uint64_t own_id(const struct replica_member *self, const struct replica_member *members,
                        size_t count) {
     uint64_t id = self->instance_id;
@@ -146,7 +149,7 @@ static uint64_t own_id(const struct replica_member *self, const struct replica_m
     return id;
 }
 
-/* Whoever does not stand in the registry is not waited for when vectors are shortened. */
+/* The members do not wait for an unlisted node when they shorten their vectors. */
 static void note_self(struct replica *r, uint64_t id) {
     bool is_listed = id != 0;
     bool is_same = is_listed && id == r->membership.self_id;
@@ -164,8 +167,8 @@ static void note_self(struct replica *r, uint64_t id) {
     r->membership.was_listed = r->membership.was_listed || is_listed;
 }
 
-/* With a member less a starting node needs fewer others. What these have acknowledged together with
- * the one that left, since they were pulled, they may be the last to have. */
+/* A read quorum shrinks when a member leaves. Since their last pass, the remaining members may have
+ * acknowledged writes together with the departed one, so they must be pulled again. */
 static void forget_passes(struct replica *r) {
     r->left_turn = ++r->membership.turn;
     r->is_whole = false;
@@ -230,6 +233,6 @@ void replica_set_listed(struct replica *r, size_t other_count) {
 }
 
 void replica_note_unread(struct replica *r) {
-    /* One that counts may be among them: its time begins with the next list. */
+    /* A voter may be among them, so its time as unlisted starts no earlier than this read. */
     r->membership.set_list_ms = r->membership.list_ms;
 }

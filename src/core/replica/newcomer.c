@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The nodes that are born with their cluster (docs/reference/replication-proof.md, section 11). The node that made
- * the secret knows of everyone who has it, and so, for a while, of everyone who can have come into
- * service. A member that never was has acknowledged nothing, and so has nothing to lose. */
+/* Lets the first nodes of a new cluster start without a read quorum
+ * (docs/reference/replication-proof.md, section 11). The founder generated the master secret, so
+ * for a while it knows every node that can have entered service. A member that never was in service
+ * has acknowledged nothing, and has nothing to lose. */
 #include <string.h>
 
 #include "replica/internal.h"
@@ -14,18 +15,18 @@ static size_t admitted_count(const struct replica *r) {
     return count;
 }
 
-/* With three seats the two others are a majority, whose writes need not be here. The third may be there
- * as soon as this node has accepted it. With two seats a node can start from the other one, and this node
- * does not know of it: members of the first release would count it. */
+/* With three voters, the other two are a majority whose writes may be missing here. The third voter
+ * may exist as soon as this node has accepted it. With two voters, a node can start from the other
+ * voter without this node noticing, and pre-voting members would count that node. */
 static bool is_in_each_majority(const struct replica *r) {
     const struct voter_set *set = voters_current(r->voters);
     uint32_t voter_count = set->count + (set->accepted != 0 ? 1 : 0);
     return voter_count < (voters_has_heard_old(r->voters) ? 2 : 3);
 }
 
-/* Whether nobody can have come into service without a page from here: those who got one are too few
- * to be enough for another, and nobody has waited long enough to do without. Half of the wait, as
- * monotonic clocks are not the same. */
+/* Returns true if no node can have entered service without a page from here. The admitted members
+ * are fewer than a read quorum, and no start wait can have ended. Only half of the wait is used,
+ * because monotonic clocks drift. */
 static bool knows_all(const struct replica *r, uint64_t now_ms) {
     return r->has_shared && now_ms - r->shared_ms < r->cfg.start_wait_ms / 2 &&
            is_in_each_majority(r) && admitted_count(r) < membership_read_count(&r->membership);

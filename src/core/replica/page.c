@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What to do with a page that came (docs/reference/replication-proof.md, section 5). */
+/* Receives a page: checks it, merges its records, and after the last page of a pass joins the
+ * sender's garbage-collection horizon and version vector (docs/reference/replication-proof.md,
+ * section 5). */
 #include <stdio.h>
 #include <string.h>
 
 #include "replica/internal.h"
 
-/* A page that brought nothing, and came at once, is not followed by the next request sooner. */
+/* The shortest time between two requests, if the first returned an empty page. */
 #define PAUSE_MS 50
 /* After a member has sent a RESET, pulls from the others wait this long for each of its pages. */
 #define FIRST_MS 2000u
 
-/* Whether anything was ever collected here. */
+/* Returns true if this node has a garbage-collection horizon. */
 static bool has_floor(const struct store *s) {
     if (store_floor_count(s) > 0) {
         return true;
@@ -20,14 +22,14 @@ static bool has_floor(const struct store *s) {
     return rc.err != E_OK || floor.rest_hlc > 0;
 }
 
-/* R1: whether records read by one who knew no more than this could bring back what was collected
- * here. An empty vector is no excuse in this direction: its node may hold what came on the pages of
- * a pass that it has not ended. */
+/* Rule R1. Returns true if records from a node with this vector could resurrect a key that was
+ * collected here. An empty vector is no exception: its node may hold records from an unfinished
+ * pass. */
 static bool could_revive(const struct store *s, const struct store_known *known) {
     return known_is_empty(known) ? has_floor(s) : store_needs_reset(s, known);
 }
 
-/* Whether the answer belongs to the request, and comes from whom it may come from. */
+/* Returns an error message unless the page answers this request and has an acceptable sender. */
 static const char *origin_fault(const struct replica *r, const struct store *s,
                                 const struct member *m, const struct replica_page *page) {
     const struct replica_state *state = &page->state;
@@ -53,14 +55,14 @@ static const char *origin_fault(const struct replica *r, const struct store *s,
     return NULL;
 }
 
-/* Whether the request was understood otherwise than it was meant: the pull before it came later, or
- * not at all. Nobody's fault. */
+/* Returns true if a pipelined request continued after the wrong page, because its predecessor
+ * arrived late or not at all. That is not the member's fault. */
 static bool follows_another(const struct member *m, const struct replica_page *page) {
     return m->task.is_follow && page->from != m->task.since && !page->reset &&
            id_equal(page->state.incarnation, m->task.theirs);
 }
 
-/* Whether the page continues where the cursor stands. */
+/* Returns an error message unless the page starts at the cursor. */
 static const char *range_fault(const struct member *m, const struct replica_page *page) {
     bool is_same = id_equal(page->state.incarnation, m->task.theirs);
     if (page->from != (is_same ? m->task.since : 0)) {
@@ -72,8 +74,8 @@ static const char *range_fault(const struct member *m, const struct replica_page
     return NULL;
 }
 
-/* R3: whether it was asked for longer ago than the longest pull takes. It may have waited behind
- * others, or in a process that was stopped, and others may have collected since what it brings. */
+/* Rule R3. Returns true if the request is older than the longest pull. The page may have waited in
+ * a queue or in a suspended process, while other nodes collected deletes of its keys. */
 static bool is_late(const struct replica *r, const struct member *m, uint64_t now_ms) {
     return now_ms - m->task.sent_ms > r->cfg.settle_ms - r->cfg.members_age_max_ms;
 }
@@ -89,7 +91,7 @@ static const char *page_fault(const struct replica *r, const struct store *s,
                               const struct replica_now *now) {
     const char *fault = range_fault(m, page);
     if (fault == NULL && is_late(r, m, now->mono_ms)) {
-        fault = "the page was asked for too long ago";
+        fault = "the page was requested too long ago";
     }
     if (fault == NULL) {
         fault = known_fault(s, &page->known, now->unix_ms, r->cfg.clock_skew_ms);
@@ -98,7 +100,7 @@ static const char *page_fault(const struct replica *r, const struct store *s,
         fault = known_fault(s, &page->floor, now->unix_ms, r->cfg.clock_skew_ms);
     }
     if (fault == NULL && could_revive(s, &page->known)) {
-        fault = "the member does not know of all that was collected here yet";
+        fault = "the member has not yet seen all deletes that were garbage-collected here";
     }
     if (fault == NULL && !has_nothing(page) &&
         must_drop(r, s, m, &(struct back){ page->state.incarnation, &page->known }, now)) {
@@ -107,17 +109,18 @@ static const char *page_fault(const struct replica *r, const struct store *s,
     return fault;
 }
 
-/* Whether its vector may be joined. One that was asked for before the page before it came may have
- * been read before that too, of a network that repeats requests and changes their order: what left
- * that page's range in between is on neither, and its vector tells of it. The next one is asked for
- * by its position, when all before it have come. */
+/* Returns true if the page ends a pass, so that its vector may be joined. A page that follows
+ * another without a position does not. If the network duplicates or reorders requests, it may have
+ * been read before its predecessor. A record that moved in between would be on neither page,
+ * although the vector covers it. The next pull asks by position, after all earlier pages have
+ * arrived. */
 static bool is_last(const struct member *m, const struct replica_page *page) {
     return !page->more && !m->task.is_follow && !m->task.is_beyond;
 }
 
-/* R5 for this node itself: it was out of the registry, and has come back with what it had.
- * Meanwhile the members' vectors may have been shortened to where they cover what only this node
- * has. Who was pulled since then waits for this node again when it shortens its own. */
+/* Rule R5 for this node, which was unlisted and has returned with its data. Meanwhile a member may
+ * have shortened its vector over writes that only this node has. A member that was fully pulled
+ * since the return waits for this node again. */
 static bool has_missed(struct replica *r, const struct store *s, const struct member *m,
                        const struct replica_page *page) {
     if (!m->task.has_known && !m->task.is_repair) {
@@ -146,8 +149,7 @@ static bool covers_floor(const struct store *s, const struct store_known *floor)
     return covers;
 }
 
-/* Whether the others that sent records here in a pass that has not ended knew of all that the floor
- * tells. */
+/* Returns true if the other members with an unfinished pass had vectors that cover the horizon. */
 static bool partials_cover(const struct replica *r, const struct member *from,
                            const struct vector *floor) {
     bool covers = !r->has_orphans;
@@ -159,9 +161,10 @@ static bool partials_cover(const struct replica *r, const struct member *from,
     return covers;
 }
 
-/* Whether the page's sender knew it too when it sent the first of the records that are here: while
- * this node was out of the registry, it may have collected what it had not given yet. What its
- * vector does not cover now, ours will not cover either. */
+/* Returns true if the sender's vector covered the horizon already when it sent its first records.
+ * While this node was unlisted, the sender may have collected tombstones that it had not sent yet.
+ * Entries that its current vector does not cover are ignored, because ours will not cover them
+ * either. */
 static bool partial_covers(const struct member *from, const struct replica_page *page) {
     const struct vector *then = from->partial;
     if (!from->has_partial || then == NULL) {
@@ -178,9 +181,9 @@ static bool partial_covers(const struct member *from, const struct replica_page 
     return covers;
 }
 
-/* R1 for this node itself, before it takes over a floor: what is here must not be older than what
- * was collected there. Its vector says so; while it is empty, those of the members whose pages were
- * merged do. False when memory ends. */
+/* Rule R1 for this node, before it joins a horizon: the store must hold no record older than a
+ * delete that the sender has collected. This node's vector proves that. While it is empty, the
+ * vectors that came with the merged pages do. Returns false if memory is out. */
 static bool may_join_floor(struct replica *r, const struct store *s, const struct member *m,
                            const struct replica_page *page) {
     if (covers_floor(s, &page->floor)) {
@@ -194,8 +197,8 @@ static bool may_join_floor(struct replica *r, const struct store *s, const struc
     return rc.err == E_OK && partial_covers(m, page) && partials_cover(r, m, floor);
 }
 
-/* That boot is over. What the old bound waits for may have been there, and have gone on to a member
- * that was pulled before: if this boot was not pulled meanwhile, the bound begins anew. */
+/* The incarnation has ended. It may have passed the writes that the old bound waits for to a member
+ * that was already pulled. Unless the incarnation was pulled meanwhile, the bound starts again. */
 static void end_incarnation(struct replica *r, const struct member *before, uint64_t now_ms) {
     struct bound *old = &r->old_bound;
     bool was_pulled = before->clean.ms >= old->at_ms + r->cfg.settle_ms;
@@ -205,7 +208,7 @@ static void end_incarnation(struct replica *r, const struct member *before, uint
     note_bound(r, before, now_ms);
 }
 
-/* The member answered: it is the one alive. */
+/* The page proves that the incarnation that sent it is the live one. */
 static void confirm(struct replica *r, struct member *m, const struct replica_page *page,
                     const struct replica_now *now) {
     const struct member before = *m;
@@ -260,9 +263,10 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
     *why = (struct status){ 0 };
     struct member *m = member_of_ticket(r, arrival->ticket);
     struct task *ahead = ahead_of_ticket(r, arrival->ticket, &m);
-    if (ahead != NULL) { /* Before the page before it was merged. */
+    if (ahead != NULL) { /* Its predecessor has not been merged yet. */
         ahead_drop(m, ahead);
-        return drop(r, NULL, "the page came before its turn", now, why);
+        return drop(r, NULL, "the pipelined page arrived before the previous page was merged", now,
+                    why);
     }
     if (m == NULL || !m->task.was_asked || m->task.is_merging) {
         return drop(r, NULL, "the page answers a request that has ended", now, why);
@@ -272,22 +276,22 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
         return drop(r, m, fault, now, why);
     }
     if (follows_another(m, page)) {
-        task_end(m); /* And is asked for again, by its position. */
-        return drop(r, NULL, "the page follows another one than the one before it", now, why);
+        task_end(m); /* The next pull asks by position. */
+        return drop(r, NULL, "the pipelined page does not follow the previous page", now, why);
     }
     confirm(r, m, page, now);
     member_hear_all(r, page->heard, page->heard_count);
     if (page->reset && !m->task.has_known) {
-        return drop(r, m, "the member asks for a reset of one who knows nothing", now, why);
+        return drop(r, m, "the member demands a reset, but this node's vector is empty", now, why);
     }
     if (page->reset || has_missed(r, s, m, page)) {
         r->stats.reset_count++;
         status_set(why, STATUS_UNAVAILABLE, "%s",
-                   page->reset ? "the member has collected what this node may not know of"
+                   page->reset ? "the member has collected deletes that this node may lack"
                                : "this node was away, and the member's vector was shortened "
                                  "without waiting for it");
         task_fail(r, m, now, why->text);
-        m->peer.reach = REACH_ANSWERS; /* From service: its data is waited for. */
+        m->peer.reach = REACH_ANSWERS; /* It is in service, so the start waits for its data. */
         m->lead.first_until_ms = now->mono_ms + FIRST_MS;
         return REPLICA_RESET;
     }
@@ -296,15 +300,16 @@ enum replica_verdict replica_page_begin(struct replica *r, const struct store *s
         return drop(r, m, fault, now, why);
     }
     if (is_last(m, page) && !may_join_floor(r, s, m, page)) {
-        r->is_mixed = true;      /* The next request says so, and the member asks for a reset. */
-        m->repair = REPAIR_NONE; /* Its request would say nothing. */
-        return drop(r, m, "what is here may be older than what the member has collected", now, why);
+        r->is_mixed = true;      /* The next request then provokes a RESET. */
+        m->repair = REPAIR_NONE; /* A repair's empty vector would provoke none. */
+        return drop(r, m, "this node may hold keys whose deletes the member has collected", now,
+                    why);
     }
     m->task.is_merging = true;
     return REPLICA_TAKE;
 }
 
-/* Whether time, or what the operator does about memory, mends it. */
+/* Returns false if the refusal can end with time or with more memory. */
 static bool is_permanent(enum store_refusal refusal) {
     return refusal != STORE_REFUSED_SKEW && refusal != STORE_REFUSED_HARD_BYTES &&
            refusal != STORE_REFUSED_WRITERS && refusal != STORE_REFUSED_MEMORY;
@@ -345,11 +350,11 @@ static void merge_one(struct replica *r, struct store *s, struct member *m,
     }
 }
 
-/* Records are here that no vector of ours covers yet. */
+/* Notes that the store holds records that its version vector does not cover yet. */
 static void note_partial(struct replica *r, const struct store *s, struct member *m,
                          const struct replica_page *page) {
     if (m->task.applied_count == 0 || m->has_partial) {
-        return; /* The first page's vector is the least. */
+        return; /* The first page has the lowest vector. */
     }
     m->has_partial = true;
     if (store_knows_nothing(s)) {
@@ -358,7 +363,7 @@ static void note_partial(struct replica *r, const struct store *s, struct member
     }
 }
 
-/* How many records the next section merges. */
+/* Returns the number of records in the next section. */
 static size_t step_of(const struct replica_merging *merging) {
     size_t left = merging->count - merging->merged_count;
     size_t step_max = merging->step_max == 0 || merging->step_max > REPLICA_MERGE_STEP
@@ -372,7 +377,7 @@ static size_t step_of(const struct replica_merging *merging) {
     return count;
 }
 
-/* False when the rest of the page is not to be merged. */
+/* Merges one section. Returns false if the rest of the page must be skipped. */
 static bool merge_some(struct replica *r, struct store *s, struct replica_merging *merging,
                        const struct replica_now *now) {
     const struct replica_arrival *arrival = &merging->arrival;
@@ -383,7 +388,7 @@ static bool merge_some(struct replica *r, struct store *s, struct replica_mergin
     if (m == NULL || !m->task.is_merging || m->task.is_void) {
         return false;
     }
-    /* The collector may have run since the last step, or the store been given another writer. */
+    /* Since the last section, garbage collection may have run, or the store may have been reset. */
     if (could_revive(s, &arrival->page->known) || is_late(r, m, now->mono_ms) ||
         !id_equal(store_writer(s), m->task.own)) {
         m->task.is_void = true;
@@ -399,13 +404,13 @@ static bool merge_some(struct replica *r, struct store *s, struct replica_mergin
     return true;
 }
 
-/* What fails here is no silence of the member's: it is asked on as often, to see when there is room. */
+/* The failure is local, so avoid the long backoff for silent members: space may become free. */
 static void stay_near(struct member *m) {
     m->fail_count = m->fail_count < SILENT_FAIL_COUNT ? m->fail_count : SILENT_FAIL_COUNT - 1;
 }
 
-/* A page had no room here, and is asked for again. What makes room, as deletes do, may be behind it: so
- * the log is read on, from where that ended last, and nothing is joined. */
+/* The page did not fit, and will be requested again. Deletes that free space may follow it in the
+ * log, so read on from the furthest position so far, without joining a vector. */
 static void look_beyond(struct member *m, const struct replica_page *page) {
     m->cursor.looks_beyond = true;
     m->cursor.beyond = page->next > m->cursor.beyond ? page->next : m->cursor.beyond;
@@ -442,8 +447,8 @@ static void end_repair(struct replica *r, struct member *m, uint64_t now_ms) {
     lost_ask_others(r, m, now_ms);
 }
 
-/* When the pass was asked for, by whichever clock says less: ours may be wrong without our knowing,
- * and the member may lie about its own. */
+/* Returns when the page was requested, by the earlier of the two clocks. Ours may be wrong
+ * unnoticed, and the member may lie about its own. */
 static uint64_t asked_unix_ms(const struct member *m, const struct replica_page *page,
                               const struct replica_now *now) {
     uint64_t ours_ms = now->unix_ms - (now->mono_ms - m->task.sent_ms);
@@ -463,7 +468,7 @@ static RC join_vectors(struct replica *r, struct store *s, const struct member *
     return store_join_known(s, &page->known, now_unix_ms);
 }
 
-/* The page was the last one: what its sender knew before it read it is here too. */
+/* Rule R2. The pass is complete, so this node has everything that the sender's vector covers. */
 static bool join(struct replica *r, struct store *s, struct member *m,
                  const struct replica_page *page, const struct replica_now *now) {
     struct rc rc = join_vectors(r, s, m, page, now->unix_ms);
@@ -486,7 +491,7 @@ static bool join(struct replica *r, struct store *s, struct member *m,
     hold_note_pass(r, &page->state);
     m->has_admitted = page->newcomer;
     if (!store_knows_nothing(
-            s)) { /* Else they may be such as its sender has from a pass half done. */
+            s)) { /* Otherwise the sender may have them from an unfinished pass of its own. */
         m->has_partial = false;
         vector_close(&m->partial);
     }
@@ -540,8 +545,7 @@ static void end_page(struct replica *r, struct store *s, const struct replica_ar
     }
     if (m->task.is_void || !id_equal(store_writer(s), m->task.own)) {
         task_fail(r, m, now,
-                  "what the member did not know of may have been collected while its page was "
-                  "merged");
+                  "deletes that the member has not seen may have been collected during the merge");
         start_update(r, now->mono_ms);
         return;
     }

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whom to ask next, and how. */
+/* Schedules the pulls and digest requests to the members, and fills in each pull request.
+ * replica_next is also the periodic step of the whole module. */
 #include <stdio.h>
 #include <string.h>
 
 #include "replica/internal.h"
 
-/* While this node is starting: whoever answers so fast is pulled from alone. */
+/* A starting node pulls from a single member as long as that member responds within this time. */
 #define ALONE_MS 250u
 #define FIRST_PAGE_BYTES 4096u
-/* Of a long poll while this node is starting. */
+/* The length of a long poll while this node is starting. */
 #define START_POLL_MS 500u
-/* While a change of the council is voted on, somebody's turn may come. */
+/* The time between steps during a vote, in which this node's turn to propose may come. */
 #define VOTE_LOOK_MS 250u
 
 static uint32_t new_ticket(struct replica *r) {
@@ -18,7 +19,7 @@ static uint32_t new_ticket(struct replica *r) {
     return r->last_ticket;
 }
 
-/* More than a first page is about to be asked of the member. */
+/* Called before more than a first page is requested from the member. */
 static void note_lead(struct replica *r, struct member *m, uint64_t since) {
     bool has_pass = !r->in_service && since > 0 && !m->cursor.is_at_end && !m->is_complete;
     if (has_pass && m->lead.turn == 0) {
@@ -26,7 +27,7 @@ static void note_lead(struct replica *r, struct member *m, uint64_t since) {
     }
 }
 
-/* is_urgent: for a read that has found nothing; it may take the place of a pull that waits. */
+/* An urgent pull may replace a long poll. */
 static void begin_task(struct replica *r, struct member *m, bool is_urgent,
                        const struct replica_now *now, struct replica_todo *out) {
     uint32_t ended = m->task.ticket;
@@ -44,7 +45,7 @@ static void begin_task(struct replica *r, struct member *m, bool is_urgent,
     out->after_app_id = digest ? m->compared.after_app_id : 0;
 }
 
-/* A store with another writer than before holds nothing of what the cursors stand for. */
+/* A store with a new incarnation has lost everything that the cursors stand for. */
 static void note_writer(struct replica *r, const struct store *s, const struct replica_now *now) {
     if (r->membership.has_own && !id_equal(r->membership.own, store_writer(s))) {
         replica_restart(r, now);
@@ -53,8 +54,8 @@ static void note_writer(struct replica *r, const struct store *s, const struct r
     memcpy(r->membership.own, store_writer(s), STORE_WRITER_BYTES);
 }
 
-/* Until when the member's next page can be expected soon; 0: no pass goes on. That a page takes
- * long to merge, and the next one is not looked at before, is no stall of the member's. */
+/* Returns the time by which the member's next page is expected; 0 if no pass is in progress. The
+ * time that this node spends merging does not count as a stall of the member. */
 static uint64_t pass_until_ms(const struct member *m) {
     if (m->lead.first_until_ms != 0) {
         return m->lead.first_until_ms;
@@ -68,9 +69,9 @@ static uint64_t pass_until_ms(const struct member *m) {
     return (m->task.sent_ms > m->ok_ms ? m->task.sent_ms : m->ok_ms) + ALONE_MS;
 }
 
-/* Who told this node to begin again goes first; then whoever was asked first for more than a first
- * page, until its pass has ended. Not whose cursor is further: positions in two logs cannot be
- * compared, and each page that moves one would make the other wait instead. */
+/* A member that sent a RESET goes first. Next is the member that was first asked for more than a
+ * first page, until its pass has ended. The cursors cannot decide: positions in different logs are
+ * not comparable, and the lead would change with every page. */
 static bool is_before(const struct member *m, const struct member *other) {
     if ((m->lead.first_until_ms != 0) != (other->lead.first_until_ms != 0)) {
         return m->lead.first_until_ms != 0;
@@ -81,12 +82,14 @@ static bool is_before(const struct member *m, const struct member *other) {
     return m < other;
 }
 
-/* A starting node pulls everything from one member, and then from the others what that one did not
- * have: all at once would send the same records several times. Until when this one waits for such a
- * pass of another; 0: it does not. One that stalls lets the next one go on, and keeps its turn:
- * where every page takes long, a turn that is lost by it would go round, and each wait for all
- * others. Who told this node to begin again is waited for also with the first page: the vector of
- * another, which does not know what was collected there, would have it say so again, for ever. */
+/* A starting node pulls everything from one member, and then only the rest from the others.
+ * Parallel passes would transfer each record several times. Returns the time until which this
+ * member waits for another's pass; 0 if it does not wait.
+ *
+ * A member that stalls lets the next one proceed, but keeps its turn. If all pages are slow, a turn
+ * that could be lost would circle, and each member would wait for all others. Even first pages wait
+ * for a member that sent a RESET: joining another member's vector, which lacks the collected
+ * deletes, would provoke the same RESET for ever. */
 static uint64_t held_until_ms(const struct replica *r, const struct member *m, uint64_t since) {
     if (r->in_service || m->is_complete) {
         return 0;
@@ -105,7 +108,7 @@ static uint64_t next_at_ms(const struct replica *r, const struct member *m) {
     return held_ms > m->next_at_ms ? held_ms : m->next_at_ms;
 }
 
-/* Whether the member is to be asked now, also in place of a pull that waits there for news. */
+/* Returns true if the member must be pulled now, even in place of a long poll. */
 static bool wants_urgent_pull(const struct replica *r, const struct member *m, bool is_open) {
     bool is_waiting = m->task.kind == REPLICA_PULL && m->task.can_wait && !m->task.is_merging;
     bool is_due =
@@ -165,10 +168,11 @@ void replica_next(struct replica *r, const struct store *s, const struct replica
     }
 }
 
-/* Whether pages can be asked for behind this one, which is being merged. */
+/* Returns true if pulls can be pipelined after this page, which is being merged. */
 static bool can_follow(const struct member *m, const struct replica_page *page) {
     const struct task *newest = m->ahead_count == 0 ? &m->task : &m->ahead[m->ahead_count - 1];
-    /* An empty one only ends a wait (the relay rule): there is seldom more than one page behind. */
+    /* An empty page only ends a long poll (REPLICA_ANSWER_AGAIN). More than one page seldom follows
+     * it. */
     size_t count_max = page->next > page->from ? REPLICA_AHEAD_COUNT_MAX : 1;
     return m->task.is_merging && !m->task.is_void && !m->task.is_repair && !m->task.is_beyond &&
            page->more && m->ahead_count < count_max && newest->was_asked;
@@ -196,8 +200,8 @@ bool replica_ahead(struct replica *r, const struct replica_arrival *arrival,
     return true;
 }
 
-/* Who is not at the end, or does not know which boot it asks, wants an answer at once; and a
- * starting node hears soon of a boot that began meanwhile. */
+/* No long poll if the cursor is not at the end, or if the member's incarnation is in doubt. A
+ * starting node polls briefly, to learn soon of new incarnations. */
 static uint32_t wait_ms(const struct replica *r, const struct member *m) {
     if (!m->cursor.is_at_end || m->task.is_repair || m->task.is_urgent ||
         m->peer.incarnations.heard_count > 0) {
@@ -206,7 +210,7 @@ static uint32_t wait_ms(const struct replica *r, const struct member *m) {
     return r->in_service || r->cfg.wait_ms < START_POLL_MS ? r->cfg.wait_ms : START_POLL_MS;
 }
 
-/* A starting node asks everybody at once for a first page: only to see who answers. */
+/* A starting node asks all members at once for a small first page, to see which of them respond. */
 static uint32_t bytes_max(const struct replica *r, const struct task *t) {
     bool is_first = !r->in_service && t->since == 0 && !t->is_repair;
     return is_first && r->cfg.page_bytes_max > FIRST_PAGE_BYTES ? FIRST_PAGE_BYTES
@@ -226,7 +230,7 @@ RC replica_pull_request(struct replica *r, const struct store *s, const struct r
         TRY(store_known_copy(s, ask->entries, ask->entry_count_max, &out->known));
     }
     if (r->is_mixed && store_knows_nothing(s)) {
-        out->known.rest_hlc = 1; /* Not empty, and true: nothing was ever stamped so low. */
+        out->known.rest_hlc = 1; /* Not empty, yet true: no stamp is this low. */
     }
     t->is_beyond = !is_ahead && !t->is_urgent && !t->is_repair && m->cursor.looks_beyond;
     t->was_asked = true;
@@ -257,7 +261,7 @@ void replica_pull_failed(struct replica *r, uint32_t ticket, bool is_starting, c
     struct member *m = member_of_ticket(r, ticket);
     struct task *ahead = ahead_of_ticket(r, ticket, &m);
     if (ahead != NULL) {
-        ahead_drop(m, ahead); /* The pages before it are still good. */
+        ahead_drop(m, ahead); /* The earlier pages are still valid. */
         return;
     }
     if (m == NULL || m->task.kind != REPLICA_PULL) {

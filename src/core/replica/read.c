@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading a page in sections (docs/reference/replication-proof.md, section 5). */
+/* Reads the records of an outgoing page from the store's log, in sections that each hold the lock
+ * briefly (docs/reference/replication-proof.md, section 5). */
 #include "replica/internal.h"
 
 static size_t cost_of(const struct store_record *record) {
@@ -21,11 +22,11 @@ RC replica_read(struct replica *r, struct store *s, struct replica_reading *read
     };
     struct store_log_page got = { 0 };
     section->count = 0;
-    /* The store may have been emptied since the section before: what is in it now is not what the
-     * page's vector says. */
+    /* If the store was reset since the last section, it no longer matches the page's vector. */
     ENSURE(id_equal(reading->page.state.incarnation, store_writer(s)), AGAIN);
     TRY(store_log_read(s, &query, section->records, &got));
-    /* The log gives one record in any case; only the page's first may be too large for it. */
+    /* The log always returns at least one record. Only the page's first record may exceed the
+     * limit. */
     if (reading->count > 0 && got.count > 0 && cost_of(&section->records[0]) > bytes_left) {
         reading->is_ended = true;
         return OK;

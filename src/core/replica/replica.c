@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The replica's lifetime, its reset for a new incarnation or master secret, and the state that it
+ * reports in every message. */
 #include "replica/replica.h"
 
 #include <stdlib.h>
@@ -56,7 +58,7 @@ static void start_over(struct replica *r) {
     comparison_close(&r->comparison);
     lost_close(&r->lost);
     r->start.is_set =
-        r->start.is_set && !r->in_service; /* Who is told to begin again goes on waiting. */
+        r->start.is_set && !r->in_service; /* A reset during the start does not restart the wait. */
     r->in_service = false;
     r->is_whole = false;
     r->is_founder = false;

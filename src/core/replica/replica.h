@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How one node's replica follows those of the other members: whom to pull from and from where, which
- * pages may be merged, what each member has acknowledged, what may be collected, and when a starting
- * node has enough to serve. docs/reference/replication.md has the rules, docs/reference/replication-proof.md the proof.
- * Pure: no I/O, no clock, no randomness; the node and the simulator carry the messages.
+/* Replicates this node's store. Each node pulls from every other member the records that it lacks.
+ * This module decides which member to pull from, which pages may be merged, what each member has
+ * acknowledged, which tombstones may be garbage-collected, and when a starting node has enough data
+ * to serve. docs/reference/replication.md has the rules R1 to R5, and replication-proof.md the
+ * proof.
  *
- * It works on a store that the caller lends to each call. Whoever has several threads guards the
- * two with one lock. No section is long: pages are merged and read in steps.
+ * Pure: no I/O, clock or randomness. The node or the simulator carries the messages. Each call
+ * borrows the store, and a caller with several threads guards store and replica with one lock. No
+ * call takes long, because pages are read and merged in sections.
  *
- * Messages are in plain structs; proto/novakms/v1/peer.proto says what their fields mean. What an
- * incoming struct points to is lent for the call; its sizes are checked here, its values too.
+ * Messages are plain structs; proto/novakms/v1/peer.proto explains their fields. An incoming struct
+ * is borrowed for the call, and its sizes and values are checked here. `known` is a version vector,
+ * and `floor` the garbage-collection horizon.
  *
- * A member is one instanceUrl of the registry: several entries with one URL (a node that restarted
- * with a new wallet) count once, the latest registered. */
+ * A member is one instanceUrl in the registry. If a node restarts with a new wallet, its URL has
+ * several entries, and only the latest counts. */
 #pragma once
 
 #include "base/status.h"
@@ -25,55 +28,62 @@ struct replica_state;
 #define REPLICA_MEMBER_COUNT_MAX 256u
 #define REPLICA_HASH_BYTES 32
 #define REPLICA_WAIT_MS_MAX 60000u
-/* Records that one replica_merge takes at most: a section under the lock stays short. */
+/* The most records that one replica_merge processes, so that the lock is not held for long. */
 #define REPLICA_MERGE_STEP 64u
-/* Entries of a vector that a message may carry. */
+/* The most entries in a message's version vector. */
 #define REPLICA_KNOWN_COUNT_MAX 16384u
-/* How long what came through others waits in a long poll: most of it, the member gets from its
- * writer meanwhile. */
+/* A long poll delays other writers' records by this time. Meanwhile the member usually gets them
+ * from their writer. */
 #define REPLICA_RELAY_MS 200u
 #define REPLICA_HEARD_COUNT_MAX (5u * REPLICA_MEMBER_COUNT_MAX)
-/* Room for why the last pull from a member has failed. */
+/* The size of the error message that is kept for each member. */
 #define REPLICA_ERROR_BYTES 257
 #define REPLICA_DIGEST_APP_COUNT_MAX 1024u
 #define REPLICA_START_WAIT_MS_MAX 3600000u
 
 struct replica_cfg {
-    uint32_t interval_ms;    /* DATA_SYNC_INTERVAL_SECONDS: from each member at least this often. */
-    uint32_t wait_ms;        /* Of a long poll; at most REPLICA_WAIT_MS_MAX. */
-    uint32_t page_bytes_max; /* Asked of others, and given at most. */
-    uint32_t backoff_min_ms; /* After a failed pull; doubles, half of it random, */
-    uint32_t backoff_max_ms; /* up to this. */
-    uint32_t settle_ms;      /* members_age_max_ms plus the longest pull: how long ago a member must
-                               * have shown the vector that collection uses (R3). */
-    uint32_t start_wait_ms;  /* How long a starting node insists on enough members; at most
-                              * REPLICA_START_WAIT_MS_MAX. */
+    /* DATA_SYNC_INTERVAL_SECONDS: the longest time between two pulls from a member. */
+    uint32_t interval_ms;
+    uint32_t wait_ms; /* Of a long poll; at most REPLICA_WAIT_MS_MAX. */
+    /* The page size that this node requests, and the most that it sends. */
+    uint32_t page_bytes_max;
+    /* After a failed pull. Doubles with each failure; half of it is jitter. */
+    uint32_t backoff_min_ms;
+    uint32_t backoff_max_ms;
+    /* members_age_max_ms plus the longest pull. Garbage collection uses only version vectors that
+     * members sent at least this long ago (R3). */
+    uint32_t settle_ms;
+    /* How long a starting node waits for a read quorum; at most REPLICA_START_WAIT_MS_MAX. */
+    uint32_t start_wait_ms;
     uint32_t clock_skew_ms;
-    uint32_t head_lag_max;     /* Blocks behind most others at which the node does not serve. */
-    uint64_t compact_after_ms; /* store_compact_known for what is older: tombstone_retention_ms plus
-                                * the skew. 0: never. */
-    uint32_t voter_silence_ms; /* After which a member does not count for QUORUM any more, if a
-                               * majority agrees. 0: there is no council, and those count whom the
-                               * registry lists. */
-    uint32_t leave_ms;       /* In which a member that lives sees that the registry does not list it
-                                * any more, and leaves service. */
-    uint64_t silent_keep_ms; /* What is deleted waits so long for a member that is silent, if a
-                                  * council can agree. 0: always. */
-    uint32_t members_age_max_ms; /* Nothing is collected while replica_set_members was called last
-                                  * longer ago: whoever came back meanwhile counts (R3). 0: no
-                                  * limit, for members that never change. */
+    uint32_t head_lag_max; /* A node that is more blocks behind most members does not serve. */
+    /* The version vector drops entries of this age: tombstone_retention_ms plus the clock skew. 0:
+     * never. */
+    uint64_t compact_after_ms;
+    /* A majority may vote out a member that has been silent for this long. 0: there is no voter
+     * set, and all listed members count. */
+    uint32_t voter_silence_ms;
+    /* Within this time a live member notices that the registry no longer lists it, and leaves
+     * service. */
+    uint32_t leave_ms;
+    /* How long tombstones wait for a silent member, provided that a majority of the voters
+     * responds. 0: for ever. */
+    uint64_t silent_keep_ms;
+    /* Nothing is collected while the list of members is older than this, because a member may have
+     * returned meanwhile (R3). 0: no limit, for members that never change. */
+    uint32_t members_age_max_ms;
 };
 
-/* Gives *out, NULL on error. Copies cfg. It starts without members, without a master secret and out
- * of service. BAD_CONFIG, NOMEM. */
+/* Creates a replica that the caller owns; *out is NULL on error. Copies cfg. The replica starts out
+ * of service, without members or a master secret. BAD_CONFIG, NOMEM. */
 RC replica_init(struct replica **out, const struct replica_cfg *cfg);
-/* Takes *replica: frees, sets NULL. Accepts a closed one. */
+/* Frees *replica and sets it to NULL. Accepts NULL. */
 void replica_close(struct replica **replica);
 
-/* ---- What the node tells it ---- */
+/* ---- Input from the node ---- */
 
-/* The time of a call, and a random number that spreads retries. mono_ms is never less than in a call
- * before: who was heard later than now would seem silent for ever. */
+/* The time of a call, and a random number for jitter. mono_ms must never decrease between calls, or
+ * a member would seem silent for ever. */
 struct replica_now {
     uint64_t mono_ms;
     uint64_t unix_ms;
@@ -82,72 +92,80 @@ struct replica_now {
 
 struct replica_member {
     struct wallet wallet;
-    const char *url;      /* Lent. Compared as it is: the caller normalises. */
-    uint64_t instance_id; /* Of several with one URL the greatest counts. 0 in self: not listed. */
+    const char *url; /* Borrowed. Compared byte by byte, so the caller normalizes it. */
+    /* Among entries with one URL the greatest id counts. 0 in self: this node is not listed. */
+    uint64_t instance_id;
 };
 
-/* This node's wallet, until the first list tells it. To be told before the master secret is given away:
- * its maker names its own seat with it. */
+/* Sets this node's wallet until the first list of members arrives. Call it before the master secret
+ * is handed out: the founder names itself as the first voter. */
 void replica_set_wallet(struct replica *r, const struct wallet *wallet);
-/* The members as the registry has them, self among them or not; to be told after each read, also of
- * the same ones (members_age_max_ms). A node that was listed and is not any more, or whose URL a later
- * one has, leaves service, until it is listed again and has pulled from enough members. Members with
- * self's URL are left out, however registered. State of a member that stays (wallet and URL) is kept.
- * TOO_BIG over REPLICA_MEMBER_COUNT_MAX, NOMEM: nothing changed. */
+/* Sets the members, which may include self. Call it after each read of the registry, even if
+ * nothing has changed (members_age_max_ms). If this node is no longer listed, or a later instance
+ * has its URL, it leaves service until it is listed again and has pulled a read quorum. Entries
+ * with self's URL are ignored. A member with an unchanged wallet and URL keeps its state. TOO_BIG
+ * (over REPLICA_MEMBER_COUNT_MAX) and NOMEM change nothing. */
 RC replica_set_members(struct replica *r, const struct replica_member *self,
                        const struct replica_member *members, size_t count,
                        const struct replica_now *now);
-/* How many others the registry lists in all, when they are more than were given: QUORUM and a start
- * count these too. To be told after replica_set_members. */
+/* Sets the number of other listed members, if that exceeds the number that was passed to
+ * replica_set_members. Quorums among listed members count them all. Call it after
+ * replica_set_members. */
 void replica_set_listed(struct replica *r, size_t other_count);
-/* Some that the registry lists are not read yet. To be told after replica_set_members, each time. */
+/* Records that some listed members have not been read yet. Call it after each such
+ * replica_set_members. */
 void replica_note_unread(struct replica *r);
-/* Who must be among those that are given then, if the registry lists them, however silent: a seat whose owner
- * is missing counts as one that was stopped on chain. Gives how many. */
+/* Writes the voters' wallets and returns their number. A partial list must include these members if
+ * the registry lists them, even silent ones: a missing voter counts as stopped on chain. */
 size_t replica_voter_wallets(const struct replica *r, struct wallet out[static VOTER_COUNT_MAX]);
-/* The master secret's hash; data flows only between equal ones. Another one than before starts all
- * over: the caller has emptied the store and given it a new writer. is_new: this node generated the
- * secret for this cluster just now, so that there is no data anywhere to wait for. */
+/* Sets the master secret's hash. Only nodes with the same hash exchange data. A different hash
+ * resets the replica; the caller has emptied the store and given it a new writer. is_new: this node
+ * has just generated the secret for the cluster, so no data exists anywhere. */
 void replica_set_secret(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                         bool is_new);
-/* After replica_set_secret: the store is not empty, but as it was when that secret was last in use. was_away:
- * that is longer ago than deletes are remembered, so the members may have gone on without this node (R5). */
+/* Call it after replica_set_secret if the store holds the data from when that secret was last in
+ * use. was_away: that was longer ago than the tombstone retention, so the members may have moved on
+ * (R5). */
 void replica_note_former_data(struct replica *r, bool was_away);
-/* A member has given the secret: when that is set, those count that count there, and this node does not
- * start without enough members before it would there. A node that comes into service cut off from them
- * all must not take itself for one of the cluster's first. */
+/* Records the state of the member that has handed over a master secret. Once that secret is set,
+ * this node uses the giver's voter set, and waits for a read quorum at least as long as the giver
+ * would. A new node that is cut off must not mistake itself for one of the cluster's first. */
 void replica_note_giver(struct replica *r, const struct replica_state *giver,
                         const struct replica_now *now);
-/* The secret is about to be given to another member, which may use it as soon as its hash is on chain:
- * before it leaves. Only the first time counts. */
+/* Call it before the secret is sent to another member, which may use it as soon as its hash is on
+ * chain. Only the first call has an effect. */
 void replica_note_shared(struct replica *r, const struct replica_now *now);
-/* The newest block this node has seen. */
+/* Sets the newest block that this node has seen. Ignores an older one. */
 void replica_set_head(struct replica *r, uint64_t head_block);
 
 /* ---- After a recovery (docs/operators/recovery.md) ---- */
 
 #define REPLICA_HOLD_BYTES 16
-/* The secret with that hash came back, and the data of before did not: nobody who gets it from this node
- * serves data, until there is some. id, random, names the recovery. Before the secret can leave this node
- * or be used here; and for who gets it from a member that holds data back, with that one's id. */
+/* Starts a hold: the secret with that hash was recovered without its data. This node, and any node
+ * that gets the secret from it, serves no data until a restore. The random id names the recovery.
+ * Call it before the secret is used or handed out. A node that receives the secret from a member
+ * with a hold passes that member's id. */
 void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
                       const uint8_t id[static REPLICA_HOLD_BYTES]);
-/* So begin the ids of a takeover (docs/operators/takeover.md): the data is with earlier nodes yet, not lost. */
+/* The id prefix of a takeover (docs/operators/takeover.md). The data is not lost: the Python and
+ * Rust nodes still have it. */
 #define REPLICA_HOLD_TAKEOVER "takeover"
 static inline bool replica_hold_is_takeover(const uint8_t id[static REPLICA_HOLD_BYTES]) {
     return span_has_prefix((struct span){ id, REPLICA_HOLD_BYTES },
                            SPAN_LIT(REPLICA_HOLD_TAKEOVER));
 }
-/* So begin the ids of a node that has the secret, but has never received a member's complete data. */
+/* The id prefix of a node that has the secret, but has never received a member's complete data. */
 #define REPLICA_HOLD_SNAPSHOT "snapshot"
 static inline bool replica_hold_is_snapshot(const uint8_t id[static REPLICA_HOLD_BYTES]) {
     return span_has_prefix((struct span){ id, REPLICA_HOLD_BYTES },
                            SPAN_LIT(REPLICA_HOLD_SNAPSHOT));
 }
-/* Whether data is held back: there is a hold for the secret in use. Fills id, with zeros if not. */
+/* Returns true if the node awaits a restore for the secret in use. Fills id with the hold's id, or
+ * with zeros. */
 bool replica_is_held(const struct replica *r, uint8_t id[static REPLICA_HOLD_BYTES]);
-/* The data is here, or its owner has said that there is none. The others hear of it with their next pull. If
- * this node knows no council it begins one, so that those who are gone do not count; not after a takeover. */
+/* Ends the hold: the data is restored, or the owner has declared that there is none. The other
+ * members learn of it with their next pull. Except after a takeover, a node without a voter set
+ * founds one, so that the lost nodes do not count. */
 void replica_end_hold(struct replica *r);
 
 /* ---- Messages ---- */
@@ -157,34 +175,35 @@ struct replica_state {
     uint8_t secret_hash[REPLICA_HASH_BYTES]; /* All zero: none. */
     uint64_t head_block;
     uint64_t unix_ms;
-    uint64_t pulled_unix_ms; /* Of a page: all whom its sender waits for were pulled since. */
+    /* In a page: the sender has fully pulled all members that it waits for since this time. */
+    uint64_t pulled_unix_ms;
     bool in_service;
-    uint32_t
-        start_wait_ms; /* Whoever gets the secret from here insists so long on enough members. */
+    /* A node that gets the secret from the sender waits this long for a read quorum. */
+    uint32_t start_wait_ms;
     struct voter_set voter_set;
-    bool tells_hold;                  /* Of a message: its sender knows of recoveries. */
-    uint8_t hold[REPLICA_HOLD_BYTES]; /* All zero: it serves data. */
+    bool tells_hold;                  /* In a message: the sender's release has holds. */
+    uint8_t hold[REPLICA_HOLD_BYTES]; /* All zero: the sender serves data. */
 };
 
-/* What this node says of itself in every request and answer. */
+/* Fills *out with this node's state, which every request and response carries. */
 void replica_own_state(const struct replica *r, const struct store *s,
                        const struct replica_now *now, struct replica_state *out);
 
-/* The same in the answer that gives away the master secret with that hash: who counts there, also when
- * this node does not use that secret yet. */
+/* The same for the response that hands out the master secret with that hash. It has that secret's
+ * voter set, even if this node does not use the secret yet. */
 void replica_giver_state(const struct replica *r, const struct store *s,
                          const uint8_t hash[static REPLICA_HASH_BYTES],
                          const struct replica_now *now, struct replica_state *out);
 
-/* An incarnation of a member that somebody has heard of and does not know to be over. */
+/* An incarnation of a member that a node has heard of and does not know to be dead. */
 struct replica_heard {
     struct wallet wallet;
     uint8_t incarnation[STORE_WRITER_BYTES];
 };
-/* Writes what this node has heard of (room for heard_count_max; REPLICA_HEARD_COUNT_MAX is enough)
- * and returns how many. Every request and every page carries it, copied after the vector they
- * carry: without it a member's late acknowledgement, of a boot that is over, could be counted by a
- * node that has not heard of the next one, beside that of a node that has. */
+/* Writes at most heard_count_max incarnations and returns their number; REPLICA_HEARD_COUNT_MAX
+ * always suffices. Every request and page carries this list, copied after its version vector.
+ * Without it, a node could count a delayed acknowledgement of a dead incarnation together with that
+ * of a node that already knows the successor. */
 size_t replica_heard_copy(const struct replica *r, struct replica_heard *out,
                           size_t heard_count_max);
 
@@ -192,7 +211,7 @@ struct replica_request {
     struct replica_state state;
     uint8_t responder_incarnation[STORE_WRITER_BYTES]; /* All zero: none is known. */
     uint64_t since;
-    bool follow; /* From the end of the page that was read last for this requester, not since. */
+    bool follow; /* Ignore `since`, and continue after the last page read for this requester. */
     struct store_known known;
     uint32_t bytes_max;
     uint32_t wait_ms;
@@ -200,7 +219,7 @@ struct replica_request {
     size_t heard_count;
 };
 
-/* A page but for its records. */
+/* A page without its records. */
 struct replica_page {
     struct replica_state state;
     uint8_t requester_incarnation[STORE_WRITER_BYTES];
@@ -210,7 +229,7 @@ struct replica_page {
     bool reset;
     struct store_known known;
     struct store_known floor;
-    uint64_t floor_rise_count; /* Of its sender's store when floor was copied; it is not sent. */
+    uint64_t floor_rise_count; /* Of the sender's store when floor was copied. Not transmitted. */
     uint64_t last;
     bool newcomer;
     const struct replica_heard *heard; /* As in the request. */
@@ -220,25 +239,28 @@ struct replica_page {
 /* ---- The pulling side ---- */
 
 enum replica_todo_kind {
-    REPLICA_IDLE, /* Nothing before at_ms. */
-    REPLICA_PULL, /* Send its request to wallet; it ends with replica_merge or replica_pull_failed. */
-    REPLICA_DIGEST, /* Ask wallet for digests; it ends with replica_digest_end or _failed. */
+    REPLICA_IDLE, /* Nothing is due before at_ms. */
+    /* Send a pull request to wallet. Ends with replica_merge or replica_pull_failed. */
+    REPLICA_PULL,
+    /* Request digests from wallet. Ends with replica_digest_end or replica_digest_failed. */
+    REPLICA_DIGEST,
 };
 struct replica_todo {
     enum replica_todo_kind kind;
-    uint64_t at_ms;        /* IDLE: monotonic. Anything said to the replica may move it. */
+    uint64_t at_ms;        /* IDLE: monotonic. Any call to the replica may change it. */
     struct wallet wallet;  /* Of the member. */
-    uint32_t ticket;       /* To be given back at the end. */
-    uint64_t after_app_id; /* Of a DIGEST: for those of namespaces with a greater id. */
-    uint32_t ended; /* The ticket of a pull that this one takes the place of: it waits there for
-                           * news, and may be cancelled. 0: of none. */
+    uint32_t ticket;       /* Identifies the task in later calls. */
+    uint64_t after_app_id; /* DIGEST: request the applications with a greater id. */
+    /* The ticket of a long poll that this pull replaces, and that the caller may cancel. 0:
+     * none. */
+    uint32_t ended;
 };
-/* What to do next; call it until it gives REPLICA_IDLE. At most one task for each member is under
- * way. */
+/* Fills *out with the next task. Call it until it returns REPLICA_IDLE. Each member has at most one
+ * current task. */
 void replica_next(struct replica *r, const struct store *s, const struct replica_now *now,
                   struct replica_todo *out);
-/* Fills the request of a PULL: right before it is sent. known is written to entries (room for
- * store_known_count). NOT_FOUND when the ticket has ended; TOO_BIG. */
+/* Fills the request of a PULL; call it right before sending. The version vector is written to
+ * entries, which needs store_known_count elements. NOT_FOUND if the task has ended; TOO_BIG. */
 struct replica_ask {
     uint32_t ticket; /* The PULL's. */
     struct store_known_entry *entries;
@@ -247,90 +269,97 @@ struct replica_ask {
 RC replica_pull_request(struct replica *r, const struct store *s, const struct replica_ask *ask,
                         const struct replica_now *now, struct replica_request *out);
 
-/* A page that came, and the ticket of the PULL that it answers. */
+/* A received page, and the ticket of the PULL that requested it. */
 struct replica_arrival {
     uint32_t ticket;
     const struct replica_page *page;
 };
 
-/* What to do with an answer's records. */
+/* What to do with a page's records. */
 enum replica_verdict {
     REPLICA_TAKE, /* Merge them: replica_merge. */
-    REPLICA_DROP, /* It is void: old, of another incarnation, malformed, or it could bring back what
-                    * was collected. The pull has ended; `why` says it. */
-    REPLICA_RESET, /* The store must be emptied: the caller takes itself out of service, calls
-                    * replica_begin_again, and goes on. The pull has ended. */
+    /* Discard the page: it is stale, malformed or from another incarnation, or it could resurrect a
+     * deleted key. The pull has ended. */
+    REPLICA_DROP,
+    /* The store must be emptied. The caller leaves service and calls replica_begin_again. The pull
+     * has ended. */
+    REPLICA_RESET,
 };
-/* Judges a page when it arrives. *why says why it is not taken. */
+/* Checks a page on arrival. Unless the result is REPLICA_TAKE, *why has the reason. */
 enum replica_verdict replica_page_begin(struct replica *r, const struct store *s,
                                         const struct replica_arrival *arrival,
                                         const struct replica_now *now, struct status *why);
 
-/* Pulls of one member that are asked ahead of the one whose turn it is. While a page is merged, the
- * next comes in, and the member need not wait for a request when it has sent that. */
+/* The most pipelined pulls from one member, in addition to the current pull. The next page then
+ * arrives while a page is merged, and the member need not wait for the next request. */
 #define REPLICA_AHEAD_COUNT_MAX 3
-/* After REPLICA_TAKE of a page with more, and before it is merged: whether a page behind it is to
- * be asked for now, so that the member reads it meanwhile. Then *out is that PULL, to be sent at
- * once (replica_pull_request), on the connection of those before it; call it until it says no, with
- * *out IDLE. The first is under way when this page has ended well, the second when that has, and so
- * on. Otherwise it has ended too, with those behind it, and its answer is void, as one that is
- * begun before the page before it has ended. */
+/* Pipelines pulls. Call it after REPLICA_TAKE and before the merge, until it returns false and *out
+ * is IDLE. If it returns true, *out is a PULL to send at once (replica_pull_request), on the same
+ * connection as the previous pulls. A pipelined pull becomes current when its predecessor succeeds.
+ * If a pull fails, all pulls after it end too. A page that is begun before its predecessor has
+ * ended is dropped. */
 bool replica_ahead(struct replica *r, const struct replica_arrival *arrival,
                    const struct replica_now *now, struct replica_todo *out);
 
-/* Why a record was refused, beyond the store's reasons. */
+/* A record of a page. */
 struct replica_record {
     struct store_remote remote;
-    bool is_forged; /* It does not open under its app's key and name: refused. */
+    /* It does not decrypt under its application's key and its name, and is refused. */
+    bool is_forged;
 };
 /* Some of the page's records. */
 struct replica_records {
     struct replica_record *at;
     size_t count;
 };
-/* A page that was taken, while its records are merged: in sections, each under the lock. */
+/* The state of a page's merge. The merge runs in sections, each under the lock. */
 struct replica_merging {
     struct replica_arrival arrival;
-    struct replica_record *records; /* Lent. */
+    struct replica_record *records; /* Borrowed. */
     size_t count;
-    size_t step_max;     /* Of one section; 0 or more than REPLICA_MERGE_STEP: as many. */
+    size_t step_max;     /* Records per section; 0 or too many: REPLICA_MERGE_STEP. */
     size_t merged_count; /* So far. */
-    bool is_stopped; /* The rest is not to be merged: the collector has gone past the page's vector,
-                          * or the member is gone. */
+    /* The remaining records are skipped: garbage collection has passed the page's version vector,
+     * or the member is gone. */
+    bool is_stopped;
 };
 #define REPLICA_MERGE_BYTES ((size_t)64 * 1024)
-/* Merges the page's next records. Each refused one is counted, and neither the cursor nor the
- * vector will move past this page. True while some are left; false when the pull has ended: then
- * the cursor has moved, and after a last page floor and vector are joined; or both are where they
- * were, when a record was refused. */
+/* Merges the page's next records. Returns true while records remain, and false when the pull has
+ * ended. Then the cursor has advanced, and after the last page of a pass the horizon and the
+ * version vector are joined. If a record was refused, it is counted, and neither cursor nor vector
+ * moves past this page. */
 bool replica_merge(struct replica *r, struct store *s, struct replica_merging *merging,
                    const struct replica_now *now);
-/* The pull ended without a page. is_starting: the member answered that it is not in service. reason
- * is one sentence, copied. */
+/* Ends a pull that brought no page. is_starting: the member responded that it is not in service.
+ * Copies the error message `reason`. */
 void replica_pull_failed(struct replica *r, uint32_t ticket, bool is_starting, const char *reason,
                          const struct replica_now *now);
-/* After REPLICA_RESET: empties the store, which goes on as `writer` (random, not all zero). All
- * cursors and acknowledgements start again, out of service. A node that started less than
- * silent_keep_ms ago keeps the records that no member can have collected yet. Returns what it kept. */
+/* Call it after REPLICA_RESET. Empties the store and gives it the new incarnation `writer`, which
+ * is random and not all zero. The node leaves service, and all cursors and acknowledgements start
+ * over. A node that started less than silent_keep_ms ago keeps the records that no member can have
+ * collected yet. Returns what it kept. */
 struct store_kept replica_begin_again(struct replica *r, struct store *s,
                                       const uint8_t writer[static STORE_WRITER_BYTES],
                                       const struct replica_now *now);
 
-/* ---- The answering side ---- */
+/* ---- The serving side ---- */
 
 enum replica_answer {
     REPLICA_ANSWER_PAGE, /* Read it (replica_read), and send it. */
-    REPLICA_ANSWER_WAIT, /* There is nothing to tell: ask again at a change, or until wait_ms is
-                           * over; then with is_over, which never waits. */
-    REPLICA_ANSWER_WAIT_SHORT, /* The same, but ask again after REPLICA_RELAY_MS at the latest. */
+    /* There is nothing to send. Call again after a change. Once wait_ms has passed, call with
+     * is_over, which never waits. */
+    REPLICA_ANSWER_WAIT,
+    REPLICA_ANSWER_WAIT_SHORT, /* The same, but call again after REPLICA_RELAY_MS at the latest. */
     REPLICA_ANSWER_RESET,      /* Send page as it is. */
-    REPLICA_ANSWER_AGAIN, /* The same: it is empty, and makes the member ask again at once, so that
-                            * it gets only what it does not have by then. */
+    /* Send page as it is. It is empty and makes the member pull again at once, with its current
+     * version vector. */
+    REPLICA_ANSWER_AGAIN,
     REPLICA_ANSWER_REFUSE /* why is set. */
 };
-/* Takes in a member's request, once for each (is_again false): its vector is its acknowledgement.
- * Then decides the answer. known and floor are copied to entries (room for store_known_count plus
- * store_floor_count, else REFUSE RESOURCE_EXHAUSTED) before the page is read. */
+/* Processes a member's request and decides the response. The first call for a request has is_again
+ * false, and records the request's version vector as an acknowledgement. This node's vector and
+ * horizon are copied to entries before the page is read. entries needs store_known_count plus
+ * store_floor_count elements; otherwise the request is refused with RESOURCE_EXHAUSTED. */
 struct replica_serve {
     const struct wallet *wallet;
     const struct replica_request *request;
@@ -356,79 +385,80 @@ void replica_pace_request(struct replica *r, const struct wallet *member, uint64
 uint64_t replica_pace_page(struct replica *r, const struct wallet *member, bool may_wait,
                            uint64_t now_us);
 
-/* A page while it is read: in sections, each under the lock, while the node writes, merges and
- * collects between them. */
+/* The state of a page that is being read. Reading runs in sections, each under the lock. Between
+ * them the node may write, merge and collect. */
 struct replica_reading {
-    struct replica_page page;        /* As replica_serve gave it; to be sent once is_ended. */
-    const struct wallet *member;     /* For whom it is. Lent, as the next: */
-    const struct store_known *known; /* what its request says that it knows. */
-    size_t bytes_max;                /* Of keys, sealed bytes and STORE_RECORD_BYTES each; */
-    size_t count_max;                /* of records. At least 1. */
-    size_t bytes;                    /* So far, as the next two. */
+    struct replica_page page;        /* From replica_serve. Send it once is_ended. */
+    const struct wallet *member;     /* The requester. Borrowed. */
+    const struct store_known *known; /* The request's version vector. Borrowed. */
+    size_t bytes_max; /* Counts each record's key, ciphertext and STORE_RECORD_BYTES. */
+    size_t count_max; /* Of records; at least 1. */
+    size_t bytes;     /* Read so far, like count. */
     size_t count;
     bool is_ended;
 };
 #define REPLICA_SECTION_BYTES ((size_t)64 * 1024)
 #define REPLICA_SECTION_COUNT 64u
 struct replica_section {
-    struct store_record *records; /* Room for count_max, REPLICA_SECTION_COUNT at most. */
+    struct store_record *records; /* Has count_max elements, at most REPLICA_SECTION_COUNT. */
     size_t count_max;
-    size_t count; /* Those that it read: lent until the next call that changes s. */
+    size_t count; /* Records read. They are borrowed until the store next changes. */
 };
-/* Reads the page's next section, and notes where it ends for a request of the member that follows
- * it. At the log's end the page is the last one only if the floor has not risen since it was
- * copied: else what was collected meanwhile is on no page, and the floor that the member would join
- * does not tell of it. Then more is set, and the member asks again at once. AGAIN: the store was
- * emptied since the page was begun, which is void: the member hears UNAVAILABLE. */
+/* Reads the page's next section, and remembers its end for a pipelined request. At the end of the
+ * log, the page is the last of the pass only if the horizon has not risen since it was copied.
+ * Otherwise the member would learn neither of the collected tombstones nor of the horizon that
+ * covers them, so `more` is set and the member pulls again. AGAIN: the store was emptied since the
+ * page was begun. Discard the page and respond with UNAVAILABLE. */
 RC replica_read(struct replica *r, struct store *s, struct replica_reading *reading,
                 struct replica_section *section);
 
-/* ---- What it knows ---- */
+/* ---- Queries ---- */
 
-/* How many members beside this node have acknowledged the write. */
+/* Returns the number of other members that have acknowledged the write. */
 uint32_t replica_acks(const struct replica *r, const struct store_stamp *stamp);
-/* Whether a majority of those that count has it, with this node, which still must. */
+/* Returns true if a write quorum has the write. Counts this node, which must still have it. */
 bool replica_has_quorum(const struct replica *r, const struct store_stamp *stamp);
-/* Whether every member that was heard lately has it. After all have ended at once there is no majority
- * until the dead ones are stopped on chain. */
+/* Returns true if every member that was heard recently has the write. This is for the time after
+ * all nodes were lost, when there is no majority until the dead instances are stopped on chain. */
 bool replica_living_have(const struct replica *r, const struct store_stamp *stamp);
-/* Whether a majority of those that count is there. If not, no write can be acknowledged with
- * QUORUM: gives the reason, and what to do about it. */
+/* Returns true if a majority of the voters responds. Otherwise no QUORUM write can succeed, and
+ * *why has the reason and the remedy. */
 bool replica_can_agree(const struct replica *r, struct status *why);
-/* Where there is no council: how many acknowledgements make a QUORUM: W - 1, where W = N / 2 + 1
- * and N counts this node. */
+/* Returns the acknowledgements that QUORUM needs without a voter set: W - 1, where W = N / 2 + 1
+ * and N includes this node. */
 uint32_t replica_acks_for_quorum(const struct replica *r);
-/* Members beside this node. */
+/* Returns the number of other members. */
 uint32_t replica_other_count(const struct replica *r);
 
-/* A read has found nothing, and wants to know that nothing is missing: the members are asked anew,
- * by replica_next, which is to be called at once. Reads that come while they are asked share the
- * next time. Gives the moment, never 0. */
+/* Starts a proof of absence for a read that has found nothing. Call replica_next at once, which
+ * pulls from the members again. Reads that arrive during those pulls share the next round. Returns
+ * the moment for replica_prove_absence, which is never 0. */
 uint64_t replica_ask_absence(struct replica *r);
-/* Of a moment: whether no write that was acknowledged with QUORUM before it can be missing here
- * (docs/reference/replication-proof.md, section 9). For a read that is made after this says so. */
+/* Reports whether this node has every write that was acknowledged with QUORUM before the moment
+ * (docs/reference/replication-proof.md, section 9). Once that is proven, the caller repeats the
+ * read. */
 struct replica_absence {
     bool is_proven;
-    uint32_t asked_count;  /* Members that have told all they have since, */
-    uint32_t needed_count; /* and as many must. */
+    uint32_t asked_count;  /* Members that were fully pulled since the moment. */
+    uint32_t needed_count; /* Members that the proof needs. */
 };
 void replica_prove_absence(const struct replica *r, uint64_t moment, struct replica_absence *out);
 
-/* Whether the node may serve and acknowledge: it has pulled to the end from enough members. Gives
- * the reason, one sentence, when not. It becomes true in replica_next, replica_page_end or
- * replica_set_*; then in_service is what later messages say. */
+/* Returns true if the node may serve and acknowledge, because it has fully pulled enough members.
+ * Otherwise *why has the reason. The node can enter service in replica_next, in
+ * replica_set_members, and whenever a pull ends. */
 bool replica_in_service(const struct replica *r, struct status *why);
-/* Whether this node is level with its peers: its head and its clock are not far from those of most
- * members in service that it heard of lately, and it counts for QUORUM, or has waited for that.
- * Gives the reason when not: the same sentence for as long as it holds, because each change of it
- * is logged. */
+/* Returns true if this node's newest block and clock are close to those of most members in service
+ * that it heard recently, and it is a voter or has waited long enough to become one. Otherwise *why
+ * has the reason. The message stays the same while the reason does, because each change is
+ * logged. */
 bool replica_is_level(const struct replica *r, const struct replica_now *now, struct status *why);
-/* Whether every member that was reached lately has acknowledged everything this node wrote: a
- * stopping node waits for it. */
+/* Returns true if every reachable member has acknowledged all of this node's writes. A node waits
+ * for that before it shuts down. */
 bool replica_is_drained(const struct replica *r, const struct store *s,
                         const struct replica_now *now);
 
-/* store_collect with the members' vectors by rule R3, and store_compact_known. */
+/* Runs store_collect with the members' version vectors (R3), and then store_compact_known. */
 void replica_collect(struct replica *r, struct store *s, size_t step_max,
                      const struct replica_now *now, struct store_collected *out);
 
@@ -438,69 +468,74 @@ struct replica_digest {
     uint64_t app_id;
     struct store_digest digest;
 };
-/* Whether this node's digests may be compared: in the middle of a pass, and right after one, it may hold
- * more than its vector says. Otherwise GetDigest is answered UNAVAILABLE. */
+/* Returns true if this node's digests may be compared. During and right after a pass, the store may
+ * hold more than its version vector says. GetDigest then responds with UNAVAILABLE. */
 bool replica_is_comparable(const struct replica *r, const struct store *s,
                            const struct replica_now *now);
-/* Namespaces that one replica_next compares. */
+/* The most namespaces that one replica_next compares. */
 #define REPLICA_DIGEST_STEP 64u
-/* A member's answer to a DIGEST: the next of its digests, and what it knew when it made them. */
+/* A member's response to a DIGEST: its next digests, and its version vector at that time. */
 struct replica_digests {
     uint32_t ticket;
     struct replica_state state;
     struct store_known known;
-    const struct replica_digest *at; /* By app id, growing, all behind the todo's after_app_id. */
+    const struct replica_digest *at; /* Sorted by app id; all above the todo's after_app_id. */
     size_t count;                    /* At most REPLICA_DIGEST_APP_COUNT_MAX. */
-    bool more;                       /* There are some behind them. */
+    bool more;                       /* More digests follow. */
 };
-/* The DIGEST has ended. Copies theirs; replica_next compares them, as soon as this node knows all that
- * the member knew then, with what it would hold if it knew no more. So neither has to stand still. When
- * that is not known, they are asked for again later. A difference makes the next pull from the member a
- * repair, from position 0 with an empty known; one that is still there after the repair is an alarm. */
+/* Ends a DIGEST, and copies theirs. Once this node's version vector covers the member's,
+ * replica_next compares the digests with what this node held at the member's vector, so neither
+ * node has to pause its writes. If that state cannot be reconstructed, the digests are requested
+ * again later. A difference makes the next pull a repair, from position 0 with an empty vector. A
+ * difference that survives the repair raises an alarm. */
 void replica_digest_end(struct replica *r, const struct replica_digests *theirs,
                         const struct replica_now *now);
+/* Ends a DIGEST that brought no response. */
 void replica_digest_failed(struct replica *r, uint32_t ticket, const struct replica_now *now);
 
-/* ---- Figures ---- */
+/* ---- Statistics ---- */
 
 struct replica_stats {
     uint64_t pull_ok_count;
     uint64_t pull_failed_count;
     uint64_t dropped_page_count;
-    uint64_t reset_count;       /* Of our own state. */
-    uint64_t reset_given_count; /* To members. */
-    uint64_t record_count;      /* Merged, and of these those that changed something. */
+    uint64_t reset_count;       /* Resets of this node. */
+    uint64_t reset_given_count; /* RESET responses to members. */
+    uint64_t record_count;      /* Merged. applied_count has those that changed the store. */
     uint64_t applied_count;
-    uint64_t byte_count;   /* Keys and sealed bytes received. */
-    uint64_t forged_count; /* Beside the store's own refusals. */
+    uint64_t byte_count;   /* Bytes of keys and ciphertexts received. */
+    uint64_t forged_count; /* In addition to the store's own refusals. */
     uint64_t digest_ok_count;
     uint64_t digest_mismatch_count;
     uint64_t repair_count;
-    uint64_t restored_count;         /* Records that were lost here and came back with a repair. */
+    uint64_t restored_count;         /* Lost records that a repair brought back. */
     uint64_t digest_alarm_count;     /* A difference survived its repair. */
-    uint64_t durability_reset_count; /* Served without having heard enough members. */
-    uint64_t newcomer_count;         /* Members told that they never were in service. */
-    uint32_t voter_count;            /* Of the council; 0: there is none. */
-    uint32_t other_count;            /* Members beside this node that count for QUORUM, */
-    uint32_t reachable_count;        /* and those of them whose last pull ended well. */
+    uint64_t durability_reset_count; /* Starts without a read quorum, and lost voter sets. */
+    uint64_t newcomer_count;         /* Members admitted as newcomers. */
+    uint32_t voter_count;            /* 0: there is no voter set. */
+    uint32_t other_count;            /* Other members that count for QUORUM. */
+    uint32_t reachable_count;        /* Those of them whose last pull succeeded. */
 };
+/* Fills *out. The counters start with the process. */
 void replica_stats(const struct replica *r, struct replica_stats *out);
 
 /* One member, for /status. */
 struct replica_view {
     struct wallet wallet;
-    const char *url; /* Lent until the members change. */
-    bool is_away;    /* It was silent for silent_keep_ms: as if the registry did not list it. */
-    bool reachable;  /* Its last pull, at most two intervals ago, ended well. */
-    bool in_service; /* As it says. */
+    const char *url; /* Borrowed until the members change. */
+    bool is_away;    /* It was silent for silent_keep_ms, and is treated as unlisted. */
+    bool reachable;  /* Its last pull succeeded, at most two intervals ago. */
+    bool in_service; /* As the member reports. */
     uint64_t position;
     uint64_t lag_count; /* Log positions not pulled yet. */
-    uint64_t lag_ms;    /* Since when there is a lag; 0 without one. */
-    uint64_t heard_ms;  /* Monotonic time of its last answer; 0: never. */
-    bool has_alarm;     /* A record of it is refused for good, or digests differ after a repair. */
-    const char *error;  /* Last one, a sentence; empty after a success. Lent until the next call. */
+    uint64_t lag_ms;    /* How long the lag has lasted; 0 without a lag. */
+    uint64_t heard_ms;  /* Monotonic time of its last response; 0: never. */
+    /* One of its records is refused permanently, or the digests differ after a repair. */
+    bool has_alarm;
+    /* The last error message; empty after a success. Borrowed until the next call. */
+    const char *error;
 };
-/* False past the last one. */
+/* Fills *out for the member with that index. Returns false if there is none. */
 bool replica_view(const struct replica *r, size_t idx, const struct replica_now *now,
                   struct replica_view *out);
 

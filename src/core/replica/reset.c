@@ -7,8 +7,8 @@
  * reset may keep it. */
 #include "replica/internal.h"
 
-/* A kept record is in no version vector. It reaches the members only if they wait for this node before they
- * shorten their vectors, which they do unless they have taken it for away. */
+/* No version vector covers a kept record. It reaches the members only if they wait for this node
+ * before they shorten their vectors, which they do unless they have marked it as away. */
 static bool is_waited_for(const struct replica *r, uint64_t now_ms) {
     return r->cfg.voter_silence_ms != 0 && r->membership.self_id != 0 && !r->has_been_unlisted &&
            now_ms - r->first_members_ms < r->cfg.silent_keep_ms;

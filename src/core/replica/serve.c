@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What to answer a member that pulls (docs/reference/replication-proof.md, section 5). */
+/* Serves a member's pull request: checks it, records its version vector as an acknowledgement, and
+ * decides whether to send a page, wait for new writes, or demand a reset
+ * (docs/reference/replication-proof.md, section 5). */
 #include <string.h>
 
 #include "replica/internal.h"
@@ -20,20 +22,20 @@ static const char *request_fault(const struct replica *r, const struct store *s,
         return "wait_ms must be at most 60000";
     }
     if (id_equal(q->responder_incarnation, store_writer(s)) && q->since > store_log_last(s)) {
-        return "since lies behind the end of this node's log";
+        return "since is past the end of this node's log";
     }
     return known_fault(s, &q->known, now_unix_ms, r->cfg.clock_skew_ms);
 }
 
-/* Takes in what it says of itself. A message that was held up for long, or comes from another boot
- * than the one that answers, may be old: it must not decide where the clocks stand. */
+/* Records the member's state. A delayed message, or one from another incarnation than the present
+ * one, may be stale and must not affect the comparison of clocks. */
 static void hear_state(struct member *m, const struct replica_state *state,
                        const struct replica_now *now) {
     bool is_present = incarnations_is_present(&m->peer.incarnations, state->incarnation);
     if (is_present && state->unix_ms > m->peer.said.unix_ms) {
         member_hear(m, state, now);
     }
-    /* Who is in service, and was not when it was asked last, is asked again at once. */
+    /* Pull at once from a member that has entered service since the last attempt. */
     if (state->in_service && (!is_present || m->peer.reach == REACH_STARTING) &&
         m->next_at_ms > now->mono_ms) {
         m->next_at_ms = now->mono_ms;
@@ -45,8 +47,8 @@ static void hear_state(struct member *m, const struct replica_state *state,
     }
 }
 
-/* Takes in the vector. Of a boot that may be a dead one's late message, only to know what it asks
- * for. */
+/* Stores the request's vector. It is an acknowledgement only if the sender is in service and no
+ * other incarnation is present. */
 static RC take_vector(const struct replica *r, struct member *m, const struct replica_request *q,
                       const struct replica_now *now) {
     TRY(shown_ask(&m->shown, &q->known));
@@ -59,7 +61,7 @@ static RC take_vector(const struct replica *r, struct member *m, const struct re
     return OK;
 }
 
-/* Whether the request may be taken in. False when it is refused. */
+/* Returns false, and sets *why, if the request is invalid. */
 static bool judge_request(const struct replica *r, const struct store *s,
                           const struct replica_request *q, uint64_t now_unix_ms,
                           struct status *why) {
@@ -79,7 +81,7 @@ static bool judge_request(const struct replica *r, const struct store *s,
     return true;
 }
 
-/* Takes in what the request says. False when it is refused. */
+/* Records what the request says. Returns false, and sets *why, if the request is refused. */
 static bool take_request(struct replica *r, struct member *m, const struct replica_request *q,
                          const struct replica_now *now, struct status *why) {
     if (!incarnations_hear(&m->peer.incarnations, q->state.incarnation, &r->membership.turn)) {
@@ -108,8 +110,8 @@ static bool take_request(struct replica *r, struct member *m, const struct repli
 
 enum news { NEWS_NONE, NEWS_RELAYED, NEWS_OWN };
 
-/* What this node knows and the member does not: of its own writes, or of others' that the member
- * may be getting from them at this moment. Of its own it knows all. */
+/* Finds writes that this node has and the member lacks: this node's own, or those of other writers,
+ * which may be sending them right now. The member always has its own writes. */
 static enum news find_news(const struct store *s, const struct member *m,
                            const struct replica_request *q, const struct store_known *known) {
     enum news news = NEWS_NONE;
@@ -161,8 +163,8 @@ static void begin_page(const struct replica *r, const struct store *s,
     memcpy(out->requester_incarnation, q->state.incarnation, STORE_WRITER_BYTES);
 }
 
-/* Copies what this node knows, and then may read the log: a vector that was copied later could
- * cover what the page has not. */
+/* The vector must be copied before the log is read. A later copy could cover writes that the page
+ * lacks. */
 static bool copy_known(const struct store *s, const struct replica_serve *serve,
                        struct replica_page *out) {
     size_t known_count = store_known_count(s);
@@ -193,7 +195,7 @@ bool replica_page_read(struct replica *r, const struct store *s, const struct wa
     return got->more;
 }
 
-/* Where the page begins. */
+/* Returns the log position at which the page starts. */
 static uint64_t from_of(const struct store *s, const struct member *m,
                         const struct replica_request *q) {
     const struct given *given = &m->given;
@@ -205,7 +207,7 @@ static uint64_t from_of(const struct store *s, const struct member *m,
     return q->follow && is_given ? given->next : q->since;
 }
 
-/* R1 and R5. Whoever knows nothing can bring nothing back. */
+/* Rules R1 and R5. A requester with an empty vector is never reset. */
 static bool must_reset(const struct replica *r, const struct store *s, const struct member *m,
                        const struct replica_request *q, const struct replica_now *now) {
     return store_needs_reset(s, &q->known) ||
@@ -230,7 +232,7 @@ enum replica_answer replica_serve(struct replica *r, const struct store *s,
         (!judge_request(r, s, q, now->unix_ms, why) || !take_request(r, m, q, now, why))) {
         return REPLICA_ANSWER_REFUSE;
     }
-    replica_own_state(r, s, now, &page->state); /* With its answer to what the request proposes. */
+    replica_own_state(r, s, now, &page->state); /* Now with this node's vote on the request. */
     if (!r->in_service) {
         (void)replica_in_service(r, why);
         status_lead(why, "this node is starting: ");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a member has shown that it knows. A vector of one incarnation only grows, so of two the one
- * that covers the other is the later, in whatever order they came. */
+/* Keeps the version vectors that a member has sent. An incarnation's vector only grows, so the one
+ * that covers the other is the later, whatever their order of arrival. */
 #include <string.h>
 
 #include "replica/vector.h"
@@ -16,10 +16,10 @@ void shown_clear(struct shown *shown) {
 
 static void take_latest(struct shown *shown, struct vector *v, uint64_t now_ms) {
     if (shown->latest != NULL && vector_covers(shown->latest, v)) {
-        return; /* Late, or a repair's empty one, or the same: that one was shown earlier. */
+        return; /* Delayed, unchanged, or the empty vector of a repair. */
     }
     if (shown->latest != NULL && !vector_covers(v, shown->latest)) {
-        return; /* Of no order: not what one incarnation shows. The first stays. */
+        return; /* One incarnation never sends incomparable vectors. Keep the first. */
     }
     vector_share(&shown->latest, v);
     shown->latest_ms = now_ms;

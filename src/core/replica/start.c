@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When a starting node has enough to serve (docs/reference/replication-proof.md, section 11). */
+/* Decides when a starting node enters service: once it has fully pulled a read quorum, or once its
+ * wait has ended (rule R4; docs/reference/replication-proof.md, section 11). */
 #include <stdio.h>
 
 #include "replica/internal.h"
 
-/* Whether all of the member's data is here, and the boot that gave it is the one alive: one that
- * has started again meanwhile may acknowledge without having heard of this node's start. */
+/* Returns true if the member was fully pulled and its incarnation is not in doubt. A member that
+ * has restarted meanwhile may acknowledge writes without having heard of this node's start. */
 static bool is_complete(const struct member *m) {
     return m->is_complete && m->peer.incarnations.heard_count == 0;
 }
@@ -26,7 +27,7 @@ static bool has_given_all(const struct peer *p,
            m->peer.pass.caught_up_number >= voters_current(r->voters)->number;
 }
 
-/* Whether nobody can hold what this node must have and has not. */
+/* Returns true if this node provably has every write that was acknowledged with QUORUM. */
 static bool has_enough(const struct replica *r) {
     bool is_newcomer = false;
     for (size_t i = 0; i < r->count; i++) {
@@ -40,8 +41,7 @@ static bool has_enough(const struct replica *r) {
              complete_count(r) >= membership_read_count(&r->membership)));
 }
 
-/* Whether whoever answers from service has been pulled to the end: with the others, waiting longer
- * is of no use. */
+/* Returns true if every member in service that responds was fully pulled. */
 static bool has_all_that_answer(const struct replica *r) {
     for (size_t i = 0; i < r->count; i++) {
         if (r->members[i].peer.reach == REACH_ANSWERS && !is_complete(&r->members[i])) {
@@ -71,7 +71,7 @@ uint64_t start_alone_at_ms(const struct replica *r) {
     return own_ms > heard_ms ? own_ms : heard_ms;
 }
 
-/* A node that holds data back serves keys already, and does not stop that to wait for a seat. */
+/* A node that awaits a restore already serves keys, and does not pause that to become a voter. */
 static void begin_service(struct replica *r, uint64_t now_ms) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     r->in_service = true;
@@ -92,7 +92,7 @@ void start_update(struct replica *r, uint64_t now_ms) {
         r->start.ms = now_ms;
     }
     if (hold_is_due(r) && !r->membership.has_own) {
-        return; /* The id of a hold comes from the incarnation, which replica_next tells. */
+        return; /* A hold's id derives from the incarnation, which replica_next sets. */
     }
     if (has_enough(r)) {
         begin_service(r, now_ms);
@@ -100,7 +100,7 @@ void start_update(struct replica *r, uint64_t now_ms) {
         return;
     }
     if (now_ms >= start_alone_at_ms(r) && has_all_that_answer(r)) {
-        /* A write that only those acknowledged who cannot be reached would be missing here. */
+        /* A write that only unreachable members acknowledged would be missing here. */
         begin_service(r, now_ms);
         r->stats.durability_reset_count++;
     }
@@ -119,7 +119,7 @@ bool replica_in_service(const struct replica *r, struct status *why) {
         status_set(why, STATUS_UNAVAILABLE, "the registry does not list this node any more");
     } else {
         status_set(why, STATUS_UNAVAILABLE,
-                   "it has all data of %zu other members in service, and needs those of %zu",
+                   "it has the data of %zu other members in service, and needs that of %zu",
                    complete_count(r),
                    voters_current(r->voters)->number != 0 ? voters_read_count(r->voters)
                                                           : membership_read_count(&r->membership));

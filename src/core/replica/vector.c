@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Sorted, reference-counted copies of version vectors, and the check of a vector that arrives in a
+ * message. */
 #include "replica/vector.h"
 
 #include <stdlib.h>

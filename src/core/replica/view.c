@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Read-only views of the replica: statistics, the members for /status, and the check of
+ * invariants. */
 #include "replica/internal.h"
 
-/* Where there is a council, others that the registry lists may be long over. */
+/* With a voter set only voters count: other listed members may have exited long ago. */
 void replica_stats(const struct replica *r, struct replica_stats *out) {
     *out = r->stats;
     out->voter_count = voters_current(r->voters)->count;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the protocol for conditional writes (consensus/consensus.h) needs to know about the voter set, which the
- * replica maintains and calls the council. Pure. The caller holds the replica's lock. */
+/* What the protocol for conditional writes (consensus/consensus.h) needs from the replica: the
+ * voter set, and whether the cluster can decide such writes. Pure. The caller holds the replica's
+ * lock. */
 #pragma once
 
 #include "replica/replica.h"
@@ -23,8 +24,8 @@ void replica_voters(const struct replica *r, struct voters_view *out);
 /* Returns only the epoch. */
 uint64_t replica_voters_epoch(const struct replica *r);
 
-/* Takes in the voter set from a member's message. Returns true if the sender is a member with the same
- * master secret, and both nodes now have the same voter set. */
+/* Processes the voter set in a member's message. Returns true if the sender is a member with the
+ * same master secret, and both nodes now have the same voter set. */
 bool replica_hear_voters(struct replica *r, const struct wallet *sender,
                          const struct replica_state *state, const struct replica_now *now);
 /* Records that voter `voter_idx` has handed over all its proposals. The replica pulls from that voter

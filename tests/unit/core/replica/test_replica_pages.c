@@ -113,7 +113,7 @@ static struct drop_row {
     { "known_of_what_was_not_written", known_of_what_was_not_written, "more of this node's" },
     { "known_too_long", known_too_long, "too many entries" },
     { "heard_too_long", heard_too_long, "too many incarnations" },
-    { "reset_of_one_who_knows_nothing", reset_of_nothing, "knows nothing" },
+    { "reset_of_one_who_knows_nothing", reset_of_nothing, "vector is empty" },
     { "the_store_was_reset", own_reset, "earlier incarnation of this node" },
     { "floor_is_not_covered", floor_is_not_covered, "collected here" },
     { "floor_meets_empty_known", floor_meets_empty_known, "collected here" },

@@ -198,9 +198,8 @@ static void test_no_majority(void **state) {
     live(1, 4 * SILENCE_MS);
     expect_voters(1, "1 2 ");
     assert_false(replica_can_agree(n->replica, &why));
-    assert_string_equal(why.text,
-                        "only 1 of 2 nodes that count answer; stop on chain those that are "
-                        "over: instances 2");
+    assert_string_equal(why.text, "only 1 of 2 voters respond; stop on chain those that have "
+                                  "exited: instances 2");
     assert_true(is_in_service(n));
     /* It is stopped. */
     c.listed[1] = NULL;
@@ -230,9 +229,8 @@ static void test_a_recovery(void **state) {
     assert_true(is_in_service(n));
     expect_voters(1, "");
     assert_false(replica_can_agree(n->replica, &why));
-    assert_string_equal(why.text,
-                        "only 1 of 4 nodes that count answer; stop on chain those that are "
-                        "over: instances 2 3 4");
+    assert_string_equal(why.text, "only 1 of 4 voters respond; stop on chain those that have "
+                                  "exited: instances 2 3 4");
     replica_end_hold(n->replica);
     live(5, 12000);
     expect_voters(5, "9 10 ");
