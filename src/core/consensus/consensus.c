@@ -174,12 +174,6 @@ const struct consensus_result *consensus_result(const struct consensus_op *op) {
     return op->state == OP_DONE ? &op->result : NULL;
 }
 
-void consensus_give_up(struct consensus *c, struct consensus_op *op) {
-    if (op->state != OP_DONE) {
-        op_fail(c, op, "no majority of the voters agreed in time");
-    }
-}
-
 void consensus_end(struct consensus *c, struct consensus_op **op) {
     if (*op != NULL) {
         consensus_give_up(c, *op);

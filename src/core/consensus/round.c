@@ -171,3 +171,9 @@ void op_fail(struct consensus *c, struct consensus_op *op, const char *reason) {
     op->result = (struct consensus_result){ .reason = reason };
     op_complete(c, op, has_attempt(op) ? CONSENSUS_UNKNOWN : CONSENSUS_UNAVAILABLE);
 }
+
+void consensus_give_up(struct consensus *c, struct consensus_op *op) {
+    if (op->state != OP_DONE) {
+        op_fail(c, op, "no majority of the voters agreed in time");
+    }
+}
