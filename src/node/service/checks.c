@@ -86,7 +86,7 @@ static uint32_t other_count(const struct service_shared *shared) {
     return count;
 }
 
-/* The sentence is for whoever asks; the operator finds the same in /status. */
+/* The message goes to the client; operators find the same one in /status. */
 static bool check_quorum(const struct service_shared *shared, struct status *why) {
     (void)service_kv_lock(shared->kv);
     bool can = replica_can_agree(shared->replica, why);
