@@ -205,13 +205,13 @@ static RC check_proof(const struct talk *talk, const char *said) {
 static RC open_answer(const struct talk *talk, struct span answer, struct span *plain) {
     const struct span registered = { talk->member->tee_pubkey, talk->member->tee_pubkey_len };
     struct http_api_body body;
-    struct odyn_ciphertext sealed;
+    struct odyn_ciphertext ciphertext;
     size_t at = 0;
     if (http_api_body_read(answer, &body, &at).err != E_OK ||
-        http_api_envelope_open(&body, registered, &sealed) != PLATFORM_FINE) {
+        http_api_envelope_open(&body, registered, &ciphertext) != PLATFORM_FINE) {
         return FAIL(talk->why, BAD_AUTH, "its response is not encrypted with the registered key");
     }
-    return takeover_enclave_decrypt(talk->enclave, &sealed, registered, plain, talk->why);
+    return takeover_enclave_decrypt(talk->enclave, &ciphertext, registered, plain, talk->why);
 }
 
 /* hash identifies the master secret that both nodes hold. It is NULL in the request for that
@@ -221,7 +221,7 @@ static RC post(struct talk *talk, const char *plain, const uint8_t *hash, struct
     const struct span receiver = { talk->member->tee_pubkey, talk->member->tee_pubkey_len };
     char fields[5][FIELD_BYTES];
     char hmac[TAKEOVER_HMAC_TEXT_BYTES];
-    struct odyn_ciphertext sealed;
+    struct odyn_ciphertext ciphertext;
     struct takeover_request r = {
         .path = "/sync",
         .fields = (const char *const[]){ fields[0], fields[1], fields[2], fields[3],
@@ -230,8 +230,8 @@ static RC post(struct talk *talk, const char *plain, const uint8_t *hash, struct
         .answer_bytes_max = 2 * TAKEOVER_SNAPSHOT_BYTES_MAX + ENVELOPE_BYTES,
     };
     struct span body = SPAN_EMPTY;
-    TRY(takeover_enclave_encrypt(talk->enclave, span_str(plain), receiver, &sealed, talk->why));
-    TRY(http_api_envelope_write(&sealed, takeover_enclave_key(talk->enclave), &client->arena,
+    TRY(takeover_enclave_encrypt(talk->enclave, span_str(plain), receiver, &ciphertext, talk->why));
+    TRY(http_api_envelope_write(&ciphertext, takeover_enclave_key(talk->enclave), &client->arena,
                                 &r.body));
     TRY(prove(talk, fields));
     if (hash != NULL) {

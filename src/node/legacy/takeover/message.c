@@ -136,10 +136,10 @@ static RC read_encrypted(struct span answer, struct encrypted_secret *out) {
     return envelope_public_parse((struct span){ der, sizeof(der) }, &out->sender);
 }
 
-static RC derive_key(const struct encrypted_secret *sealed, const struct envelope_key *own,
+static RC derive_key(const struct encrypted_secret *encrypted, const struct envelope_key *own,
                      uint8_t key[static AES_GCM_KEY_BYTES]) {
     uint8_t shared[ENVELOPE_SCALAR_BYTES];
-    TRY(envelope_agree(own, &sealed->sender, shared));
+    TRY(envelope_agree(own, &encrypted->sender, shared));
     const struct span salt = SPAN_LIT(SECRET_SALT);
     const struct span info = SPAN_LIT(SECRET_INFO);
     int failed = mbedtls_hkdf(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), salt.ptr, salt.len,
@@ -151,14 +151,14 @@ static RC derive_key(const struct encrypted_secret *sealed, const struct envelop
 
 RC takeover_open_secret(struct span answer, const struct envelope_key *key,
                         uint8_t secret[static KDF_MASTER_BYTES]) {
-    struct encrypted_secret sealed;
+    struct encrypted_secret encrypted;
     uint8_t opener[AES_GCM_KEY_BYTES];
-    TRY(read_encrypted(answer, &sealed));
-    struct rc rc = derive_key(&sealed, key, opener);
+    TRY(read_encrypted(answer, &encrypted));
+    struct rc rc = derive_key(&encrypted, key, opener);
     if (rc.err == E_OK) {
-        const struct aes_gcm gcm = { opener, sealed.nonce };
-        rc = aes_gcm_open(&gcm, SPAN_EMPTY, (struct span){ sealed.bytes, sizeof(sealed.bytes) },
-                          secret);
+        const struct aes_gcm gcm = { opener, encrypted.nonce };
+        rc = aes_gcm_open(&gcm, SPAN_EMPTY,
+                          (struct span){ encrypted.bytes, sizeof(encrypted.bytes) }, secret);
     }
     secret_wipe(opener, sizeof(opener));
     return rc;

@@ -118,16 +118,16 @@ RC takeover_stage_open(struct takeover_kept *kept, uint64_t app_id,
     ENSURE(record->key.len > 0 && record->key.len <= STORE_KEY_BYTES_MAX, INVALID);
     *reason = TAKEOVER_UNDECRYPTABLE;
     ENSURE(record->value.len >= TAKEOVER_OVERHEAD_BYTES, INVALID);
-    const struct span sealed = { record->value.ptr + AES_GCM_NONCE_BYTES,
-                                 record->value.len - AES_GCM_NONCE_BYTES };
-    uint8_t *plain = arena_take(&kept->arena, sealed.len);
+    const struct span ciphertext = { record->value.ptr + AES_GCM_NONCE_BYTES,
+                                     record->value.len - AES_GCM_NONCE_BYTES };
+    uint8_t *plain = arena_take(&kept->arena, ciphertext.len);
     ENSURE(plain != NULL, NOMEM);
     TRY(keys_apps_get(kept->keys, app_id, &keys));
     TRY(kdf_data_key(&keys->derive, key));
     const struct aes_gcm gcm = { key, record->value.ptr };
-    struct rc rc = aes_gcm_open(&gcm, SPAN_EMPTY, sealed, plain);
+    struct rc rc = aes_gcm_open(&gcm, SPAN_EMPTY, ciphertext, plain);
     secret_wipe(key, sizeof(key));
-    *value = (struct span){ plain, sealed.len - AES_GCM_TAG_BYTES };
+    *value = (struct span){ plain, ciphertext.len - AES_GCM_TAG_BYTES };
     return rc.err == E_BAD_AUTH ? ERR(INVALID) : rc;
 }
 
