@@ -322,7 +322,7 @@ def test_two_servers_of_the_chain_must_agree(cluster: Cluster, giving: tuple[Any
         other.newest, _ = chain.block()
         chain.register(latest, KMS_APP, "https://latest.devnet.test/")
         said = ctl(cluster, "give", *giving, "--yes", "--timeout", "1ms", code=4, other=other.url)
-        assert "only the first lists " + latest in said
+        assert "only the first has this entry for " + latest in said
     finally:
         chain.stop_instance(latest)
         other.close()
