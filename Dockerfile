@@ -8,7 +8,7 @@
 # them here. It keeps ENV, WORKDIR and ENTRYPOINT, and ignores USER and EXPOSE: an enclave's program runs
 # as root, and one port is reached, 8000. It adds a runtime of its own to the image.
 #
-# The node needs leave to lock its memory, which root in an enclave has. Elsewhere:
+# The node needs permission to lock its memory, which root in an enclave has. Elsewhere:
 # docker run --ulimit memlock=-1:-1.
 #
 # tools/image runs these steps without Docker, and knows only FROM, ARG, ENV, WORKDIR, COPY, RUN,

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The enclave of a node, for who packs the image with Enclaver himself. The platform makes its own, and does
-# not read this one. It has not been run: no Nitro hardware was at hand. docs/operators/deployment.md, "Running the
+# A node's enclave, if you package the image with Enclaver yourself. The platform generates its own file and
+# ignores this one. It has not been run: no Nitro hardware was at hand. docs/operators/deployment.md, "Running the
 # image yourself".
 version: v1
 name: nova-kms
@@ -17,14 +17,14 @@ defaults:
 api:
   listen_port: 18000
 
-# What Odyn tells everybody: the platform asks it for the attestation that makes the instance verified.
+# Odyn's public API: the platform fetches from it the attestation that makes the instance verified.
 aux_api:
   listen_port: 18001
 
 # Passed through as TCP.
 ingress:
-  - listen_port: 8443 # TLS ends in the node (NODE_RPC_LISTEN).
-  - listen_port: 8000 # For a web server in front that ends TLS (NODE_HTTP_LISTEN).
+  - listen_port: 8443 # The node terminates TLS (NODE_RPC_LISTEN).
+  - listen_port: 8000 # For a TLS-terminating reverse proxy (NODE_HTTP_LISTEN).
   - listen_port: 18001 # aux_api.
 
 # The chain that the light client reads, and the other nodes, whose hosts only the registry knows: names,
@@ -35,7 +35,7 @@ egress:
     - "0.0.0.0/0"
     - "::/0"
 
-# The node believes this light client, and takes no other than one on loopback (HELIOS_RPC_URL).
+# The node trusts this light client, and accepts only one on loopback (HELIOS_RPC_URL).
 helios_rpc:
   enabled: true
   chains:

@@ -22,7 +22,7 @@ def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
     at = 0
     for step in ("everything is killed at once",
-                 "Custodian 5 gives his share: the master secret is back",
+                 "Custodian 5 submits a share: the master secret is back",
                  "data is not served: ", "all 2 nodes derive the same ",
                  "all 2 nodes hold every one of the backup's ", "the disaster passed"):
         assert step in done.stdout[at:], "%r is missing:\n%s" % (step, done.stdout)
