@@ -94,6 +94,7 @@ target_link_options(test_keys PRIVATE -Wl,--wrap=secret_init,--wrap=secret_close
 nova_test(node/keys/custodians MODULES keys)
 nova_test(node/keys/shares MODULES keys LIBRARIES Jansson::Jansson)
 nova_test(lib/odyn/odyn MODULES odyn)
+nova_test(lib/odyn/odyn_http MODULES odyn)
 nova_test(lib/odyn/odyn_pool MODULES odyn)
 nova_test(lib/odyn/odyn_pool_responses MODULES odyn)
 nova_test(lib/odyn/odyn_nonces MODULES odyn)

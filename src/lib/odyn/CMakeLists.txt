@@ -1,5 +1,4 @@
 nova_module(odyn
-  SOURCES conn.c lease.c local.c nonces.c odyn.c odyn_http.c odyn_known.c odyn_url.c pool.c queue.c
-    remote.c request.c response.c
-  MODULES identity crypto base
-  LIBRARIES Curl::Curl Llhttp::Llhttp Threads::Threads Uv::Uv)
+  SOURCES conn.c http.c lease.c local.c nonces.c odyn.c pool.c queue.c remote.c request.c response.c
+  MODULES net identity crypto base
+  LIBRARIES Threads::Threads Uv::Uv)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A replaceable Odyn client that other threads can cancel. See lease.h. */
 #include "odyn/lease.h"
 
 void odyn_lease_init(struct odyn_lease *lease, const struct odyn_cfg *cfg) {
@@ -11,8 +12,8 @@ void odyn_lease_close(struct odyn_lease *lease) {
     (void)pthread_mutex_destroy(&lease->mutex);
 }
 
-/* Puts client, which may be NULL, in the place of the one before. False after a cancel: client is
- * still the caller's. */
+/* Replaces the current client with client, which may be NULL. Returns false after a cancel; the caller
+ * then still owns client. */
 static bool exchange(struct odyn_lease *lease, struct odyn *client) {
     struct odyn *former = NULL;
     (void)pthread_mutex_lock(&lease->mutex);
@@ -33,7 +34,7 @@ RC odyn_lease_open(struct odyn_lease *lease, struct status *why) {
         return OK;
     }
     odyn_close(&client);
-    status_set(why, STATUS_CANCELLED, "The calls of Odyn were cancelled.");
+    status_set(why, STATUS_CANCELLED, "The calls to Odyn were cancelled.");
     return ERR(CLOSED);
 }
 

@@ -1,31 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An Odyn client that other threads can cancel, whether it is open at that moment or not. One owner
- * thread at a time opens and uses it; all of its clients end with the cancel. */
+/* Holds a blocking Odyn client (odyn.h) that its owner opens and closes as needed, and that other
+ * threads can cancel whether or not it is open. One owner thread at a time opens and uses the client. */
 #pragma once
 
 #include <pthread.h>
 
 #include "odyn/odyn.h"
 
-/* Embedded. */
+/* Embedded in its owner. */
 struct odyn_lease {
-    struct odyn *client; /* For the owner's calls; NULL while none is open. */
+    struct odyn *client; /* For the owner's calls. NULL while no client is open. */
     struct odyn_cfg cfg;
-    pthread_mutex_t mutex; /* Of client, as a pointer, against the cancel. */
+    pthread_mutex_t mutex; /* Guards the client pointer and is_cancelled. */
     bool is_cancelled;
 };
 
-/* Copies cfg, whose base_url is lent until close. Opens nothing yet. */
+/* Copies cfg and borrows its base_url until odyn_lease_close. Opens no client yet. */
 void odyn_lease_init(struct odyn_lease *lease, const struct odyn_cfg *cfg);
-/* Closes it for good, when no other thread can cancel it any more. */
+/* Releases the lease and its client. No other thread may cancel it any more. */
 void odyn_lease_close(struct odyn_lease *lease);
 
-/* Opens a client in place of the one before, if there is one: an Odyn that has restarted names
- * another wallet or key, and a client holds on to the first ones. On error the one before stays.
- * CLOSED after a cancel; else as odyn_init. */
+/* Opens a client that replaces the current one, if any. Use this after Odyn has restarted with another
+ * wallet or key, because a client pins the first ones. On error the current client stays. CLOSED after
+ * a cancel; otherwise the errors of odyn_init. */
 RC odyn_lease_open(struct odyn_lease *lease, struct status *why);
-/* Closes the client. Another can be opened. */
+/* Closes the client. Another one can be opened later. */
 void odyn_lease_end(struct odyn_lease *lease);
 
-/* The call under way and every later one fail with CLOSED, for good. Any thread. */
+/* Makes the call in progress, and every later call and open, fail with CLOSED. Any thread. */
 void odyn_lease_cancel(struct odyn_lease *lease);

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The pool's worker for development nodes, which have no Odyn. It signs, encrypts and decrypts with a
+ * local key on libuv's thread pool, and refuses the requests that Odyn would refuse. */
 #include <stdlib.h>
 
 #include "base/hex.h"
 #include "crypto/random.h"
 #include "odyn/worker.h"
 
-/* One job on libuv's pool, with copies of all it needs: whoever asked may be gone before it ends. */
+/* One job on the thread pool. It owns copies of its input, because the caller may cancel it. */
 struct work {
-    uv_work_t request;
+    uv_work_t req;
     struct local *owner;
-    enum odyn_ask_kind kind;
+    enum odyn_kind kind;
     uint8_t nonce[ENVELOPE_NONCE_BYTES];
     uint8_t der[ENVELOPE_DER_BYTES];
     struct secret in;
@@ -20,10 +22,10 @@ struct work {
 };
 
 struct local {
-    struct odyn_desk desk;
-    struct odyn_desk_cfg cfg;
+    struct odyn_worker worker;
+    struct odyn_worker_cfg cfg;
     struct odyn_local *shared;
-    struct work *work; /* Whose answer is wanted. NULL: none. */
+    struct work *work; /* The job whose result is still wanted, or NULL. */
     unsigned work_count;
     bool is_closed;
     void (*closed_cb)(void *);
@@ -46,17 +48,17 @@ static void free_if_done(struct local *local) {
     }
 }
 
-/* ---- On the pool ---- */
+/* ---- On the thread pool ---- */
 
 static RC refuse(struct work *work, const char *what) {
     status_set(&work->why, STATUS_INVALID_ARGUMENT, "The local key refuses %s: %s.",
-               odyn_ask_path(work->kind), what);
+               odyn_request_path(work->kind), what);
     return ERR(INVALID);
 }
 
 static RC read_peer(struct work *work, struct envelope_public *out) {
     struct rc rc = envelope_public_parse((struct span){ work->der, sizeof(work->der) }, out);
-    return rc.err == E_MALFORMED ? refuse(work, "the other's key is no P-384 key") : rc;
+    return rc.err == E_MALFORMED ? refuse(work, "the peer's key is not a P-384 key") : rc;
 }
 
 static RC use_nonce(struct odyn_local *shared, const struct work *work,
@@ -74,13 +76,13 @@ static RC decrypt(struct odyn_local *shared, struct work *work) {
         return refuse(work, "the nonce was used before");
     }
     const struct envelope envelope = { shared->key, &peer, work->nonce };
-    const struct span sealed = { work->in.ptr, work->in_len };
-    struct rc rc = envelope_open(&envelope, sealed, work->out.ptr);
+    const struct span ciphertext = { work->in.ptr, work->in_len };
+    struct rc rc = envelope_open(&envelope, ciphertext, work->out.ptr);
     if (rc.err == E_BAD_AUTH) {
-        return refuse(work, "it does not open");
+        return refuse(work, "decryption failed");
     }
     TRY(rc);
-    const struct span plain = { work->out.ptr, sealed.len - ENVELOPE_TAG_BYTES };
+    const struct span plain = { work->out.ptr, ciphertext.len - ENVELOPE_TAG_BYTES };
     if (!span_is_utf8(plain)) {
         return refuse(work, "the text is not UTF-8");
     }
@@ -88,16 +90,16 @@ static RC decrypt(struct odyn_local *shared, struct work *work) {
     return OK;
 }
 
-/* The ciphertext goes behind its hex. */
+/* work->out holds the hex text first, then the binary ciphertext. */
 static RC encrypt(struct odyn_local *shared, struct work *work) {
     struct envelope_public peer;
     TRY(read_peer(work, &peer));
     TRY(random_bytes(work->done.ciphertext.nonce, ENVELOPE_NONCE_BYTES));
     const struct envelope envelope = { shared->key, &peer, work->done.ciphertext.nonce };
     const size_t len = work->in_len + ENVELOPE_TAG_BYTES;
-    uint8_t *sealed = work->out.ptr + HEX_TEXT_BYTES(len);
-    TRY(envelope_seal(&envelope, (struct span){ work->in.ptr, work->in_len }, sealed));
-    hex_encode((struct span){ sealed, len }, (char *)work->out.ptr);
+    uint8_t *ciphertext = work->out.ptr + HEX_TEXT_BYTES(len);
+    TRY(envelope_seal(&envelope, (struct span){ work->in.ptr, work->in_len }, ciphertext));
+    hex_encode((struct span){ ciphertext, len }, (char *)work->out.ptr);
     work->done.ciphertext.hex = (struct span){ work->out.ptr, 2 * len };
     return OK;
 }
@@ -113,37 +115,40 @@ static RC sign(struct odyn_local *shared, struct work *work) {
 
 static RC run(struct odyn_local *shared, struct work *work) {
     switch (work->kind) {
-    case ODYN_ASK_ADDRESS:
+    case ODYN_ADDRESS:
         work->done.wallet = shared->signer.wallet;
         return OK;
-    case ODYN_ASK_KEY:
+    case ODYN_KEY:
         work->done.key = shared->key->public_key;
         return OK;
-    case ODYN_ASK_DECRYPT:
+    case ODYN_DECRYPT:
         return decrypt(shared, work);
-    case ODYN_ASK_ENCRYPT:
+    case ODYN_ENCRYPT:
         return encrypt(shared, work);
-    case ODYN_ASK_SIGN:
+    case ODYN_SIGN:
         return sign(shared, work);
+    case ODYN_RANDOM:
+    case ODYN_SIGN_TX:
+        break; /* The pool does not offer these. */
     }
     return ERR(INVALID);
 }
 
-static void work_cb(uv_work_t *request) {
-    struct work *work = request->data;
+static void work_cb(uv_work_t *req) {
+    struct work *work = req->data;
     work->done.rc = run(work->owner->shared, work);
 }
 
 /* ---- On the loop ---- */
 
-static void worked_cb(uv_work_t *request, int status) {
-    struct work *work = request->data;
+static void worked_cb(uv_work_t *req, int status) {
+    struct work *work = req->data;
     struct local *local = work->owner;
     if (local->work == work && status == 0) {
         if (work->done.rc.err != E_OK && work->why.text[0] == '\0') {
-            odyn_ask_explain(work->kind, work->done.rc.err, &work->why);
+            odyn_request_explain(work->kind, work->done.rc.err, &work->why);
         }
-        local->cfg.answered_cb(local->cfg.ctx, &work->done);
+        local->cfg.done_cb(local->cfg.ctx, &work->done);
     }
     local->work = local->work == work ? NULL : local->work;
     free_work(work);
@@ -151,32 +156,32 @@ static void worked_cb(uv_work_t *request, int status) {
     free_if_done(local);
 }
 
-static RC copy_in(struct work *work, const struct odyn_ask *ask) {
-    TRY(span_copy(ask->der, work->der, sizeof(work->der)));
-    if (ask->kind == ODYN_ASK_DECRYPT) {
-        memcpy(work->nonce, ask->sealed.nonce, sizeof(work->nonce));
-        work->in_len = ask->sealed.hex.len / 2;
+static RC copy_in(struct work *work, const struct odyn_request *request) {
+    TRY(span_copy(request->der, work->der, sizeof(work->der)));
+    if (request->kind == ODYN_DECRYPT) {
+        memcpy(work->nonce, request->ciphertext.nonce, sizeof(work->nonce));
+        work->in_len = request->ciphertext.hex.len / 2;
         TRY(secret_init(&work->in, work->in_len));
         TRY(secret_init(&work->out, work->in_len));
-        return hex_decode(ask->sealed.hex, work->in.ptr, work->in_len);
+        return hex_decode(request->ciphertext.hex, work->in.ptr, work->in_len);
     }
-    work->in_len = ask->text.len;
+    work->in_len = request->text.len;
     TRY(secret_init(&work->in, work->in_len + 1));
-    const size_t sealed_len = ask->text.len + ENVELOPE_TAG_BYTES;
-    TRY(secret_init(&work->out, HEX_TEXT_BYTES(sealed_len) + sealed_len));
-    return span_copy(ask->text, work->in.ptr, work->in.len);
+    const size_t ciphertext_len = request->text.len + ENVELOPE_TAG_BYTES;
+    TRY(secret_init(&work->out, HEX_TEXT_BYTES(ciphertext_len) + ciphertext_len));
+    return span_copy(request->text, work->in.ptr, work->in.len);
 }
 
-static RC ask_local(struct odyn_desk *desk, const struct odyn_ask *ask) {
-    struct local *local = (struct local *)desk;
+static RC start_local(struct odyn_worker *worker, const struct odyn_request *request) {
+    struct local *local = (struct local *)worker;
     struct work *work = calloc(1, sizeof(*work));
     ENSURE(work != NULL, NOMEM);
-    work->request.data = work;
+    work->req.data = work;
     work->owner = local;
-    work->kind = ask->kind;
+    work->kind = request->kind;
     work->done.why = &work->why;
-    struct rc rc = copy_in(work, ask);
-    if (rc.err == E_OK && uv_queue_work(local->cfg.loop, &work->request, work_cb, worked_cb) != 0) {
+    struct rc rc = copy_in(work, request);
+    if (rc.err == E_OK && uv_queue_work(local->cfg.loop, &work->req, work_cb, worked_cb) != 0) {
         rc = ERR(NOMEM);
     }
     if (rc.err != E_OK) {
@@ -188,13 +193,13 @@ static RC ask_local(struct odyn_desk *desk, const struct odyn_ask *ask) {
     return OK;
 }
 
-static void forget_local(struct odyn_desk *desk) {
-    struct local *local = (struct local *)desk;
-    local->work = NULL; /* It wipes itself when it ends. */
+static void forget_local(struct odyn_worker *worker) {
+    struct local *local = (struct local *)worker;
+    local->work = NULL; /* worked_cb wipes the job when it finishes. */
 }
 
-static void close_local(struct odyn_desk *desk, void *closed_ctx, void (*closed_cb)(void *)) {
-    struct local *local = (struct local *)desk;
+static void close_local(struct odyn_worker *worker, void *closed_ctx, void (*closed_cb)(void *)) {
+    struct local *local = (struct local *)worker;
     local->work = NULL;
     local->is_closed = true;
     local->closed_cb = closed_cb;
@@ -202,16 +207,16 @@ static void close_local(struct odyn_desk *desk, void *closed_ctx, void (*closed_
     free_if_done(local);
 }
 
-static const struct odyn_desk_ops local_ops = { ask_local, forget_local, close_local };
+static const struct odyn_worker_ops local_ops = { start_local, forget_local, close_local };
 
-RC odyn_local_init(struct odyn_desk **out, const struct odyn_desk_cfg *cfg,
+RC odyn_local_init(struct odyn_worker **out, const struct odyn_worker_cfg *cfg,
                    struct odyn_local *shared) {
     *out = NULL;
     struct local *local = calloc(1, sizeof(*local));
     ENSURE(local != NULL, NOMEM);
-    local->desk.ops = &local_ops;
+    local->worker.ops = &local_ops;
     local->cfg = *cfg;
     local->shared = shared;
-    *out = (struct odyn_desk *)local;
+    *out = (struct odyn_worker *)local;
     return OK;
 }

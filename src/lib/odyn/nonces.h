@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which envelopes were opened last: as Odyn does, whoever stands in for it opens none of them again.
- * One owner. */
+/* Remembers the sender and nonce of the most recently decrypted envelopes, so that the local
+ * replacement of Odyn refuses a replay, as Odyn does. Not thread-safe. */
 #pragma once
 
 #include "base/siphash.h"
@@ -8,15 +8,15 @@
 
 #define ODYN_NONCE_COUNT_MAX 4096
 
-/* Embedded. */
+/* Embedded in its owner. */
 struct odyn_nonces {
     struct siphash_key key;
     uint32_t next_idx;
-    uint64_t marks[ODYN_NONCE_COUNT_MAX]; /* Of sender and nonce; 0: none. The oldest gives way. */
+    uint64_t marks[ODYN_NONCE_COUNT_MAX]; /* A ring of hashes of sender and nonce; 0 is unused. */
 };
 
-/* Forgets all. IO when there is no randomness. */
+/* Starts with an empty set. IO if no random bytes are available. */
 RC odyn_nonces_init(struct odyn_nonces *nonces);
-/* EXISTS when sender's nonce is among the last ones, else it is the newest. */
+/* Records the nonce in place of the oldest one. EXISTS if it is already recorded for this sender. */
 RC odyn_nonces_use(struct odyn_nonces *nonces, const struct envelope_public *sender,
                    const uint8_t nonce[static ENVELOPE_NONCE_BYTES]);

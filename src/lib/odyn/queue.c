@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The fair queue in front of Odyn. See queue.h. */
 #include "odyn/queue.h"
 
 #include <stdlib.h>
@@ -12,14 +13,14 @@
 enum { BEGINNING, FINISHING, CLASS_COUNT };
 #define ROUND_COUNT 2
 
-/* An app with something waiting. */
+/* An app that has queued entries. */
 struct odyn_app {
     uint64_t id;
-    struct odyn_app *bucket_next; /* Or the next free one. */
+    struct odyn_app *bucket_next; /* Also links the free list. */
     struct odyn_app *next;
     struct odyn_app *prev;
-    struct odyn_app **list; /* Whose next and prev those are. */
-    unsigned round_idx;     /* When its turn is, of lists. */
+    struct odyn_app **list; /* The list that next and prev belong to. */
+    unsigned round_idx;     /* The round of its next turn, as an index of lists. */
     struct odyn_entry *entries[CLASS_COUNT];
     uint32_t count;
     size_t bytes;
@@ -30,17 +31,17 @@ struct odyn_queue {
     uint32_t count_max;
     size_t bytes;
     size_t bytes_max;
-    /* An app stands in one list: by when its turn is, and whether it has something that finishes a
-     * call. */
+    /* Each app is in one list, chosen by the round of its next turn and by whether it has a finishing
+     * entry. */
     struct odyn_app *lists[ROUND_COUNT][CLASS_COUNT];
-    unsigned round_idx; /* The round's place in lists; the other one is the next round's. */
+    unsigned round_idx; /* The current round's index in lists. The other is the next round. */
     uint32_t round;
-    /* When an app was served last, also after it left. Two that share a place cost each other at
-     * most a round. */
+    /* The round in which an app was last served, kept after the app has left the queue. A hash
+     * collision delays an app by at most one round. */
     uint32_t served[SERVED_COUNT];
     struct odyn_app *buckets[BUCKET_COUNT];
     struct odyn_app *free_apps;
-    struct odyn_app apps[]; /* count_max: each has at least one entry. */
+    struct odyn_app apps[]; /* count_max of them, as each app has at least one entry. */
 };
 
 RC odyn_queue_init(struct odyn_queue **out, uint32_t count_max, size_t bytes_max) {
@@ -49,7 +50,7 @@ RC odyn_queue_init(struct odyn_queue **out, uint32_t count_max, size_t bytes_max
     ENSURE(queue != NULL, NOMEM);
     queue->count_max = count_max;
     queue->bytes_max = bytes_max;
-    queue->round = 1; /* Nobody was served in it. */
+    queue->round = 1; /* Differs from the zeros in served. */
     for (uint32_t i = 0; i < count_max; i++) {
         queue->apps[i].bucket_next = queue->free_apps;
         queue->free_apps = &queue->apps[i];
@@ -79,7 +80,7 @@ static struct odyn_app *find_app(struct odyn_queue *queue, uint64_t app_id) {
 static struct odyn_app *add_app(struct odyn_queue *queue, uint64_t app_id) {
     struct odyn_app **bucket = bucket_of(queue, app_id);
     struct odyn_app *app = queue->free_apps;
-    ASSERT(app != NULL); /* There are as many as entries. */
+    ASSERT(app != NULL); /* There are as many apps as entries. */
     queue->free_apps = app->bucket_next;
     bool was_served = queue->served[app_id % SERVED_COUNT] == queue->round;
     *app = (struct odyn_app){ .id = app_id,
@@ -99,8 +100,8 @@ static void remove_app(struct odyn_queue *queue, struct odyn_app *app) {
     queue->free_apps = app;
 }
 
-/* Puts app at the end of the list where it belongs, unless it stands in it already; lets it go when
- * nothing of it waits. */
+/* Appends app to the list where it belongs, unless it is already there. Removes an app that has no
+ * entries. */
 static void place_app(struct odyn_queue *queue, struct odyn_app *app) {
     bool is_finishing = app->entries[FINISHING] != NULL;
     struct odyn_app **list = &queue->lists[app->round_idx][is_finishing ? FINISHING : BEGINNING];
@@ -128,7 +129,7 @@ static void append(struct odyn_queue *queue, struct odyn_app *app, struct odyn_e
     queue->bytes += entry->bytes;
 }
 
-/* The app is still to be placed. */
+/* The caller must call place_app afterwards. */
 static void take(struct odyn_queue *queue, struct odyn_entry *entry) {
     struct odyn_app *app = entry->app;
     struct odyn_entry **list = &app->entries[entry->is_finishing ? FINISHING : BEGINNING];
@@ -143,7 +144,7 @@ static void take(struct odyn_queue *queue, struct odyn_entry *entry) {
 
 void odyn_queue_remove(struct odyn_queue *queue, struct odyn_entry *entry) {
     struct odyn_app *app = entry->app;
-    ASSERT(app != NULL); /* Or it is not in the queue. */
+    ASSERT(app != NULL); /* The entry must be in the queue. */
     take(queue, entry);
     place_app(queue, app);
 }
@@ -167,7 +168,7 @@ struct odyn_entry *odyn_queue_pop(struct odyn_queue *queue) {
     return first;
 }
 
-/* ---- Room ---- */
+/* ---- Eviction ---- */
 
 enum measure { BY_COUNT, BY_BYTES };
 
@@ -175,7 +176,8 @@ static size_t measure(const struct odyn_app *app, enum measure by) {
     return by == BY_COUNT ? app->count : app->bytes;
 }
 
-/* Who has most, and more than entry's app would have with entry. NULL: nobody. */
+/* Returns the app that has the most queued, if that is more than entry's app would have with entry.
+ * Otherwise returns NULL. */
 static struct odyn_app *find_greediest(struct odyn_queue *queue, const struct odyn_entry *entry,
                                        enum measure by) {
     const struct odyn_app *own = find_app(queue, entry->app_id);
@@ -192,12 +194,12 @@ static struct odyn_app *find_greediest(struct odyn_queue *queue, const struct od
     return greediest;
 }
 
-/* Its newest, and what begins a call before what finishes one. */
+/* Evicts the app's newest entry, preferring one that starts a call over one that finishes a call. */
 static void drop_of(struct odyn_queue *queue, const struct odyn_app *app,
                     struct odyn_entry **dropped) {
     const struct odyn_entry *first = app->entries[BEGINNING];
     first = first != NULL ? first : app->entries[FINISHING];
-    ASSERT(first != NULL); /* Apps without entries are not there. */
+    ASSERT(first != NULL); /* Every listed app has an entry. */
     struct odyn_entry *newest = first->prev;
     odyn_queue_remove(queue, newest);
     newest->next = *dropped;
@@ -208,8 +210,8 @@ static bool is_too_long(const struct odyn_queue *queue, const struct odyn_entry 
     return entry->bytes > queue->bytes_max - queue->bytes;
 }
 
-static RC make_room(struct odyn_queue *queue, const struct odyn_entry *entry,
-                    struct odyn_entry **dropped) {
+static RC make_space(struct odyn_queue *queue, const struct odyn_entry *entry,
+                     struct odyn_entry **dropped) {
     const struct odyn_app *by_count = NULL;
     const struct odyn_app *by_bytes = NULL;
     if (queue->count == queue->count_max) {
@@ -223,7 +225,7 @@ static RC make_room(struct odyn_queue *queue, const struct odyn_entry *entry,
     if (by_count != NULL) {
         drop_of(queue, by_count, dropped);
     }
-    /* It has more than entry, so this ends before it is empty. */
+    /* That app has more bytes queued than entry, so the loop stops before the app is empty. */
     while (by_bytes != NULL && is_too_long(queue, entry)) {
         drop_of(queue, by_bytes, dropped);
     }
@@ -234,7 +236,7 @@ RC odyn_queue_push(struct odyn_queue *queue, struct odyn_entry *entry,
                    struct odyn_entry **dropped) {
     *dropped = NULL;
     ENSURE(entry->bytes <= queue->bytes_max, QUOTA);
-    TRY(make_room(queue, entry, dropped));
+    TRY(make_space(queue, entry, dropped));
     struct odyn_app *app = find_app(queue, entry->app_id);
     app = app != NULL ? app : add_app(queue, entry->app_id);
     append(queue, app, entry);

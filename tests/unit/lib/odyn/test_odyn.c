@@ -27,7 +27,7 @@ static struct row rows[] = {
       "0123456789012345678901234567890123456789012345678901234567890123456789012345678901",
       E_INVALID, "0123456789..." },
     { "status_413", SIGN, 413, "too big", E_TOO_BIG, "too large (413): too big" },
-    { "status_404", ADDRESS, 404, "", E_MALFORMED, "status 404, which it never does" },
+    { "status_404", ADDRESS, 404, "", E_MALFORMED, "status 404, which Odyn never sends" },
     { "status_204", ADDRESS, 204, "", E_MALFORMED, "status 204" },
     { "redirect", ADDRESS, 302, "", E_MALFORMED, "status 302" },
     { "empty_body", ADDRESS, 200, "", E_MALFORMED, "is not a JSON object" },
@@ -40,7 +40,7 @@ static struct row rows[] = {
     { "json_deep", ADDRESS, 200, "[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]", E_MALFORMED,
       "is not a JSON object" },
     { "address_missing", ADDRESS, 200, "{}", E_MALFORMED,
-      "In Odyn's answer to /v1/eth/address the field address is missing." },
+      "In Odyn's response to /v1/eth/address the field address is missing." },
     { "address_null", ADDRESS, 200, "{\"address\":null}", E_MALFORMED, "is not a string" },
     { "address_number", ADDRESS, 200, "{\"address\":5}", E_MALFORMED, "is not a string" },
     { "address_short", ADDRESS, 200, "{\"address\":\"0x12\"}", E_MALFORMED, "is not a wallet" },
@@ -175,7 +175,7 @@ static void test_hang(void **state) {
     reopen(&(struct odyn_cfg){ .attempt_timeout_ms = 500, .attempt_count_max = 1 });
     reply_raw(SPAN_LIT("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{\"ad"), REPLY_HANG);
     assert_err(run_call(ADDRESS), TIMEOUT);
-    check_why("did not answer /v1/eth/address within 500 ms");
+    check_why("did not respond to /v1/eth/address within 500 ms");
     assert_int_equal(f.why.code, STATUS_DEADLINE_EXCEEDED);
 }
 
@@ -192,7 +192,7 @@ static void test_decrypt_is_sent_once(void **state) {
     assert_int_equal(server_served(&f.server), 2);
     reply_raw(SPAN_LIT("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{"), REPLY_CLOSE);
     assert_err(run_call(DECRYPT), IO);
-    check_why("ends early");
+    check_why("connection closed");
     assert_int_equal(server_served(&f.server), 3);
 }
 
@@ -217,7 +217,7 @@ static void test_answer_ends_early(void **state) {
     reopen(&(struct odyn_cfg){ .attempt_count_max = 1 });
     reply_raw(SPAN_LIT("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{\"address\""), REPLY_CLOSE);
     assert_err(run_call(ADDRESS), IO);
-    check_why("Odyn's answer to /v1/eth/address ends early");
+    check_why("closed before Odyn's response to /v1/eth/address was complete");
     reply_raw(SPAN_EMPTY, REPLY_CLOSE);
     assert_err(run_call(ADDRESS), IO);
     reply_raw(SPAN_LIT("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n{\"add"),
@@ -229,7 +229,7 @@ static void test_not_http(void **state) {
     (void)state;
     reply_raw(SPAN_LIT("SSH-2.0-OpenSSH_9.2\r\n"), REPLY_CLOSE);
     assert_err(run_call(ADDRESS), MALFORMED);
-    check_why("is not an HTTP server");
+    check_why("is not valid HTTP");
     assert_int_equal(server_served(&f.server), 1);
 }
 
@@ -278,6 +278,18 @@ static void test_no_proxy(void **state) {
     assert_int_equal(unsetenv("all_proxy"), 0);
     (void)close(fd);
     assert_non_null(strstr(f.server.request, "GET /v1/eth/address HTTP/1.1\r\n"));
+}
+
+/* "localhost" reaches a server that listens only on 127.0.0.1. */
+static void test_localhost(void **state) {
+    (void)state;
+    char url[64];
+    (void)snprintf(url, sizeof(url), "http://localhost:%u", f.server.port);
+    odyn_close(&f.odyn);
+    assert_ok(odyn_init(&f.odyn, &(struct odyn_cfg){ .base_url = url }, &f.why));
+    reply(200, "{\"address\":\"" WALLET_5 "\"}");
+    assert_ok(run_call(ADDRESS));
+    assert_non_null(strstr(f.server.request, "\r\nHost: localhost:"));
 }
 
 struct url_row {
@@ -359,7 +371,7 @@ static void test_lease(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[11 + TEST_ROWS(rows) + TEST_ROWS(url_rows)] = {
+    struct CMUnitTest tests[13 + TEST_ROWS(rows) + TEST_ROWS(url_rows)] = {
         CASE(test_hang_then_answer),
         CASE(test_hang),
         CASE(test_decrypt_is_sent_once),
@@ -369,11 +381,12 @@ int main(void) {
         CASE(test_answer_limit),
         CASE(test_cancel),
         CASE(test_lease),
+        CASE(test_localhost),
         CASE(test_no_proxy),
         cmocka_unit_test(test_unreachable),
         cmocka_unit_test(test_cfg_limits),
     };
-    size_t count = 11;
+    size_t count = 13;
     TEST_ADD_ROWS(tests, count, test_row, rows);
     TEST_ADD_ROWS(tests, count, test_url, url_rows);
     return cmocka_run_group_tests_name("odyn", tests, NULL, NULL);

@@ -27,7 +27,7 @@ static struct answer_row answer_rows[] = {
       "Odyn refused /v1/encryption/decrypt (400): nonce already used" },
     { "too_large", ENCRYPT, 413, "big", E_TOO_BIG, "too large (413): big" },
     { "busy", SIGN, 503, "no NSM", E_UNAVAILABLE, "cannot serve /v1/eth/sign now (503): no NSM" },
-    { "not_found", SIGN, 404, "", E_MALFORMED, "which it never does" },
+    { "not_found", SIGN, 404, "", E_MALFORMED, "which Odyn never sends" },
     { "empty", SIGN, 200, "", E_MALFORMED, "is not a JSON object" },
     { "address_missing", ADDRESS, 200, "{}", E_MALFORMED, "address is missing" },
     { "address_zero", ADDRESS, 200, "{\"address\":\"0x0000000000000000000000000000000000000000\"}",

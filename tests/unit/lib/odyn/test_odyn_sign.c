@@ -162,7 +162,7 @@ static void test_longest(void **state) {
     (void)snprintf(body + len, sizeof(body) - len, "a\"}");
     reply(200, body);
     assert_err(odyn_decrypt(f.odyn, &sealed, &key.public_key, &plain, &f.why), MALFORMED);
-    check_why("has 4097 bytes, not 1 to 4096");
+    check_why("has 4097 bytes instead of 4096");
     assert_null(plain.ptr);
     envelope_key_close(&key);
 }
@@ -283,7 +283,7 @@ static void test_sign_tx_lies(void **state) {
     refuse_tx(&answer, "another wallet signed it");
     sign_answer(&tx, 5, &answer);
     answer.hash[0] ^= 1;
-    refuse_tx(&answer, "its hash is another");
+    refuse_tx(&answer, "its hash differs");
     sign_answer(&tx, 5, &answer);
     answer.raw[answer.raw_len] = 0;
     answer.raw_len++;
