@@ -179,7 +179,7 @@ def test_the_chain_does_not_help(net):
     with socket.create_server(("127.0.0.1", 0)) as hung:
         url = "http://127.0.0.1:%d" % hung.getsockname()[1]
         error = net.fails(UNAVAILABLE, "derive", "p", rpc_url=url, timeout="200ms")
-        assert "timed out while reading the registry" in error
+        assert "the registry was not read" in error
 
 
 def test_another_chain_app_or_contract(net):

@@ -438,9 +438,9 @@ static void on_wait_over(uv_timer_t *timer) {
     for (struct client_call *call = client->calls; call != NULL; call = call->next) {
         if (call->is_waiting && now_ms >= call->deadline_at_ms) {
             struct status why;
-            status_set(
-                &why, STATUS_DEADLINE_EXCEEDED,
-                "the call timed out while reading the registry, so no server could be verified");
+            status_set(&why, STATUS_DEADLINE_EXCEEDED,
+                       "the registry was not read before the call's deadline, so no server could "
+                       "be verified");
             end_waiting(call, &why);
         }
     }

@@ -458,7 +458,7 @@ static void test_calls_end_while_the_chain_hangs(void **state) {
     assert_true(novakms_get_start(w->client, &args, w, keep) > 0);
     struct novakms_result *r = wait_result(w);
     assert_result(r, NOVAKMS_DEADLINE_EXCEEDED);
-    assert_non_null(strstr(r->text, "timed out while reading the registry"));
+    assert_non_null(strstr(r->text, "the registry was not read"));
     novakms_free(&r);
     args.timeout_ms = 0;
     uint64_t id = novakms_get_start(w->client, &args, w, keep);
