@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The chain: the registry's entries and KMSRegistry's hash by block, transactions, and what goes
- * wrong with all of them. */
+/* The simulated chain: the registry's entries and KMSRegistry's hash at each block, transactions,
+ * and faults such as reorganizations and stalls. */
 #include "sim.h"
 
 static void note_confirmed(struct world *w) {

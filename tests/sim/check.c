@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What must hold, whatever happens. */
+/* The invariants that every history must satisfy. README.md lists them. */
 #include <stdio.h>
 
 #include "sim.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clients that write, delete and read, wait for durability, go to another node when theirs does not
- * serve, and show what they have seen.
+/* Simulated clients. They write, delete and read, wait for durability, and fail over when their
+ * node does not serve.
  *
- * A client shows two stamps: the greatest of all answers, which its next write must follow, and
- * that of its own latest write. A node waits until it covers both, a bounded time, before it reads
- * and before it writes; past it, it says that it may miss them. One stamp alone would not do: the
- * greatest may be another writer's, whose node has not heard of the client's own. */
+ * A client sends two stamps: the greatest of all responses, which its next write must exceed, and
+ * that of its own latest write. Before a read or write, the node waits a bounded time until it
+ * covers both; otherwise it reports may_miss. One stamp would not suffice: the greatest may be from
+ * another writer, whose node has not seen the client's own write. */
 #include "sim.h"
 
 #define TRIES_MAX 12
@@ -125,9 +125,9 @@ static bool has_proof(const struct machine *m, const struct client *c) {
 /* Nothing was found, and there is no proof that nothing is missing. False: it waits, or goes on to
  * another node. */
 static bool seek_proof(struct world *w, struct machine *m, struct client *c) {
-    if (c->moment == 0 || c->moment_boot != m->process_id) {
+    if (c->moment == 0 || c->moment_process_id != m->process_id) {
         c->moment = replica_ask_absence(m->replica);
-        c->moment_boot = m->process_id;
+        c->moment_process_id = m->process_id;
         c->moment_ms = w->now_ms;
         node_hurry(w, m);
         if (has_proof(m, c)) {
@@ -148,8 +148,8 @@ static void get(struct world *w, struct machine *m, struct client *c) {
     struct store_record r;
     check_data_call(w, m);
     cell_key(c->op_cell, key);
-    bool is_sure =
-        !c->wants_proof || (c->moment != 0 && c->moment_boot == m->process_id && has_proof(m, c));
+    bool is_sure = !c->wants_proof ||
+                   (c->moment != 0 && c->moment_process_id == m->process_id && has_proof(m, c));
     struct rc rc = store_get(m->store, c->app_id, span_str(key), node_unix_ms(w, m), &r);
     if (rc.err != E_OK && !is_sure && !seek_proof(w, m, c)) {
         return;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The day on which all nodes have stopped, and the people who mend it (docs/operators/recovery.md): custodians give
- * their shares to the collector, and the owner has a backup restored, or says that there is none. What
- * recovery/ does around its pure parts. */
+/* Simulates the loss of all nodes and the recovery (docs/operators/recovery.md). Custodians submit
+ * their shares to the collector, and the owner restores a backup or declares that there is none.
+ * This file stands in for the impure parts of the recovery module. */
 #include "recovery/choose.h"
 #include "sim.h"
 

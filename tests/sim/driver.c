@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What bootstrap asks for, and what a node makes of its decisions; node/driver.c and node/tasks.c
- * in a process. */
+/* Runs the tasks that the bootstrap module requests, and applies its decisions to the simulated
+ * node. It stands in for the driver in src/node/app. */
 #include "sim.h"
 
 #define SNAPSHOT_MS 10000

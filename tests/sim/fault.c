@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What goes wrong, and the healing. Each seed draws the kinds it uses, so that some histories are
- * full of one kind. */
+/* Injects faults and heals them. Each seed draws its own kinds of fault, so that some histories
+ * have many faults of one kind. */
 #include <stdio.h>
 
 #include "sim.h"

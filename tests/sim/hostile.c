@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A member that lies: it runs the same code, and what it says is changed on the way out. */
+/* A member that lies: it runs the normal code, and its outgoing messages are falsified. */
 #include "sim.h"
 
 static uint64_t future_hlc(struct world *w) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The network between nodes: messages that are lost, doubled, late, out of order, or held by a peer
- * that hangs. */
+/* The simulated network. It loses, duplicates, delays and reorders messages, and holds them back
+ * for a peer that hangs. */
 #include <stdlib.h>
 
 #include "sim.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node's life: it boots, wakes when something is due, serves or not, and crashes. */
+/* The lifecycle of a simulated node: it starts, wakes when work is due, enters and leaves service,
+ * and crashes. */
 #include "sim.h"
 
 #define TICK_MS 1000 /* Of the clock's check and the collector. */

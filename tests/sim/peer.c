@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What nodes say to each other: carries replica's messages, both ways. */
+/* Carries the replica's requests and responses between simulated nodes, as the cluster module
+ * does. */
 #include "sim.h"
 
 #define PUMP_COUNT_MAX 256

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The event queue, as a binary heap that is ordered by time and then by insertion. */
 #include "queue.h"
 
 #include <stdlib.h>

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What will happen, by simulated time; at the same time, in the order in which it was said. */
+/* The queue of future events, ordered by simulated time. Events with the same time keep their order
+ * of insertion. */
 #pragma once
 
 #include "base/err.h"
 #include "rng.h"
 
 enum event_kind {
-    EVENT_WAKE,       /* a: machine. It does what is due. */
+    EVENT_WAKE,       /* a: machine. It runs the work that is due. */
     EVENT_MESSAGE,    /* of: struct message, which arrives. */
     EVENT_TASK,       /* a: machine, b: slot of the task that ends. */
-    EVENT_CALL_OVER,  /* a: machine, b: ticket. The answer has taken too long. */
+    EVENT_CALL_OVER,  /* a: machine, b: ticket. The response has timed out. */
     EVENT_READ,       /* a: machine, of: struct message, the page whose records are read now. */
     EVENT_MERGE,      /* a: machine, b: ticket. The next records of a page are merged. */
-    EVENT_SERVE,      /* a: machine. Parked requests are asked again. */
+    EVENT_SERVE,      /* a: machine. Its long polls are checked again. */
     EVENT_PARKED_END, /* a: machine, b: serial number of a parked request. */
     EVENT_START,      /* a: machine. It boots. */
     EVENT_STUMBLE,    /* a: machine, which has just booted or committed. It crashes. */
@@ -22,7 +23,7 @@ enum event_kind {
     EVENT_BLOCK,
     EVENT_FAULT,
     EVENT_CLIENT, /* a: client. */
-    EVENT_WATCH,  /* After the healing: has it converged? */
+    EVENT_WATCH,  /* After the faults are healed: checks for convergence. */
     EVENT_DISASTER,
 };
 
@@ -44,7 +45,7 @@ struct queue {
 };
 
 void queue_close(struct queue *queue);
-/* Takes event, and sets its seq. */
+/* Copies the event into the queue, and sets its seq. */
 void queue_add(struct queue *queue, struct event event);
-/* False when empty. */
+/* Removes the earliest event. Returns false if the queue is empty. */
 bool queue_take(struct queue *queue, struct event *out);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading a page, section by section, and sending it. */
+/* Reads an outgoing page section by section, with other events in between, and sends it. */
 #include "sim.h"
 
 #define PAGE_BYTES_MAX 1500

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Data after a recovery: the production code brings a backup back, and what service/ does around it is here;
- * or the owner says that there is none. */
+/* Restores the data after a recovery, or lets the owner declare that there is none. The production
+ * code reads the backup, and this file stands in for the service module around it. */
 #include "backup/restorer.h"
 #include "sim.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The simulator's only source of chance: splitmix64, the same on every compiler. */
+/* The simulator's only source of randomness: splitmix64, which is the same with every compiler. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A whole cluster in one process, from one seed: the production store, replica, bootstrap and auth
- * of 2 to 9 nodes, with simulated time, network, chain and clients. What a node does with its parts
- * here stands for what node/ and service/ do with threads and sockets. */
+/* The state and functions that the simulator's files share. The simulator runs a cluster of 2 to 9
+ * nodes in one process, from one seed. The nodes use the production code in src/core, and time,
+ * network, chain and clients are simulated. The simulated node stands in for what src/node does
+ * with threads and sockets.
+ *
+ * A machine is a host that outlives its processes. A cell is one key of one application. */
 #pragma once
 
 #include "auth/view.h"
@@ -21,12 +24,12 @@
 #define CELL_COUNT (APP_COUNT * KEY_COUNT)
 #define WRITE_COUNT_MAX 400 /* Of clients. */
 #define CLIENT_COUNT_MAX 4
-#define ENTRY_COUNT_MAX 48 /* Entries of the registry, ever. */
+#define ENTRY_COUNT_MAX 48 /* Registry entries in a whole history. */
 #define CHANGE_COUNT_MAX 160
 #define BLOCK_COUNT_MAX 600
 #define KNOWN_COUNT_MAX 96 /* Writers in a vector. */
 #define PAGE_RECORD_COUNT_MAX 8
-#define RECORD_BYTES_MAX 64 /* Key and sealed bytes. */
+#define RECORD_BYTES_MAX 64 /* Key and ciphertext. */
 #define HEARD_COUNT_MAX 64
 #define FAULT_KIND_COUNT_MAX 12
 #define CALL_COUNT_MAX 48
@@ -34,7 +37,7 @@
 #define PIN_COUNT_MAX 48
 #define KMS_APP_ID 7
 
-/* ---- Spans, in simulated milliseconds ---- */
+/* ---- Durations, in simulated milliseconds ---- */
 
 #define EPOCH_MS UINT64_C(1700000000000)
 #define SKEW_MS 1000
@@ -64,10 +67,10 @@ struct write {
     uint8_t client;
     uint8_t machine;
     bool tombstone;
-    bool is_acked;       /* With what its durability asks for. */
-    bool is_tracked;     /* Acknowledged with QUORUM, and under the promise: */
-    bool is_agreed;      /* of members that agree on who counts, whatever the registry lists. */
-    bool was_split;      /* Then a node served without it that counted other members. */
+    bool is_acked;       /* It has reached its requested durability. */
+    bool is_tracked;     /* Acknowledged with QUORUM, and covered by the guarantee. */
+    bool is_agreed;      /* The quorum was one of a voter set, whatever the registry lists. */
+    bool was_split;      /* At that time a node with other voters served without it. */
     bool is_on_survivor; /* The node that returns after a restore has it. */
     bool is_everywhere;  /* At some time every node with its master secret had it. */
     uint8_t ciphertext_len;
@@ -92,7 +95,7 @@ struct chain_entry {
     uint8_t machine;
     char url[40];
     uint64_t id;
-    uint64_t removed_at_ms; /* 0: it stands there. */
+    uint64_t removed_at_ms; /* 0: it is still active. */
 };
 
 enum change_kind { CHANGE_ADD, CHANGE_REMOVE, CHANGE_HASH };
@@ -123,7 +126,7 @@ struct chain {
     struct chain_tx txs[TX_COUNT_MAX];
     size_t tx_count;
     uint64_t stalled_until_ms;
-    /* What the last confirmed hashes were, and from when. */
+    /* The latest confirmed hashes, and when each was confirmed. */
     struct bootstrap_hash confirmed[64];
     uint64_t confirmed_at_ms[64];
     size_t confirmed_count;
@@ -131,7 +134,7 @@ struct chain {
     uint64_t members_changed_at_ms; /* When the registry last changed, at the head. */
 };
 
-/* What one read gives, at a block. */
+/* The result of reading the chain at one block. */
 struct chain_state {
     uint64_t members; /* Bit n: entry n is active. */
     struct bootstrap_hash hash;
@@ -158,7 +161,7 @@ struct message {
     uint32_t ticket;
     uint32_t process_id; /* Of the machine that asked. */
     struct wallet from_wallet;
-    struct wallet to_wallet; /* Whom the caller means to talk to. */
+    struct wallet to_wallet; /* The wallet that the caller expects. */
     bool is_held;            /* By a peer that hangs. */
     bool is_starting;        /* REFUSAL: the responder is not in service. */
     struct message *origin;  /* PAGE, until its records are read: the request. */
@@ -201,7 +204,7 @@ struct task_slot {
 };
 #define TASK_SLOT_COUNT 32
 
-/* A pull or a digest that this node has asked for. */
+/* A pull or digest request that this node has sent. */
 struct call {
     bool is_used;
     bool is_digest;
@@ -212,7 +215,7 @@ struct call {
     struct replica_merging merging;
 };
 
-/* A pull that waits here for a change. */
+/* A long poll that waits at this node. */
 struct parked {
     struct message *request; /* NULL: free. */
     uint32_t serial;
@@ -234,7 +237,7 @@ struct waiting {
 
 struct machine {
     uint8_t idx;
-    /* What outlives a crash: the machine, and what surrounds it. */
+    /* State that outlives a crash. */
     uint32_t process_id;
     uint32_t wallet_gen;
     struct wallet wallet;
@@ -242,29 +245,29 @@ struct machine {
     char url[40];
     bool is_used; /* Has ever been a member. */
     uint64_t retired_at_ms;
-    bool is_retired;   /* Taken out for good, or until it comes back. */
-    int64_t wall_ms;   /* Its wall clock beside the true time. */
-    bool is_clock_bad; /* Booted so: nothing but a restart mends it. */
-    bool is_small;     /* The same of one with little memory. */
-    bool is_old;       /* Of the first release: it knows of no voter set. */
+    bool is_retired;   /* Removed from the cluster, until it returns. */
+    int64_t wall_ms;   /* The offset of its wall clock from the true time. */
+    bool is_clock_bad; /* It started with a wrong clock; only a restart fixes that. */
+    bool is_small;     /* It started with little memory. */
+    bool is_old;       /* It runs release 7fb4dd1, which has no voter set. */
     bool is_previous;  /* Of the release with voter sets and without conditional writes. */
     uint64_t hung_until_ms;
     enum chain_fault chain_fault;
     uint64_t chain_fault_until_ms;
     uint64_t frozen_block;
     bool is_hostile;
-    uint64_t last_wall_ms; /* The greatest it showed before it went down. */
-    /* The latest under each wallet, also when it is over; by wallet_gen. */
+    uint64_t last_wall_ms; /* Its clock's greatest value before it went down. */
+    /* The latest incarnation under each wallet, even if it has ended; indexed by wallet_gen. */
     uint8_t writers[WALLET_GEN_MAX][STORE_WRITER_BYTES];
 
-    /* What dies with the process. */
+    /* State that is lost with the process. */
     bool is_up;
     bool is_serving;
     bool was_in_service;
     bool is_held; /* It refuses data calls, after a recovery. */
     struct waiting waiting;
-    bool was_away;       /* It saw itself out of the registry since its store was empty. */
-    bool is_left_behind; /* It lacks a delete that was forgotten while it was away. */
+    bool was_away;       /* It has seen itself unlisted since its store was last empty. */
+    bool is_left_behind; /* It lacks a delete that was collected while it was away. */
     uint64_t self_id;
     bool is_draining;
     bool is_clock_right;
@@ -292,7 +295,7 @@ struct machine {
     struct call calls[CALL_COUNT_MAX];
     struct parked parked[PARKED_COUNT_MAX];
     uint32_t parked_serial;
-    uint64_t serve_at_ms; /* When the parked are asked again; UINT64_MAX: at no time yet. */
+    uint64_t serve_at_ms; /* When the long polls are checked again; UINT64_MAX: not scheduled. */
     struct wallet pins[PIN_COUNT_MAX];
     size_t pin_count;
     uint64_t wake_at_ms;
@@ -315,21 +318,21 @@ struct client {
     uint8_t op_kind;
     uint8_t tries;
     uint64_t due_ms;
-    uint64_t wait_until_ms; /* 0: does not wait for what it has seen. */
-    bool wants_proof;       /* Of a get that finds nothing. */
-    uint64_t moment;      /* Since which members must have been pulled for it; 0: none was asked. */
-    uint32_t moment_boot; /* In this boot of the node. */
+    uint64_t wait_until_ms;     /* 0: does not wait for what it has seen. */
+    bool wants_proof;           /* Of a get that finds nothing. */
+    uint64_t moment;            /* From replica_ask_absence; 0: no proof was requested. */
+    uint32_t moment_process_id; /* The node's process_id at that moment. */
     uint64_t moment_ms;
-    int write; /* Whose durability it waits for, or -1. */
+    int write; /* The write whose durability it waits for, or -1. */
     uint64_t write_until_ms;
-    struct store_stamp seen;  /* The greatest of all answers. */
+    struct store_stamp seen;  /* The greatest of all responses. */
     struct store_stamp wrote; /* Its own latest write. */
     struct store_stamp
-        last[CELL_COUNT]; /* Its own latest write of each cell, unless it was told that
-                                          * it may miss it. */
+        /* Its own latest write of each cell, unless the response reported may_miss. */
+        last[CELL_COUNT];
 };
 
-/* ---- The day on which all nodes have stopped ---- */
+/* ---- The loss of all nodes ---- */
 
 /* A backup. */
 struct copy {
@@ -339,7 +342,7 @@ struct copy {
 };
 
 struct backup_restorer;
-/* Bringing it back. */
+/* The restore of a backup. */
 struct restore {
     struct backup_restorer *restorer; /* NULL: none is under way. */
     uint8_t machine;
@@ -357,9 +360,9 @@ struct disaster {
     bool is_drawn;             /* Most seeds have none. */
     uint32_t stops_left;
     uint64_t stop_at_ms;
-    uint32_t secret;        /* Whose shares custodians have; 0: of none. */
-    bool is_lost;           /* Its data was, and nobody may answer for it. */
-    size_t first_write;     /* What is older was lost with it. */
+    uint32_t secret;        /* The secret whose shares the custodians have; 0: none. */
+    bool is_lost;           /* That secret's data was lost, and no node may serve data. */
+    size_t first_write;     /* Earlier writes were lost with it. */
     uint32_t lost_secret;   /* Of that loss; a later stop may be under another. */
     size_t confirmed_count; /* The chain's, then; 0: its hash was about to change. */
     struct copy copy;
@@ -394,14 +397,14 @@ struct world {
     uint32_t secret_count;
     uint32_t boot_count;
     uint32_t durability_resets;
-    uint32_t old_percent;                         /* Of nodes that begin in the first release. */
+    uint32_t old_percent;                         /* Of nodes that start with release 7fb4dd1. */
     enum tally fault_kinds[FAULT_KIND_COUNT_MAX]; /* What this seed draws from. */
     uint32_t fault_kind_count;
     uint64_t fault_kinds_seen;
     uint64_t fault_end_ms;
     uint64_t healed_at_ms;
     bool is_healed;
-    bool is_same_member; /* What is registered now is a member that has started again. */
+    bool is_same_member; /* The next registration is that of a restarted member. */
     bool is_over;
     bool is_collecting; /* After convergence: until nothing dead is left. */
     uint64_t collect_until_ms;
@@ -414,7 +417,7 @@ struct world {
 
 /* ---- world.c ---- */
 
-/* Runs one seed to its end. A broken promise ends the process with 1, after it was told. */
+/* Runs one seed to its end. On a violation, prints it and exits with status 1. */
 void world_run(uint64_t seed, FILE *trace, struct tallies *sum);
 _Noreturn void world_fail(struct world *w, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -431,7 +434,7 @@ void world_after(struct world *w, uint64_t span_ms, struct event event);
 
 /* ---- chain.c ---- */
 
-/* What is registered from here on stood there before the first node began. */
+/* Until chain_begin, registrations count as older than the first node. */
 void chain_init(struct world *w);
 void chain_begin(struct world *w);
 void chain_block(struct world *w);
@@ -440,10 +443,10 @@ uint32_t chain_register(struct world *w, const struct machine *m);
 void chain_remove_entry(struct world *w, uint32_t entry);
 void chain_set_hash(struct world *w, const struct bootstrap_hash *hash);
 void chain_reorganise(struct world *w, uint32_t depth);
-/* The number of the transaction. */
+/* Sends a transaction and returns its number. */
 uint32_t chain_send(struct world *w, const struct wallet *from, const struct bootstrap_hash *hash);
 enum bootstrap_tx chain_ask_tx(const struct world *w, uint32_t tx);
-/* Whether the hash was the confirmed one at some time since. */
+/* Returns true if the hash was the confirmed one at some time after since_ms. */
 bool chain_was_confirmed(const struct world *w, const struct bootstrap_hash *hash,
                          uint64_t since_ms);
 /* The newest block a machine sees now; 0: it cannot read the chain. */
@@ -456,7 +459,7 @@ int chain_find(const struct world *w, const struct chain_state *state, const str
 struct message *message_take(struct world *w);
 void message_give(struct world *w, struct message *message);
 struct message *message_copy(struct world *w, const struct message *from);
-/* Takes message. */
+/* Takes ownership of the message. */
 void net_send(struct world *w, struct message *message);
 bool net_is_reachable(struct world *w, const struct machine *a, const struct machine *b);
 
@@ -470,26 +473,26 @@ struct replica_now node_now(struct world *w, const struct machine *m);
 void node_boot(struct world *w, struct machine *m);
 void node_crash(struct world *w, struct machine *m);
 void node_wake(struct world *w, struct machine *m);
-/* Makes it do what is due, now. */
+/* Wakes the machine now. */
 void node_hurry(struct world *w, struct machine *m);
 void node_judge(struct world *w, struct machine *m);
-/* Its store is about to be emptied; gives the writer that it goes on as. */
+/* Called before the store is emptied. Writes the machine's next incarnation. */
 void node_lose_state(struct world *w, struct machine *m, uint8_t writer[static STORE_WRITER_BYTES]);
-/* Something changed here that others wait for. */
+/* Notifies the calls and long polls that wait for a change on this machine. */
 void node_changed(struct world *w, struct machine *m);
 void node_serve_after(struct world *w, struct machine *m, uint64_t span_ms);
 void node_set_members(struct world *w, struct machine *m, const struct chain_state *state);
-/* Adds up what its parts have counted since the last time. */
+/* Adds the modules' counters since the last call to the tallies. */
 void node_tally(struct world *w, struct machine *m);
 enum auth_outcome node_judge_caller(struct world *w, struct machine *m,
                                     const struct wallet *wallet);
 
-/* ---- driver.c: what bootstrap asks for ---- */
+/* ---- driver.c: the tasks of the bootstrap module ---- */
 
 void driver_step(struct world *w, struct machine *m, const struct bootstrap_event *event);
 void driver_end(struct world *w, struct machine *m, uint32_t slot, uint32_t serial);
 void driver_tick(struct world *w, struct machine *m);
-/* Whether the machine could give the secret with that hash. */
+/* Returns true if the machine could hand out the secret with that hash. */
 bool driver_has_secret(const struct world *w, const struct machine *m,
                        const struct bootstrap_hash *hash);
 
@@ -503,16 +506,16 @@ void peer_parked_end(struct world *w, struct machine *m, uint32_t serial);
 /* Returns an empty response to the request. */
 struct message *peer_answer_to(struct world *w, const struct message *request,
                                enum message_kind kind);
-/* The request that message is will not be looked at further; the answer says so. */
+/* Responds to the request with a refusal. */
 void peer_refuse(struct world *w, const struct message *request, bool is_starting);
 void peer_merge(struct world *w, struct machine *m, uint32_t ticket);
 void peer_drop_all(struct world *w, struct machine *m);
 
 /* ---- reading.c ---- */
 
-/* Sends an answer. Takes it. */
+/* Sends a response, and takes ownership of it. */
 void peer_deliver(struct world *w, struct machine *m, struct message *answer);
-/* Reads the page from where it stands, and sends it at the end. Takes it. */
+/* Continues to read the page, and sends it when it is complete. Takes ownership of it. */
 void peer_read_on(struct world *w, struct machine *m, struct message *page);
 /* The same after a pause. */
 void peer_read(struct world *w, struct machine *m, struct message *page);
@@ -528,9 +531,9 @@ void hostile_digest(struct world *w, struct machine *m, struct message *answer);
 void client_init(struct world *w);
 void client_step(struct world *w, struct client *c);
 void cell_key(unsigned cell, char key[static 8]);
-/* The bytes that a write stores: they name it and its cell. */
+/* Writes the value of a write, which identifies the write and its cell. */
 void write_bytes(const struct world *w, const struct write *write, uint8_t *out);
-/* Checks what waits for acknowledgements at a node. */
+/* Checks the writes that wait for acknowledgements at a node. */
 void client_check_acks(struct world *w, struct machine *m);
 
 /* ---- fault.c ---- */
@@ -539,30 +542,30 @@ void fault_init(struct world *w);
 void fault_some(struct world *w);
 /* A machine that has just booted crashes, and boots at once. */
 void fault_stumble(struct world *w, struct machine *m);
-/* Another kind for this seed. */
+/* Draws another kind of fault for this seed. */
 void fault_draw(struct world *w);
 void fault_heal(struct world *w);
 void fault_heal_hash(struct world *w);
-/* All nodes but `spared`, which may be NULL, stop at once, and new instances start. False: there have been
- * too many. */
+/* Stops all nodes at once, apart from `spared`, which may be NULL, and starts new instances.
+ * Returns false if there have been too many instances. */
 bool fault_stop_all(struct world *w, const struct machine *spared);
 
 /* ---- disaster.c, restore.c ---- */
 
 void disaster_init(struct world *w);
-/* What custodians and the owner do, now and then. */
+/* Runs the next actions of the custodians and the owner. */
 void disaster_step(struct world *w);
 /* A machine has gone down. */
 void disaster_note_crash(struct world *w);
 bool disaster_is_living(const struct world *w, const struct machine *m);
-/* Whether custodians could bring back the secret with that hash. */
+/* Returns true if custodians could recover the secret with that hash. */
 bool disaster_has_custodians(const struct world *w, const struct bootstrap_hash *hash);
-/* Whether the hash on chain must stay, as docs/operators/recovery.md says. */
+/* Returns true if the hash on chain must not be reset (docs/operators/recovery.md). */
 bool disaster_bars_reset(const struct world *w);
-/* m has got that secret from none of the machines, whose bits are set. True: nobody who answers has it, and it
- * waits for custodians. */
+/* Called when m has asked the machines in that bit mask for the secret in vain. Returns true if no
+ * responding machine has it, so that m waits for custodians. */
 bool disaster_wait(struct world *w, struct machine *m, uint32_t machines);
-/* True: it was joined at m, and is the pending one. */
+/* Returns true if m has combined the shares, so that the secret is now its pending one. */
 bool disaster_take(struct world *w, struct machine *m);
 void restore_step(struct world *w);
 void restore_close(struct world *w);
@@ -593,27 +596,28 @@ void check_collected(struct world *w, struct machine *m);
 /* The store is about to be lost. */
 void check_losing(struct world *w, struct machine *m);
 void check_acked(struct world *w, struct machine *m, struct write *write);
-/* m has brought it back, and says that most members have it. */
+/* m has restored the write, and reports that a majority has it. */
 void check_restored(struct world *w, struct machine *m, struct write *write,
                     const struct store_stamp *last);
 void check_in_service(struct world *w, struct machine *m);
 void check_serving(struct world *w, const struct machine *m);
-/* It is about to answer a data call. */
+/* m is about to serve a data call. */
 void check_data_call(struct world *w, const struct machine *m);
-/* It held data back, and does not any more. */
+/* m has stopped awaiting a restore. */
 void check_released(struct world *w, const struct machine *m);
-/* It is about to make a master secret. */
+/* m is about to generate a master secret. */
 void check_generating(struct world *w, const struct machine *m);
-/* m has just answered to a caller with that wallet. */
+/* m has just served a caller with that wallet. */
 void check_caller(struct world *w, const struct machine *m, const struct wallet *wallet);
 void check_node(struct world *w, struct machine *m);
 void check_registry_changed(struct world *w);
 void check_read(struct world *w, struct machine *m, struct client *c, unsigned cell);
-/* m says that the cell holds nothing, and that nothing is missing that was on a quorum by then. */
+/* m reports that the cell is empty, and that it has every write that was on a quorum at
+ * asked_at_ms. */
 void check_absent(struct world *w, struct machine *m, unsigned cell, uint64_t asked_at_ms);
 bool check_converged(struct world *w, char why[static 200]);
 void check_end(struct world *w);
-/* What each node holds, into the trace. */
+/* Writes each node's data to the trace. */
 void check_show(struct world *w);
 bool check_nothing_dead(struct world *w);
 /* The write with that stamp, or NULL. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Sums and prints the counters of faults and events, and checks that each occurred often enough. */
 #include "tally.h"
 
 #include <inttypes.h>

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How often each kind of fault and each event worth a name has happened. A run in which one of them
- * never did has not tested what it says. */
+/* Counts how often each kind of fault and each notable event has occurred. A run in which one of
+ * them never occurred has not tested what it claims. */
 #pragma once
 
 #include <stdint.h>
 #include <stdio.h>
 
-/* name, text, in how many of 1,000 seeds it is expected at least; in less than a third of that, the
- * run has failed. 0: need not happen. */
+/* Name, text, and the expected number of seeds with the event, per 1,000. A run fails below a third
+ * of that number. 0: the event need not occur. */
 #define TALLY_MAP(X)                                                               \
     X(FAULT_LOSS, "fault: messages lost", 100)                                     \
     X(FAULT_DUPLICATE, "fault: messages duplicated", 100)                          \

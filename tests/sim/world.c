@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One history: events by time until everything is healed, has converged, and was checked. */
+/* Runs one history: it processes events in time order until all faults are healed and the nodes
+ * have converged, and then runs the final checks. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -155,7 +155,7 @@ static bool has_accepted(const struct peer *p, const uint8_t incarnation[static 
 }
 
 /* A new voter is listed, even if this node's list is from before the member returned. */
-static void note_if_new(struct voters *v, const struct voter *voter) {
+static void note_if_new(const struct voters *v, const struct voter *voter) {
     if (voter_set_find(&v->set, voter) == v->set.count) {
         membership_note_unlisted(v->ms, &voter->wallet, 0);
     }
