@@ -341,8 +341,8 @@ def test_a_flood_ends_its_connection(connect: Connect, app: Wallet, is_admitted:
                                      name: str) -> None:
     client = connect(app if is_admitted else None)
     client.send(h2.flood(client, name, 10000 if is_admitted else 1000))
-    text = {"streams": "concurrent streams", "provoked resets": "concurrent streams|no answer",
-            "continuations": "less metadata", "header bomb": "less metadata"}.get(name, "no answer")
+    text = {"streams": "concurrent streams", "provoked resets": "concurrent streams|no call",
+            "continuations": "less metadata", "header bomb": "less metadata"}.get(name, "no call")
     assert re.search(text, str(client.end()))
 
 
@@ -391,10 +391,10 @@ def test_cancelling_calls_that_wait_costs_no_credit(connect: Connect, app: Walle
 def test_what_is_no_http2(node: Node, connect: Connect) -> None:
     client = connect()
     client.send(frame(h2.DATA, 0, 1, bytes(16385))[:4])
-    assert "may have 16384" in str(client.end())
+    assert "may have at most 16384" in str(client.end())
     with node.connect(context=harness.tls_context(alpn=("h2",))) as conn:
         conn.send(b"GET /health HTTP/1.1\r\nHost: n\r\n\r\n")
-        assert "no HTTP/2" in str(Client(conn.tls).end())
+        assert "not HTTP/2" in str(Client(conn.tls).end())
 
 
 def test_hostile_clients_for_a_while() -> None:

@@ -200,7 +200,7 @@ def test_it_looks_like_a_node(node: harness.Node, version: Version) -> None:
 
 @pytest.mark.parametrize("changes, text", [
     ({"chain_id": 1}, "did not sign this TLS key"),
-    ({"not_before": 1, "not_after": 3600}, "ended at 1970-01-01 01:00:00Z"),
+    ({"not_before": 1, "not_after": 3600}, "expired at 1970-01-01 01:00:00Z"),
     ({"value": b"\xff" * 50}, "wallet binding"),
 ], ids=["other_chain", "expired", "noise"])
 def test_a_fault_in_a_nodes_certificate_is_the_error(node: harness.Node, changes: dict[str, Any],

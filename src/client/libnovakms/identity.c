@@ -41,8 +41,8 @@ static RC encrypt_by_odyn(void *ctx, struct span text, const struct envelope_pub
     TRY(report(identity, odyn_encryption_key(identity->odyn, &out->key, why), why));
     TRY(report(identity, odyn_encrypt(identity->odyn, text, receiver, &encrypted, why), why));
     memcpy(out->nonce, encrypted.nonce, sizeof(out->nonce));
-    return span_copy((struct span){ encrypted.bytes, encrypted.len }, out->sealed,
-                     sizeof(out->sealed));
+    return span_copy((struct span){ encrypted.bytes, encrypted.len }, out->ciphertext,
+                     sizeof(out->ciphertext));
 }
 
 static RC use_odyn(struct client_identity *identity, const char *url, struct status *why) {

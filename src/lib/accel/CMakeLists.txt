@@ -1,12 +1,12 @@
-# nova_accelerate(<program>...): their mbedTLS computes with this module (accel.h). All else, libnovakms
-# too, has the distribution's shared libraries.
+# nova_accelerate(<program>...): links the programs with a static mbedTLS whose slowest primitives
+# this module replaces (accel.h). Everything else, including libnovakms, uses the shared libraries.
 function(nova_accelerate)
   if(NOT NOVA_ACCELERATE)
     return()
   endif()
   foreach(program ${ARGN})
     set_target_properties(${program} PROPERTIES NOVA_STATIC_MBEDTLS ON)
-    # As objects: mbedTLS, which asks for them, is linked after every module.
+    # As objects, not as an archive: mbedTLS references them and is linked after every module.
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:accel>)
     target_link_libraries(${program} PRIVATE accel)
   endforeach()

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* EC_KEY, because EVP_PKEY builds the curve anew for each key, which takes as long as signing. */
+/* P-256 and X25519 on top of libcrypto and libsodium. See curves.h. This file uses the older EC_KEY
+ * API, because EVP_PKEY rebuilds the curve for each key, which takes as long as signing. */
 #define OPENSSL_API_COMPAT 10101
 #include "accel/curves.h"
 
@@ -13,7 +14,7 @@
 
 #include "base/secret.h"
 
-/* What one operation has of libcrypto. Keys are wiped as they are freed. */
+/* The libcrypto objects of one operation. Freeing them wipes the keys. */
 struct held {
     EC_KEY *key;
     EC_POINT *product;
@@ -22,13 +23,13 @@ struct held {
 static void held_close(struct held *h) {
     EC_KEY_free(h->key);
     EC_POINT_clear_free(h->product);
-    ERR_clear_error(); /* libcurl would take them for its own. */
+    ERR_clear_error(); /* Otherwise libcurl would report these errors as its own. */
 }
 
 RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                          uint8_t out[static ACCEL_KEY_BYTES]) {
     ENSURE(sodium_init() >= 0, CRYPTO);
-    uint8_t product[ACCEL_KEY_BYTES]; /* libsodium works in its output before it reads the point. */
+    uint8_t product[ACCEL_KEY_BYTES]; /* libsodium writes its output before it reads the point. */
     int ret = point == NULL ? crypto_scalarmult_curve25519_base(product, key)
                             : crypto_scalarmult_curve25519(product, key, point);
     if (ret == 0) {
@@ -39,7 +40,8 @@ RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_
     return OK;
 }
 
-/* Made when it is first needed, and kept. NULL without memory; the next call tries again. */
+/* Creates the group on first use and keeps it. Returns NULL without memory; the next call
+ * retries. */
 static const EC_GROUP *p256(void) {
     static _Atomic(EC_GROUP *) kept;
     if (atomic_load(&kept) == NULL) {
@@ -88,7 +90,7 @@ RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t 
     return OK;
 }
 
-/* Of a longer hash ECDSA takes the beginning. */
+/* ECDSA uses only the start of a longer hash. */
 static int used_len(struct span hash) {
     return hash.len < ACCEL_KEY_BYTES ? (int)hash.len : ACCEL_KEY_BYTES;
 }
@@ -107,7 +109,7 @@ RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
 
 RC accel_p256_verify(struct span point, struct span hash, struct span signature) {
     AUTO(held_close) struct held h = { 0 };
-    /* One byte would be the point at infinity, for which anybody can sign. */
+    /* A single byte would encode the point at infinity, for which anybody can sign. */
     ENSURE(point.len == ACCEL_P256_POINT_BYTES, BAD_AUTH);
     ENSURE(signature.len <= ACCEL_P256_SIGNATURE_BYTES_MAX, BAD_AUTH);
     TRY(begin_p256(&h, NULL));

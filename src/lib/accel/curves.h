@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-256 by libcrypto and X25519 by libsodium, on bytes, in a time that does not depend on a key. Keys are
- * valid ones. Any thread. CRYPTO when the library fails, as it does without memory. */
+/* Constant-time curve operations on byte strings: P-256 from libcrypto and X25519 from libsodium.
+ * The caller has validated the private keys. Every function returns CRYPTO if the library fails,
+ * for example without memory. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
 
 #define ACCEL_KEY_BYTES 32
-#define ACCEL_P256_POINT_BYTES 65 /* SEC 1, not compressed. */
+#define ACCEL_P256_POINT_BYTES 65 /* SEC 1, uncompressed. */
 #define ACCEL_P256_SIGNATURE_BYTES_MAX 72
 
-/* key times point, or times the base point if that is NULL. All are little-endian (RFC 7748). out may
- * be point. */
+/* Multiplies point, or the base point if point is NULL, by key. All values are little-endian (RFC
+ * 7748). out may equal point. */
 RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                          uint8_t out[static ACCEL_KEY_BYTES]);
-/* The same, big-endian. */
+/* Like accel_x25519_multiply, on P-256 and big-endian. */
 RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                        uint8_t out[static ACCEL_P256_POINT_BYTES]);
-/* Writes an ECDSA signature of *len bytes, in DER. */
+/* Writes an ECDSA signature in DER, and its length to *len. */
 RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
                    uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX], size_t *len);
-/* BAD_AUTH unless point is on the curve and signature is its key's, of hash. */
+/* Returns BAD_AUTH unless point is on the curve and signature is valid for that key and hash. */
 RC accel_p256_verify(struct span point, struct span hash, struct span signature);

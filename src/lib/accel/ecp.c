@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mbedTLS's numbers and points to the bytes of curves.h, and back. */
+/* The wrappers for mbedTLS's curve functions (accel.h). They convert between mbedTLS's numbers and
+ * points and the byte strings of curves.h. */
 #include "accel/accel.h"
 #include "accel/curves.h"
 #include "base/secret.h"
 
-/* Version 3 hands out the parts of a key only as copies. */
+/* mbedTLS 3 exposes the parts of a key only as copies, so this reads its private fields. */
 #if MBEDTLS_VERSION_MAJOR >= 3
 #define PART(pair, name) (&(pair)->MBEDTLS_PRIVATE(name))
 #else
 #define PART(pair, name) (&(pair)->name)
 #endif
 
-/* TRY, for mbedTLS's codes. */
+/* Like TRY, for mbedTLS's error codes. */
 #define PASS(expr)         \
     do {                   \
         int ret_ = (expr); \
@@ -75,7 +76,7 @@ int accel_ecp_mul(mbedtls_ecp_group *group, mbedtls_ecp_point *out, const mbedtl
 int accel_ecp_mul_restartable(mbedtls_ecp_group *group, mbedtls_ecp_point *out,
                               const mbedtls_mpi *key, const mbedtls_ecp_point *point, random_fn rng,
                               void *rng_ctx, mbedtls_ecp_restart_ctx *restart) {
-    (void)restart; /* There is none without MBEDTLS_ECP_RESTARTABLE. */
+    (void)restart; /* Unused without MBEDTLS_ECP_RESTARTABLE. */
     return accel_ecp_mul(group, out, key, point, rng, rng_ctx);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* No code of mbedTLS looks into a context of GCM any more: it is room for a key of ours. */
+/* The wrappers for mbedTLS's GCM functions (accel.h). Because all of them are replaced, mbedTLS
+ * never looks inside a GCM context, and this file stores a struct aes_gcm_key in it. */
 #include <stdalign.h>
 
 #include "accel/accel.h"
@@ -32,7 +33,7 @@ int accel_gcm_setkey(mbedtls_gcm_context *ctx, mbedtls_cipher_id_t id, const uns
     return rc.err == E_OK ? 0 : MBEDTLS_ERR_CIPHER_ALLOC_FAILED;
 }
 
-/* False: it is not like a record of TLS. */
+/* Returns false if the arguments are not those of a TLS record. */
 static bool prepare(mbedtls_gcm_context *ctx, struct aes_gcm_message *m, size_t iv_len,
                     size_t tag_len) {
     static uint8_t unused; /* mbedTLS accepts NULL for an empty message, and libsodium does not. */
@@ -44,7 +45,7 @@ static bool prepare(mbedtls_gcm_context *ctx, struct aes_gcm_message *m, size_t 
         return false;
     }
     if (m->in.ptr != m->out && m->in.len > 0) {
-        memmove(m->out, m->in.ptr, m->in.len); /* mbedTLS lets them overlap in part. */
+        memmove(m->out, m->in.ptr, m->in.len); /* mbedTLS allows a partial overlap. */
     }
     m->in.ptr = m->out;
     return true;
@@ -75,7 +76,8 @@ int accel_gcm_auth_decrypt(mbedtls_gcm_context *ctx, size_t len, const unsigned 
     return aes_gcm_key_open(key_of(ctx), &m, tag).err == E_OK ? 0 : MBEDTLS_ERR_GCM_AUTH_FAILED;
 }
 
-/* Messages in pieces are refused: mbedTLS's own functions must never get one of these contexts. */
+/* The streaming functions are wrapped to fail: mbedTLS's own versions must never see these
+ * contexts. */
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 /* NOLINTBEGIN(misc-unused-parameters) */
 #define REFUSE(name, ...)                                     \

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* AES-GCM on top of libsodium or nettle. See aes_gcm.h. */
 #include "crypto/aes_gcm.h"
 
 #include <pthread.h>
@@ -34,7 +35,7 @@ static void start_sodium(void) {
     ASSERT(sodium_init() >= 0); /* Fails only if its own mutex does. */
 }
 
-/* A key without its state. */
+/* Selects the library. The returned key has no state yet. */
 static struct aes_gcm_key choose(size_t key_len) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, start_sodium);
@@ -137,9 +138,9 @@ void aes_gcm_seal(const struct aes_gcm *gcm, struct span aad, struct span plain,
     secret_wipe(&state, key.state_bytes);
 }
 
-RC aes_gcm_open(const struct aes_gcm *gcm, struct span aad, struct span sealed, uint8_t *out) {
-    ENSURE(sealed.len >= AES_GCM_TAG_BYTES, TRUNCATED);
-    const struct span text = { sealed.ptr, sealed.len - AES_GCM_TAG_BYTES };
+RC aes_gcm_open(const struct aes_gcm *gcm, struct span aad, struct span ciphertext, uint8_t *out) {
+    ENSURE(ciphertext.len >= AES_GCM_TAG_BYTES, TRUNCATED);
+    const struct span text = { ciphertext.ptr, ciphertext.len - AES_GCM_TAG_BYTES };
     UNFILLED union any_state state;
     const struct aes_gcm_key key = expand_into(&state, gcm->key);
     struct rc rc = aes_gcm_key_open(&key, &(struct aes_gcm_message){ gcm->nonce, aad, text, out },

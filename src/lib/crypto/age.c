@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The age file format. See age.h. */
 #include "crypto/age.h"
 
 #include <mbedtls/md.h>
@@ -13,14 +14,13 @@
 #include "crypto/sha256.h"
 #include "crypto/x25519.h"
 
-/* A file is a text, which ends in a MAC of itself, and then the sealed content:
+/* A file consists of a text header, which ends with its own MAC, and the encrypted payload:
  *
  *     age-encryption.org/v1
- *     -> X25519 EPHEMERAL        for each recipient: how he gets the file's key, and
- *     SEALED                     that key, sealed to him; other programs know other kinds
+ *     -> X25519 EPHEMERAL        one stanza per recipient; other programs also write other types
+ *     WRAPPED                    the file key, encrypted to that recipient
  *     --- MAC
- *     nonce, chunks of 64 KiB
- */
+ *     nonce, chunks of 64 KiB */
 #define VERSION "age-encryption.org/v1"
 #define RECIPIENT_START "-> "
 #define HEADER_END "---"
@@ -36,8 +36,8 @@
 #define LINE_BYTES (LINE_CHARS / 4 * 3)
 
 _Static_assert(AGE_KEY_BYTES == X25519_BYTES, "one key length");
-_Static_assert(AGE_KEY_BYTES == BECH32_BYTES, "and of its text");
-_Static_assert(AGE_KEY_BYTES == CHACHA_POLY1305_KEY_SIZE, "and of what is derived from them");
+_Static_assert(AGE_KEY_BYTES == BECH32_BYTES, "one key length");
+_Static_assert(AGE_KEY_BYTES == CHACHA_POLY1305_KEY_SIZE, "one key length");
 _Static_assert(AGE_RECIPIENT_TEXT_BYTES == BECH32_TEXT_BYTES(3), "age");
 _Static_assert(AGE_IDENTITY_TEXT_BYTES == BECH32_TEXT_BYTES(15), "age-secret-key-");
 
@@ -60,9 +60,9 @@ RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct a
     return x25519_public(identity, out->key);
 }
 
-/* ---- Sealing with a key that seals nothing else ---- */
+/* ---- Encryption with a single-use key ---- */
 
-/* The nonces of a file's key, and of the first chunk when it is the last. */
+/* The nonce for the file key, and the nonce for a first chunk that is also the last. */
 static const uint8_t key_nonce[CHACHA_POLY1305_NONCE_SIZE] = { 0 };
 static const uint8_t chunk_nonce[CHACHA_POLY1305_NONCE_SIZE] = { [11] = 1 };
 
@@ -75,9 +75,10 @@ static void chacha_seal(const uint8_t *key, const uint8_t *nonce, struct span pl
     secret_wipe(&ctx, sizeof(ctx));
 }
 
-/* Writes sealed_len - TAG_BYTES bytes in the place of bytes. BAD_AUTH. */
-static RC chacha_open(const uint8_t *key, const uint8_t *nonce, uint8_t *bytes, size_t sealed_len) {
-    size_t plain_len = sealed_len - TAG_BYTES;
+/* Decrypts bytes in place, which leaves ciphertext_len - TAG_BYTES bytes. BAD_AUTH. */
+static RC chacha_open(const uint8_t *key, const uint8_t *nonce, uint8_t *bytes,
+                      size_t ciphertext_len) {
+    size_t plain_len = ciphertext_len - TAG_BYTES;
     uint8_t tag[TAG_BYTES];
     struct chacha_poly1305_ctx ctx;
     chacha_poly1305_set_key(&ctx, key);
@@ -89,21 +90,21 @@ static RC chacha_open(const uint8_t *key, const uint8_t *nonce, uint8_t *bytes, 
     return OK;
 }
 
-/* ---- What is derived from the keys ---- */
+/* ---- Key derivation ---- */
 
-/* Of one file. */
+/* The keys of one file. */
 struct keys {
     uint8_t file[FILE_KEY_BYTES];
     uint8_t ephemeral[AGE_KEY_BYTES];
     uint8_t shared[AGE_KEY_BYTES];
-    uint8_t derived[AGE_KEY_BYTES]; /* The last one. */
+    uint8_t derived[AGE_KEY_BYTES]; /* The most recently derived key. */
 };
 
 static void keys_close(struct keys *keys) {
     secret_wipe(keys, sizeof(*keys));
 }
 
-/* Derives from keys->shared what seals the file's key. */
+/* Derives the key that wraps the file key from keys->shared. */
 static RC derive_wrap(struct keys *keys, const uint8_t *ephemeral_public,
                       const struct age_recipient *recipient) {
     uint8_t salt[2 * AGE_KEY_BYTES];
@@ -115,7 +116,7 @@ static RC derive_wrap(struct keys *keys, const uint8_t *ephemeral_public,
     return hkdf(&in, keys->derived, sizeof(keys->derived));
 }
 
-/* Derives what seals the content. */
+/* Derives the payload key. */
 static RC derive_payload(struct keys *keys, const uint8_t *nonce) {
     const struct hkdf in = { { nonce, NONCE_BYTES },
                              { keys->file, sizeof(keys->file) },
@@ -123,7 +124,7 @@ static RC derive_payload(struct keys *keys, const uint8_t *nonce) {
     return hkdf(&in, keys->derived, sizeof(keys->derived));
 }
 
-/* Of the header with its "---". */
+/* Computes the MAC of the header, up to and including its "---". */
 static RC make_mac(struct keys *keys, struct span header, uint8_t mac[static SHA256_BYTES]) {
     const struct hkdf in = { SPAN_EMPTY, { keys->file, sizeof(keys->file) }, SPAN_LIT("header") };
     TRY(hkdf(&in, keys->derived, sizeof(keys->derived)));
@@ -133,9 +134,9 @@ static RC make_mac(struct keys *keys, struct span header, uint8_t mac[static SHA
     return OK;
 }
 
-/* ---- Sealing a file ---- */
+/* ---- Encrypting a file ---- */
 
-/* Writes 32 bytes, and a line end. Base64 has no padding here. */
+/* Writes 32 bytes as one line of unpadded base64. */
 static RC write_line(struct writer *out, const uint8_t *bytes) {
     char text[BASE64_TEXT_BYTES(AGE_KEY_BYTES)];
     base64_encode((struct span){ bytes, AGE_KEY_BYTES }, text);
@@ -149,11 +150,12 @@ static RC write_recipient(const struct age_recipient *recipient, struct keys *ke
     TRY(x25519_public(keys->ephemeral, ephemeral_public));
     TRY(x25519_shared(keys->ephemeral, recipient->key, keys->shared));
     TRY(derive_wrap(keys, ephemeral_public, recipient));
-    uint8_t sealed[SEALED_KEY_BYTES];
-    chacha_seal(keys->derived, key_nonce, (struct span){ keys->file, sizeof(keys->file) }, sealed);
+    uint8_t ciphertext[SEALED_KEY_BYTES];
+    chacha_seal(keys->derived, key_nonce, (struct span){ keys->file, sizeof(keys->file) },
+                ciphertext);
     TRY(write_span(out, SPAN_LIT(RECIPIENT_START KIND " ")));
     TRY(write_line(out, ephemeral_public));
-    return write_line(out, sealed);
+    return write_line(out, ciphertext);
 }
 
 static RC write_header(const struct age_recipient *recipient, struct keys *keys,
@@ -186,7 +188,7 @@ RC age_seal(const struct age_recipient *recipient, struct span plain, uint8_t *o
 
 /* ---- Reading lines ---- */
 
-/* Takes a line, without its end. */
+/* Reads a line and drops its newline. */
 static RC read_line(struct reader *r, struct span *line) {
     size_t len = 0;
     while (len < r->len && r->ptr[len] != '\n') {
@@ -198,7 +200,7 @@ static RC read_line(struct reader *r, struct span *line) {
     return OK;
 }
 
-/* Reads a line of base64 without padding, in its one spelling. */
+/* Decodes a line of canonical unpadded base64. */
 static RC decode_line(struct span line, uint8_t out[static LINE_BYTES], size_t *len) {
     *len = 0;
     ENSURE(line.len <= LINE_CHARS, MALFORMED);
@@ -209,7 +211,7 @@ static RC decode_line(struct span line, uint8_t out[static LINE_BYTES], size_t *
     return base64_decode((struct span){ padded, (line.len + 3) / 4 * 4 }, out, len);
 }
 
-/* The same of 32 bytes. */
+/* Decodes a line that holds exactly 32 bytes. */
 static RC decode_key(struct span line, uint8_t out[static AGE_KEY_BYTES]) {
     uint8_t bytes[LINE_BYTES];
     size_t len = 0;
@@ -221,15 +223,15 @@ static RC decode_key(struct span line, uint8_t out[static AGE_KEY_BYTES]) {
 
 /* ---- Reading a header ---- */
 
-/* How one recipient gets the file's key. */
+/* The part of the header from which one recipient obtains the file key. */
 struct stanza {
     struct span kind;
-    struct span arguments;    /* Between blanks. */
+    struct span arguments;    /* Separated by spaces. */
     uint8_t body[LINE_BYTES]; /* Its first line. */
     size_t body_len;          /* Of all lines. */
 };
 
-/* Words of visible ASCII with one blank between them. */
+/* Returns true if text consists of words of visible ASCII, separated by single spaces. */
 static bool are_words(struct span text) {
     bool in_word = false;
     for (size_t i = 0; i < text.len; i++) {
@@ -253,7 +255,7 @@ static RC read_body(struct reader *r, struct stanza *out) {
             memcpy(out->body, bytes, len);
         }
         out->body_len += len;
-    } while (line.len == LINE_CHARS); /* A shorter one ends it, if need be an empty one. */
+    } while (line.len == LINE_CHARS); /* A shorter line, possibly empty, ends the body. */
     return OK;
 }
 
@@ -276,7 +278,7 @@ static RC read_stanza(struct span line, struct reader *r, struct stanza *out) {
 struct header {
     struct stanza recipients[RECIPIENT_COUNT_MAX];
     uint32_t recipient_count;
-    struct span authentic; /* What the MAC is of. */
+    struct span authentic; /* The bytes that the MAC covers. */
     uint8_t mac[SHA256_BYTES];
 };
 
@@ -301,10 +303,11 @@ static RC read_header(struct reader *r, struct header *out) {
     return read_mac(line, out);
 }
 
-/* ---- Opening a file ---- */
+/* ---- Decrypting a file ---- */
 
-/* Who knows a passphrase takes the file for one of those who know it: nobody else may have got its key. */
-static bool has_strangers(const struct header *header) {
+/* The age specification requires an scrypt stanza to be the only one. A reader assumes that such a
+ * file comes from somebody who knows the passphrase, and any other recipient could forge it. */
+static bool has_misused_scrypt(const struct header *header) {
     bool has_passphrase = false;
     for (uint32_t i = 0; i < header->recipient_count; i++) {
         has_passphrase =
@@ -313,7 +316,7 @@ static bool has_strangers(const struct header *header) {
     return has_passphrase && header->recipient_count > 1;
 }
 
-/* Gives the file's key. BAD_AUTH: it is sealed to somebody else. */
+/* Unwraps the file key. BAD_AUTH if the stanza is for another recipient. */
 static RC open_stanza(const uint8_t *identity, const struct stanza *stanza, struct keys *keys) {
     ENSURE(span_equal(stanza->kind, SPAN_LIT(KIND)), BAD_AUTH);
     uint8_t ephemeral_public[AGE_KEY_BYTES];
@@ -334,7 +337,7 @@ static RC open_stanza(const uint8_t *identity, const struct stanza *stanza, stru
 }
 
 static RC open_header(const uint8_t *identity, const struct header *header, struct keys *keys) {
-    ENSURE(!has_strangers(header), MALFORMED);
+    ENSURE(!has_misused_scrypt(header), MALFORMED);
     struct rc rc = ERR(BAD_AUTH);
     for (uint32_t i = 0; i < header->recipient_count && rc.err == E_BAD_AUTH; i++) {
         rc = open_stanza(identity, &header->recipients[i], keys);
@@ -346,7 +349,7 @@ static RC open_header(const uint8_t *identity, const struct header *header, stru
     return OK;
 }
 
-/* Opens the binary file that is in bytes, in its place. */
+/* Decrypts the binary file in bytes, in place. */
 static RC open_binary(const uint8_t *identity, uint8_t *bytes, size_t *len) {
     struct reader r = { bytes, *len };
     struct header header = { 0 };
@@ -377,7 +380,7 @@ static RC read_armor_line(struct reader *r, struct span *line) {
     return OK;
 }
 
-/* Takes text without blanks around it. */
+/* Decodes the armor. The caller has trimmed text. */
 static RC read_armor(struct span text, uint8_t *out, size_t *len) {
     const struct span end = SPAN_LIT(ARMOR_END);
     ENSURE(text.len >= end.len, MALFORMED);
@@ -417,6 +420,6 @@ RC age_open(const uint8_t identity[static AGE_KEY_BYTES], struct span file, uint
         rc = open_binary(identity, out, len);
     }
     *len = rc.err == E_OK ? *len : 0;
-    secret_wipe(out + *len, file.len - *len); /* What is left there of the steps before. */
+    secret_wipe(out + *len, file.len - *len); /* Leftovers of the in-place steps. */
     return rc;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Files of age (https://age-encryption.org/v1) for one X25519 recipient, in memory. Any
- * thread. */
+/* Encrypts and decrypts age files (https://age-encryption.org/v1) in memory, for X25519 recipients.
+ * Custodians receive their shares of the master secret in this format. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -9,29 +9,29 @@
 #define AGE_KEY_BYTES 32
 #define AGE_RECIPIENT_TEXT_BYTES 63 /* "age1..." and a NUL. */
 #define AGE_IDENTITY_TEXT_BYTES 75  /* "AGE-SECRET-KEY-1..." and a NUL. */
-#define AGE_PLAIN_BYTES_MAX 65536   /* One chunk: all that is sealed here. */
+#define AGE_PLAIN_BYTES_MAX 65536   /* One chunk, the most that is supported. */
 #define AGE_OVERHEAD_BYTES_MAX 256
-#define AGE_FILE_BYTES_MAX (128 * 1024) /* That is opened: also with armor and other recipients. */
+#define AGE_FILE_BYTES_MAX (128 * 1024) /* The longest input, with armor and other recipients. */
 
 struct age_recipient {
     uint8_t key[AGE_KEY_BYTES];
 };
 
-/* "age1...", in either case; blanks around it are none of it, here and in the next. MALFORMED. */
+/* Parses "age1..." in upper or lower case, ignoring surrounding whitespace. MALFORMED. */
 RC age_recipient_read(struct span text, struct age_recipient *out);
 void age_recipient_write(const struct age_recipient *recipient,
                          char out[static AGE_RECIPIENT_TEXT_BYTES]);
-/* "AGE-SECRET-KEY-1...", in either case; identity is a secret of AGE_KEY_BYTES. MALFORMED. */
+/* Parses "AGE-SECRET-KEY-1..." in the same way. identity is a secret. MALFORMED. */
 RC age_identity_read(struct span text, uint8_t identity[static AGE_KEY_BYTES]);
-/* CRYPTO. */
+/* Computes the recipient (public key) of an identity. CRYPTO. */
 RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct age_recipient *out);
 
-/* Writes a binary age file to out, which has room for plain.len + AGE_OVERHEAD_BYTES_MAX; *len gets its
- * length. TOO_BIG over AGE_PLAIN_BYTES_MAX; INVALID: nobody can be that recipient; CRYPTO, also without
- * random numbers. */
+/* Encrypts plain into a binary age file and sets *len. out must hold plain.len +
+ * AGE_OVERHEAD_BYTES_MAX bytes. TOO_BIG over AGE_PLAIN_BYTES_MAX; INVALID if the recipient is not a
+ * usable public key; CRYPTO, also if no random bytes are available. */
 RC age_seal(const struct age_recipient *recipient, struct span plain, uint8_t *out, size_t *len);
-/* Opens a file, binary or armored, of one chunk and at most 16 recipients. out has room for file.len, and
- * is not file.ptr. BAD_AUTH: no recipient stanza matches the identity; MALFORMED: the file is damaged;
- * TOO_BIG; CRYPTO. On error out is wiped. */
+/* Decrypts a binary or armored file with one chunk and at most 16 recipients. out must hold
+ * file.len bytes and must not be file.ptr; it is wiped on error. BAD_AUTH if no recipient stanza
+ * matches the identity; MALFORMED if the file is damaged; TOO_BIG; CRYPTO. */
 RC age_open(const uint8_t identity[static AGE_KEY_BYTES], struct span file, uint8_t *out,
             size_t *len);

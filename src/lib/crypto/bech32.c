@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Constant-time Bech32. See bech32.h. */
 #include "crypto/bech32.h"
 
 #include "base/secret.h"
@@ -10,7 +11,7 @@
 static const char lower_digits[] = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
 static const char upper_digits[] = "QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L";
 
-/* With every bit set when a is b; both are bytes. */
+/* Returns all ones if a equals b, otherwise 0. Both are bytes. */
 static uint32_t mask_equal(uint32_t a, uint32_t b) {
     return 0U - (((a ^ b) - 1) >> 31);
 }
@@ -42,14 +43,14 @@ static uint32_t checksum_start(const char *prefix) {
 
 /* ---- Writing ---- */
 
-/* The digit that begins at this bit; there are zeros behind the last byte. */
+/* Returns the digit that starts at this bit. The input is padded with zero bits. */
 static uint32_t digit_at(const uint8_t *bytes, size_t bit) {
     uint32_t pair = (uint32_t)bytes[bit / 8] << 8;
     pair |= bit / 8 + 1 < BECH32_BYTES ? bytes[bit / 8 + 1] : 0U;
     return pair >> (16 - DIGIT_BITS - bit % 8) & 0x1f;
 }
 
-/* Looks at the whole alphabet, as the digit may be a secret's. */
+/* Scans the whole alphabet, because the digit may be secret. */
 static char digit_character(uint32_t digit) {
     uint32_t c = 0;
     for (uint32_t i = 0; i < 32; i++) {
@@ -84,7 +85,8 @@ static bool is_upper(char c) {
     return c >= 'A' && c <= 'Z';
 }
 
-/* Takes the prefix and its 1 off text, and gives the alphabet in the prefix's case: one text has one. */
+/* Removes the prefix and its "1" from text, and returns the alphabet in the prefix's letter case.
+ * Mixed case is not allowed. */
 static RC take_prefix(struct span *text, const char *prefix, const char **digits) {
     size_t len = strlen(prefix);
     ENSURE(text->len == len + 1 + BECH32_DIGIT_COUNT && text->ptr[len] == '1', MALFORMED);
@@ -98,7 +100,7 @@ static RC take_prefix(struct span *text, const char *prefix, const char **digits
     return OK;
 }
 
-/* 32 for what is no digit. */
+/* Returns 32 if c is not a digit. */
 static uint32_t digit_value(const char *digits, uint8_t c) {
     uint32_t value = 32;
     for (uint32_t i = 0; i < 32; i++) {
@@ -108,7 +110,7 @@ static uint32_t digit_value(const char *digits, uint8_t c) {
 }
 
 static void join_digits(const uint8_t *digits, uint8_t *out) {
-    uint32_t bits = 0; /* The last ones read, of which bit_count are in no byte yet. */
+    uint32_t bits = 0; /* The lowest bit_count bits are not yet part of a byte. */
     uint32_t bit_count = 0;
     for (size_t i = 0; i < DATA_COUNT; i++) {
         bits = bits << DIGIT_BITS | digits[i];
@@ -134,7 +136,7 @@ RC bech32_read(struct span text, const char *prefix, uint8_t out[static BECH32_B
         sum = checksum_add(sum, digits[i]);
     }
     faults |= sum ^ 1;
-    faults |= digits[DATA_COUNT - 1] & 0x0fU; /* The bits behind the last byte. */
+    faults |= digits[DATA_COUNT - 1] & 0x0fU; /* The padding bits must be zero. */
     join_digits(digits, out);
     secret_wipe(digits, sizeof(digits));
     if (faults != 0) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The encoding of EIP-1559 transactions. See eip1559.h. */
 #include "crypto/eip1559.h"
 
 #define TYPE 0x02
@@ -13,7 +14,7 @@
 
 _Static_assert(HEAD_BYTES + FIELDS_BYTES + RLP_HEAD_BYTES_MAX + TAIL_BYTES <=
                    EIP1559_OVERHEAD_BYTES,
-               "room is told");
+               "the overhead is an upper bound");
 
 /* The encoding in pieces, so that data is never copied. */
 struct parts {
@@ -38,7 +39,7 @@ static RC write_fields(const struct eip1559_tx *tx, struct writer *w) {
     return rlp_write_string_head(w, tx->data.len);
 }
 
-/* The signature, unless it is NULL. */
+/* Writes the signature, unless it is NULL. */
 static RC write_tail(const struct eth_signature *signature, struct writer *w) {
     if (signature == NULL) {
         return OK;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Transactions of type 2 (EIP-2718, EIP-1559):
+/* Encodes, signs and parses Ethereum transactions of type 2 (EIP-2718, EIP-1559):
  *
  *     0x02 rlp([chain_id, nonce, max_priority_fee_per_gas, max_fee_per_gas, gas_limit, to, value,
  *               data, access_list, y_parity, r, s])
  *
- * Encoding and reading are exact inverses, so a node can prove that what its signer returned is
- * what it asked for, and nothing else. Any thread. */
+ * Encoding and parsing are exact inverses, so a node can verify that its signer returned exactly
+ * the requested transaction. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -17,10 +17,11 @@
 
 /* A storage key in an access list (EIP-2930). */
 #define EIP1559_STORAGE_KEY_BYTES 32
-/* Room for an encoding beside its data and access list. */
+/* An upper bound for an encoded transaction, excluding its data and access list. */
 #define EIP1559_OVERHEAD_BYTES 256
 
-/* 64 bits hold 18 ether for each unit of gas, which no chain asks; a fee above is refused. */
+/* Fees have 64 bits, which allows 18 ether per unit of gas. No chain charges that much, and a
+ * higher fee is refused. */
 struct eip1559_tx {
     uint64_t chain_id;
     uint64_t nonce;
@@ -29,12 +30,12 @@ struct eip1559_tx {
     uint64_t gas_limit;
     struct wallet to;
     uint8_t value_wei[RLP_U256_BYTES]; /* Big-endian. */
-    struct span data;                  /* Lent. */
+    struct span data;                  /* Borrowed. */
     bool is_creation;        /* Deploys a contract: to is zero, and is encoded as empty. */
     struct span access_list; /* Borrowed: the RLP of its entries, without the list's prefix. */
 };
 
-/* The fields in their order, for whoever says which one differs. */
+/* The fields in wire order, for reporting which one differs. */
 #define EIP1559_FIELD_MAP(X)                                \
     X(CHAIN_ID, "chain_id")                                 \
     X(NONCE, "nonce")                                       \
@@ -49,29 +50,31 @@ struct eip1559_tx {
 enum eip1559_field { EIP1559_FIELD_MAP(EIP1559_FIELD_ENUM) EIP1559_FIELD_NONE };
 #undef EIP1559_FIELD_ENUM
 
-/* The first field in which a and b differ, or EIP1559_FIELD_NONE. */
+/* Returns the first field in which a and b differ, or EIP1559_FIELD_NONE. */
 enum eip1559_field eip1559_compare(const struct eip1559_tx *a, const struct eip1559_tx *b);
-/* "chain_id"; "" for EIP1559_FIELD_NONE. */
+/* Returns a name such as "chain_id", or "" for EIP1559_FIELD_NONE. */
 const char *eip1559_field_name(enum eip1559_field field);
 
 /* Appends the raw transaction. The signature's v is the y parity, 0 or 1, with or without 27 added.
- * w has room for the data, the access list and EIP1559_OVERHEAD_BYTES. INVALID for another v; TOO_BIG. */
+ * w needs space for the data, the access list and EIP1559_OVERHEAD_BYTES. INVALID for another v;
+ * TOO_BIG. */
 RC eip1559_encode(const struct eip1559_tx *tx, const struct eth_signature *signature,
                   struct writer *w);
-/* Signs with a local key. Low s, v 27 or 28. INVALID when key is no private key; CRYPTO. */
+/* Signs with a local key: low s, v is 27 or 28. INVALID if key is not a valid private key;
+ * CRYPTO. */
 RC eip1559_sign(const struct eip1559_tx *tx, const struct secret *key, struct eth_signature *out);
 
 struct eip1559_signed {
-    struct eip1559_tx tx;           /* data is lent from raw. */
+    struct eip1559_tx tx;           /* data points into raw. */
     struct eth_signature signature; /* v 27 or 28. */
     struct wallet sender;
-    uint8_t hash[KECCAK256_BYTES]; /* By which the chain knows the transaction. */
+    uint8_t hash[KECCAK256_BYTES]; /* The transaction hash. */
 };
 
-/* Reads exactly one raw transaction. MALFORMED for another type, an encoding that is not the
- * shortest, a wrong number of fields, to that is not 20 bytes, an access list that is not empty,
- * a parity other than 0 or 1, a high s (EIP-2), and bytes after the end; TOO_BIG for a number over
- * 64 bits (256 in value, r and s); TRUNCATED; BAD_AUTH when no key could have signed it; CRYPTO. */
+/* Parses exactly one signed transaction. MALFORMED for another type, a non-minimal encoding, a
+ * wrong number of fields, a recipient that is not 20 bytes, a non-empty access list, a parity other
+ * than 0 or 1, a high s (EIP-2), or trailing bytes. TOO_BIG for a number over 64 bits (256 for
+ * value, r and s). BAD_AUTH if no public key can be recovered. TRUNCATED, CRYPTO. */
 RC eip1559_parse(struct span raw, struct eip1559_signed *out);
 /* Reads exactly one transaction without its signature, as it is hashed for signing. It may deploy a contract
  * and have an access list. *out borrows from raw. MALFORMED, TOO_BIG and TRUNCATED as above. */

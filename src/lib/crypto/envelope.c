@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* P-384 keys and key agreement for Odyn's envelope. See envelope.h. */
 #include "crypto/envelope.h"
 
 #include <mbedtls/ecdh.h>
@@ -14,7 +15,7 @@ static const uint8_t der_head[] = { 0x30, 0x76, 0x30, 0x10, 0x06, 0x07, 0x2a, 0x
 
 _Static_assert(sizeof(der_head) + ENVELOPE_POINT_BYTES == ENVELOPE_DER_BYTES, "one encoding");
 
-/* Scratch of one computation on the curve. */
+/* Scratch space for one computation on the curve. */
 struct curve {
     mbedtls_ecp_group group;
     mbedtls_ecp_point point;
@@ -25,11 +26,11 @@ struct curve {
 static void curve_close(struct curve *c) {
     mbedtls_ecp_group_free(&c->group);
     mbedtls_ecp_point_free(&c->point);
-    mbedtls_mpi_free(&c->scalar); /* Wipes, as the next. */
+    mbedtls_mpi_free(&c->scalar); /* mbedtls_mpi_free wipes. */
     mbedtls_mpi_free(&c->shared_x);
 }
 
-/* curve_close() also after an error. */
+/* Call curve_close even after an error. */
 static RC curve_init(struct curve *c) {
     mbedtls_ecp_group_init(&c->group);
     mbedtls_ecp_point_init(&c->point);
@@ -39,8 +40,8 @@ static RC curve_init(struct curve *c) {
     return OK;
 }
 
-/* Coordinates are below the prime, and the equation holds. The curve's cofactor is 1, so every such
- * point is in the group. */
+/* Checks that the coordinates are below the prime and satisfy the curve equation. The cofactor is
+ * 1, so every such point is in the group. */
 static RC read_point(struct curve *c, const uint8_t sec1[static ENVELOPE_POINT_BYTES]) {
     ENSURE(sec1[0] == 0x04, MALFORMED);
     ENSURE(mbedtls_ecp_point_read_binary(&c->group, &c->point, sec1, ENVELOPE_POINT_BYTES) == 0,
@@ -74,7 +75,7 @@ void envelope_public_write(const struct envelope_public *key,
     memcpy(der + sizeof(der_head), key->sec1, sizeof(key->sec1));
 }
 
-/* Takes the key's number from its secret. INVALID when it is none of the group's. */
+/* Loads the private scalar. INVALID if it is out of range. */
 static RC read_scalar(struct curve *c, const struct secret *scalar) {
     ASSERT(scalar->len == ENVELOPE_SCALAR_BYTES);
     ENSURE(mbedtls_mpi_read_binary(&c->scalar, scalar->ptr, scalar->len) == 0, NOMEM);
@@ -82,7 +83,7 @@ static RC read_scalar(struct curve *c, const struct secret *scalar) {
     return OK;
 }
 
-/* Of the number in c. */
+/* Computes the public key for the scalar in c. */
 static RC make_public(struct curve *c, struct envelope_public *out) {
     ENSURE(mbedtls_ecp_mul(&c->group, &c->point, &c->scalar, &c->group.G, random_mbedtls, NULL) ==
                0,
@@ -137,7 +138,7 @@ void envelope_key_close(struct envelope_key *key) {
     *key = (struct envelope_key){ 0 };
 }
 
-/* The x coordinate, at its full length. */
+/* The x coordinate keeps its leading zeros. */
 RC envelope_agree(const struct envelope_key *own, const struct envelope_public *peer,
                   uint8_t shared[static ENVELOPE_SCALAR_BYTES]) {
     AUTO(curve_close) struct curve c;

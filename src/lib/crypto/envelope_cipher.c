@@ -52,14 +52,14 @@ RC envelope_seal(const struct envelope *envelope, struct span plain, uint8_t *ou
     return rc;
 }
 
-RC envelope_open(const struct envelope *envelope, struct span sealed, uint8_t *out) {
-    ENSURE(sealed.len >= ENVELOPE_TAG_BYTES, TRUNCATED);
-    ENSURE(sealed.len - ENVELOPE_TAG_BYTES <= ENVELOPE_PLAIN_BYTES_MAX, TOO_BIG);
+RC envelope_open(const struct envelope *envelope, struct span ciphertext, uint8_t *out) {
+    ENSURE(ciphertext.len >= ENVELOPE_TAG_BYTES, TRUNCATED);
+    ENSURE(ciphertext.len - ENVELOPE_TAG_BYTES <= ENVELOPE_PLAIN_BYTES_MAX, TOO_BIG);
     uint8_t key[AES_GCM_KEY_BYTES];
     struct rc rc = derive(envelope, key);
     if (rc.err == E_OK) {
         const struct aes_gcm gcm = { key, envelope->nonce };
-        rc = aes_gcm_open(&gcm, SPAN_EMPTY, sealed, out);
+        rc = aes_gcm_open(&gcm, SPAN_EMPTY, ciphertext, out);
     }
     secret_wipe(key, sizeof(key));
     return rc;

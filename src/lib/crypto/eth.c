@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Ethereum signatures on top of libsecp256k1. See eth.h. */
 #include "crypto/eth.h"
 
 #include <pthread.h>
@@ -12,9 +13,9 @@
 #define V_BASE 27
 
 static pthread_once_t context_once = PTHREAD_ONCE_INIT;
-static secp256k1_context *context; /* NULL if it could not be made. Constant once made. */
+static secp256k1_context *context; /* NULL if creation failed. Read-only afterwards. */
 
-/* Randomized, so that the timing and power of signing do not repeat from boot to boot. */
+/* The context is randomized, so that timing and power traces of signing differ between runs. */
 static void make_context(void) {
     uint8_t seed[32];
     if (random_bytes(seed, sizeof(seed)).err != E_OK) {
@@ -64,7 +65,7 @@ RC eth_sign_hash(const struct secret *key, const uint8_t hash[static KECCAK256_B
     ENSURE(secp256k1_ecdsa_recoverable_signature_serialize_compact(ctx, out->bytes, &recovery_id,
                                                                    &made) == 1,
            CRYPTO);
-    /* 2 and 3 mean an r beyond the group's order: no message is known that gives one. */
+    /* 2 and 3 mean that r overflowed the group's order. No known message produces that. */
     ENSURE(recovery_id <= 1, CRYPTO);
     out->bytes[64] = (uint8_t)(V_BASE + recovery_id);
     return OK;
@@ -89,7 +90,7 @@ static RC wallet_of_public_key(const secp256k1_context *ctx, const secp256k1_pub
     uint8_t point[ETH_POINT_BYTES];
     TRY(write_point(ctx, key, point));
     uint8_t hash[KECCAK256_BYTES];
-    /* Without the byte that says "uncompressed". */
+    /* Skip the 0x04 prefix. */
     keccak256((struct span){ point + 1, sizeof(point) - 1 }, hash);
     memcpy(out->bytes, hash + sizeof(hash) - WALLET_BYTES, WALLET_BYTES);
     return OK;
@@ -105,7 +106,7 @@ static RC parse_signature(const secp256k1_context *ctx, const struct eth_signatu
            MALFORMED);
     secp256k1_ecdsa_signature plain;
     ENSURE(secp256k1_ecdsa_recoverable_signature_convert(ctx, &plain, out) == 1, CRYPTO);
-    /* Says 1 when s was high. */
+    /* Returns 1 if s was high. */
     ENSURE(secp256k1_ecdsa_signature_normalize(ctx, NULL, &plain) == 0, MALFORMED);
     return OK;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* HKDF-SHA256 (RFC 5869) in one step. Applications' keys have their own (kdf.h), which begins with what
- * all keys of an app share. */
+/* One-shot HKDF-SHA256 (RFC 5869). Application keys use kdf.h instead, which caches the Extract
+ * step for each app. */
 #pragma once
 
 #include <mbedtls/hkdf.h>
@@ -14,7 +14,7 @@ struct hkdf {
     struct span info;
 };
 
-/* CRYPTO; out_len is at most 255 * 32. Any thread. */
+/* Derives out_len bytes, at most 255 * 32. CRYPTO. Any thread. */
 static inline RC hkdf(const struct hkdf *in, uint8_t *out, size_t out_len) {
     const mbedtls_md_info_t *md = mbedtls_md_info_from_type(MBEDTLS_MD_SHA256);
     ENSURE(mbedtls_hkdf(md, in->salt.ptr, in->salt.len, in->secret.ptr, in->secret.len,

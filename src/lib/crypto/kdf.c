@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* HKDF-SHA256 with cached HMAC states, on top of nettle's SHA-256. See kdf.h. */
 #include "crypto/kdf.h"
 
 #include <stdio.h>
@@ -11,7 +12,8 @@
 
 _Static_assert(SALT_BYTES <= SHA256_BLOCK_BYTES, "HMAC keys here need no hashing first");
 
-/* nettle leaves a block's schedule and state in its frames, which lay where this one does. */
+/* nettle leaves the message schedule and the hash state in its stack frames. This function's frame
+ * occupies the same addresses. */
 __attribute__((noinline)) static void wipe_stack(void) {
     UNFILLED uint8_t frames[STACK_WIPE_BYTES];
     secret_wipe(frames, sizeof(frames));
@@ -36,7 +38,7 @@ static void expander_start(struct kdf_expander *e, struct span key) {
     absorb_pad(&e->outer, key, 0x5c);
 }
 
-/* HMAC of the parts, one after the other, from the states in e. */
+/* Computes the HMAC of the concatenated parts, starting from the states in e. */
 static void hmac(const struct kdf_expander *e, const struct span *parts, size_t part_count,
                  uint8_t out[static SHA256_BYTES]) {
     struct sha256_ctx hash = e->inner;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The Keccak permutation and sponge. See keccak.h. */
 #include "crypto/keccak.h"
 
 #include "base/secret.h"
@@ -74,7 +75,7 @@ struct sponge {
     size_t at; /* Bytes absorbed into the current block. */
 };
 
-/* Byte i of a lane is its i-th lowest, whatever the machine's order. */
+/* Lanes are little-endian, whatever the machine's byte order. */
 static void xor_byte(struct sponge *s, size_t at, uint8_t byte) {
     s->lanes[at / 8] ^= (uint64_t)byte << (8 * (at % 8));
 }

@@ -8,11 +8,12 @@
 /* The permutation's state: 25 lanes. */
 #define KECCAK_LANE_COUNT 25
 
-/* Hashes the bytes of in. The Keccak reference, version 3.0, rate 1088, capacity 512, padding 0x01.
- * Wipes its state, because in may be the master secret. */
+/* Hashes in (Keccak reference 3.0: rate 1088, capacity 512, padding 0x01). Wipes its state, because
+ * in may be the master secret. */
 void keccak256(struct span in, uint8_t out[static KECCAK256_BYTES]);
-/* As keccak256, over the parts one after the other. */
+/* Like keccak256, for the concatenation of the parts. */
 void keccak256_parts(const struct span *parts, size_t part_count,
                      uint8_t out[static KECCAK256_BYTES]);
-/* Keccak-f[1600] (FIPS 202, section 3), in place. For other sponges, as the tests' SHAKE128. */
+/* Applies Keccak-f[1600] (FIPS 202, section 3) in place. Exported for other sponges, such as the
+ * SHAKE128 in the tests. */
 void keccak_permute(uint64_t lanes[static KECCAK_LANE_COUNT]);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Random bytes from getrandom(2). See random.h. */
 #include "crypto/random.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Canonical RLP. See rlp.h. */
 #include "crypto/rlp.h"
 
 /* A prefix is base + length up to 55; past that base + 55 + the number of bytes that the length
@@ -7,7 +8,7 @@
 #define LIST_BASE 0xc0
 #define SHORT_MAX 55u
 
-/* n bytes without leading zeros. */
+/* Reads a big-endian number without leading zeros. */
 static RC read_number(struct span s, uint64_t *out) {
     ENSURE(s.len <= sizeof(uint64_t), TOO_BIG);
     ENSURE(s.len == 0 || s.ptr[0] != 0, MALFORMED);
@@ -19,7 +20,7 @@ static RC read_number(struct span s, uint64_t *out) {
     return OK;
 }
 
-/* What follows a prefix with this base. */
+/* Reads the payload after a prefix with this base. */
 static RC read_payload(struct reader *r, unsigned prefix, unsigned base, struct span *out) {
     unsigned len = prefix - base;
     if (len <= SHORT_MAX) {
@@ -83,7 +84,7 @@ RC rlp_read_u256(struct reader *r, uint8_t out[static RLP_U256_BYTES]) {
     return OK;
 }
 
-/* Big-endian without leading zeros. */
+/* Strips the leading zeros of a big-endian number. */
 static struct span shorten(struct span s) {
     while (s.len > 0 && s.ptr[0] == 0) {
         s = (struct span){ s.ptr + 1, s.len - 1 };

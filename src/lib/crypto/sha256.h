@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SHA-256 under one spelling: mbedTLS 2.28 has the checked functions as *_ret, 3 without. */
+/* One SHA-256 function for both versions of mbedTLS. In 2.28 the functions that return errors have
+ * the suffix _ret; in 3 they do not. */
 #pragma once
 
 #include <mbedtls/sha256.h>

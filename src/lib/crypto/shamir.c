@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Polynomial evaluation and Lagrange interpolation in GF(256). See shamir.h. */
 #include "crypto/shamir.h"
 
 /* x^8 + x^4 + x^3 + x^2 + 1. */
 #define FIELD_POLYNOMIAL 0x11dU
 
-/* Without a branch or a table: one of them is a secret's byte. */
+/* Uses no branch and no table, because one operand is secret. */
 static uint8_t multiply(uint32_t a, uint32_t b) {
     uint32_t product = 0;
     for (uint32_t bit = 8; bit > 0; bit--) {
@@ -29,14 +30,14 @@ static uint8_t invert(uint8_t a) {
 void shamir_split(const struct shamir_polynomials *of, uint8_t number, uint8_t *share) {
     for (size_t i = 0; i < of->len; i++) {
         uint8_t sum = 0;
-        for (size_t power = of->needed - 1; power > 0; power--) {
+        for (size_t power = of->threshold - 1; power > 0; power--) {
             sum = multiply(sum ^ of->coefficients[(power - 1) * of->len + i], number);
         }
         share[i] = sum ^ of->secret[i];
     }
 }
 
-/* What a share counts for: Lagrange's polynomial of its number, at 0. */
+/* Returns a share's weight: the Lagrange basis polynomial of its number, evaluated at 0. */
 static uint8_t weight(const struct shamir_share *shares, size_t count, size_t idx) {
     uint8_t product = 1;
     uint8_t distance = 1;

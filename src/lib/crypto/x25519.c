@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* X25519 on top of mbedTLS. See x25519.h. */
 #include "crypto/x25519.h"
 
 #include <mbedtls/ecdh.h>
@@ -17,11 +18,11 @@ struct curve {
 static void curve_close(struct curve *c) {
     mbedtls_ecp_group_free(&c->group);
     mbedtls_ecp_point_free(&c->point);
-    mbedtls_mpi_free(&c->key); /* Wipes, as the next. */
+    mbedtls_mpi_free(&c->key); /* mbedtls_mpi_free wipes. */
     mbedtls_mpi_free(&c->shared);
 }
 
-/* Some bits of a private key are the same in all. */
+/* Loads the private key and clamps it (RFC 7748, section 5). */
 static RC read_key(struct curve *c, const uint8_t *bytes) {
     uint8_t key[X25519_BYTES];
     memcpy(key, bytes, sizeof(key));
@@ -33,7 +34,7 @@ static RC read_key(struct curve *c, const uint8_t *bytes) {
     return OK;
 }
 
-/* curve_close() also after an error. */
+/* Call curve_close even after an error. */
 static RC curve_init(struct curve *c, const uint8_t *key) {
     mbedtls_ecp_group_init(&c->group);
     mbedtls_ecp_point_init(&c->point);

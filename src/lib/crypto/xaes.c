@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The subkey derivation of XAES-256-GCM. See xaes.h. */
 #include "crypto/xaes.h"
 
 #include "base/secret.h"
 #include "crypto/aes_gcm.h"
 
-/* The nonce's first part picks the key, the second is GCM's own. */
+/* The first part of the nonce selects the subkey, and the rest is the GCM nonce. */
 #define SUBKEY_NONCE_BYTES 12
 
 _Static_assert(SUBKEY_NONCE_BYTES + AES_GCM_NONCE_BYTES == XAES_NONCE_BYTES, "nothing is left");
@@ -56,11 +57,11 @@ void xaes_seal(const struct xaes_key *key, const uint8_t nonce[static XAES_NONCE
 }
 
 RC xaes_open(const struct xaes_key *key, const uint8_t nonce[static XAES_NONCE_BYTES],
-             struct span aad, struct span sealed, uint8_t *out) {
+             struct span aad, struct span ciphertext, uint8_t *out) {
     uint8_t subkey[XAES_KEY_BYTES];
     derive_subkey(key, nonce, subkey);
     const struct aes_gcm gcm = { subkey, nonce + SUBKEY_NONCE_BYTES };
-    struct rc rc = aes_gcm_open(&gcm, aad, sealed, out);
+    struct rc rc = aes_gcm_open(&gcm, aad, ciphertext, out);
     secret_wipe(subkey, sizeof(subkey));
     return rc;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* XAES-256-GCM (https://c2sp.org/XAES-256-GCM): AES-256-GCM under a key derived from the long key
- * and the first half of a 192-bit nonce. Random nonces need no counting: 2^80 messages under one
- * key collide with a probability of 2^-32. Not committing to its key, not misuse resistant. */
+/* XAES-256-GCM (https://c2sp.org/XAES-256-GCM): AES-256-GCM with a subkey that is derived from the
+ * key and the first half of a 192-bit nonce. Nonces can be random: among 2^80 messages under one
+ * key, a collision has probability 2^-32. The cipher is neither key-committing nor resistant to
+ * nonce reuse. */
 #pragma once
 
 #include <nettle/aes.h>
@@ -12,24 +13,25 @@
 #define XAES_NONCE_BYTES 24
 #define XAES_TAG_BYTES 16
 
-/* The key's AES schedule and CMAC subkey, prepared once. It is key material: its owner allocates it
- * in locked memory (struct secret). */
+/* The precomputed AES schedule and CMAC subkey. This is key material, so its owner keeps it in
+ * locked memory (struct secret). */
 struct xaes_key {
     struct aes256_ctx aes;
     uint8_t k1[AES_BLOCK_SIZE];
 };
 
-/* Reads bytes during the call only. */
+/* Expands a key. Borrows bytes for the call. */
 void xaes_key_init(struct xaes_key *key, const uint8_t bytes[static XAES_KEY_BYTES]);
-/* Wipes. Accepts a closed key. */
+/* Wipes the key. Accepts a closed key. */
 void xaes_key_close(struct xaes_key *key);
 
-/* Writes plain.len + XAES_TAG_BYTES bytes, ciphertext then tag. out may be plain.ptr. nonce is
- * random and never twice under one key. Any thread, several at once on one key. */
+/* Encrypts plain. Writes plain.len + XAES_TAG_BYTES bytes: the ciphertext, then the tag. out may be
+ * plain.ptr. The nonce must be random and never reused with the key. Several threads may use one
+ * key concurrently. */
 void xaes_seal(const struct xaes_key *key, const uint8_t nonce[static XAES_NONCE_BYTES],
                struct span aad, struct span plain, uint8_t *out);
-/* Writes sealed.len - XAES_TAG_BYTES bytes. out may be sealed.ptr. Any thread, several at once on
- * one key. TRUNCATED when sealed is shorter than a tag; BAD_AUTH when key, nonce, aad or any byte
- * differs, and then out holds zeros. */
+/* Decrypts ciphertext, which includes the tag. Writes ciphertext.len - XAES_TAG_BYTES bytes. out
+ * may be ciphertext.ptr. TRUNCATED if the input is shorter than a tag. BAD_AUTH if authentication
+ * fails; out then holds zeros. Several threads may use one key concurrently. */
 RC xaes_open(const struct xaes_key *key, const uint8_t nonce[static XAES_NONCE_BYTES],
-             struct span aad, struct span sealed, uint8_t *out);
+             struct span aad, struct span ciphertext, uint8_t *out);

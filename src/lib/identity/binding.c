@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Encodes, decodes and verifies the wallet binding in a certificate. See binding.h. */
 #define _GNU_SOURCE /* memmem */
 #include "identity/binding.h"
 
@@ -65,8 +66,8 @@ RC identity_binding_decode(struct span value, struct identity_binding *out) {
                                      .not_after_unix_s = message.not_after };
     memcpy(read.wallet.bytes, message.wallet, sizeof(message.wallet));
     memcpy(read.signature.bytes, message.signature, sizeof(message.signature));
-    /* A protobuf message goes on as long as there are bytes: unknown, repeated and oddly spelt
-     * fields show by not coming out again. */
+    /* Protobuf decoders tolerate unknown, repeated and non-minimal fields. Encoding the result
+     * again and comparing it with the input detects all of them. */
     uint8_t again[IDENTITY_BINDING_BYTES_MAX];
     struct writer w = { again, 0, sizeof(again) };
     TRY(identity_binding_encode(&read, &w));
@@ -75,7 +76,7 @@ RC identity_binding_decode(struct span value, struct identity_binding *out) {
     return OK;
 }
 
-/* Sets *why and returns the error: the sentence reaches the peer, and the log. */
+/* Sets *why and returns the error. The message goes to the peer and to the log. */
 #define REFUSE(name, ...)                                     \
     do {                                                      \
         status_set(why, STATUS_UNAUTHENTICATED, __VA_ARGS__); \
@@ -92,8 +93,8 @@ static RC check_key(const mbedtls_x509_crt *crt, struct status *why) {
     return OK;
 }
 
-/* Reads "critical", which may be left out. FALSE is its default, which some encoders write all the
- * same. */
+/* Reads the optional field "critical". Some encoders write it even when it has its default,
+ * FALSE. */
 static RC read_critical(struct reader *r, bool *critical) {
     struct span flag = SPAN_EMPTY;
     *critical = false;
@@ -105,7 +106,7 @@ static RC read_critical(struct reader *r, bool *critical) {
     return OK;
 }
 
-/* Reads one Extension. *value keeps what it is unless the OID is the wanted one. */
+/* Reads one Extension. Sets *value only if the OID is the wanted one. */
 static RC read_extension(struct reader *extensions, struct span wanted, struct span *value,
                          struct status *why) {
     struct span content = SPAN_EMPTY;
@@ -187,7 +188,7 @@ static RC check_dates(const mbedtls_x509_crt *crt, const struct identity_binding
         REFUSE(MALFORMED, "The wallet binding's dates differ from the certificate's own.");
     }
     if (from >= to) {
-        REFUSE(MALFORMED, "The wallet binding ends before it begins.");
+        REFUSE(MALFORMED, "The wallet binding expires before it becomes valid.");
     }
     if (to - from > IDENTITY_SPAN_S_MAX) {
         REFUSE(TOO_BIG, "The wallet binding spans %" PRId64 " s; at most %u s are allowed.",
@@ -198,14 +199,14 @@ static RC check_dates(const mbedtls_x509_crt *crt, const struct identity_binding
     (void)clock_text(cfg->now_unix_s, now);
     if (cfg->now_unix_s + cfg->skew_s < (uint64_t)from) {
         REFUSE(EXPIRED,
-               "The wallet binding is not valid before %s; where it is checked it is %s: one of "
+               "The wallet binding is not valid before %s; the verifier's time is %s. One of "
                "the two clocks is wrong.",
                clock_text((uint64_t)from, date), now);
     }
     if (cfg->now_unix_s > (uint64_t)to + cfg->skew_s) {
         REFUSE(EXPIRED,
-               "The wallet binding ended at %s; where it is checked it is %s: make a new one, "
-               "unless a clock is wrong.",
+               "The wallet binding expired at %s; the verifier's time is %s. Create a new "
+               "binding, or correct the clock.",
                clock_text((uint64_t)to, date), now);
     }
     return OK;
@@ -224,8 +225,8 @@ static RC check_signature(const mbedtls_x509_crt *crt, const struct identity_bin
     struct rc rc = eth_recover_message(text, &binding->signature, &signer);
     if (rc.err != E_OK) {
         status_set(why, STATUS_UNAUTHENTICATED,
-                   "The wallet binding's signature is no secp256k1 signature with a low s and v of "
-                   "27 or 28.");
+                   "The wallet binding's signature is not a secp256k1 signature with a low s and "
+                   "v of 27 or 28.");
         return rc;
     }
     if (!wallet_equal(&signer, &binding->wallet)) {

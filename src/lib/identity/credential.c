@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Generates a credential's key and writes its X.509 certificate. See credential.h. */
 #include "identity/credential.h"
 
 #include <arpa/inet.h>
@@ -18,7 +19,7 @@
 #define CRT_BYTES_MAX 2048
 #define SERIAL_BYTES 16
 #define HOST_SHOWN_BYTES 104
-/* A header of three bytes around the name, one of four around that. */
+/* The name has a DER header of three bytes, and the enclosing sequence one of four. */
 #define SAN_BYTES_MAX (IDENTITY_HOST_BYTES_MAX + 7)
 #define EXTENSION_BYTES_MAX (SAN_BYTES_MAX + 64)
 /* "20260101000000Z" and its NUL. */
@@ -69,7 +70,7 @@ void identity_credential_close(struct identity_credential **credential) {
     if (c == NULL) {
         return;
     }
-    /* Release what this thread did with it; the last one acquires what all did. */
+    /* Each thread releases its writes, and the last one acquires them all before it frees. */
     if (atomic_fetch_sub_explicit(&c->ref_count, 1, memory_order_acq_rel) > 1) {
         return;
     }
@@ -112,7 +113,7 @@ static bool is_dns_name(struct span host) {
     return host.len > 0 && host.len <= IDENTITY_HOST_BYTES_MAX;
 }
 
-/* GeneralNames with the one name (RFC 5280, section 4.2.1.6). */
+/* Writes GeneralNames with a single name (RFC 5280, section 4.2.1.6). */
 static RC write_san(struct writer *out, const char *host) {
     uint8_t name[SAN_BYTES_MAX];
     uint8_t address[16];
@@ -136,7 +137,7 @@ static RC generate_key(mbedtls_pk_context *key) {
     return OK;
 }
 
-/* Gives the key's SubjectPublicKeyInfo in buf. */
+/* Writes the key's SubjectPublicKeyInfo into buf, and points *out at it. */
 static RC spki_of(mbedtls_pk_context *key, uint8_t buf[static SPKI_BYTES_MAX], struct span *out) {
     int len = mbedtls_pk_write_pubkey_der(key, buf, SPKI_BYTES_MAX); /* At the end of buf. */
     ENSURE(len > 0, CRYPTO);
@@ -226,7 +227,7 @@ static RC write_extensions(struct writer *out, const struct contents *contents) 
     return der_write(out, DER_EXTENSIONS, writer_span(&sequence));
 }
 
-/* Writes what is signed (TBSCertificate). */
+/* Writes the signed part of the certificate (TBSCertificate). */
 static RC write_body(struct writer *out, mbedtls_pk_context *key, const struct contents *contents) {
     uint8_t spki_buf[SPKI_BYTES_MAX];
     struct span spki = SPAN_EMPTY;
@@ -249,7 +250,7 @@ static RC write_body(struct writer *out, mbedtls_pk_context *key, const struct c
 static RC write_signature(struct writer *out, mbedtls_pk_context *key, struct span body) {
     uint8_t hash[SHA256_BYTES];
     TRY(sha256(body, hash));
-    uint8_t bits[1 + MBEDTLS_PK_SIGNATURE_MAX_SIZE] = { 0 }; /* The first: no unused bits. */
+    uint8_t bits[1 + MBEDTLS_PK_SIGNATURE_MAX_SIZE] = { 0 }; /* bits[0] = 0: no unused bits. */
     size_t len = 0;
 #if MBEDTLS_VERSION_MAJOR >= 3
     int code = mbedtls_pk_sign(key, MBEDTLS_MD_SHA256, hash, sizeof(hash), bits + 1,
@@ -299,7 +300,7 @@ static RC check_cfg(const struct identity_credential_cfg *cfg, struct status *wh
     return OK;
 }
 
-/* What every peer will check; a signer that answers for another wallet is found out here. */
+/* Verifies the certificate as a peer would. This detects a signer that uses another wallet. */
 static RC check_result(struct identity_credential *c, const struct identity_credential_cfg *cfg,
                        struct status *why) {
     const struct identity_verify_cfg verify = { cfg->chain_id, cfg->not_before_unix_s, 0 };
@@ -355,7 +356,7 @@ RC identity_credential_make(struct identity_credential **out,
     TRY(check_cfg(cfg, why));
     AUTO(identity_credential_close) struct identity_credential *c = calloc(1, sizeof(*c));
     if (c == NULL) {
-        status_set(why, STATUS_INTERNAL, "There is no memory for a TLS key.");
+        status_set(why, STATUS_INTERNAL, "Out of memory for a TLS key.");
         return ERR(NOMEM);
     }
     atomic_init(&c->ref_count, 1);

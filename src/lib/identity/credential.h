@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A fresh TLS key with its certificate, bound to a wallet. Counted references, because connections
- * that shook hands with the old one keep it while the process renews. */
+/* A credential is an ephemeral TLS key with a certificate that binds it to a wallet (binding.h).
+ * Credentials are reference-counted, because existing connections keep the old one after a
+ * renewal. */
 #pragma once
 
 #include <mbedtls/pk.h>
@@ -22,21 +23,21 @@ struct identity_credential; /* Opaque. */
 enum identity_offer { IDENTITY_OFFER_NONE, IDENTITY_OFFER_OPTIONAL, IDENTITY_OFFER_REQUIRED };
 
 struct identity_credential_cfg {
-    const struct identity_signer *signer; /* Lent for the call. */
+    const struct identity_signer *signer; /* Borrowed for the call. */
     uint64_t chain_id;
-    /* DNS name, IPv4 or IPv6 address for the SubjectAltName, so that stock TLS clients can match
-     * it. NULL or empty: none, as in a client's certificate. */
+    /* A DNS name or an IPv4 or IPv6 address for the SubjectAltName, so that standard TLS clients
+     * can verify the host. NULL or empty for none, as in a client's certificate. */
     const char *host;
     uint64_t not_before_unix_s;
     uint32_t lifetime_s; /* 1 to IDENTITY_SPAN_S_MAX. */
     enum identity_offer offer;
 };
 
-/* Gives *out with one reference, NULL on error: an ephemeral P-256 key and a self-signed
- * certificate (CA:FALSE, random serial, ECDSA with SHA-256) whose binding the signer signed, and
- * which passes identity_verify. Calls the signer, so it may block: never on a thread that serves
- * requests. *why gets a sentence on error. BAD_CONFIG: host or lifetime not allowed; BAD_AUTH: the
- * signer signs with another wallet than it says; what the signer returns; CRYPTO, NOMEM. */
+/* Creates a credential with one reference; *out is NULL on error. The credential has a new P-256
+ * key and a self-signed certificate (CA:FALSE, random serial, ECDSA with SHA-256) whose binding
+ * passes identity_verify. Calls the signer and may block, so never call it on a thread that serves
+ * requests. Errors, with *why: BAD_CONFIG (invalid host or lifetime), BAD_AUTH (the signer used
+ * another wallet than it declares), the signer's errors, CRYPTO, NOMEM. */
 RC identity_credential_make(struct identity_credential **out,
                             const struct identity_credential_cfg *cfg, struct status *why);
 
@@ -48,16 +49,18 @@ RC identity_credential_prove(struct identity_credential *credential,
                              const struct identity_tee_prover *prover, mbedtls_x509_crt *out,
                              struct status *why);
 
-/* One more reference to it. Any thread. */
+/* Adds a reference and returns credential. Any thread. */
 struct identity_credential *identity_credential_ref(struct identity_credential *credential);
-/* Takes one reference, sets NULL; the last one wipes and frees. Accepts NULL in it. Any thread. */
+/* Releases one reference and sets *credential to NULL. The last release wipes and frees the
+ * credential. Accepts NULL. Any thread. */
 void identity_credential_close(struct identity_credential **credential);
 
-/* Lends, while a reference is held. The types are what mbedtls_ssl_conf_own_cert takes; nobody
- * changes them, and connections of several threads may sign with the key at once. */
+/* The pointers below are borrowed while the caller holds a reference. Certificate and key are
+ * non-const only because mbedtls_ssl_conf_own_cert requires it; do not modify them. Several threads
+ * may sign with the key concurrently. */
 mbedtls_x509_crt *identity_credential_crt(struct identity_credential *credential);
 mbedtls_pk_context *identity_credential_key(struct identity_credential *credential);
-/* The private key of its offer; NULL if it makes none. */
+/* Returns the private key of the credential's offer, or NULL if it has no offer. */
 const struct envelope_key *
 identity_credential_offered(const struct identity_credential *credential);
 const struct wallet *identity_credential_wallet(const struct identity_credential *credential);

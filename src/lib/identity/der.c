@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* DER tags and lengths. See der.h. */
 #include "identity/der.h"
 
 static RC read_length(struct reader *r, size_t *out) {

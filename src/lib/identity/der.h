@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The little DER (X.690) that our certificates need. Any thread. */
+/* Reads and writes the small subset of DER (X.690) that this project's certificates need. Any
+ * thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -18,8 +19,8 @@
 #define DER_DNS_NAME 0x82
 #define DER_IP_ADDRESS 0x87
 
-/* Lends the content of the next element, which must have this tag. MALFORMED for another tag, a
- * length that is not in its shortest form, or one of more than two bytes; TRUNCATED. */
+/* Reads the next element, which must have this tag; *content points into the input. MALFORMED for
+ * another tag, or for a length that is not minimal or takes more than two bytes; TRUNCATED. */
 RC der_read(struct reader *r, uint8_t tag, struct span *content);
-/* Writes tag, length and content, of at most 65535 bytes. TOO_BIG. */
+/* Appends an element. TOO_BIG if content is longer than 65535 bytes or does not fit. */
 RC der_write(struct writer *w, uint8_t tag, struct span content);

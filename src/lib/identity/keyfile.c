@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads, checks and creates key files. See keyfile.h. */
 #include "identity/keyfile.h"
 
 #include <errno.h>
@@ -14,7 +15,8 @@
 #include "base/text.h"
 #include "crypto/random.h"
 
-/* 64 digits and what editors add, in UTF-16 too, so that it can be named. */
+/* Holds 64 digits and whatever editors add, even in UTF-16, so that the error can name that
+ * encoding. */
 #define FILE_BYTES_MAX 512
 #define KEY_TEXT_BYTES HEX_TEXT_BYTES(ETH_KEY_BYTES)
 
@@ -35,7 +37,8 @@ void identity_keyfile_close(struct identity_keyfile *keyfile) {
     *keyfile = (struct identity_keyfile){ 0 };
 }
 
-/* Somebody gave the key itself: no message may repeat it. */
+/* Returns true if the user passed the key itself instead of a path. No message may then quote
+ * it. */
 static bool is_key(const char *path) {
     uint8_t key[ETH_KEY_BYTES];
     struct writer out = { key, 0, sizeof(key) };
@@ -47,13 +50,13 @@ static bool is_key(const char *path) {
 
 static RC open_to_read(const char *path, int *fd, struct status *why) {
     char shown[FILE_SHOWN_BYTES];
-    /* O_NONBLOCK: a FIFO must not hold us up. */
+    /* O_NONBLOCK, so that opening a FIFO does not block. */
     *fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (*fd >= 0) {
         return OK;
     }
     if (errno == ENOENT && is_key(path)) {
-        status_set(why, STATUS_NOT_FOUND, "A key is given as the path of its file, not as itself.");
+        status_set(why, STATUS_NOT_FOUND, "Pass the path of the key file, not the key itself.");
         return ERR(NOT_FOUND);
     }
     if (errno == ENOENT) {
@@ -70,7 +73,8 @@ static RC open_to_read(const char *path, int *fd, struct status *why) {
     return ERR(IO);
 }
 
-/* Whether nobody can write the file where it is, as orchestrators mount secrets. */
+/* Returns true if the file's mode or its mount makes it read-only, which is how orchestrators mount
+ * secrets. */
 static bool is_read_only(int fd, const struct stat *st) {
     struct statvfs fs;
     bool is_mounted_so = fstatvfs(fd, &fs) == 0 && (fs.f_flag & ST_RDONLY) != 0;
@@ -83,8 +87,9 @@ static bool is_trusted_owner(uid_t owner, const char *dev_dir) {
            (dev_dir != NULL && stat(dev_dir, &dir) == 0 && owner == dir.st_uid);
 }
 
-/* Orchestrators give a secret to a container's user by its group, with root as the owner. That is taken,
- * with a warning in *why: who else is in that group is not for us to know. */
+/* Orchestrators mount a secret with root as the owner and give the container's user access through
+ * the group. Such a file is accepted with a warning in *why, because the group may have other
+ * members. */
 static RC check_file(const char *path, int fd, const char *dev_dir, struct status *why) {
     char shown[FILE_SHOWN_BYTES];
     struct stat st;
@@ -116,7 +121,7 @@ static RC check_file(const char *path, int fd, const char *dev_dir, struct statu
     return OK;
 }
 
-/* *what ends a sentence about a file that holds no key. */
+/* If the file holds no key, *what may be set to the rest of a message that starts with its name. */
 static RC parse_key(struct identity_keyfile *keyfile, int fd, const char **what) {
     uint8_t file[FILE_BYTES_MAX + 1];
     uint8_t key[ETH_KEY_BYTES];
@@ -164,7 +169,7 @@ RC identity_keyfile_load_dev(struct identity_keyfile *keyfile, const char *path,
     return rc;
 }
 
-/* All but 2^-128 of the strings of 32 bytes are private keys. */
+/* 32 random bytes are a valid private key, except with probability 2^-128. */
 static RC random_key(struct identity_keyfile *keyfile) {
     uint8_t key[ETH_KEY_BYTES];
     struct rc rc = random_bytes(key, sizeof(key));

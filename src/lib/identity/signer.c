@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The guard against signing identity statements for others. See signer.h. */
 #include "identity/signer.h"
 
 RC identity_sign(const struct identity_signer *signer, struct span text,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who signs for this process's wallet: a local key (identity/keyfile.h), or the enclave's Odyn. */
+/* The interface for signing with this process's wallet. It is implemented by a local key
+ * (identity/keyfile.h) and by the enclave's signing service (odyn/odyn.h). */
 #pragma once
 
 #include "base/bytes.h"
@@ -7,20 +8,20 @@
 #include "base/wallet.h"
 #include "crypto/eth.h"
 
-/* What a wallet's holder must never sign for a stranger: texts that start so are statements about
- * the wallet itself, the binding of a TLS key first of all. */
+/* Texts with this prefix are statements about the wallet itself, such as the binding of a TLS key.
+ * Never sign one on behalf of somebody else. */
 #define IDENTITY_TEXT_PREFIX "NovaKMS:"
 
-/* Lent by whoever owns ctx, and used until that is closed. */
+/* Valid until the owner of ctx closes it. */
 struct identity_signer {
     struct wallet wallet;
-    /* Signs text as an EIP-191 personal message with the wallet's key; any text. May block, on the
-     * network too: it never runs on a thread that serves requests. Not called by two threads at
-     * once. UNAVAILABLE when the signer cannot be reached, CRYPTO. */
+    /* Signs any text as an EIP-191 personal message with the wallet's key. May block, also on the
+     * network, so it never runs on a thread that serves requests. Is not called by two threads at
+     * once. UNAVAILABLE if the signer cannot be reached; CRYPTO. */
     RC (*sign_text)(void *ctx, struct span text, struct eth_signature *out);
     void *ctx;
 };
 
-/* Signs a text that someone else chose. DENIED when it starts with IDENTITY_TEXT_PREFIX: such a
- * signature would hand the wallet's identity to whoever asked. Blocks as sign_text does. */
+/* Signs a text that somebody else chose. DENIED if it starts with IDENTITY_TEXT_PREFIX, because
+ * that signature would let the requester impersonate the wallet. Blocks like sign_text. */
 RC identity_sign(const struct identity_signer *signer, struct span text, struct eth_signature *out);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and reads offers, and creates proofs of the enclave key. See tee.h. */
 #include "identity/tee.h"
 
 #include "base/hex.h"
@@ -60,5 +61,5 @@ RC identity_tee_prove(const mbedtls_x509_crt *crt, const struct identity_tee_off
     TRY(prover->encrypt(prover->ctx, span_str(text), &offer->key, &proof, why));
     TRY(write_span(out, envelope_public_span(&proof.key)));
     TRY(write_span(out, (struct span){ proof.nonce, sizeof(proof.nonce) }));
-    return write_span(out, (struct span){ proof.sealed, sizeof(proof.sealed) });
+    return write_span(out, (struct span){ proof.ciphertext, sizeof(proof.ciphertext) });
 }

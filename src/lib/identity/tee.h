@@ -24,18 +24,18 @@ extern const struct span identity_tee_proof_oid_der;
 
 /* "NovaKMS:TEE:v1:" and a SHA-256 in hex. */
 #define IDENTITY_TEE_TEXT_BYTES (15 + 64)
-#define IDENTITY_TEE_SEALED_BYTES (IDENTITY_TEE_TEXT_BYTES + ENVELOPE_TAG_BYTES)
+#define IDENTITY_TEE_CIPHERTEXT_BYTES (IDENTITY_TEE_TEXT_BYTES + ENVELOPE_TAG_BYTES)
 /* The extensions' values. */
 #define IDENTITY_TEE_OFFER_BYTES (1 + ENVELOPE_POINT_BYTES)
 #define IDENTITY_TEE_PROOF_BYTES \
-    (ENVELOPE_POINT_BYTES + ENVELOPE_NONCE_BYTES + IDENTITY_TEE_SEALED_BYTES)
+    (ENVELOPE_POINT_BYTES + ENVELOPE_NONCE_BYTES + IDENTITY_TEE_CIPHERTEXT_BYTES)
 
 struct identity_tee_offer {
     bool is_required; /* The node refuses application calls without a proof. */
     struct envelope_public key;
 };
 
-/* Appends the extension's value. TOO_BIG without room for IDENTITY_TEE_OFFER_BYTES. */
+/* Appends the extension's value. TOO_BIG without space for IDENTITY_TEE_OFFER_BYTES. */
 RC identity_tee_offer_write(const struct identity_tee_offer *offer, struct writer *out);
 /* Reads the offer in a node's certificate. NOT_FOUND if there is none; MALFORMED, TRUNCATED, NOMEM. */
 RC identity_tee_offer_read(const mbedtls_x509_crt *crt, struct identity_tee_offer *out);
@@ -47,7 +47,7 @@ RC identity_tee_text(const mbedtls_x509_crt *crt, char text[static IDENTITY_TEE_
 struct identity_tee_proof {
     struct envelope_public key; /* The enclave's. */
     uint8_t nonce[ENVELOPE_NONCE_BYTES];
-    uint8_t sealed[IDENTITY_TEE_SEALED_BYTES];
+    uint8_t ciphertext[IDENTITY_TEE_CIPHERTEXT_BYTES];
 };
 
 /* Access to the enclave's key. Its user borrows ctx. */
@@ -61,7 +61,7 @@ struct identity_tee_prover {
 
 /* Appends the value of the extension that proves the enclave key for crt's TLS key and wallet binding
  * to the node that made offer. Calls the prover, and returns its errors with their message in *why.
- * NOT_FOUND if crt has no binding; TOO_BIG without room for IDENTITY_TEE_PROOF_BYTES; CRYPTO. */
+ * NOT_FOUND if crt has no binding; TOO_BIG without space for IDENTITY_TEE_PROOF_BYTES; CRYPTO. */
 RC identity_tee_prove(const mbedtls_x509_crt *crt, const struct identity_tee_offer *offer,
                       const struct identity_tee_prover *prover, struct writer *out,
                       struct status *why);

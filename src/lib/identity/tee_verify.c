@@ -13,7 +13,7 @@ static RC open_proof(const mbedtls_x509_crt *crt, struct span value,
     uint8_t text[IDENTITY_TEE_TEXT_BYTES];
     TRY(read_span(&r, ENVELOPE_POINT_BYTES, &point));
     TRY(read_span(&r, ENVELOPE_NONCE_BYTES, &nonce));
-    ENSURE(r.len == IDENTITY_TEE_SEALED_BYTES, MALFORMED);
+    ENSURE(r.len == IDENTITY_TEE_CIPHERTEXT_BYTES, MALFORMED);
     TRY(identity_tee_text(crt, expected));
     TRY(envelope_public_from_point(point, key));
     const struct envelope envelope = { .own = offered, .peer = key, .nonce = nonce.ptr };

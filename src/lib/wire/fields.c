@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Protobuf fields without a schema, on top of nanopb's primitives. See fields.h. */
 #include "wire/fields.h"
 
 #include <pb_decode.h>
@@ -6,7 +7,7 @@
 
 #define HEAD_BYTES_MAX 15 /* A tag and a varint. */
 
-/* Cuts one field off. *number is 0 for one that has no length. */
+/* Consumes one field. Sets *number to 0 if the field is not length-delimited. */
 static bool cut(struct span *message, uint32_t *number, struct span *out) {
     pb_istream_t in = pb_istream_from_buffer(message->ptr, message->len);
     pb_wire_type_t type = PB_WT_VARINT;
@@ -40,7 +41,7 @@ bool fields_next(struct span *message, uint32_t number, struct span *out) {
 
 bool fields_are_whole(struct span message) {
     struct span none = SPAN_EMPTY;
-    return !fields_next(&message, UINT32_MAX, &none) && message.len == 0; /* No tag is so high. */
+    return !fields_next(&message, UINT32_MAX, &none) && message.len == 0; /* Matches no field. */
 }
 
 struct span fields_last(struct span message, uint32_t number) {
@@ -52,28 +53,28 @@ struct span fields_last(struct span message, uint32_t number) {
 }
 
 static struct span head_of(pb_wire_type_t type, uint32_t number, uint64_t value,
-                           uint8_t room[static HEAD_BYTES_MAX]) {
-    pb_ostream_t out = pb_ostream_from_buffer(room, HEAD_BYTES_MAX);
+                           uint8_t buf[static HEAD_BYTES_MAX]) {
+    pb_ostream_t out = pb_ostream_from_buffer(buf, HEAD_BYTES_MAX);
     bool fits = pb_encode_tag(&out, type, number) && pb_encode_varint(&out, value);
     ASSERT(fits);
-    return (struct span){ room, out.bytes_written };
+    return (struct span){ buf, out.bytes_written };
 }
 
 RC fields_write(struct writer *out, uint32_t number, struct span bytes) {
-    uint8_t room[HEAD_BYTES_MAX];
-    TRY(write_span(out, head_of(PB_WT_STRING, number, bytes.len, room)));
+    uint8_t buf[HEAD_BYTES_MAX];
+    TRY(write_span(out, head_of(PB_WT_STRING, number, bytes.len, buf)));
     return write_span(out, bytes);
 }
 
 RC fields_write_number(struct writer *out, uint32_t number, uint64_t value) {
-    uint8_t room[HEAD_BYTES_MAX];
-    return write_span(out, head_of(PB_WT_VARINT, number, value, room));
+    uint8_t buf[HEAD_BYTES_MAX];
+    return write_span(out, head_of(PB_WT_VARINT, number, value, buf));
 }
 
 RC fields_wrap(struct writer *out, uint32_t number, size_t from) {
-    uint8_t room[HEAD_BYTES_MAX];
+    uint8_t buf[HEAD_BYTES_MAX];
     size_t len = out->len - from;
-    struct span head = head_of(PB_WT_STRING, number, len, room);
+    struct span head = head_of(PB_WT_STRING, number, len, buf);
     TRY(write_span(out, head));
     memmove(out->ptr + from + head.len, out->ptr + from, len);
     memcpy(out->ptr + from, head.ptr, head.len);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The frame codec of the native protocol. See frame.h. */
 #include "wire/frame.h"
 
 #include <pb_decode.h>
@@ -32,7 +33,7 @@ static struct rc bad(struct rc rc, const char **why, const char *text) {
     return rc;
 }
 
-/* The field's length, which must be exactly what is left. */
+/* Reads the field's length, which must equal the number of remaining bytes. */
 static bool read_kind_length(struct reader *r) {
     uint8_t low = 0;
     if (read_u8(r, &low).err != E_OK) {
@@ -49,7 +50,7 @@ static bool read_kind_length(struct reader *r) {
     return len == r->len;
 }
 
-/* A field's key, and after it a number of at most 63 bits. */
+/* Reads the expected field key and a varint of at most 63 bits. */
 static bool read_field(struct reader *r, uint32_t key, uint64_t *number) {
     uint8_t byte = 0;
     if (read_u8(r, &byte).err != E_OK || byte != key) {
@@ -65,8 +66,8 @@ static bool read_field(struct reader *r, uint32_t key, uint64_t *number) {
     return false;
 }
 
-/* A request as every encoder writes it, its fields once and in order, which is quickly read.
- * False: nanopb has to judge it. */
+/* The fast path for a request whose fields occur once and in order, as every encoder writes them.
+ * Returns false if nanopb has to decode the request. */
 static bool decode_usual_request(struct reader r, novakms_v1_FrameHeader *header) {
     uint64_t call_id = 0;
     uint64_t len = 0;
@@ -84,8 +85,8 @@ static bool decode_usual_request(struct reader r, novakms_v1_FrameHeader *header
     return is_usual;
 }
 
-/* Unknown fields inside a kind are skipped, so that fields can be added; beside it there is
- * nothing. nanopb would let the last of several kinds win. */
+/* Unknown fields inside a kind are skipped, so that fields can be added. Nothing is allowed next to
+ * the kind: nanopb alone would accept several kinds and keep the last. */
 static bool decode_header(struct span bytes, novakms_v1_FrameHeader *header) {
     struct reader r = { bytes.ptr, bytes.len };
     uint8_t key = 0;
@@ -108,7 +109,7 @@ static bool text_is_utf8(const pb_byte_t *bytes, size_t len) {
     return len == 0 || span_is_utf8((struct span){ bytes, len });
 }
 
-/* What the schema says beyond types. NULL when all is well. */
+/* Checks the rules that the schema's types cannot express. Returns an error message, or NULL. */
 static const char *check_frame(const novakms_v1_FrameHeader *header, size_t payload_len) {
     bool may_have_payload = false;
     switch (header->which_kind) {
@@ -142,7 +143,7 @@ static const char *check_frame(const novakms_v1_FrameHeader *header, size_t payl
         break;
     }
     if (payload_len > 0 && !may_have_payload) {
-        return "a payload where none belongs; only requests and responses with status 0 have one";
+        return "unexpected payload; only requests and responses with status 0 have one";
     }
     return NULL;
 }
@@ -196,7 +197,7 @@ size_t frame_missing(struct span in) {
     return frame_len > r.len ? frame_len - r.len : 0;
 }
 
-/* Prefix, key and length of a kind whose message of kind_len bytes comes next. */
+/* Writes the prefix, and the key and length of a kind. The kind's kind_len bytes come next. */
 static RC write_prefix(struct writer *out, uint32_t kind, size_t kind_len, size_t payload_len) {
     size_t header_len = (kind_len > 0x7F ? 3U : 2U) + kind_len;
     TRY(write_u32(out, (uint32_t)(2U + header_len + payload_len)));
@@ -214,9 +215,9 @@ static bool fits(const struct writer *out, size_t header_len, size_t payload_len
     if (payload_len > frame_bytes_max || 2U + header_len > frame_bytes_max - payload_len) {
         return false;
     }
-    size_t room = out->bytes - out->len;
-    return FRAME_PREFIX_BYTES + header_len <= room &&
-           payload_len <= room - FRAME_PREFIX_BYTES - header_len;
+    size_t space = out->bytes - out->len;
+    return FRAME_PREFIX_BYTES + header_len <= space &&
+           payload_len <= space - FRAME_PREFIX_BYTES - header_len;
 }
 
 RC frame_write_header(struct writer *out, const novakms_v1_FrameHeader *header, size_t payload_len,

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The header fields and trailers of gRPC. See grpc.h. */
 #include "wire/grpc.h"
 
 #include <stdio.h>
@@ -82,7 +83,7 @@ bool grpc_is_loopback(struct span host) {
            text_is(host, "localhost");
 }
 
-/* Most names differ in their length already. */
+/* Compares the length first, which rules out most names. */
 #define IS(name, literal) ((name).len == sizeof(literal) - 1 && span_equal(name, SPAN_LIT(literal)))
 
 void grpc_read_field(struct grpc_request *request, const struct method_table *methods,
@@ -106,7 +107,8 @@ void grpc_read_field(struct grpc_request *request, const struct method_table *me
 
 /* ---- Failures ---- */
 
-/* out has three times the room of text. HTTP/2 forbids a blank at either end of a value. */
+/* Percent-encodes text; out must hold three times its length. HTTP/2 forbids a space at either end
+ * of a value. */
 static void write_escaped(struct span text, char *out) {
     static const char digits[] = "0123456789ABCDEF";
     for (size_t i = 0; i < text.len; i++) {
@@ -143,8 +145,8 @@ void grpc_write_failure(const struct status *why, const novakms_v1_ErrorDetails 
     write_escaped(span_str(why->text), out->message);
     out->details[0] = '\0';
     if (details != NULL) {
-        uint8_t room[GRPC_STATUS_BYTES_MAX];
-        struct writer status = { room, 0, sizeof(room) };
+        uint8_t buf[GRPC_STATUS_BYTES_MAX];
+        struct writer status = { buf, 0, sizeof(buf) };
         struct rc rc = write_status(why, details, &status);
         ASSERT(rc.err == E_OK);
         base64_encode(writer_span(&status), out->details);

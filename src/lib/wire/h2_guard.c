@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Size limits and flood protection for HTTP/2 frames. See h2_guard.h. */
 #include "wire/h2_guard.h"
 
 #define PREFACE "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 #define BLOCK_COUNT_MAX 8u
-/* Stock clients spend up to six frames on a call; a trusted one may have 256 calls unanswered. */
-#define CREDIT_PER_ANSWER 8u
+/* Standard clients send up to six frames per call, and a trusted client may have 256 calls in
+ * flight. */
+#define CREDIT_PER_RESPONSE 8u
 #define CREDIT_TRUSTED 4096u
-#define CREDIT_STRANGER 512u
+#define CREDIT_UNAUTHENTICATED 512u
 #define CREDIT_PER_SECOND_TRUSTED 1024u
-#define CREDIT_PER_SECOND_STRANGER 4u
-/* So many bytes of a message pay for a frame. */
+#define CREDIT_PER_SECOND_UNAUTHENTICATED 4u
+/* This many bytes of a message pay for one frame. */
 #define BYTES_PER_CREDIT 512u
 
 enum { TYPE_DATA = 0, TYPE_HEADERS = 1, TYPE_CONTINUATION = 9 };
@@ -17,7 +19,7 @@ enum { TYPE_DATA = 0, TYPE_HEADERS = 1, TYPE_CONTINUATION = 9 };
 static RC pass_preface(struct h2_guard *guard, struct reader *in, const char **why) {
     struct span preface = SPAN_EMPTY;
     ENSURE(read_span(in, sizeof(PREFACE) - 1, &preface).err == E_OK, AGAIN);
-    *why = "this is no HTTP/2; use a gRPC client";
+    *why = "this is not HTTP/2; use a gRPC client";
     ENSURE(span_equal(preface, SPAN_LIT(PREFACE)), MALFORMED);
     guard->has_preface = true;
     return OK;
@@ -39,8 +41,8 @@ static RC charge(struct h2_guard *guard, uint8_t type, uint32_t len, const char 
     if (guard->is_unmetered) {
         return OK;
     }
-    *why = "too many frames that lead to no answer; ping and cancel less often";
-    ENSURE(guard->spent < (guard->is_trusted ? CREDIT_TRUSTED : CREDIT_STRANGER), QUOTA);
+    *why = "too many frames that complete no call; ping and cancel less often";
+    ENSURE(guard->spent < (guard->is_trusted ? CREDIT_TRUSTED : CREDIT_UNAUTHENTICATED), QUOTA);
     guard->spent++;
     return OK;
 }
@@ -53,7 +55,7 @@ RC h2_guard_pass(struct h2_guard *guard, struct reader *in, const char **why) {
     uint32_t len_and_type = 0;
     ENSURE(read_u32(&head, &len_and_type).err == E_OK, AGAIN);
     uint32_t len = len_and_type >> 8;
-    *why = "a frame may have 16384 bytes; send several";
+    *why = "a frame may have at most 16384 bytes; split it";
     ENSURE(len <= H2_PAYLOAD_BYTES_MAX, TOO_BIG);
     struct span frame = SPAN_EMPTY;
     ENSURE(read_span(in, H2_HEAD_BYTES + len, &frame).err == E_OK, AGAIN);
@@ -65,7 +67,7 @@ static void give_back(struct h2_guard *guard, size_t credit) {
 }
 
 void h2_guard_answered(struct h2_guard *guard) {
-    give_back(guard, CREDIT_PER_ANSWER);
+    give_back(guard, CREDIT_PER_RESPONSE);
 }
 
 void h2_guard_sent(struct h2_guard *guard, size_t len) {
@@ -73,5 +75,6 @@ void h2_guard_sent(struct h2_guard *guard, size_t len) {
 }
 
 void h2_guard_tick(struct h2_guard *guard) {
-    give_back(guard, guard->is_trusted ? CREDIT_PER_SECOND_TRUSTED : CREDIT_PER_SECOND_STRANGER);
+    give_back(guard,
+              guard->is_trusted ? CREDIT_PER_SECOND_TRUSTED : CREDIT_PER_SECOND_UNAUTHENTICATED);
 }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* An open-addressing hash table of methods. See method.h. */
 #include "wire/method.h"
 
 #include <string.h>
 
 #define HASHED_BYTES 4
 
-/* FNV-1a of the length and the end, as names begin alike. Not keyed: the table is fixed, so a caller who
- * chooses names finds no chain longer than the table's own. */
+/* FNV-1a of the length and the last bytes, because names share their prefixes. The hash needs no
+ * key: the table is fixed, so an attacker who chooses names cannot lengthen a probe sequence. */
 static uint32_t hash_name(struct span name) {
     uint32_t hash = 2166136261U ^ (uint32_t)name.len;
     for (size_t i = name.len > HASHED_BYTES ? name.len - HASHED_BYTES : 0; i < name.len; i++) {
@@ -28,7 +29,7 @@ static const struct method *find(const struct method_table *table, struct span n
             span_equal((struct span){ (const uint8_t *)method->name, method->name_len }, name)) {
             return method;
         }
-        at = (at + 1) & (METHOD_TABLE_SLOTS - 1); /* Ends: half of the slots are free. */
+        at = (at + 1) & (METHOD_TABLE_SLOTS - 1); /* Terminates: half of the slots are free. */
     }
     *slot = at;
     return NULL;

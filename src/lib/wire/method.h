@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "package.Service/Method" and the generated service descriptors. Pure, no heap. */
+/* Maps method names ("package.Service/Method") to the generated protobuf-c descriptors. No I/O, no
+ * heap. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -14,13 +15,13 @@
 struct method {
     char name[FRAME_METHOD_BYTES_MAX + 1]; /* "novakms.v1.KmsService/Derive" */
     uint16_t name_len;
-    uint16_t service_idx; /* Of the table's services. */
-    uint16_t method_idx;  /* Of the descriptor's methods. */
+    uint16_t service_idx; /* Index among the table's services. */
+    uint16_t method_idx;  /* Index among the service's methods. */
     const ProtobufCMessageDescriptor *input;
     const ProtobufCMessageDescriptor *output;
 };
 
-/* Embedded. Not changed after it is filled: any thread may look up. */
+/* Embedded in its owner. Once it is filled, any thread may look up methods. */
 struct method_table {
     struct method methods[METHOD_COUNT_MAX];
     uint16_t method_count;
@@ -28,14 +29,15 @@ struct method_table {
     uint16_t slots[METHOD_TABLE_SLOTS]; /* Index into methods plus 1; 0 is free. */
 };
 
-/* An empty table. */
+/* Initializes an empty table. */
 void method_table_init(struct method_table *table);
-/* Adds the methods of a service; its index is the number of those added before. TOO_BIG for a name
- * over FRAME_METHOD_BYTES_MAX or too many methods, EXISTS for one that is there. */
+/* Adds the methods of a service. Services are numbered from 0 in the order in which they are added.
+ * TOO_BIG for a name over FRAME_METHOD_BYTES_MAX or too many methods; EXISTS for a duplicate. */
 RC method_table_add(struct method_table *table, const ProtobufCServiceDescriptor *service);
-/* NULL when there is none of that name. */
+/* Returns the method with that name, or NULL. */
 const struct method *method_table_find(const struct method_table *table, struct span name);
 
-/* Writes "package.Service/Method" without a NUL. Gives its span in text. TOO_BIG. */
+/* Writes "package.Service/Method" into text, without a NUL, and points *out at it. TOO_BIG; INVALID
+ * if the service has no such method. */
 RC method_name(const ProtobufCServiceDescriptor *service, unsigned method_idx,
                char text[static FRAME_METHOD_BYTES_MAX], struct span *out);

@@ -190,14 +190,14 @@ static struct date_row date_rows[] = {
     { "starts_within_skew", 5, HOUR, HOUR, 5, CHAIN, E_OK, "" },
     { "starts_past_skew", 6, HOUR, HOUR, 5, CHAIN, E_EXPIRED, "not valid before" },
     { "ends_now", -HOUR, 0, 0, 0, CHAIN, E_OK, "" },
-    { "ended_a_second_ago", -HOUR, -1, -1, 0, CHAIN, E_EXPIRED, "ended" },
+    { "ended_a_second_ago", -HOUR, -1, -1, 0, CHAIN, E_EXPIRED, "expired at" },
     { "ended_within_skew", -HOUR, -5, -5, 5, CHAIN, E_OK, "" },
-    { "ended_past_skew", -HOUR, -6, -6, 5, CHAIN, E_EXPIRED, "ended" },
+    { "ended_past_skew", -HOUR, -6, -6, 5, CHAIN, E_EXPIRED, "expired at" },
     { "24_hours", -HOUR, 23 * HOUR, 23 * HOUR, 0, CHAIN, E_OK, "" },
     { "24_hours_and_a_second", -HOUR, 23 * HOUR + 1, 23 * HOUR + 1, 0, CHAIN, E_TOO_BIG,
       "spans 86401 s" },
-    { "no_time_at_all", 0, 0, 0, 0, CHAIN, E_MALFORMED, "ends before it begins" },
-    { "backwards", 10, -10, -10, 60, CHAIN, E_MALFORMED, "ends before it begins" },
+    { "no_time_at_all", 0, 0, 0, 0, CHAIN, E_MALFORMED, "expires before it becomes valid" },
+    { "backwards", 10, -10, -10, 60, CHAIN, E_MALFORMED, "expires before it becomes valid" },
     { "longer_than_certificate", -HOUR, HOUR, HOUR + 1, 0, CHAIN, E_MALFORMED, "differ" },
     { "before_1970", -(int64_t)NOW - 1, HOUR, HOUR, 0, CHAIN, E_MALFORMED, "differ" },
     { "other_chain", -HOUR, HOUR, HOUR, 0, CHAIN + 1, E_BAD_AUTH, "for chain 84533" },
@@ -301,7 +301,7 @@ static void test_signatures(void **state) {
     expect(&f, &cfg_now, E_OK, "");
     bad.signature.bytes[64] = 2;
     use_binding(&f, &bad);
-    expect(&f, &cfg_now, E_MALFORMED, "no secp256k1 signature");
+    expect(&f, &cfg_now, E_MALFORMED, "not a secp256k1 signature");
     bad = binding;
     bad.signature.bytes[32] |= 0x80; /* More than half the order. */
     use_binding(&f, &bad);

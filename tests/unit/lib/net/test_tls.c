@@ -420,7 +420,7 @@ static RC enclave_encrypt(void *ctx, struct span text, const struct envelope_pub
     }
     *out = (struct identity_tee_proof){ .key = enclave->key.public_key, .nonce = { 7 } };
     return envelope_seal(&(struct envelope){ &enclave->key, receiver, out->nonce }, text,
-                         out->sealed);
+                         out->ciphertext);
 }
 
 static struct identity_credential *offering(enum identity_offer offer, size_t host_len) {
