@@ -47,7 +47,7 @@ ban "$word(sleep|usleep|nanosleep)\(" 'wait for the event, not for time' \
 ban "${word}(f?printf|puts|perror)\(" 'LOG in the node; only programs print' \
     src/lib/{crypto,ethereum,formats,http,identity,net,odyn,platform,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
 ban '#include <curl/' 'only base/http_client.c and base/url.c use libcurl' src/{core,node,client} \
-    src/lib/{accel,crypto,ethereum,formats,http,identity,net,platform,registry,rpc,wire}
+    src/lib/{accel,crypto,ethereum,formats,http,identity,net,odyn,platform,registry,rpc,wire}
 ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.

@@ -21,7 +21,7 @@
 
 _Static_assert(WHERE_BYTES + sizeof(((struct jsonrpc_error *)NULL)->message) + 256 <=
                    STATUS_TEXT_BYTES,
-               "a sentence has room for what a server has said, its name, and our own words");
+               "an error message holds the name of the server, its text and our own text");
 
 struct jsonrpc {
     struct jsonrpc_cfg cfg;
