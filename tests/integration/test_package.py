@@ -52,7 +52,8 @@ def test_all_have_one_version(packages: dict[str, pathlib.Path], root: pathlib.P
 
 
 def test_a_program_is_built_with_the_library(root: pathlib.Path, node: harness.Node) -> None:
-    example = re.findall(r"```c\n(.*?)```", (ROOT / "docs/developers/libnovakms.md").read_text(), re.S)[0]
+    page = (ROOT / "docs/developers/libnovakms.md").read_text()
+    example = re.findall(r"```c\n(.*?)```", page, re.S)[0]
     (root / "app.c").write_text(example)
     flags = run("pkg-config", "--cflags", "--libs", "novakms",
                 PKG_CONFIG_PATH=f"{root}/usr/lib/pkgconfig")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Proof of the enclave key in the TLS identity. The proofs here are written from docs/reference/protocol.md."""
+"""Proof of the enclave key in the TLS identity. The proofs here follow docs/reference/protocol.md."""
 import contextlib
 import hashlib
 import json

@@ -95,7 +95,7 @@ def drill(net: Devnet) -> list[str]:
     if not state["direct"]:
         steps.append(("the dead instances are stopped on chain",
                       [[*devnet, "stop-instance", former_name(node)] for node in net.nodes]))
-    lines = ["# a disaster, by hand (docs/operators/recovery.md); paste one line at a time, this one first",
+    lines = ["# a disaster, by hand (docs/operators/recovery.md); paste it line by line, this one first",
              '    ctl() { %s "$@"; }' % shlex.join(
                  ["env", *through(net), *where, shown(state["programs"]["novakmsctl"])])]
     for number, (title, step) in enumerate(steps, 1):

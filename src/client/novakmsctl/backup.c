@@ -64,10 +64,6 @@ static enum ctl_exit sign_pass(struct ctl_taker *t) {
     return ctl_claim_sign(t->o, &claim, &t->pass);
 }
 
-static ProtobufCBinaryData lend(struct span in) {
-    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
-}
-
 static enum ctl_exit complain(struct rc rc, struct status *why) {
     status_complete(why, rc);
     ctl_complain("%s.", why->text);
@@ -116,8 +112,8 @@ static Novakms__V1__ReadBackupResponse *ask(struct taking *t, const struct curso
     struct ctl_taker *taker = &t->taker;
     Novakms__V1__ReadBackupRequest request = make_request(taker);
     if (cursor != NULL) {
-        request.header = lend((struct span){ cursor->header, cursor->header_len });
-        request.head = lend((struct span){ cursor->head, sizeof(cursor->head) });
+        request.header = ctl_backup_bytes((struct span){ cursor->header, cursor->header_len });
+        request.head = ctl_backup_bytes((struct span){ cursor->head, sizeof(cursor->head) });
     }
     novakms_free(result);
     /* A node that writes only version 1 gets one call at a time, with pauses between them. */
@@ -289,7 +285,7 @@ static RC follow(struct taking *t, const Novakms__V1__ReadBackupResponse *first,
                                            .next = next_cb,
                                            .receive = receive_cb,
                                            .ctx = &f };
-    f.request.header = lend(backup_header_write(&t->to.part.header, header));
+    f.request.header = ctl_backup_bytes(backup_header_write(&t->to.part.header, header));
     f.request.follow = true;
     note_last_head(&f, first);
     ctl_pipeline_run(&pipeline, (struct ctl_pace){ first->chunks.len, first->work_us });
@@ -388,8 +384,8 @@ static void confirm(struct taking *t) {
     if (read_cursor(&t->to.part, t->to.part.count - 1, &end, &why).err == E_OK) {
         request.pass = &taker->pass.message;
         request.permission = taker->o->permission != NULL ? &taker->permission.message : NULL;
-        request.header = lend((struct span){ end.header, end.header_len });
-        request.end = lend((struct span){ end.head, sizeof(end.head) });
+        request.header = ctl_backup_bytes((struct span){ end.header, end.header_len });
+        request.end = ctl_backup_bytes((struct span){ end.head, sizeof(end.head) });
         response = ctl_backup_call(taker->client, "ConfirmBackup", &request.base, &result);
     }
     if (response == NULL) {

@@ -53,3 +53,8 @@ const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
                              char text[static CTL_SUMMARY_BYTES]);
 /* Shows progress on a terminal, rate-limited. The last call must have done == total. */
 void ctl_progress(const char *what, uint64_t done, uint64_t total);
+
+/* Returns a request field that borrows the bytes. Sending a request does not change them. */
+static inline ProtobufCBinaryData ctl_backup_bytes(struct span in) {
+    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
+}

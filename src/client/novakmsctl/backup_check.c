@@ -15,15 +15,11 @@ struct checking {
     bool is_intact;
 };
 
-static ProtobufCBinaryData lend(struct span in) {
-    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
-}
-
 static void init_request(struct checking *k, Novakms__V1__CheckBackupRequest *request) {
     novakms__v1__check_backup_request__init(request);
     request->pass = &k->taker->pass.message;
     request->permission = k->taker->o->permission != NULL ? &k->taker->permission.message : NULL;
-    request->header = lend(backup_header_write(&k->file->header, k->header));
+    request->header = ctl_backup_bytes(backup_header_write(&k->file->header, k->header));
 }
 
 static RC add_chunk(const struct checking *k, size_t idx, struct arena *arena,
@@ -32,9 +28,9 @@ static RC add_chunk(const struct checking *k, size_t idx, struct arena *arena,
     struct backup_chunk chunk;
     TRY(idx == 0 ? OK : backup_file_read(k->file, idx - 1, arena, &previous, why));
     TRY(backup_file_read(k->file, idx, arena, &chunk, why));
-    request->previous = lend(previous.head);
-    request->head = lend(chunk.head);
-    request->body = lend(chunk.body);
+    request->previous = ctl_backup_bytes(previous.head);
+    request->head = ctl_backup_bytes(chunk.head);
+    request->body = ctl_backup_bytes(chunk.body);
     return OK;
 }
 

@@ -198,7 +198,7 @@ static void print_custodians(const recovery_state *state) {
                state->n_custodians);
     }
     if (state->is_data_held) {
-        printf("data is not served: restore a backup, or say that there is none with `novakmsctl "
+        printf("data is not served: restore a backup, or resume without one with `novakmsctl "
                "recovery resume`\n");
     }
 }

@@ -60,10 +60,6 @@ static void restoring_close(struct restoring *r) {
     backup_file_close(&r->file);
 }
 
-static ProtobufCBinaryData lend(struct span in) {
-    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
-}
-
 static void pause_ms(long ms) {
     const struct timespec span = { .tv_nsec = ms * 1000000L };
     (void)nanosleep(&span, NULL);
@@ -181,7 +177,7 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
     Novakms__V1__ShowBackupRequest request = NOVAKMS__V1__SHOW_BACKUP_REQUEST__INIT;
     struct backup_terms *terms = &r->claim.terms;
     request.pass = r->is_old_node ? &r->pass.message : NULL;
-    request.header = lend(r->encoded_header);
+    request.header = ctl_backup_bytes(r->encoded_header);
     request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
     request.app_id = r->o->app_id;
     request.salvage = r->o->salvage;
@@ -451,14 +447,14 @@ static restore_response *send_part(struct restoring *r, const struct backup_chun
     Novakms__V1__SelectionDigest selection = NOVAKMS__V1__SELECTION_DIGEST__INIT;
     ProtobufCBinaryData keys[CTL_OPERAND_COUNT_MAX];
     for (size_t i = 0; i < r->wanted.key_count; i++) {
-        keys[i] = lend(r->keys[i]);
+        keys[i] = ctl_backup_bytes(r->keys[i]);
     }
     terms.nonce = r->claim.terms.nonce;
     terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
     terms.salvage_parts = r->o->salvage ? r->part_count : 0;
     request.terms = r->claim.right == BACKUP_RESTORE ? &terms : NULL;
     request.pass = &r->pass.message;
-    request.header = lend(r->encoded_header);
+    request.header = ctl_backup_bytes(r->encoded_header);
     request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
     request.restore_id = (ProtobufCBinaryData){ sizeof(r->id), r->id };
     request.app_id = r->o->app_id;
@@ -468,12 +464,12 @@ static restore_response *send_part(struct restoring *r, const struct backup_chun
         selection.hash = (ProtobufCBinaryData){ BACKUP_HASH_BYTES, r->claim.terms.selection };
         terms.selection = &selection;
     } else {
-        request.head = lend(part->head);
-        request.body = lend(part->body);
+        request.head = ctl_backup_bytes(part->head);
+        request.body = ctl_backup_bytes(part->body);
         request.part = idx;
         request.n_keys = r->wanted.key_count;
         request.keys = keys;
-        request.prefix = lend(r->wanted.prefix);
+        request.prefix = ctl_backup_bytes(r->wanted.prefix);
     }
     return (restore_response *)ctl_backup_call(r->client, "RestoreBackup", &request.base, result);
 }

@@ -111,7 +111,7 @@ struct node {
 
 /* Fails a readiness check with reason, or passes it if reason is NULL. Logs if the node's
  * overall state changes. Any thread. */
-void node_set_gate(struct node *node, enum readiness_check gate, const char *reason);
+void node_set_readiness(struct node *node, enum readiness_check check, const char *reason);
 uint64_t node_unix_ms(const struct node *node);
 
 /* Creates a credential and a TLS configuration for it. The caller owns *out. Blocks. */

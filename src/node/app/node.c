@@ -531,7 +531,7 @@ static void end_cb(void *ctx, int signum, bool is_again) {
     uint64_t timeout_ms = node->cfg->config->drain_timeout_s * 1000;
     LOG(INFO, "node.signal", "signal=%d name=%s draining timeout_ms=%" PRIu64, signum,
         signals_name(signum), timeout_ms);
-    node_set_gate(node, READINESS_CHECK_STOPPING, "the node is stopping");
+    node_set_readiness(node, READINESS_CHECK_STOPPING, "the node is stopping");
     node->drain_at_ms = clock_mono_ms();
     if (has_others(node)) {
         service_readiness_hand_over(&node->readiness);

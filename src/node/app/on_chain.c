@@ -20,7 +20,7 @@
 /* ---- On the driver's thread ---- */
 
 static void reason_cb(void *ctx, const char *reason) {
-    node_set_gate(ctx, READINESS_CHECK_BOOTSTRAP, reason);
+    node_set_readiness(ctx, READINESS_CHECK_BOOTSTRAP, reason);
 }
 
 static void wallet_cb(void *ctx, const struct wallet *wallet) {
@@ -135,7 +135,7 @@ static void answer_cb(void *ctx, const struct share_question *ask,
 /* ---- On the cluster's thread ---- */
 
 static void cluster_reason_cb(void *ctx, const char *reason) {
-    node_set_gate(ctx, READINESS_CHECK_REPLICA, reason);
+    node_set_readiness(ctx, READINESS_CHECK_REPLICA, reason);
 }
 
 /* ---- On the controlling thread ---- */
@@ -196,11 +196,11 @@ void node_on_chain_init(struct node *node) {
     ASSERT(pthread_mutex_init(&node->chain_mutex, NULL) == 0);
     ASSERT(pthread_cond_init(&node->chain_changed, NULL) == 0);
     if (node->cfg->is_on_chain) {
-        node_set_gate(node, READINESS_CHECK_BOOTSTRAP, "the node is becoming ready");
-        node_set_gate(node, READINESS_CHECK_REPLICA,
-                      "the other members' data has not been fetched yet");
-        node_set_gate(node, READINESS_CHECK_IDENTITY,
-                      "the TLS credential has not been created yet");
+        node_set_readiness(node, READINESS_CHECK_BOOTSTRAP, "the node is becoming ready");
+        node_set_readiness(node, READINESS_CHECK_REPLICA,
+                           "the other members' data has not been fetched yet");
+        node_set_readiness(node, READINESS_CHECK_IDENTITY,
+                           "the TLS credential has not been created yet");
     }
 }
 

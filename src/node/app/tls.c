@@ -130,7 +130,7 @@ static void say_without(struct node *node) {
     if (has_none || node_unix_ms(node) / 1000 >= node->not_after_unix_s) {
         struct status why = node->renew_why;
         status_lead(&why, "the TLS credential could not be %s: ", has_none ? "created" : "renewed");
-        node_set_gate(node, READINESS_CHECK_IDENTITY, why.text);
+        node_set_readiness(node, READINESS_CHECK_IDENTITY, why.text);
     }
 }
 
@@ -180,7 +180,7 @@ static void finish_renewal(struct node *node) {
     }
     node->renew_failure_count = 0;
     node_tls_watch(node, node->renewed);
-    node_set_gate(node, READINESS_CHECK_IDENTITY, NULL);
+    node_set_readiness(node, READINESS_CHECK_IDENTITY, NULL);
     char not_after[CLOCK_TEXT_BYTES];
     LOG(INFO, "tls.renew", "done not_after=\"%s\" port=%u",
         clock_text(node->not_after_unix_s, not_after), (unsigned)rpc_server_port(node->server));
@@ -217,7 +217,8 @@ static void renew_cb(uv_timer_t *timer) {
 }
 
 void node_tls_renew(struct node *node) {
-    node_set_gate(node, READINESS_CHECK_IDENTITY, "the wallet's TLS credential is being created");
+    node_set_readiness(node, READINESS_CHECK_IDENTITY,
+                       "the wallet's TLS credential is being created");
     node->not_after_unix_s = 0; /* The credential in use is out of date. */
     service_status_set_tls(node->status, 0);
     if (node->renewing) {

@@ -22,8 +22,8 @@
 /* Longer than the pull backoff, within which refused records are requested again. */
 #define HARD_REFUSAL_HOLD_MS 10000u
 
-void node_set_gate(struct node *node, enum readiness_check gate, const char *reason) {
-    if (!service_readiness_set(&node->readiness, gate, reason)) {
+void node_set_readiness(struct node *node, enum readiness_check check, const char *reason) {
+    if (!service_readiness_set(&node->readiness, check, reason)) {
         return;
     }
     struct status why;
@@ -71,7 +71,7 @@ static void watch_clock(struct node *node) {
     }
     if (is_right) {
         atomic_store(&node->is_step_dated, false);
-        node_set_gate(node, READINESS_CHECK_CLOCK, NULL);
+        node_set_readiness(node, READINESS_CHECK_CLOCK, NULL);
         return;
     }
     struct status why;
@@ -79,7 +79,7 @@ static void watch_clock(struct node *node) {
                "the clock stepped by more than MAX_CLOCK_SKEW_MS (%" PRIu64
                " ms): the node is waiting until the chain and most members confirm the new time",
                node->cfg->config->clock_skew_max_ms);
-    node_set_gate(node, READINESS_CHECK_CLOCK, why.text);
+    node_set_readiness(node, READINESS_CHECK_CLOCK, why.text);
 }
 
 /* An unreadable registry takes the node out of service only when the cached data is too old.
@@ -161,12 +161,12 @@ static void watch_memory(struct node *node) {
     if (count != node->hard_refusal_count) {
         node->hard_refusal_count = count;
         node->hard_refusal_at_ms = now_ms;
-        node_set_gate(
+        node_set_readiness(
             node, READINESS_CHECK_MEMORY,
             "the node has too little memory for the other members' data: raise MAX_STORE_BYTES "
             "and the memory on all of them, or delete data");
     } else if (now_ms - node->hard_refusal_at_ms > HARD_REFUSAL_HOLD_MS) {
-        node_set_gate(node, READINESS_CHECK_MEMORY, NULL);
+        node_set_readiness(node, READINESS_CHECK_MEMORY, NULL);
     }
 }
 
@@ -174,7 +174,7 @@ static void watch_registry(struct node *node) {
     struct status why;
     if (registry_service_members(node->registry, node->members, &why).err != E_OK) {
         status_lead(&why, "the registry cannot be read: ");
-        node_set_gate(node, READINESS_CHECK_REGISTRY, why.text);
+        node_set_readiness(node, READINESS_CHECK_REGISTRY, why.text);
         return;
     }
     service_status_set_members(node->status, node->members);
@@ -184,10 +184,10 @@ static void watch_registry(struct node *node) {
                    "this node's wallet %s is not an active, verified instance of KMS app %" PRIu64
                    " in the registry",
                    wallet_format(&node->wallet, wallet), node->cfg->config->kms_app_id);
-        node_set_gate(node, READINESS_CHECK_REGISTRY, why.text);
+        node_set_readiness(node, READINESS_CHECK_REGISTRY, why.text);
         return;
     }
-    node_set_gate(node, READINESS_CHECK_REGISTRY, NULL);
+    node_set_readiness(node, READINESS_CHECK_REGISTRY, NULL);
 }
 
 static void log_ready(const struct node *node, const struct node_ready *ready) {
@@ -245,7 +245,7 @@ void node_watch_start(struct node *node) {
                                     "the registry has not been read yet");
         (void)service_readiness_set(&node->readiness, READINESS_CHECK_STARTING, NULL);
     }
-    node_set_gate(node, READINESS_CHECK_STARTING, NULL);
+    node_set_readiness(node, READINESS_CHECK_STARTING, NULL);
     uint64_t repeat_ms = node->cfg->is_on_chain ? WATCH_BECOMING_READY_MS : WATCH_STARTING_MS;
     ASSERT(uv_timer_start(&node->watch_timer, watch_cb, 0, repeat_ms) == 0);
 }

@@ -67,14 +67,14 @@ static void test_a_newcomer_asks_again(void **state) {
 }
 
 enum birth_fault {
-    BIRTH_UNSHARED,  /* The founder gave the secret to nobody: it does not know who has it. */
-    BIRTH_LATE,      /* Others may have waited long enough meanwhile. */
-    BIRTH_SECOND,    /* An earlier incarnation of the member may have been in service. */
-    BIRTH_RESET,     /* Another incarnation of the same boot. */
-    BIRTH_STRANGER,  /* Somebody came into service without the founder. */
-    BIRTH_CHANGED,   /* A member left, or came back as another, after some were let in. */
-    BIRTH_FOUNDER_2, /* The founder is another incarnation. */
-    BIRTH_HASTY,     /* One that was let in began again, and serves as it waited for nobody. */
+    BIRTH_UNSHARED,        /* The founder gave the secret to nobody: it does not know who has it. */
+    BIRTH_LATE,            /* Others may have waited long enough meanwhile. */
+    BIRTH_SECOND,          /* An earlier incarnation of the member may have been in service. */
+    BIRTH_RESET,           /* Another incarnation of the same boot. */
+    BIRTH_UNAUTHENTICATED, /* Somebody came into service without the founder. */
+    BIRTH_CHANGED,         /* A member left, or came back as another, after some were let in. */
+    BIRTH_FOUNDER_2,       /* The founder is another incarnation. */
+    BIRTH_HASTY, /* One that was let in began again, and serves as it waited for nobody. */
 };
 static struct birth_row {
     const char *name;
@@ -82,7 +82,7 @@ static struct birth_row {
 } birth_rows[] = {
     { "unshared", BIRTH_UNSHARED },         { "late", BIRTH_LATE },
     { "second_incarnation", BIRTH_SECOND }, { "after_a_reset", BIRTH_RESET },
-    { "stranger", BIRTH_STRANGER },         { "members_changed", BIRTH_CHANGED },
+    { "stranger", BIRTH_UNAUTHENTICATED },  { "members_changed", BIRTH_CHANGED },
     { "founder_again", BIRTH_FOUNDER_2 },   { "hasty_second_incarnation", BIRTH_HASTY },
 };
 
@@ -154,7 +154,7 @@ static void test_no_newcomer(void **state) {
         pull_next(&pull, &c.nodes[4], &c.nodes[0]);
         assert_true(pull_serve(&pull, true));
         node_begin_again(&c.nodes[4], 51);
-    } else if (row->fault == BIRTH_STRANGER) {
+    } else if (row->fault == BIRTH_UNAUTHENTICATED) {
         replica_set_secret(c.nodes[3].replica, (const uint8_t[REPLICA_HASH_BYTES]){ 9 }, false);
         replica_set_secret(c.nodes[3].replica, fixture_hash, true);
         pull_round(&c, &c.nodes[3], 1);
