@@ -97,10 +97,10 @@ def test_credentials_are_sent_and_not_shown(node):
     with Proxy(node.rpc, check) as proxy:
         code, _, err = whoami(node, HTTPS_PROXY="http://me:open%20sesame@" + proxy.address)
         assert code == 0, err
-        code, _, err = whoami(node, HTTPS_PROXY="http://me:wrong@" + proxy.address)
+        code, _, err = whoami(node, HTTPS_PROXY="http://me:hunter2@" + proxy.address)
     assert code == 5
     assert "the proxy at %s: it answers 407: the credentials are missing or wrong" % proxy.address in err
-    assert "wrong" not in err and "Basic" not in err
+    assert "hunter2" not in err and "Basic" not in err
 
 
 def answer(data):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The web server that ends TLS before a host's enclaves: Caddy, with the platform's routing and else its
+"""The web server that terminates TLS for a host's enclaves: Caddy, with the platform's routing and else its
 own defaults. Everything is in one directory, and it listens on one port of loopback."""
 from __future__ import annotations
 

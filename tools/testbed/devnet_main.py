@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nova KMS as it is deployed, on this machine: an EVM chain (anvil) with the contracts, a proxy that
-ends TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with what
-its enclave has: Odyn, and Helios before the chain (stand-ins). Each has a cable that can be cut
+terminates TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with what
+its enclave has: Odyn, and Helios before the chain (stand-ins). Each has a link that can be cut
 (tools/testbed/devnet-wire). Everything listens on loopback, on free ports, and lives in one directory.
 
 With --direct nodes are run as somebody does who runs the image himself: their TLS port is published,
@@ -136,7 +136,7 @@ def add_starting(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--direct", action="store_true",
                         help="publish the TLS port of the nodes, without the platform's proxy")
     parser.add_argument("--wires", action=argparse.BooleanOptionalAction,
-                        help="with --direct: a cable for each node, to cut (with more than one node)")
+                        help="with --direct: a network link for each node (with more than one node)")
     parser.add_argument("--custodians", action=argparse.BooleanOptionalAction, default=True,
                         help="make five custodians, three of whom can recover the cluster")
     add_settings(parser)
@@ -222,9 +222,9 @@ FAULTS: tuple[Command, ...] = (
     ("kill", "end a node with SIGKILL", (NODE,), lambda net, o: net.kill(net.node(o.node))),
     ("stop", "end a node with SIGTERM: it hands over what only it has (with --direct)", (NODE,),
      lambda net, o: net.stop(net.node(o.node))),
-    ("cut", "cut a node's cable: what is connected is dropped, and new connections too", (NODE,),
+    ("cut", "cut a node's network: drop its connections, and refuse new ones", (NODE,),
      obey("cut")),
-    ("hang", "let nothing through a node's cable, and end nothing", (NODE,), obey("hang")),
+    ("hang", "drop a node's traffic, but keep its connections open", (NODE,), obey("hang")),
     ("heal", "reconnect a node's network", (NODE,), obey("heal")),
     ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
      reload_proxy),
@@ -237,7 +237,7 @@ INSTANCE: Operand = ("instance", {"help": "node-1, ..., sample, or node-1.1: the
                                   "node-1 was, before another took its place"})
 STATUS: Operand = ("status", {"choices": [s.lower() for s in APP_STATUS]})
 OPERATIONS: tuple[Command, ...] = (
-    ("stop-instance", "end an instance in order", (INSTANCE,), lambda net, o: net.platform(
+    ("stop-instance", "stop an instance on chain", (INSTANCE,), lambda net, o: net.platform(
         "stopInstance(address)", net.instance(o.instance)["wallet"])),
     ("fail-instance", "mark an instance as failed", (INSTANCE,), lambda net, o: net.platform(
         "failInstance(address)", net.instance(o.instance)["wallet"])),

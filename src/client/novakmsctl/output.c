@@ -390,7 +390,7 @@ static enum ctl_exit exit_of(enum novakms_code code) {
 void ctl_show_text_to_sign(const char *text) {
     printf("The owner of KMSRegistry signs this text:\n\n    %s\n\n"
            "    cast wallet sign --ledger '%s'\n"
-           "    cast wallet sign --interactive '%s'    asks for the private key\n\n"
+           "    cast wallet sign --interactive '%s'    # asks for the private key\n\n"
            "A multisig or another contract signs it as a message (EIP-1271).\n\n",
            text, text, text);
 }
