@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The web server that terminates TLS for a host's enclaves: Caddy, with the platform's routing and else its
-own defaults. Everything is in one directory, and it listens on one port of loopback."""
+"""The web server that terminates TLS for a host's enclaves: Caddy, with the platform's routing and
+otherwise its own defaults. Everything is in one directory, and it listens on one loopback port."""
 from __future__ import annotations
 
 import json

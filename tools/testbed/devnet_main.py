@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nova KMS as it is deployed, on this machine: an EVM chain (anvil) with the contracts, a proxy that
-terminates TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with what
-its enclave has: Odyn, and Helios before the chain (stand-ins). Each has a link that can be cut
+terminates TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with
+stand-ins for its enclave's Odyn and Helios. Each node has a network link that can be cut
 (tools/testbed/devnet-wire). Everything listens on loopback, on free ports, and lives in one directory.
 
 With --direct nodes are run as somebody does who runs the image himself: their TLS port is published,
