@@ -215,12 +215,19 @@ RC tls_config_client(struct tls_config **out, const struct tls_client_cfg *cfg) 
 }
 
 RC tls_config_for_session(struct tls_config **out, const struct tls_config *shared) {
-    const struct tls_client_cfg cfg = { .verify = shared->verify,
-                                        .alpn = shared->alpn[0],
-                                        .needs_tls13 = shared->needs_tls13 };
-    TRY(tls_config_client(out, &cfg));
-    (*out)->credential = identity_credential_ref(shared->credential);
-    (*out)->prover = shared->prover;
+    *out = NULL;
+    AUTO(tls_config_close) struct tls_config *config = new_config(false, &shared->verify);
+    ENSURE(config != NULL, NOMEM);
+    config->alpn[0] = shared->alpn[0];
+    config->needs_tls13 = shared->needs_tls13;
+    config->prover = shared->prover;
+    TRY(fill(config, NULL, config->alpn));
+    if (config->needs_tls13) {
+        require_tls13(&config->conf);
+    }
+    config->credential = identity_credential_ref(shared->credential);
+    *out = config;
+    config = NULL;
     return OK;
 }
 
