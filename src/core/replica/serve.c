@@ -101,6 +101,9 @@ static bool take_request(struct replica *r, struct member *m, const struct repli
         refuse(why, STATUS_INVALID_ARGUMENT, "known names a writer twice");
         return false;
     }
+    if (q->state.in_service) {
+        m->peer.asked_in_service_ms = now->mono_ms;
+    }
     hear_state(m, &q->state, now);
     newcomer_hear(r, m, &q->state);
     member_hear_vote(r, m, &q->state, now);

@@ -61,6 +61,7 @@ struct peer {
     struct report report; /* Written by voters_hear. */
     struct pass pass;     /* Written by voters_note_pass. */
     enum reach reach;
+    uint64_t asked_in_service_ms; /* When it last sent a request while in service; 0: never. */
     bool has_asked; /* The replica holds the version vector of a request from this peer. */
 };
 

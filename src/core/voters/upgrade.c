@@ -20,6 +20,13 @@ static bool has_old_peer(const struct membership *ms, bool must_be_recent) {
     return has;
 }
 
+/* A member that this node cannot reach, and knows only from its requests, still serves the others. */
+static bool may_acknowledge_writes(const struct membership *ms, const struct peer *p) {
+    return membership_is_living(ms, p) ||
+           (p->asked_in_service_ms != 0 &&
+            ms->now_ms < p->asked_in_service_ms + ms->cfg.voter_silence_ms);
+}
+
 /* Pre-voting members can acknowledge writes only while a majority of the listed members is alive. Their
  * last writes are here once a read quorum was pulled after that. If most listed members stay silent, the
  * wait ends after silent_keep_ms. */
@@ -28,7 +35,7 @@ void upgrade_step(struct voters *v) {
     size_t living_count = 0;
     size_t pulled_count = 0;
     for (size_t i = 0; i < ms->count; i++) {
-        living_count += membership_is_living(ms, ms->peers[i]) ? 1 : 0;
+        living_count += may_acknowledge_writes(ms, ms->peers[i]) ? 1 : 0;
         pulled_count += ms->peers[i]->pass.turn > v->old_turn ? 1 : 0;
     }
     uint64_t keep_ms = ms->cfg.silent_keep_ms;

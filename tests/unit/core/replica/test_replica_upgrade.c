@@ -86,6 +86,29 @@ static void test_a_member_of_the_first_release_is_upgraded(void **state) {
     cluster_close(&c);
 }
 
+/* The founder receives requests, but reaches nobody. The pre-voting member writes with the second node and
+ * is then upgraded. The founder must still report that the listed members count. */
+static void test_an_upgrade_seen_only_through_requests(void **state) {
+    (void)state;
+    open_as(3, 0, (struct how){ .leave_ms = LEAVE_MS, .old = 4 });
+    struct replica_now now = now_of(&c.nodes[0]);
+    replica_note_shared(c.nodes[0].replica, &now);
+    apart[0] = 6;
+    live(7, 3000);
+    struct store_stamp stamp = fixture_put(c.nodes[2].store, "w", "v", 0, world.unix_ms).stamp;
+    live(7, 1000);
+    assert_true(replica_has_quorum(c.nodes[2].replica, &stamp));
+    how.old = 0;
+    boot_again(2, 50);
+    live(5, 2000);
+    assert_false(is_in_service(&c.nodes[2]));
+    apart[0] = 0;
+    live(7, 2 * FIXTURE_WAIT_MS);
+    assert_true(is_in_service(&c.nodes[2]));
+    assert_value(c.nodes[2].store, "w", world.unix_ms, "v");
+    cluster_close(&c);
+}
+
 /* Two of the first release agree with the founder, and the second node does not reach them. The third one
  * starts from the second, and must be told that there are such. */
 static void test_who_has_not_heard_the_first_release(void **state) {
@@ -125,6 +148,7 @@ int main(void) {
         cmocka_unit_test(test_a_member_of_the_first_release_and_a_founder_behind),
         cmocka_unit_test(test_a_member_of_the_first_release_and_a_voter_cut_off),
         cmocka_unit_test(test_a_member_of_the_first_release_is_upgraded),
+        cmocka_unit_test(test_an_upgrade_seen_only_through_requests),
         cmocka_unit_test(test_who_has_not_heard_the_first_release),
         cmocka_unit_test(test_a_member_of_the_first_release_has_ended),
     };
