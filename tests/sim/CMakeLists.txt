@@ -1,5 +1,5 @@
 # The simulator: the pure modules of a whole cluster in one process.
-set(sources chain.c check.c client.c conditional.c disaster.c driver.c fault.c hostile.c linear.c net.c
+set(sources chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
   node.c peer.c queue.c reading.c restore.c survivor.c tally.c vote.c world.c)
 
 # Two pieces of later modules that nodes' decisions need; they are as pure.

@@ -184,6 +184,7 @@ static void go_on(struct world *w, struct machine *m) {
     if (rc.err != E_OK) {
         TRACE(w, "n%u: the restore has failed: %s", m->idx, why.text);
         world_count(w, TALLY_RESTORE_REFUSED);
+        w->disaster.too_early_ms = rc.err == E_FUTURE ? w->now_ms : w->disaster.too_early_ms;
         w->disaster.is_copy_gone = rc.err == E_DENIED; /* No later try can succeed. */
         backup_restorer_close(&restore->restorer);
     }

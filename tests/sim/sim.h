@@ -355,6 +355,7 @@ struct disaster {
     enum story story;
     struct machine *survivor;  /* NULL until the story begins. */
     size_t return_first_write; /* The first write after the survivor became unreachable. */
+    uint64_t too_early_ms;     /* When a restore last failed on a record dated in the future. */
     uint64_t last_reset_ms;    /* When a node last dropped its data. */
     uint64_t last_copy_at_ms;  /* No backup is taken later; 0: no limit. */
     bool is_drawn;             /* Most seeds have none. */
@@ -617,6 +618,8 @@ void check_read(struct world *w, struct machine *m, struct client *c, unsigned c
 void check_absent(struct world *w, struct machine *m, unsigned cell, uint64_t asked_at_ms);
 bool check_converged(struct world *w, char why[static 200]);
 void check_end(struct world *w);
+/* Returns a node that serves, or NULL. */
+struct machine *check_any_serving(struct world *w);
 /* Writes each node's data to the trace. */
 void check_show(struct world *w);
 bool check_nothing_dead(struct world *w);

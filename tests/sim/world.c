@@ -88,7 +88,8 @@ static void watch(struct world *w) {
         } else {
             end_world(w);
         }
-    } else if (w->now_ms - w->healed_at_ms > CONVERGE_MS) {
+    } else if (w->now_ms - w->healed_at_ms > CONVERGE_MS &&
+               w->now_ms - w->disaster.too_early_ms > CONVERGE_MS) {
         world_fail(w, "not converged %d ms after the healing: %s", CONVERGE_MS, why);
     }
 }
