@@ -16,7 +16,7 @@ function(nova_fault name)
 endfunction()
 
 if(NOVA_ACCELERATE)
-  nova_fault(accel MODULES crypto LIBRARIES OpenSSL::Crypto Threads::Threads)
+  nova_fault(accel MODULES crypto LIBRARIES Gmp::Gmp)
   nova_accelerate(fault_accel)
 endif()
 nova_fault(auth MODULES auth)

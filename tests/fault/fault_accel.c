@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every allocation under the accelerated functions fails once: ours, mbedTLS's (linked statically, so
- * --wrap reaches it) and libcrypto's (through its allocation hooks). Each call must either report that
- * memory ran out or return the right result. libsodium and nettle do not allocate. */
+/* Every allocation under the accelerated functions fails once: ours and mbedTLS's (linked statically,
+ * so --wrap reaches it). Each call must either report that memory ran out or return the right result.
+ * GMP cannot report a failure, so it must not use the heap at all. libsodium does not allocate. */
 #define MBEDTLS_ALLOW_PRIVATE_ACCESS
-#include <pthread.h>
-
-#include <openssl/crypto.h>
-#include <openssl/err.h>
+#include <gmp.h>
 
 #include "accel/accel.h"
 #include "accel/curves.h"
@@ -31,29 +28,16 @@ struct row {
     void (*check)(struct world *w); /* Of a result; NULL if the code is all there is. */
 };
 
-static unsigned libcrypto_failure_count;
+static unsigned gmp_heap_count;
 
-static void *counted(void *ptr) {
-    libcrypto_failure_count += ptr == NULL ? 1 : 0;
-    return ptr;
+static void *allocate_cb(size_t bytes) {
+    gmp_heap_count++;
+    return malloc(bytes);
 }
 
-static void *malloc_cb(size_t bytes, const char *file, int line) {
-    (void)file;
-    (void)line;
-    return counted(fault_malloc(bytes));
-}
-
-static void *realloc_cb(void *ptr, size_t bytes, const char *file, int line) {
-    (void)file;
-    (void)line;
-    return counted(realloc(ptr, bytes));
-}
-
-static void free_cb(void *ptr, const char *file, int line) {
-    (void)file;
-    (void)line;
-    free(ptr);
+/* Runs before the constructor of accel/scratch.c, which then takes allocate_cb for GMP's own. */
+__attribute__((constructor(101))) static void count_gmp_heap(void) {
+    mp_set_memory_functions(allocate_cb, NULL, NULL);
 }
 
 static int draw(void *ctx, unsigned char *out, size_t len) {
@@ -136,7 +120,6 @@ static void world_init(struct world *w, mbedtls_ecp_group_id curve) {
     assert_false(mbedtls_ecp_gen_privkey(&p->grp, &p->d, draw, NULL));
     assert_false(stock_ecp_mul(&p->grp, &p->Q, &p->d, &p->grp.G, draw, NULL));
     assert_false(stock_ecp_mul(&p->grp, &w->want, &p->d, &p->Q, draw, NULL));
-    /* This also runs libcrypto's one-time setup, as the node's first certificate does at startup. */
     assert_true(curve != P256 || sign(w) == 0);
 }
 
@@ -146,64 +129,54 @@ static void world_close(struct world *w) {
     mbedtls_ecp_point_free(&w->want);
 }
 
-struct round {
-    const struct row *row;
-    struct world *world;
-    unsigned nth;
-    int code;
-    int next_code; /* Of the same call afterwards, if the first one failed. */
-    unsigned long queued_error;
-};
-
-static void *run_round(void *arg) {
-    struct round *round = arg;
-    fault_arm(round->nth);
-    round->code = round->row->run(round->world);
-    (void)fault_disarm();
-    round->queued_error = ERR_peek_error();
-    round->next_code =
-        round->code == round->row->want ? round->code : round->row->run(round->world);
-    return NULL;
-}
-
 static bool is_out_of_memory(int code) {
     return code == MBEDTLS_ERR_ECP_ALLOC_FAILED || code == MBEDTLS_ERR_MPI_ALLOC_FAILED ||
            code == MBEDTLS_ERR_CIPHER_ALLOC_FAILED;
 }
 
-/* Each round has a new thread, because libcrypto allocates a thread's random generator and error queue
- * during that thread's first handshake. */
 static void test_each_allocation(void **state) {
     const struct row *row = *state;
     struct world w = { 0 };
     unsigned failure_count = 0;
+    gmp_heap_count = 0;
     world_init(&w, row->curve);
-    libcrypto_failure_count = 0;
     FAULT_EACH(nth) {
-        struct round round = { .row = row, .world = &w, .nth = nth };
-        pthread_t thread = 0;
         mbedtls_ecp_point_free(&w.product);
-        assert_false(pthread_create(&thread, NULL, run_round, &round));
-        assert_false(pthread_join(thread, NULL));
-        if (round.code != row->want && !(fault_was_hit() && is_out_of_memory(round.code))) {
-            fail_msg("allocation %u: code %d", nth, round.code);
+        fault_arm(nth);
+        int code = row->run(&w);
+        bool has_failed = fault_disarm();
+        if (code != row->want) {
+            if (!has_failed || !is_out_of_memory(code)) {
+                fail_msg("allocation %u: code %d", nth, code);
+            }
+            failure_count++;
+            assert_int_equal(row->run(&w), row->want);
         }
-        failure_count += round.code != row->want ? 1 : 0;
-        assert_int_equal(round.queued_error, 0);
-        assert_int_equal(round.next_code, row->want);
         if (row->check != NULL) {
             row->check(&w);
         }
     }
-    assert_true(failure_count > 0);
-    assert_int_equal(libcrypto_failure_count > 0, row->curve == P256);
+    assert_int_equal(failure_count > 0, row->run != sign); /* Signing allocates nothing. */
+    assert_int_equal(gmp_heap_count, 0);
     world_close(&w);
 }
 
+static void test_other_users_of_gmp_keep_their_allocator(void **state) {
+    (void)state;
+    mpz_t number = { 0 };
+    gmp_heap_count = 0;
+    mpz_init_set_ui(number, 1);
+    mpz_mul_2exp(number, number, 100000);
+    assert_int_equal(mpz_sizeinbase(number, 2), 100001);
+    mpz_clear(number);
+    assert_true(gmp_heap_count > 0);
+}
+
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(rows)];
-    size_t count = 0;
-    ASSERT(CRYPTO_set_mem_functions(malloc_cb, realloc_cb, free_cb) == 1);
+    struct CMUnitTest tests[TEST_ROWS(rows) + 1] = {
+        cmocka_unit_test(test_other_users_of_gmp_keep_their_allocator),
+    };
+    size_t count = 1;
     TEST_ADD_ROWS(tests, count, test_each_allocation, rows);
     return _cmocka_run_group_tests("fault_accel", tests, count, NULL, NULL);
 }

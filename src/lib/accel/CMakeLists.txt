@@ -13,11 +13,12 @@ function(nova_accelerate)
 endfunction()
 
 if(NOVA_ACCELERATE)
-  nova_pkg(OpenSSL::Crypto libcrypto)
+  nova_pkg(Nettle::Hogweed hogweed)
+  nova_pkg(Gmp::Gmp gmp)
   nova_module(accel
-    SOURCES curves.c ecp.c gcm.c
+    SOURCES curves.c ecp.c gcm.c scratch.c
     MODULES base crypto
-    LIBRARIES MbedTLS::mbedcrypto OpenSSL::Crypto Sodium::Sodium)
+    LIBRARIES MbedTLS::mbedcrypto Nettle::Hogweed Nettle::Nettle Gmp::Gmp Sodium::Sodium)
   file(STRINGS accel.h lines REGEX "^ACCEL_WRAP")
   string(REGEX MATCHALL "[a-z][a-z0-9_]+" names "${lines}")
   list(TRANSFORM names PREPEND LINKER:--wrap=mbedtls_)

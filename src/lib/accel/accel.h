@@ -45,7 +45,7 @@ ACCEL_WRAP(gcm_update_ad);
 /* mbedTLS still handles curves other than P-256 and X25519, and still validates keys and points. */
 ACCEL_WRAP(ecp_mul);
 ACCEL_WRAP(ecp_mul_restartable);
-/* A signature's nonce is a hash of the key, the message and libcrypto's randomness, so signatures
+/* A signature's nonce is a hash of the key, the message and the kernel's randomness, so signatures
  * are not deterministic. Only signatures in strict DER verify. */
 ACCEL_WRAP(ecdsa_write_signature);
 ACCEL_WRAP(ecdsa_read_signature);

@@ -1,30 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-256 and X25519 on top of libcrypto and libsodium. See curves.h. This file uses the older EC_KEY
- * API, because EVP_PKEY rebuilds the curve for each key, which takes as long as signing. */
-#define OPENSSL_API_COMPAT 10101
+/* P-256 on top of nettle's hogweed, and X25519 on top of libsodium. See curves.h.
+ *
+ * GMP's integers (mpz_t) drop leading zeros, so their timing depends on the value. They hold only
+ * public values here. Private keys and shared points are copied as arrays of limbs of fixed size. */
 #include "accel/curves.h"
 
-#include <errno.h>
-#include <stdatomic.h>
-
-#include <openssl/ec.h>
-#include <openssl/err.h>
-#include <openssl/obj_mac.h>
+#include <nettle/bignum.h>
+#include <nettle/ecc-curve.h>
+#include <nettle/ecdsa.h>
+#include <nettle/hmac.h>
 #include <sodium.h>
 
+#include "accel/scratch.h"
 #include "base/secret.h"
+#include "crypto/random.h"
 
-/* The libcrypto objects of one operation. Freeing them wipes the keys. */
-struct held {
-    EC_KEY *key;
-    EC_POINT *product;
-};
+#define LIMB_COUNT (ACCEL_KEY_BYTES / sizeof(mp_limb_t))
+#define POINT_UNCOMPRESSED 0x04
+#define DER_SEQUENCE 0x30
+#define DER_INTEGER 0x02
 
-static void held_close(struct held *h) {
-    EC_KEY_free(h->key);
-    EC_POINT_clear_free(h->product);
-    ERR_clear_error(); /* Otherwise libcurl would report these errors as its own. */
-}
+_Static_assert(GMP_NAIL_BITS == 0, "every bit of a limb is used");
 
 RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                          uint8_t out[static ACCEL_KEY_BYTES]) {
@@ -40,85 +36,153 @@ RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_
     return OK;
 }
 
-/* Creates the group on first use and keeps it. Returns NULL without memory; the next call
- * retries. */
-static const EC_GROUP *p256(void) {
-    static _Atomic(EC_GROUP *) kept;
-    if (atomic_load(&kept) == NULL) {
-        EC_GROUP *none = NULL;
-        EC_GROUP *made = EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1);
-        if (!atomic_compare_exchange_strong(&kept, &none, made)) {
-            EC_GROUP_free(made);
-        }
+/* The static functions below allocate from the caller's scratch. */
+
+static void load_key(struct ecc_scalar *out, const uint8_t key[static ACCEL_KEY_BYTES]) {
+    ecc_scalar_init(out, nettle_get_secp_256r1());
+    memset(out->p, 0, ACCEL_KEY_BYTES);
+    for (size_t i = 0; i < ACCEL_KEY_BYTES; i++) {
+        mp_limb_t byte = key[ACCEL_KEY_BYTES - 1 - i];
+        out->p[i / sizeof(mp_limb_t)] |= byte << (8 * (i % sizeof(mp_limb_t)));
     }
-    return atomic_load(&kept);
 }
 
-/* key may be NULL. */
-static RC begin_p256(struct held *h, const uint8_t *key) {
-    h->key = EC_KEY_new();
-    ENSURE(h->key != NULL && p256() != NULL && EC_KEY_set_group(h->key, p256()) == 1, CRYPTO);
-    if (key == NULL) {
-        return OK;
+static void store_coordinate(const mp_limb_t *limbs, uint8_t out[static ACCEL_KEY_BYTES]) {
+    for (size_t i = 0; i < ACCEL_KEY_BYTES; i++) {
+        out[ACCEL_KEY_BYTES - 1 - i] =
+            (uint8_t)(limbs[i / sizeof(mp_limb_t)] >> (8 * (i % sizeof(mp_limb_t))));
     }
-    /* Unlike EC_KEY_oct2priv, this marks the number as a secret and gives it a fixed width. */
-    BIGNUM *number = BN_bin2bn(key, ACCEL_KEY_BYTES, NULL);
-    bool is_set = number != NULL && EC_KEY_set_private_key(h->key, number) == 1;
-    BN_clear_free(number);
-    ENSURE(is_set, CRYPTO);
-    return OK;
+}
+
+/* Returns false unless the bytes are an uncompressed point on the curve. */
+static bool load_point(struct ecc_point *out, const uint8_t point[static ACCEL_P256_POINT_BYTES]) {
+    mpz_t x = { 0 };
+    mpz_t y = { 0 };
+    nettle_mpz_init_set_str_256_u(x, ACCEL_KEY_BYTES, point + 1);
+    nettle_mpz_init_set_str_256_u(y, ACCEL_KEY_BYTES, point + 1 + ACCEL_KEY_BYTES);
+    ecc_point_init(out, nettle_get_secp_256r1());
+    return point[0] == POINT_UNCOMPRESSED && ecc_point_set(out, x, y) == 1;
 }
 
 RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                        uint8_t out[static ACCEL_P256_POINT_BYTES]) {
-    AUTO(held_close) struct held h = { 0 };
-    TRY(begin_p256(&h, key));
-    const BIGNUM *factor = EC_KEY_get0_private_key(h.key);
-    h.product = EC_POINT_new(p256());
-    ENSURE(factor != NULL && h.product != NULL, CRYPTO);
+    AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
+    struct ecc_scalar factor = { 0 };
+    struct ecc_point product = { 0 };
+    accel_scratch_init(&scratch);
+    load_key(&factor, key);
+    ecc_point_init(&product, nettle_get_secp_256r1());
     if (point == NULL) {
-        ENSURE(EC_POINT_mul(p256(), h.product, factor, NULL, NULL, NULL) == 1, CRYPTO);
+        ecc_point_mul_g(&product, &factor);
     } else {
-        ENSURE(EC_KEY_oct2key(h.key, point, ACCEL_P256_POINT_BYTES, NULL) == 1, CRYPTO);
-        const EC_POINT *peer = EC_KEY_get0_public_key(h.key);
-        ENSURE(peer != NULL, CRYPTO);
-        ENSURE(EC_POINT_mul(p256(), h.product, NULL, peer, factor, NULL) == 1, CRYPTO);
+        struct ecc_point peer = { 0 };
+        ENSURE(load_point(&peer, point), CRYPTO);
+        ecc_point_mul(&product, &factor, &peer);
     }
-    size_t len = EC_POINT_point2oct(p256(), h.product, POINT_CONVERSION_UNCOMPRESSED, out,
-                                    ACCEL_P256_POINT_BYTES, NULL);
-    ENSURE(len == ACCEL_P256_POINT_BYTES, CRYPTO);
+    out[0] = POINT_UNCOMPRESSED;
+    store_coordinate(product.p, out + 1);
+    store_coordinate(product.p + LIMB_COUNT, out + 1 + ACCEL_KEY_BYTES);
     return OK;
 }
 
-/* ECDSA uses only the start of a longer hash. */
-static int used_len(struct span hash) {
-    return hash.len < ACCEL_KEY_BYTES ? (int)hash.len : ACCEL_KEY_BYTES;
+static size_t write_integer(const mpz_t number, uint8_t *out) {
+    size_t len = nettle_mpz_sizeinbase_256_s(number);
+    ASSERT(len <= ACCEL_KEY_BYTES + 1);
+    out[0] = DER_INTEGER;
+    out[1] = (uint8_t)len;
+    nettle_mpz_get_str_256(len, out + 2, number);
+    return 2 + len;
+}
+
+/* Writes the DER of a signature whose numbers are below 2^256, and returns its length. */
+static size_t write_signature(const struct dsa_signature *signature,
+                              uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX]) {
+    size_t len = write_integer(signature->r, out + 2);
+    len += write_integer(signature->s, out + 2 + len);
+    out[0] = DER_SEQUENCE;
+    out[1] = (uint8_t)len;
+    return 2 + len;
+}
+
+static RC read_integer(struct reader *r, mpz_t out) {
+    struct span head = SPAN_EMPTY;
+    struct span digits = SPAN_EMPTY;
+    TRY(read_span(r, 2, &head));
+    TRY(read_span(r, head.ptr[1], &digits));
+    nettle_mpz_set_str_256_u(out, digits.len, digits.ptr);
+    ENSURE(mpz_sizeinbase(out, 256) <= ACCEL_KEY_BYTES, TOO_BIG);
+    return OK;
+}
+
+/* DER has one encoding for each signature. Encoding the numbers again and comparing therefore checks
+ * the tags, lengths, signs, leading zeros and trailing bytes. */
+static RC read_signature(struct span der, struct dsa_signature *out) {
+    struct reader r = { der.ptr, der.len };
+    struct span head = SPAN_EMPTY;
+    uint8_t strict[ACCEL_P256_SIGNATURE_BYTES_MAX] = { 0 };
+    ENSURE(der.len <= sizeof(strict), TOO_BIG);
+    dsa_signature_init(out);
+    TRY(read_span(&r, 2, &head));
+    TRY(read_integer(&r, out->r));
+    TRY(read_integer(&r, out->s));
+    ENSURE(span_equal(der, (struct span){ strict, write_signature(out, strict) }), MALFORMED);
+    return OK;
+}
+
+/* The inputs of a signature's nonce. */
+struct nonce {
+    const uint8_t *key;
+    struct span hash;
+    uint8_t random[ACCEL_KEY_BYTES];
+    uint64_t attempt;
+};
+
+static void nonce_close(struct nonce *n) {
+    secret_wipe(n, sizeof(*n));
+}
+
+/* The nonce is HMAC-SHA256(key, random || attempt || hash). It stays secret, and differs between
+ * messages, even if the random bytes are known or repeat. nettle asks again if the result is not
+ * below the group's order, so the nonce has no bias. */
+static void nonce_cb(void *arg, size_t len, uint8_t *out) {
+    struct nonce *n = arg;
+    struct hmac_sha256_ctx hmac = { 0 };
+    ASSERT(len == SHA256_DIGEST_SIZE);
+    n->attempt++;
+    hmac_sha256_set_key(&hmac, ACCEL_KEY_BYTES, n->key);
+    hmac_sha256_update(&hmac, sizeof(n->random), n->random);
+    hmac_sha256_update(&hmac, sizeof(n->attempt), (const uint8_t *)&n->attempt);
+    if (n->hash.len > 0) {
+        hmac_sha256_update(&hmac, n->hash.len, n->hash.ptr);
+    }
+    hmac_sha256_digest(&hmac, len, out);
+    secret_wipe(&hmac, sizeof(hmac));
 }
 
 RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
                    uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX], size_t *len) {
-    AUTO(held_close) struct held h = { 0 };
-    unsigned written = 0;
-    TRY(begin_p256(&h, key));
-    ENSURE(ECDSA_sign(0, hash.ptr, used_len(hash), out, &written, h.key) == 1, CRYPTO);
-    /* If an allocation fails while it encodes the DER, ECDSA_sign returns 1 and a length of -1. */
-    ENSURE(written > 0 && written <= ACCEL_P256_SIGNATURE_BYTES_MAX, CRYPTO);
-    *len = written;
+    AUTO(nonce_close) struct nonce nonce = { .key = key, .hash = hash };
+    ENSURE(random_bytes(nonce.random, sizeof(nonce.random)).err == E_OK, CRYPTO);
+    AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
+    struct ecc_scalar secret = { 0 };
+    struct dsa_signature signature = { 0 };
+    accel_scratch_init(&scratch);
+    load_key(&secret, key);
+    dsa_signature_init(&signature);
+    ecdsa_sign(&secret, &nonce, nonce_cb, hash.len, hash.ptr, &signature);
+    *len = write_signature(&signature, out);
     return OK;
 }
 
 RC accel_p256_verify(struct span point, struct span hash, struct span signature) {
-    AUTO(held_close) struct held h = { 0 };
     /* A single byte would encode the point at infinity, for which anybody can sign. */
     ENSURE(point.len == ACCEL_P256_POINT_BYTES, BAD_AUTH);
-    ENSURE(signature.len <= ACCEL_P256_SIGNATURE_BYTES_MAX, BAD_AUTH);
-    TRY(begin_p256(&h, NULL));
-    /* libcrypto returns the same values for malformed input and for a failed allocation, and its error
-     * queue needs memory itself. Only errno tells them apart. Either way the signature is rejected. */
-    errno = 0;
-    if (EC_KEY_oct2key(h.key, point.ptr, point.len, NULL) == 1 &&
-        ECDSA_verify(0, hash.ptr, used_len(hash), signature.ptr, (int)signature.len, h.key) == 1) {
-        return OK;
-    }
-    return errno == ENOMEM ? ERR(CRYPTO) : ERR(BAD_AUTH);
+    AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
+    struct ecc_point key = { 0 };
+    struct dsa_signature numbers = { 0 };
+    accel_scratch_init(&scratch);
+    ENSURE(load_point(&key, point.ptr), BAD_AUTH);
+    ENSURE(read_signature(signature, &numbers).err == E_OK, BAD_AUTH);
+    ENSURE(ecdsa_verify(&key, hash.len, hash.ptr, &numbers) == 1, BAD_AUTH);
+    return OK;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Constant-time curve operations on byte strings: P-256 from libcrypto and X25519 from libsodium.
- * The caller has validated the private keys. Every function returns CRYPTO if the library fails,
- * for example without memory. Any thread. */
+/* Constant-time curve operations on byte strings: P-256 from nettle and X25519 from libsodium.
+ * The caller has validated the private keys. No function uses the heap. Every function returns
+ * CRYPTO if the library fails or rejects a point. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -17,8 +17,10 @@ RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_
 /* Like accel_x25519_multiply, on P-256 and big-endian. */
 RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                        uint8_t out[static ACCEL_P256_POINT_BYTES]);
-/* Writes an ECDSA signature in DER, and its length to *len. */
+/* Writes an ECDSA signature in DER, and its length to *len. The nonce depends on the key, the hash
+ * and the kernel's randomness, so weak randomness does not reveal the key. */
 RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
                    uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX], size_t *len);
-/* Returns BAD_AUTH unless point is on the curve and signature is valid for that key and hash. */
+/* Returns BAD_AUTH unless point is on the curve and signature is strict DER and valid for that
+ * key and hash. */
 RC accel_p256_verify(struct span point, struct span hash, struct span signature);

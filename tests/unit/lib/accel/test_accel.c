@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What takes mbedTLS's calls, against public vectors and against mbedTLS's own code. */
+#define _GNU_SOURCE /* memmem */
 #define MBEDTLS_ALLOW_PRIVATE_ACCESS
+#include <errno.h>
+#include <pthread.h>
+#include <stdalign.h>
+#include <sys/random.h>
+
 #include "accel/accel.h"
+#include "accel/curves.h"
 #include "crypto/x25519.h"
 #include "seeded.h"
 #include "vectors.h"
@@ -193,6 +200,210 @@ static void test_a_signature_of_zeros(void **state) {
                      MBEDTLS_ERR_ECP_VERIFY_FAILED);
 }
 
+static enum { RANDOM_WORKS, RANDOM_IS_STUCK, RANDOM_FAILS } randomness;
+
+__typeof__(getrandom) faulty_getrandom __asm__("__wrap_getrandom");
+__typeof__(getrandom) real_getrandom __asm__("__real_getrandom");
+
+ssize_t faulty_getrandom(void *out, size_t len, unsigned flags) {
+    if (randomness == RANDOM_WORKS) {
+        return real_getrandom(out, len, flags);
+    }
+    memset(out, 0, len);
+    errno = EIO;
+    return randomness == RANDOM_IS_STUCK ? (ssize_t)len : -1;
+}
+
+struct der {
+    uint8_t bytes[ACCEL_P256_SIGNATURE_BYTES_MAX + 2];
+    size_t len;
+};
+
+static struct der sign(const uint8_t *key, const uint8_t *hash) {
+    struct der der = { 0 };
+    assert_ok(accel_p256_sign(key, (struct span){ hash, 32 }, der.bytes, &der.len));
+    return der;
+}
+
+static enum err verify(const uint8_t *point, const uint8_t *hash, struct der der) {
+    return accel_p256_verify((struct span){ point, ACCEL_P256_POINT_BYTES },
+                             (struct span){ hash, 32 }, (struct span){ der.bytes, der.len })
+        .err;
+}
+
+/* r depends only on the nonce. */
+static bool share_a_nonce(struct der a, struct der b) {
+    return memcmp(a.bytes + 3, b.bytes + 3, 24) == 0;
+}
+
+static void test_nonces_survive_weak_randomness(void **state) {
+    (void)state;
+    static const uint8_t a[32] = { 1 };
+    static const uint8_t b[32] = { 1, [31] = 1 };
+    struct der der = { 0 };
+    assert_false(share_a_nonce(sign(a, a), sign(a, a)));
+    randomness = RANDOM_IS_STUCK;
+    assert_true(share_a_nonce(sign(a, a), sign(a, a)));
+    assert_false(share_a_nonce(sign(a, a), sign(a, b)));
+    assert_false(share_a_nonce(sign(a, a), sign(b, a)));
+    randomness = RANDOM_FAILS;
+    assert_int_equal(accel_p256_sign(a, (struct span){ a, 32 }, der.bytes, &der.len).err, E_CRYPTO);
+    randomness = RANDOM_WORKS;
+}
+
+/* Inserts a byte, and corrects the length of the sequence. */
+static struct der with_byte(struct der der, size_t at, uint8_t byte) {
+    memmove(der.bytes + at + 1, der.bytes + at, der.len - at);
+    der.bytes[at] = byte;
+    der.bytes[1]++;
+    der.len++;
+    return der;
+}
+
+static void test_only_strict_der_verifies(void **state) {
+    (void)state;
+    static const uint8_t key[32] = { 7 };
+    uint8_t hash[32] = { 0 };
+    uint8_t point[ACCEL_P256_POINT_BYTES] = { 0 };
+    struct der good = { 0 };
+    assert_ok(accel_p256_multiply(key, NULL, point));
+    /* Find a signature with room for one more byte, whose r needs a leading zero. */
+    randomness = RANDOM_IS_STUCK;
+    while (good.len != 71 || good.bytes[3] != 33) {
+        assert_true(++hash[0] != 0);
+        good = sign(key, hash);
+    }
+    randomness = RANDOM_WORKS;
+    assert_int_equal(verify(point, hash, good), E_OK);
+
+    struct der bad[] = { with_byte(good, 39, 0),   with_byte(good, 71, 0), with_byte(good, 2, 69),
+                         with_byte(good, 3, 0x81), with_byte(good, 39, 1), good };
+    bad[0].bytes[38]++;     /* s has a needless zero. */
+    bad[2].bytes[1] = 0x81; /* The sequence's length has the long form, as r's has in bad[3]. */
+    bad[4].bytes[38]++;     /* s + 2^256. */
+    memmove(bad[5].bytes + 4, good.bytes + 5, 66); /* r is negative. */
+    bad[5].bytes[1]--;
+    bad[5].bytes[3]--;
+    bad[5].len--;
+    for (size_t i = 0; i < TEST_ROWS(bad); i++) {
+        assert_int_equal(verify(point, hash, bad[i]), E_BAD_AUTH);
+    }
+    for (size_t i = 0; i < good.len; i++) {
+        struct der changed = good;
+        changed.bytes[i] ^= 0x80;
+        assert_int_equal(verify(point, hash, changed), E_BAD_AUTH);
+        changed = good;
+        changed.len = i;
+        assert_int_equal(verify(point, hash, changed), E_BAD_AUTH);
+    }
+    point[64] ^= 1;
+    assert_int_equal(verify(point, hash, good), E_BAD_AUTH);
+    assert_int_equal(accel_p256_multiply(key, point, point).err, E_CRYPTO);
+}
+
+/* The smallest and largest keys, and hashes that are zero or not below the group's order. */
+static void test_p256_extremes(void **state) {
+    (void)state;
+    static const int offsets[] = { 1, 2, 16, -1, -2, -16 };
+    uint8_t hashes[3][32] = { 0 };
+    PAIR(a, MBEDTLS_ECP_DP_SECP256R1);
+    PAIR(b, MBEDTLS_ECP_DP_SECP256R1);
+    assert_false(mbedtls_mpi_write_binary(&a.grp.N, hashes[1], 32));
+    memset(hashes[2], 0xff, 32);
+    for (size_t i = 0; i < TEST_ROWS(offsets); i++) {
+        uint8_t key[32] = { 0 };
+        assert_false(mbedtls_mpi_lset(&a.d, offsets[i]));
+        assert_false(mbedtls_mpi_mod_mpi(&a.d, &a.d, &a.grp.N));
+        assert_false(mbedtls_mpi_write_binary(&a.d, key, sizeof(key)));
+        assert_false(stock_ecp_mul(&a.grp, &a.Q, &a.d, &a.grp.G, draw, NULL));
+        assert_false(mbedtls_ecp_mul(&b.grp, &b.Q, &a.d, &b.grp.G, draw, NULL));
+        assert_false(mbedtls_ecp_point_cmp(&a.Q, &b.Q));
+        /* Another group's copy of the base point counts as a peer's point. */
+        assert_false(mbedtls_ecp_mul(&b.grp, &b.Q, &a.d, &a.grp.G, draw, NULL));
+        assert_false(mbedtls_ecp_point_cmp(&a.Q, &b.Q));
+        const uint8_t *hash = hashes[i % TEST_ROWS(hashes)];
+        struct der der = sign(key, hash);
+        assert_false(stock_ecdsa_read_signature(&a, hash, 32, der.bytes, der.len));
+        assert_false(mbedtls_ecdsa_read_signature(&a, hash, 32, der.bytes, der.len));
+    }
+    /* The key is -16, so with r = 1 and a hash of 16 the verifier's sum is the point at infinity. */
+    static const uint8_t der[] = { 0x30, 6, 2, 1, 1, 2, 1, 1 };
+    hashes[0][31] = 16;
+    assert_int_equal(mbedtls_ecdsa_read_signature(&a, hashes[0], 32, der, sizeof(der)),
+                     MBEDTLS_ERR_ECP_VERIFY_FAILED);
+}
+
+/* An operation runs on a stack of the test's own, which is then searched for its secrets. */
+static struct {
+    alignas(4096) uint8_t stack[1 << 20];
+    uint8_t key[32];
+    uint8_t point[ACCEL_P256_POINT_BYTES];
+    struct der der;
+    bool is_signing;
+} traced;
+
+static void *run_traced(void *arg) {
+    static const uint8_t hash[32];
+    /* Keeps the operation's frames below those that the thread's exit overwrites. */
+    volatile uint8_t gap[12000] = { 0 };
+    struct rc rc = traced.is_signing ? accel_p256_sign(traced.key, (struct span){ hash, 32 },
+                                                       traced.der.bytes, &traced.der.len)
+                                     : accel_p256_multiply(traced.key, traced.point, traced.point);
+    return rc.err == E_OK && gap[0] == 0 ? arg : NULL;
+}
+
+static void trace(bool is_signing) {
+    pthread_attr_t attr = { 0 };
+    pthread_t thread = 0;
+    void *result = NULL;
+    traced.is_signing = is_signing;
+    assert_false(pthread_attr_init(&attr));
+    assert_false(pthread_attr_setstack(&attr, traced.stack, sizeof(traced.stack)));
+    assert_false(pthread_create(&thread, &attr, run_traced, &traced));
+    assert_false(pthread_join(thread, &result));
+    assert_false(pthread_attr_destroy(&attr));
+    assert_non_null(result);
+}
+
+static void assert_not_on_stack(const mbedtls_mpi *secret) {
+    uint8_t forms[2][32] = { 0 };
+    assert_false(mbedtls_mpi_write_binary(secret, forms[0], 32));
+    assert_false(mbedtls_mpi_write_binary_le(secret, forms[1], 32));
+    assert_null(memmem(traced.stack, sizeof(traced.stack), forms[0], 32));
+    assert_null(memmem(traced.stack, sizeof(traced.stack), forms[1], 32));
+}
+
+static volatile bool is_sanitized = TEST_IS_SANITIZED;
+
+static void test_p256_leaves_no_secret_on_the_stack(void **state) {
+    (void)state;
+    if (is_sanitized) {
+        skip(); /* Sanitizers move and pad stack frames. */
+    }
+    PAIR(p, MBEDTLS_ECP_DP_SECP256R1);
+    mbedtls_mpi *k = &p.Q.X;
+    mbedtls_mpi *s = &p.Q.Y;
+    assert_false(mbedtls_ecp_gen_privkey(&p.grp, &p.d, draw, NULL));
+    assert_false(mbedtls_mpi_write_binary(&p.d, traced.key, 32));
+    trace(true);
+    /* The hash is zero, so the nonce is r * key / s. */
+    const uint8_t *r = traced.der.bytes + 4;
+    assert_false(mbedtls_mpi_read_binary(k, r, r[-1]));
+    assert_false(mbedtls_mpi_read_binary(s, r + r[-1] + 2, r[r[-1] + 1]));
+    assert_false(mbedtls_mpi_inv_mod(s, s, &p.grp.N));
+    assert_false(mbedtls_mpi_mul_mpi(k, k, s));
+    assert_false(mbedtls_mpi_mul_mpi(k, k, &p.d));
+    assert_false(mbedtls_mpi_mod_mpi(k, k, &p.grp.N));
+    assert_not_on_stack(k);
+    assert_not_on_stack(&p.d);
+
+    assert_ok(accel_p256_multiply(traced.key, NULL, traced.point));
+    trace(false);
+    assert_false(mbedtls_mpi_read_binary(k, traced.point + 1, 32));
+    assert_not_on_stack(k);
+    assert_not_on_stack(&p.d);
+}
+
 static void test_gcm_empty_message_needs_no_buffers(void **state) {
     (void)state;
     static const uint8_t b[32];
@@ -248,6 +459,10 @@ int main(void) {
         cmocka_unit_test(test_public_vectors),
         cmocka_unit_test(test_as_mbedtls),
         cmocka_unit_test(test_a_signature_of_zeros),
+        cmocka_unit_test(test_nonces_survive_weak_randomness),
+        cmocka_unit_test(test_only_strict_der_verifies),
+        cmocka_unit_test(test_p256_extremes),
+        cmocka_unit_test(test_p256_leaves_no_secret_on_the_stack),
         cmocka_unit_test(test_gcm_empty_message_needs_no_buffers),
         cmocka_unit_test(test_gcm_refuses),
     };

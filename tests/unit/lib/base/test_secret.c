@@ -9,18 +9,7 @@
 #include "base/secret.h"
 #include "test.h"
 
-/* Under the sanitizers mlock does nothing. gcc and clang say so in different ways. */
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define LOCKS_MEMORY 0
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer) || \
-    __has_feature(memory_sanitizer)
-#define LOCKS_MEMORY 0
-#endif
-#endif
-#ifndef LOCKS_MEMORY
-#define LOCKS_MEMORY 1
-#endif
+#define LOCKS_MEMORY (!TEST_IS_SANITIZED) /* Under the sanitizers mlock does nothing. */
 
 static void test_lifecycle(void **state) {
     (void)state;
