@@ -29,6 +29,8 @@
 #define FILE_KEY_BYTES 16
 #define TAG_BYTES CHACHA_POLY1305_DIGEST_SIZE
 #define NONCE_BYTES 16
+#define CHUNK_BYTES (AGE_PLAIN_BYTES_MAX + TAG_BYTES) /* Encrypted. */
+#define CHUNK_COUNT_MAX (AGE_OPEN_BYTES_MAX / AGE_PLAIN_BYTES_MAX)
 #define SEALED_KEY_BYTES (FILE_KEY_BYTES + TAG_BYTES)
 #define RECIPIENT_COUNT_MAX 16u
 
@@ -349,6 +351,26 @@ static RC open_header(const uint8_t *identity, const struct header *header, stru
     return OK;
 }
 
+/* Decrypts the chunks in place, and moves their plaintext to out, which is not after them. A chunk's
+ * nonce is its number and a flag for the last chunk, so a truncated or reordered file fails. */
+static RC open_chunks(const struct keys *keys, uint8_t *chunks, size_t chunks_len,
+                      struct writer *out) {
+    _Static_assert(CHUNK_COUNT_MAX <= UINT8_MAX, "the number fits in one byte of the nonce");
+    for (size_t at = 0; at < chunks_len; at += CHUNK_BYTES) {
+        bool is_last = chunks_len - at <= CHUNK_BYTES;
+        size_t len = is_last ? chunks_len - at : CHUNK_BYTES;
+        ENSURE(len > TAG_BYTES || (len == TAG_BYTES && at == 0), MALFORMED);
+        const uint8_t nonce[CHACHA_POLY1305_NONCE_SIZE] = {
+            [10] = (uint8_t)(at / CHUNK_BYTES), [11] = is_last ? 1 : 0
+        };
+        /* The identity was right, so a failure means that the file is damaged. */
+        ENSURE(chacha_open(keys->derived, nonce, chunks + at, len).err == E_OK, MALFORMED);
+        memmove(out->ptr + out->len, chunks + at, len - TAG_BYTES);
+        out->len += len - TAG_BYTES;
+    }
+    return OK;
+}
+
 /* Decrypts the binary file in bytes, in place. */
 static RC open_binary(const uint8_t *identity, uint8_t *bytes, size_t *len) {
     struct reader r = { bytes, *len };
@@ -356,16 +378,13 @@ static RC open_binary(const uint8_t *identity, uint8_t *bytes, size_t *len) {
     struct span nonce = SPAN_EMPTY;
     TRY(read_header(&r, &header));
     ENSURE(read_span(&r, NONCE_BYTES, &nonce).err == E_OK && r.len >= TAG_BYTES, MALFORMED);
-    ENSURE(r.len <= AGE_PLAIN_BYTES_MAX + TAG_BYTES, TOO_BIG);
+    ENSURE(r.len <= CHUNK_COUNT_MAX * CHUNK_BYTES, TOO_BIG);
     AUTO(keys_close) struct keys keys = { 0 };
     TRY(open_header(identity, &header, &keys));
     TRY(derive_payload(&keys, nonce.ptr));
-    uint8_t *content = bytes + (*len - r.len);
-    struct rc rc = chacha_open(keys.derived, chunk_nonce, content, r.len);
-    ENSURE(rc.err != E_BAD_AUTH, MALFORMED); /* The identity was right: the file is damaged. */
-    TRY(rc);
-    memmove(bytes, content, r.len - TAG_BYTES);
-    *len = r.len - TAG_BYTES;
+    struct writer plain = { bytes, 0, *len };
+    TRY(open_chunks(&keys, bytes + (*len - r.len), r.len, &plain));
+    *len = plain.len;
     return OK;
 }
 

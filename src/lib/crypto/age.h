@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encrypts and decrypts age files (https://age-encryption.org/v1) in memory, for X25519 recipients.
- * Custodians receive their shares of the master secret in this format. Any thread. */
+ * Custodians receive their shares of the master secret in this format, and named keys decrypt
+ * it. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -9,9 +10,11 @@
 #define AGE_KEY_BYTES 32
 #define AGE_RECIPIENT_TEXT_BYTES 63 /* "age1..." and a NUL. */
 #define AGE_IDENTITY_TEXT_BYTES 75  /* "AGE-SECRET-KEY-1..." and a NUL. */
-#define AGE_PLAIN_BYTES_MAX 65536   /* One chunk, the most that is supported. */
+#define AGE_PLAIN_BYTES_MAX 65536   /* One chunk, the most that age_seal encrypts. */
 #define AGE_OVERHEAD_BYTES_MAX 256
-#define AGE_FILE_BYTES_MAX (128 * 1024) /* The longest input, with armor and other recipients. */
+#define AGE_OPEN_BYTES_MAX ((size_t)1024 * 1024) /* The most that age_open decrypts. */
+#define AGE_FILE_BYTES_MAX \
+    ((size_t)1536 * 1024) /* The longest input, with armor and other recipients. */
 
 struct age_recipient {
     uint8_t key[AGE_KEY_BYTES];
@@ -30,7 +33,7 @@ RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct a
  * AGE_OVERHEAD_BYTES_MAX bytes. TOO_BIG over AGE_PLAIN_BYTES_MAX; INVALID if the recipient is not a
  * usable public key; CRYPTO, also if no random bytes are available. */
 RC age_seal(const struct age_recipient *recipient, struct span plain, uint8_t *out, size_t *len);
-/* Decrypts a binary or armored file with one chunk and at most 16 recipients. out must hold
+/* Decrypts a binary or armored file with at most 16 recipients. out must hold
  * file.len bytes and must not be file.ptr; it is wiped on error. BAD_AUTH if no recipient stanza
  * matches the identity; MALFORMED if the file is damaged; TOO_BIG; CRYPTO. */
 RC age_open(const uint8_t identity[static AGE_KEY_BYTES], struct span file, uint8_t *out,

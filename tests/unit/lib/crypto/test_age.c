@@ -69,7 +69,7 @@ static void test_vectors(void **state) {
 }
 
 static const size_t lens[] = { 0, 1, 32, 65535, AGE_PLAIN_BYTES_MAX };
-static uint8_t plain[AGE_PLAIN_BYTES_MAX + 1];
+static uint8_t plain[AGE_OPEN_BYTES_MAX + 1];
 static uint8_t file[AGE_FILE_BYTES_MAX + 1];
 
 static void test_age_opens_ours(void **state) {
@@ -124,6 +124,45 @@ static void test_opens_those_of_age(void **state) {
         assert_memory_equal(out, plain, len);
         free(out);
     }
+    tool_close(&place);
+}
+
+static void test_several_chunks(void **state) {
+    (void)state;
+    static const size_t long_lens[] = { AGE_PLAIN_BYTES_MAX + 1, AGE_OPEN_BYTES_MAX };
+    const size_t chunk_len = AGE_PLAIN_BYTES_MAX + 16;
+    uint8_t identity[AGE_KEY_BYTES];
+    struct age_recipient recipient;
+    char text[AGE_RECIPIENT_TEXT_BYTES];
+    read_key(identity, &recipient);
+    age_recipient_write(&recipient, text);
+    struct tool_place place;
+    tool_open(&place);
+    for (size_t i = 0; i < sizeof(plain); i++) {
+        plain[i] = (uint8_t)(i % 251);
+    }
+    size_t file_len = 0;
+    size_t len = 0;
+    struct rc rc = OK;
+    for (size_t i = 0; i < 2 * TEST_ROWS(long_lens); i++) {
+        tool_write(&place, "plain", (struct span){ plain, long_lens[i / 2] });
+        file_len = seal_outside(&place, i % 2 == 0 ? "-a" : "-e", text);
+        uint8_t *out = open_file(identity, (struct span){ file, file_len }, &rc, &len);
+        assert_ok(rc);
+        assert_int_equal(len, long_lens[i / 2]);
+        assert_memory_equal(out, plain, len);
+        free(out);
+    }
+    /* The last file is binary. Cut it after a whole chunk, then repeat a chunk. */
+    assert_null(open_file(identity, (struct span){ file, file_len - chunk_len }, &rc, &len));
+    assert_err(rc, MALFORMED);
+    memcpy(file + file_len - 2 * chunk_len, file + file_len - 3 * chunk_len, chunk_len);
+    assert_null(open_file(identity, (struct span){ file, file_len }, &rc, &len));
+    assert_err(rc, MALFORMED);
+    tool_write(&place, "plain", (struct span){ plain, AGE_OPEN_BYTES_MAX + 1 });
+    file_len = seal_outside(&place, "-e", text);
+    assert_null(open_file(identity, (struct span){ file, file_len }, &rc, &len));
+    assert_err(rc, TOO_BIG);
     tool_close(&place);
 }
 
@@ -253,11 +292,12 @@ static void test_limits(void **state) {
     size_t file_len = 0;
     size_t len = 0;
     struct rc rc = OK;
-    assert_err(age_seal(&recipient, (struct span){ plain, sizeof(plain) }, file, &file_len),
-               TOO_BIG);
-    assert_ok(age_seal(&recipient, (struct span){ plain, sizeof(plain) - 1 }, file, &file_len));
+    assert_err(
+        age_seal(&recipient, (struct span){ plain, AGE_PLAIN_BYTES_MAX + 1 }, file, &file_len),
+        TOO_BIG);
+    assert_ok(age_seal(&recipient, (struct span){ plain, AGE_PLAIN_BYTES_MAX }, file, &file_len));
     assert_null(open_file(identity, (struct span){ file, file_len + 1 }, &rc, &len));
-    assert_err(rc, TOO_BIG);
+    assert_err(rc, MALFORMED);
     assert_null(open_file(identity, (struct span){ file, AGE_FILE_BYTES_MAX + 1 }, &rc, &len));
     assert_err(rc, TOO_BIG);
     file_len = add_recipients(file_len, 15);
@@ -279,9 +319,10 @@ static void test_recipient_that_nobody_is(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[8 + TEST_ROWS(text_rows)] = {
+    struct CMUnitTest tests[9 + TEST_ROWS(text_rows)] = {
         cmocka_unit_test(test_vectors),
         cmocka_unit_test(test_age_opens_ours),
+        cmocka_unit_test(test_several_chunks),
         cmocka_unit_test(test_opens_those_of_age),
         cmocka_unit_test(test_recipient_of_age_keygen),
         cmocka_unit_test(test_mistyped_identity),
@@ -289,7 +330,7 @@ int main(void) {
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_recipient_that_nobody_is),
     };
-    size_t count = 8;
+    size_t count = 9;
     TEST_ADD_ROWS(tests, count, test_recipient_text, text_rows);
     return cmocka_run_group_tests_name("age", tests, NULL, NULL);
 }
