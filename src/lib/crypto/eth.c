@@ -10,8 +10,6 @@
 
 #include "crypto/random.h"
 
-#define V_BASE 27
-
 static pthread_once_t context_once = PTHREAD_ONCE_INIT;
 static secp256k1_context *context; /* NULL if creation failed. Read-only afterwards. */
 
@@ -67,7 +65,7 @@ RC eth_sign_hash(const struct secret *key, const uint8_t hash[static KECCAK256_B
            CRYPTO);
     /* 2 and 3 mean that r overflowed the group's order. No known message produces that. */
     ENSURE(recovery_id <= 1, CRYPTO);
-    out->bytes[64] = (uint8_t)(V_BASE + recovery_id);
+    out->bytes[64] = (uint8_t)(ETH_V_BASE + recovery_id);
     return OK;
 }
 
@@ -85,21 +83,40 @@ static RC write_point(const secp256k1_context *ctx, const secp256k1_pubkey *key,
     return OK;
 }
 
+struct wallet eth_wallet_of_point(const uint8_t point[static ETH_POINT_BYTES]) {
+    uint8_t hash[KECCAK256_BYTES];
+    struct wallet wallet;
+    /* Skip the 0x04 prefix. */
+    keccak256((struct span){ point + 1, ETH_POINT_BYTES - 1 }, hash);
+    memcpy(wallet.bytes, hash + sizeof(hash) - WALLET_BYTES, WALLET_BYTES);
+    return wallet;
+}
+
+const char *eth_format_checksummed(const struct wallet *wallet,
+                                   char text[static WALLET_TEXT_BYTES]) {
+    uint8_t hash[KECCAK256_BYTES];
+    keccak256(span_str(wallet_format(wallet, text) + 2), hash);
+    for (size_t i = 0; i < (size_t)2 * WALLET_BYTES; i++) {
+        bool is_upper = (hash[i / 2] & (i % 2 == 0 ? 0x80 : 0x08)) != 0;
+        if (is_upper && text[2 + i] >= 'a') {
+            text[2 + i] = (char)(text[2 + i] - 'a' + 'A');
+        }
+    }
+    return text;
+}
+
 static RC wallet_of_public_key(const secp256k1_context *ctx, const secp256k1_pubkey *key,
                                struct wallet *out) {
     uint8_t point[ETH_POINT_BYTES];
     TRY(write_point(ctx, key, point));
-    uint8_t hash[KECCAK256_BYTES];
-    /* Skip the 0x04 prefix. */
-    keccak256((struct span){ point + 1, sizeof(point) - 1 }, hash);
-    memcpy(out->bytes, hash + sizeof(hash) - WALLET_BYTES, WALLET_BYTES);
+    *out = eth_wallet_of_point(point);
     return OK;
 }
 
 static RC parse_signature(const secp256k1_context *ctx, const struct eth_signature *signature,
                           secp256k1_ecdsa_recoverable_signature *out) {
     unsigned v = signature->bytes[64];
-    v -= v >= V_BASE ? V_BASE : 0;
+    v -= v >= ETH_V_BASE ? ETH_V_BASE : 0;
     ENSURE(v <= 1, MALFORMED);
     ENSURE(secp256k1_ecdsa_recoverable_signature_parse_compact(ctx, out, signature->bytes,
                                                                (int)v) == 1,

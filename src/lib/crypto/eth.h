@@ -11,6 +11,7 @@
 
 #define ETH_KEY_BYTES 32
 #define ETH_SIGNATURE_BYTES 65
+#define ETH_V_BASE 27 /* v is this plus the recovery id. */
 /* 0x04, x, y. */
 #define ETH_POINT_BYTES 65
 
@@ -46,3 +47,8 @@ RC eth_recover_hash(const uint8_t hash[static KECCAK256_BYTES],
                     const struct eth_signature *signature, struct wallet *out);
 /* Returns the public key as an uncompressed SEC 1 point. Has the errors of eth_wallet_of_key. */
 RC eth_point_of_key(const struct secret *key, uint8_t point[static ETH_POINT_BYTES]);
+/* Returns the wallet of a public key. Does not check that the point is on the curve. */
+struct wallet eth_wallet_of_point(const uint8_t point[static ETH_POINT_BYTES]);
+/* Like wallet_format, in the mixed case of EIP-55. */
+const char *eth_format_checksummed(const struct wallet *wallet,
+                                   char text[static WALLET_TEXT_BYTES]);

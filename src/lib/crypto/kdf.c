@@ -6,8 +6,8 @@
 
 #include "crypto/sha256.h"
 
-/* "nova-kms:v2:app:", 20 digits, NUL. */
-#define SALT_BYTES 37
+/* "nova-kms:keys:app:", 20 digits, NUL. */
+#define SALT_BYTES 39
 #define STACK_WIPE_BYTES 1024
 
 _Static_assert(SALT_BYTES <= SHA256_BLOCK_BYTES, "HMAC keys here need no hashing first");
@@ -54,12 +54,16 @@ static void hmac(const struct kdf_expander *e, const struct span *parts, size_t 
     secret_wipe(&hash, sizeof(hash));
 }
 
-/* HKDF-Extract: the key to expand is HMAC(salt, master). */
-static void extract(struct kdf_expander *e, struct span salt, const uint8_t *master) {
+/* HKDF-Extract: the key to expand is HMAC(salt, master), where the salt is prefix and app_id. */
+static void extract(struct kdf_expander *e, const char *prefix, uint64_t app_id,
+                    const uint8_t *master) {
+    char salt[SALT_BYTES];
+    int len = snprintf(salt, sizeof(salt), "%s%llu", prefix, (unsigned long long)app_id);
+    ASSERT(len > 0 && (size_t)len < sizeof(salt));
     struct kdf_expander salted;
     uint8_t prk[SHA256_BYTES];
     const struct span secret = { master, KDF_MASTER_BYTES };
-    expander_start(&salted, salt);
+    expander_start(&salted, span_str(salt));
     hmac(&salted, &secret, 1, prk);
     expander_start(e, (struct span){ prk, sizeof(prk) });
     secret_wipe(prk, sizeof(prk));
@@ -67,16 +71,9 @@ static void extract(struct kdf_expander *e, struct span salt, const uint8_t *mas
 
 RC kdf_app_init(struct kdf_app *app, const uint8_t master[static KDF_MASTER_BYTES],
                 uint64_t app_id) {
-    static const char *const salts[KDF_VARIANT_COUNT] = {
-        [KDF_NOVA_V1] = "nova-kms:app:",
-        [KDF_NOVA_V2] = "nova-kms:v2:app:",
-    };
-    for (size_t i = 0; i < KDF_VARIANT_COUNT; i++) {
-        char salt[SALT_BYTES];
-        int len = snprintf(salt, sizeof(salt), "%s%llu", salts[i], (unsigned long long)app_id);
-        ASSERT(len > 0 && (size_t)len < sizeof(salt));
-        extract(&app->expanders[i], span_str(salt), master);
-    }
+    extract(&app->expanders[KDF_NOVA_V1], "nova-kms:app:", app_id, master);
+    extract(&app->expanders[KDF_NOVA_V2], "nova-kms:v2:app:", app_id, master);
+    extract(&app->named, "nova-kms:keys:app:", app_id, master);
     wipe_stack();
     return OK;
 }
@@ -139,17 +136,27 @@ static void expand(const struct kdf_expander *e, struct expansion *x, uint8_t *k
     }
 }
 
-RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct kdf_input *input,
-              uint8_t *key, size_t key_len) {
+static RC derive(const struct kdf_expander *e, enum kdf_variant variant,
+                 const struct kdf_input *input, uint8_t *key, size_t key_len) {
     ENSURE(key_len >= 1 && key_len <= KDF_KEY_BYTES_MAX, INVALID);
     ENSURE(input->path.len <= UINT32_MAX && input->context.len <= UINT32_MAX, TOO_BIG);
-    ASSERT(variant < KDF_VARIANT_COUNT);
     struct expansion x = { 0 };
     expansion_start(&x, variant, input);
-    expand(&app->expanders[variant], &x, key, key_len);
+    expand(e, &x, key, key_len);
     secret_wipe(x.block, sizeof(x.block));
     wipe_stack();
     return OK;
+}
+
+RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct kdf_input *input,
+              uint8_t *key, size_t key_len) {
+    ASSERT(variant < KDF_VARIANT_COUNT);
+    return derive(&app->expanders[variant], variant, input, key, key_len);
+}
+
+RC kdf_derive_named(const struct kdf_app *app, const struct kdf_input *input,
+                    uint8_t key[static KDF_NAMED_KEY_BYTES]) {
+    return derive(&app->named, KDF_NOVA_V2, input, key, KDF_NAMED_KEY_BYTES);
 }
 
 RC kdf_data_key(const struct kdf_app *app, uint8_t key[static KDF_DATA_KEY_BYTES]) {

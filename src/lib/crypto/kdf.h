@@ -4,6 +4,7 @@
  *              salt (Extract)                        info (Expand)
  *     V1       "nova-kms:app:" app_id                path, or path ":" context if there is one
  *     V2       "nova-kms:v2:app:" app_id             u32(path.len) path u32(context.len) context
+ *     named    "nova-kms:keys:app:" app_id           as V2
  *
  * app_id is decimal without leading zeros, and the lengths are big-endian. V1 produces the same
  * keys as the Python and Rust nodes, and is ambiguous: ("a:b", "") and ("a", "b") yield the same
@@ -22,6 +23,7 @@
 #define KDF_MASTER_BYTES 32
 #define KDF_KEY_BYTES_MAX 1024
 #define KDF_DATA_KEY_BYTES 32
+#define KDF_NAMED_KEY_BYTES 32
 
 enum kdf_variant { KDF_NOVA_V1, KDF_NOVA_V2 };
 #define KDF_VARIANT_COUNT 2
@@ -37,6 +39,7 @@ struct kdf_app {
         struct sha256_ctx inner;
         struct sha256_ctx outer;
     } expanders[KDF_VARIANT_COUNT];
+    struct kdf_expander named; /* Not a variant, so that no Derive request can select it. */
 };
 
 /* Borrows master for the call. Every app_id is allowed, including 0, which the sync key uses. */
@@ -59,3 +62,7 @@ RC kdf_derive(const struct kdf_app *app, enum kdf_variant variant, const struct 
 
 /* Derives the key that encrypts the app's stored values: V1, path "data_key", no context. */
 RC kdf_data_key(const struct kdf_app *app, uint8_t key[static KDF_DATA_KEY_BYTES]);
+
+/* Like kdf_derive, for the material of named keys (named_key.h), which never leaves the node. */
+RC kdf_derive_named(const struct kdf_app *app, const struct kdf_input *input,
+                    uint8_t key[static KDF_NAMED_KEY_BYTES]);

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Names and types of named keys. See named_key_id.h. */
+#include "crypto/named_key_id.h"
+
+static const struct {
+    const char *name;
+    size_t public_len;
+} types[] = {
+    [NAMED_KEY_SIGNER] = { "unknown", 65 },      [NAMED_KEY_XAES_256_GCM] = { "xaes-256-gcm", 0 },
+    [NAMED_KEY_SECP256K1] = { "secp256k1", 65 }, [NAMED_KEY_ED25519] = { "ed25519", 32 },
+    [NAMED_KEY_P256] = { "p256", 65 },           [NAMED_KEY_AGE] = { "age", 32 },
+};
+
+bool named_key_is_name(struct span name) {
+    for (size_t i = 0; i < name.len; i++) {
+        uint8_t c = name.ptr[i];
+        bool is_word =
+            (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+        if (!is_word && (i == 0 || (c != '.' && c != '-' && c != '/'))) {
+            return false;
+        }
+    }
+    return name.len >= 1 && name.len <= NAMED_KEY_NAME_BYTES_MAX;
+}
+
+bool named_key_is_type(int64_t number) {
+    return number >= NAMED_KEY_XAES_256_GCM && number <= NAMED_KEY_AGE;
+}
+
+const char *named_key_type_name(enum named_key_type type) {
+    return named_key_is_type(type) ? types[type].name : "unknown";
+}
+
+RC named_key_type_parse(struct span name, enum named_key_type *out) {
+    for (uint32_t number = NAMED_KEY_XAES_256_GCM; named_key_is_type(number); number++) {
+        if (span_equal(name, span_str(types[number].name))) {
+            *out = (enum named_key_type)number;
+            return OK;
+        }
+    }
+    return ERR(MALFORMED);
+}
+
+size_t named_key_public_len(enum named_key_type type) {
+    return type == NAMED_KEY_SIGNER || named_key_is_type(type) ? types[type].public_len : 0;
+}

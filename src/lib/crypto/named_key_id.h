@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What identifies one version of a named key: its app, name, type and version. Nodes and clients share
+ * these rules. Pure, any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+#define NAMED_KEY_NAME_BYTES_MAX 128u
+#define NAMED_KEY_PUBLIC_BYTES_MAX 65u
+/* For messages. */
+#define NAMED_KEY_NAME_RULE \
+    "1 to 128 characters from A-Z a-z 0-9 . _ - / that start with a letter, a digit or _"
+#define NAMED_KEY_TYPE_NAMES "xaes-256-gcm, secp256k1, ed25519, p256 or age"
+
+/* The numbers equal KeyType's in keys.proto. They are inputs of the derivation, and never change. */
+enum named_key_type {
+    NAMED_KEY_SIGNER = 0, /* The cluster's statement signer. No application's key has this type. */
+    NAMED_KEY_XAES_256_GCM = 1,
+    NAMED_KEY_SECP256K1 = 2,
+    NAMED_KEY_ED25519 = 3,
+    NAMED_KEY_P256 = 4,
+    NAMED_KEY_AGE = 5,
+};
+
+struct named_key_id {
+    uint64_t app_id;
+    struct span name; /* Borrowed. */
+    enum named_key_type type;
+    uint32_t generation; /* Of the master secret. */
+    uint32_t version;
+};
+
+/* Returns true if name follows NAMED_KEY_NAME_RULE. The names of secrets follow it too. */
+bool named_key_is_name(struct span name);
+/* Returns true if number is the type of an application's key. */
+bool named_key_is_type(int64_t number);
+/* Returns the type's name as statements spell it, or "unknown" unless named_key_is_type. */
+const char *named_key_type_name(enum named_key_type type);
+/* Parses such a name. MALFORMED. */
+RC named_key_type_parse(struct span name, enum named_key_type *out);
+/* Returns the length of the type's public keys in bytes, or 0 if it has none. */
+size_t named_key_public_len(enum named_key_type type);

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Text forms of public keys, and the signature of statements. See public_key.h. */
+#include "formats/public_key.h"
+
+#include <stdio.h>
+
+#include "base/hex.h"
+#include "crypto/age.h"
+#include "crypto/named_key.h"
+
+#define COORDINATE_BYTES 32
+#define POINT_UNCOMPRESSED 0x04
+#define SPKI_BYTES_MAX 91
+#define PEM_LINE_CHARS 64
+#define WORD_BYTES 32
+
+_Static_assert(PUBLIC_KEY_ADDRESS_BYTES >= AGE_RECIPIENT_TEXT_BYTES, "the longer kind of address");
+
+/* ---- Text forms ---- */
+
+/* By type: the curve's name in a JWK, and in hex the DER that precedes the key in a
+ * SubjectPublicKeyInfo (RFC 5480, RFC 8410). */
+static const struct curve {
+    const char *name;
+    const char *spki_prefix;
+} curves[] = {
+    [NAMED_KEY_SECP256K1] = { "secp256k1", "3056301006072a8648ce3d020106052b8104000a034200" },
+    [NAMED_KEY_ED25519] = { "Ed25519", "302a300506032b6570032100" },
+    [NAMED_KEY_P256] = { "P-256", "3059301306072a8648ce3d020106082a8648ce3d030107034200" },
+    [NAMED_KEY_AGE] = { "X25519", "302a300506032b656e032100" },
+};
+
+static bool is_key_of(enum named_key_type type, struct span key) {
+    return named_key_is_type(type) && key.len > 0 && key.len == named_key_public_len(type) &&
+           (key.len == COORDINATE_BYTES || key.ptr[0] == POINT_UNCOMPRESSED);
+}
+
+static RC format_pem(const struct curve *curve, struct span key, char *out) {
+    uint8_t der[SPKI_BYTES_MAX];
+    char text[BASE64_TEXT_BYTES(SPKI_BYTES_MAX)];
+    const struct span prefix = span_str(curve->spki_prefix);
+    struct writer spki = { der, prefix.len / 2, sizeof(der) };
+    TRY(hex_decode(prefix, der, spki.len));
+    TRY(write_span(&spki, key));
+    base64_encode(writer_span(&spki), text);
+    bool has_two_lines = strlen(text) > PEM_LINE_CHARS;
+    int len = snprintf(out, PUBLIC_KEY_PEM_BYTES,
+                       "-----BEGIN PUBLIC KEY-----\n%.*s\n%.*s%s-----END PUBLIC KEY-----\n",
+                       PEM_LINE_CHARS, text, PEM_LINE_CHARS,
+                       has_two_lines ? text + PEM_LINE_CHARS : "", has_two_lines ? "\n" : "");
+    ASSERT(len > 0 && len < PUBLIC_KEY_PEM_BYTES);
+    return OK;
+}
+
+/* Writes a coordinate in unpadded base64url. Returns text. */
+static const char *format_coordinate(const uint8_t *bytes,
+                                     char text[static BASE64_TEXT_BYTES(COORDINATE_BYTES)]) {
+    base64_encode((struct span){ bytes, COORDINATE_BYTES }, text);
+    text[BASE64_TEXT_BYTES(COORDINATE_BYTES) - 2] = '\0';
+    for (char *c = text; *c != '\0'; c++) {
+        if (*c == '+' || *c == '/') {
+            *c = *c == '+' ? '-' : '_';
+        }
+    }
+    return text;
+}
+
+static void format_jwk(const struct curve *curve, struct span key, char *out) {
+    char x[BASE64_TEXT_BYTES(COORDINATE_BYTES)];
+    char y[BASE64_TEXT_BYTES(COORDINATE_BYTES)];
+    int len =
+        key.len == COORDINATE_BYTES
+            ? snprintf(out, PUBLIC_KEY_JWK_BYTES, "{\"crv\":\"%s\",\"kty\":\"OKP\",\"x\":\"%s\"}",
+                       curve->name, format_coordinate(key.ptr, x))
+            : snprintf(out, PUBLIC_KEY_JWK_BYTES,
+                       "{\"crv\":\"%s\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}", curve->name,
+                       format_coordinate(key.ptr + 1, x),
+                       format_coordinate(key.ptr + 1 + COORDINATE_BYTES, y));
+    ASSERT(len > 0 && len < PUBLIC_KEY_JWK_BYTES);
+}
+
+RC public_key_format(enum named_key_type type, struct span key, struct public_key_texts *out) {
+    *out = (struct public_key_texts){ 0 };
+    ENSURE(is_key_of(type, key), MALFORMED);
+    TRY(format_pem(&curves[type], key, out->pem));
+    format_jwk(&curves[type], key, out->jwk);
+    if (type == NAMED_KEY_SECP256K1) {
+        const struct wallet wallet = eth_wallet_of_point(key.ptr);
+        (void)eth_format_checksummed(&wallet, out->address);
+    } else if (type == NAMED_KEY_AGE) {
+        struct age_recipient recipient;
+        memcpy(recipient.key, key.ptr, sizeof(recipient.key));
+        age_recipient_write(&recipient, out->address);
+    }
+    return OK;
+}
+
+/* ---- Statements ---- */
+
+RC public_key_statement_set(struct public_key_statement *statement, const struct named_key_id *id,
+                            struct span key) {
+    ENSURE(named_key_is_name(id->name) && id->version != 0 && is_key_of(id->type, key), MALFORMED);
+    statement->generation = id->generation;
+    statement->app_id = id->app_id;
+    statement->type = id->type;
+    statement->version = id->version;
+    memcpy(statement->name, id->name.ptr, id->name.len);
+    statement->name[id->name.len] = '\0';
+    return span_copy(key, statement->key, sizeof(statement->key));
+}
+
+/* One value in EIP-712's encodeData. */
+struct word {
+    uint8_t bytes[WORD_BYTES];
+};
+
+static struct word word_of_number(uint64_t number) {
+    struct word word = { 0 };
+    for (size_t i = 0; i < sizeof(number); i++) {
+        word.bytes[WORD_BYTES - 1 - i] = (uint8_t)(number >> (8 * i));
+    }
+    return word;
+}
+
+static struct word word_of_wallet(const struct wallet *wallet) {
+    struct word word = { 0 };
+    memcpy(word.bytes + WORD_BYTES - WALLET_BYTES, wallet->bytes, WALLET_BYTES);
+    return word;
+}
+
+static struct word hash_of(struct span bytes) {
+    struct word word;
+    keccak256(bytes, word.bytes);
+    return word;
+}
+
+static struct word digest_of(const struct public_key_statement *statement) {
+    const struct word domain[] = {
+        hash_of(SPAN_LIT("EIP712Domain(string name,string version,uint256 chainId,"
+                         "address verifyingContract)")),
+        hash_of(SPAN_LIT("Nova KMS")),
+        hash_of(SPAN_LIT("1")),
+        word_of_number(statement->chain_id),
+        word_of_wallet(&statement->kms_registry),
+    };
+    const struct word message[] = {
+        hash_of(SPAN_LIT("PublicKey(uint32 generation,uint64 appId,string name,string keyType,"
+                         "uint32 version,bytes publicKey)")),
+        word_of_number(statement->generation),
+        word_of_number(statement->app_id),
+        hash_of(span_str(statement->name)),
+        hash_of(span_str(named_key_type_name(statement->type))),
+        word_of_number(statement->version),
+        hash_of(public_key_of(statement)),
+    };
+    const struct word hashes[] = {
+        hash_of((struct span){ (const uint8_t *)domain, sizeof(domain) }),
+        hash_of((struct span){ (const uint8_t *)message, sizeof(message) })
+    };
+    const struct span parts[] = { SPAN_LIT("\x19\x01"),
+                                  { (const uint8_t *)hashes, sizeof(hashes) } };
+    struct word digest;
+    keccak256_parts(parts, 2, digest.bytes);
+    return digest;
+}
+
+RC public_key_sign(struct public_key_statement *statement, const struct named_key *signer) {
+    ASSERT(signer->type == NAMED_KEY_SIGNER);
+    const struct word digest = digest_of(statement);
+    size_t len = 0;
+    TRY(named_key_sign(signer, (struct span){ digest.bytes, WORD_BYTES }, true,
+                       statement->signature.bytes, &len));
+    uint8_t *v = &statement->signature.bytes[ETH_SIGNATURE_BYTES - 1];
+    *v = (uint8_t)(*v + ETH_V_BASE);
+    return OK;
+}
+
+RC public_key_verify(const struct public_key_statement *statement,
+                     const struct public_key_expected *expected, struct status *why) {
+    const struct word digest = digest_of(statement);
+    struct wallet signer = { 0 };
+    char text[WALLET_TEXT_BYTES];
+    const struct rc rc = eth_recover_hash(digest.bytes, &statement->signature, &signer);
+    if (rc.err == E_CRYPTO) {
+        status_set(why, STATUS_INTERNAL, "The statement's signature could not be checked.");
+        return rc;
+    }
+    /* eth_recover_hash also accepts a v of 0 or 1, which the format and Solidity's ecrecover do not. */
+    if (rc.err != E_OK || statement->signature.bytes[ETH_SIGNATURE_BYTES - 1] < ETH_V_BASE ||
+        !wallet_equal(&signer, &expected->signer)) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "The statement is not signed by %s: it was changed, or is from another cluster.",
+                   eth_format_checksummed(&expected->signer, text));
+        return ERR(BAD_AUTH);
+    }
+    if (statement->app_id != expected->app_id ||
+        !span_equal(span_str(statement->name), expected->name)) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "The statement is about another key: \"%s\" of app %llu.", statement->name,
+                   (unsigned long long)statement->app_id);
+        return ERR(BAD_AUTH);
+    }
+    return OK;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The two hostile inputs of named keys: a ciphertext, and a statement's file. */
+#include <stdlib.h>
+
+#include "crypto/named_key.h"
+#include "formats/public_key.h"
+#include "fuzz.h"
+
+/* Only a ciphertext that the key made decrypts, so encrypting the result reproduces the input. */
+static void fuzz_ciphertext(struct span input) {
+    struct named_key_id id = { 7, SPAN_LIT("orders"), NAMED_KEY_XAES_256_GCM, 0, 0 };
+    if (named_key_read_header(input, &id).err != E_OK) {
+        return;
+    }
+    uint8_t master[KDF_MASTER_BYTES]; /* That of the test vectors, which the corpus comes from. */
+    for (size_t i = 0; i < sizeof(master); i++) {
+        master[i] = (uint8_t)i;
+    }
+    struct kdf_app app;
+    struct named_key key;
+    ASSERT(kdf_app_init(&app, master, id.app_id).err == E_OK);
+    ASSERT(named_key_derive(&app, &id, &key).err == E_OK);
+    uint8_t scratch[NAMED_KEY_SCRATCH_BYTES];
+    const struct named_key_cipher cipher = { &key, &id, SPAN_EMPTY, scratch };
+    uint8_t *bytes = malloc(input.len);
+    ASSERT(bytes != NULL);
+    const struct span plain = { bytes + NAMED_KEY_BODY_OFFSET,
+                                input.len - NAMED_KEY_OVERHEAD_BYTES };
+    const struct rc rc = named_key_decrypt(&cipher, input, bytes + NAMED_KEY_BODY_OFFSET);
+    if (rc.err == E_OK) {
+        named_key_encrypt(&cipher, input.ptr + NAMED_KEY_HEADER_BYTES, plain, bytes);
+        ASSERT(span_equal((struct span){ bytes, input.len }, input));
+    } else {
+        ASSERT(rc.err == E_BAD_AUTH && span_is_zero(plain));
+    }
+    free(bytes);
+}
+
+/* Whatever parses can be written again, and verifies under no made-up signer. */
+static void fuzz_statement(struct span input) {
+    struct public_key_statement statement;
+    struct status why = { 0 };
+    const struct rc rc = public_key_from_json(input, &statement, &why);
+    ASSERT((rc.err == E_OK) == (why.text[0] == '\0'));
+    if (rc.err == E_OK) {
+        const struct public_key_expected expected = { { { 1 } },
+                                                      statement.app_id,
+                                                      span_str(statement.name) };
+        ASSERT(public_key_verify(&statement, &expected, &why).err == E_BAD_AUTH);
+        json_t *object = public_key_to_json(&statement);
+        ASSERT(object != NULL);
+        json_decref(object);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    fuzz_ciphertext((struct span){ data, size });
+    fuzz_statement((struct span){ data, size });
+    return 0;
+}
