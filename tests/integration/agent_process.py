@@ -83,10 +83,10 @@ class Agent:
         self.kill_count += 1
         self.pid()
 
-    def begin(self, name: str, **fields: Any) -> Any:
+    def begin(self, name: str, /, **fields: Any) -> Any:
         return method(self.channel, name).future(fields, timeout=DEADLINE_S)
 
-    def call(self, name: str, **fields: Any) -> Any:
+    def call(self, name: str, /, **fields: Any) -> Any:
         return method(self.channel, name)(fields, timeout=DEADLINE_S)
 
     def is_serving(self) -> bool:

@@ -127,8 +127,10 @@ ALWAYS = kms_pb.CONDITION_NONE
 def messages(method):
     """The request and response classes of "KmsService/Derive"."""
     service, name = method.split("/")
-    module = importlib.import_module("novakms.v1.%s_pb2" % service.removesuffix("Service").lower())
-    return getattr(module, name + "Request"), getattr(module, name + "Response")
+    file = "keys" if service.endswith("KeyService") else service.removesuffix("Service").lower()
+    module = importlib.import_module("novakms.v1.%s_pb2" % file)
+    found = module.DESCRIPTOR.services_by_name[service].methods_by_name[name]
+    return getattr(module, found.input_type.name), getattr(module, found.output_type.name)
 
 
 # --- wallets and certificates ------------------------------------------------------------------------

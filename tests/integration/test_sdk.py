@@ -13,7 +13,7 @@ import harness
 from harness import BUILD, ROOT
 from sdk_drivers import blocks, first_key
 
-HEADER = ROOT / "src/client/libnovakms/novakms.h"
+HEADERS = "".join(path.read_text() for path in ROOT.glob("src/client/libnovakms/novakms*.h"))
 
 
 def run(*command, check=True, **env):
@@ -152,10 +152,11 @@ def test_the_example_says_what_is_wrong(sdk, pkg_config, tmp_path):
     assert "node.json" in done.stderr and done.stderr.count("\n") == 1
 
 
-def test_the_header_alone_compiles_as_c_and_cpp(pkg_config, tmp_path):
-    source = "#include <novakms.h>\nint main(void) { return novakms_version() == 0; }\n"
+@pytest.mark.parametrize("header", ["novakms.h", "novakms_keys.h"])
+def test_the_header_alone_compiles_as_c_and_cpp(pkg_config, tmp_path, header):
+    source = "#include <%s>\nint main(void) { return novakms_version() == 0; }\n" % header
     compile_with(tmp_path, source, static(pkg_config))
-    (tmp_path / "app.cpp").write_text("#include <novakms.h>\n")
+    (tmp_path / "app.cpp").write_text("#include <%s>\n" % header)
     run("clang", "-x", "c++", "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-fsyntax-only",
         tmp_path / "app.cpp", *pkg_config("--cflags"))
 
@@ -204,8 +205,8 @@ def test_the_command_line_installs_with_its_pages(tmp_path):
 
 
 def test_only_the_public_functions_can_be_seen(sdk):
-    declared = set(re.findall(r"\b(novakms_[a-z_]+)\((?!\*)", HEADER.read_text()))
-    declared |= set(re.findall(r"^#define novakms_\w+ (novakms_\w+)$", HEADER.read_text(), re.M))
+    declared = set(re.findall(r"\b(novakms_[a-z_]+)\((?!\*)", HEADERS))
+    declared |= set(re.findall(r"^#define novakms_\w+ (novakms_\w+)$", HEADERS, re.M))
     so, = [p for p in sdk.rglob("libnovakms.so.*") if not p.is_symlink()]
     archive, = sdk.rglob("libnovakms.a")
     instrumented = {n for n in exported(["-D"], so) if n.startswith("__")}  # A sanitizer's own.

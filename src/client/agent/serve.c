@@ -11,6 +11,7 @@
 #include "agent/relay.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "novakms/v1/keys.pb-c.h"
 #include "novakms/v1/kms.pb-c.h"
 #include "novakms/v1/node.pb-c.h"
 
@@ -19,14 +20,21 @@
 #define ACCEPT_PAUSE_MS 100
 #define STACK_WIPE_BYTES ((size_t)15 * 1024) /* Just below the limit for a stack frame. */
 
+static const ProtobufCServiceDescriptor *const relayed[] = {
+    &novakms__v1__kms_service__descriptor,
+    &novakms__v1__node_service__descriptor,
+    &novakms__v1__key_service__descriptor,
+    &novakms__v1__public_key_service__descriptor,
+};
+#define RELAY_COUNT (sizeof(relayed) / sizeof(relayed[0]))
+
 struct agent {
     struct rpc_server *server;
     uv_sem_t done; /* The worker has done what the main thread waits for. */
     int passed_fd; /* On its way to the platform's port. */
     /* The worker's. */
     struct agent_upstream upstream;
-    struct agent_relay kms;
-    struct agent_relay node;
+    struct agent_relay relays[RELAY_COUNT];
     struct agent_platform_port platform;
     uv_prepare_t wiper;
 };
@@ -48,15 +56,16 @@ static bool is_serving(void *ctx) {
 static RC init_worker(void *ctx, uint32_t worker_idx, uv_loop_t *loop, struct rpc_worker_cfg *out) {
     (void)worker_idx;
     struct agent *a = ctx;
-    agent_relay_init(&a->kms, &novakms__v1__kms_service__descriptor, &a->upstream);
-    agent_relay_init(&a->node, &novakms__v1__node_service__descriptor, &a->upstream);
-    /* Public, because callers have no wallet. The listener has authorized them. */
     *out = (struct rpc_worker_cfg){
-        .services = { { .service = &a->kms.service, .is_public = true },
-                      { .service = &a->node.service, .is_public = true } },
-        .service_count = 2,
+        .service_count = RELAY_COUNT,
         .authority = { .ctx = &a->upstream, .is_serving = is_serving },
     };
+    for (size_t i = 0; i < RELAY_COUNT; i++) {
+        agent_relay_init(&a->relays[i], relayed[i], &a->upstream);
+        /* Public, because callers have no wallet. The listener has authorized them. */
+        out->services[i] =
+            (struct rpc_service){ .service = &a->relays[i].service, .is_public = true };
+    }
     return agent_platform_port_init(&a->platform, loop, &a->upstream);
 }
 

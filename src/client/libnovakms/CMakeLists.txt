@@ -1,6 +1,6 @@
 nova_module(libnovakms
-  SOURCES call.c client.c defaults.c dev.c identity.c members.c ops.c policy.c proxy.c raw.c result.c
-          servers.c trust.c
+  SOURCES call.c client.c defaults.c dev.c identity.c key_ops.c members.c ops.c policy.c proxy.c raw.c
+          result.c servers.c trust.c
   MODULES base odyn identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 target_compile_definitions(libnovakms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
@@ -18,7 +18,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.
 set(gen ${CMAKE_SOURCE_DIR}/gen/novakms/v1)
-set(stubs ${gen}/frame.pb-c.c ${gen}/kms.pb-c.c ${gen}/node.pb-c.c)
+set(stubs ${gen}/frame.pb-c.c ${gen}/keys.pb-c.c ${gen}/kms.pb-c.c ${gen}/node.pb-c.c)
 add_library(novakms_stubs OBJECT ${stubs})
 # Per-file options come last, so they override -fvisibility=hidden.
 set_source_files_properties(${stubs} PROPERTIES COMPILE_OPTIONS "-w;-fvisibility=default")
@@ -60,8 +60,8 @@ configure_file(novakms.pc.in novakms.pc @ONLY)
 
 install(TARGETS novakms LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
 install(FILES ${archive} DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
-install(FILES novakms.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT sdk)
-install(FILES ${gen}/frame.pb-c.h ${gen}/kms.pb-c.h ${gen}/node.pb-c.h
+install(FILES novakms.h novakms_keys.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT sdk)
+install(FILES ${gen}/frame.pb-c.h ${gen}/keys.pb-c.h ${gen}/kms.pb-c.h ${gen}/node.pb-c.h
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/novakms/v1 COMPONENT sdk)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/novakms.pc
   DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT sdk)

@@ -45,6 +45,7 @@ static void set_failure(struct novakms_result *result, const struct status *why)
 static struct novakms_result *failed_result(struct client_call *call, const struct status *why) {
     struct novakms_result *result = &take_result(call)->public;
     set_failure(result, why);
+    result->maybe_executed = call->maybe_executed;
     return result;
 }
 
@@ -204,7 +205,8 @@ static struct novakms_result *read_failure(struct client_call *call,
     result->retry_after_ms = outcome->retry_after_ms;
     result->may_miss = outcome->may_miss;
     result->stamp = stamp;
-    result->maybe_executed = !call->op->is_read && is_maybe_executed(outcome);
+    result->maybe_executed =
+        call->maybe_executed || (!call->op->is_read && is_maybe_executed(outcome));
     return result;
 }
 
@@ -219,6 +221,7 @@ static struct client_try failed_try(const struct client_call *call,
         .executed = outcome->executed,
         .is_refusal = outcome->is_refusal,
         .is_read = call->op->is_read,
+        .is_idempotent = call->is_idempotent,
         .has_stamp = outcome->has_stamp,
         .is_cut = call->has_share && outcome->status.code == STATUS_DEADLINE_EXCEEDED,
     };
@@ -309,6 +312,9 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
     const struct client_try failed = failed_try(call, outcome);
     enum client_next next = has_time(call) ? client_policy_next(&failed) : CLIENT_NEXT_NONE;
     explain_unimplemented(call, &failure);
+    if (call->is_idempotent && is_maybe_executed(outcome)) {
+        call->maybe_executed = true;
+    }
     if (outcome->executed == RPC_ANSWERED || outcome->is_refusal) {
         call->said = failure.status;
     }
@@ -379,7 +385,8 @@ static RC attempt(struct client_call *call, struct status *why) {
     call->tried_mask |= 1u << call->server_idx;
     call->attempt_count++;
     show_stamps(call);
-    rpc_channel_set_timeout(channel, call->op->is_read ? try_ms : (uint32_t)left_ms);
+    const bool may_repeat = call->op->is_read || call->is_idempotent;
+    rpc_channel_set_timeout(channel, may_repeat ? try_ms : (uint32_t)left_ms);
     rpc_channel_set_wait(channel, wait_ms);
     uint64_t told_count = client->told_count;
     service->invoke(service, (unsigned)(method - call->op->service->methods), call->request,
@@ -541,6 +548,7 @@ static RC begin(struct client_call *call, const void *args, struct status *why) 
                    CLIENT_REQUEST_BYTES_MAX);
         return ERR(NOMEM);
     }
+    call->is_idempotent = client_key_is_idempotent(call->request);
     return try_when_listed(call, why);
 }
 

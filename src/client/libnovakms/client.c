@@ -439,31 +439,19 @@ enum novakms_code novakms_channel_error(const struct novakms *client,
 
 /* ---- The calls ---- */
 
-#define DEFINE_CALL(name, kind)                                                           \
-    enum novakms_code novakms_##name(struct novakms *client,                              \
-                                     const struct novakms_##kind##_args *args,            \
-                                     struct novakms_result **out) {                       \
-        return client_wait(client, &client_op_##name, args, out);                         \
-    }                                                                                     \
-    uint64_t novakms_##name##_start(struct novakms *client,                               \
-                                    const struct novakms_##kind##_args *args, void *data, \
-                                    novakms_result_cb result_cb) {                        \
-        return client_start(client, &client_op_##name, args, data, result_cb);            \
-    }
-
-DEFINE_CALL(derive, derive)
-DEFINE_CALL(put, put)
-DEFINE_CALL(put_new, put)
-DEFINE_CALL(get, get)
-DEFINE_CALL(get_proven, get)
-DEFINE_CALL(delete, delete)
-DEFINE_CALL(put_if, put_if)
-DEFINE_CALL(delete_if, delete_if)
-DEFINE_CALL(get_latest, get)
-DEFINE_CALL(list, list)
-DEFINE_CALL(batch_derive, batch_derive)
-DEFINE_CALL(batch_get, batch_get)
-DEFINE_CALL(batch_put, batch_put)
-DEFINE_CALL(whoami, plain)
-DEFINE_CALL(status, plain)
-DEFINE_CALL(nodes, plain)
+CLIENT_DEFINE_CALL(derive, derive)
+CLIENT_DEFINE_CALL(put, put)
+CLIENT_DEFINE_CALL(put_new, put)
+CLIENT_DEFINE_CALL(get, get)
+CLIENT_DEFINE_CALL(get_proven, get)
+CLIENT_DEFINE_CALL(delete, delete)
+CLIENT_DEFINE_CALL(put_if, put_if)
+CLIENT_DEFINE_CALL(delete_if, delete_if)
+CLIENT_DEFINE_CALL(get_latest, get)
+CLIENT_DEFINE_CALL(list, list)
+CLIENT_DEFINE_CALL(batch_derive, batch_derive)
+CLIENT_DEFINE_CALL(batch_get, batch_get)
+CLIENT_DEFINE_CALL(batch_put, batch_put)
+CLIENT_DEFINE_CALL(whoami, plain)
+CLIENT_DEFINE_CALL(status, plain)
+CLIENT_DEFINE_CALL(nodes, plain)

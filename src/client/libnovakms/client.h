@@ -185,6 +185,14 @@ extern const struct client_op client_op_nodes;
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method);
 
+/* ---- The calls for named keys and secrets (key_ops.c) ---- */
+
+/* The part of client_op_find for KeyService and PublicKeyService. */
+const struct client_op *client_key_op_find(const ProtobufCServiceDescriptor *service,
+                                           const char *method);
+/* Returns true for a write that has the same effect however often it is executed. */
+bool client_key_is_idempotent(const ProtobufCMessage *request);
+
 /* ---- A client (client.c) and its calls in progress (call.c) ---- */
 
 /* Storage for a timestamp that a request points to. */
@@ -207,7 +215,9 @@ struct client_call {
     uint64_t deadline_at_ms;
     bool is_waiting; /* For the member list. */
     bool is_cancelled;
-    bool has_waited; /* Already waited for a new list after rejecting a server. */
+    bool is_idempotent;  /* A write that is retried even after an unknown outcome. */
+    bool maybe_executed; /* An earlier attempt of such a write had an unknown outcome. */
+    bool has_waited;     /* Already waited for a new list after rejecting a server. */
     uint32_t attempt_count;
     uint32_t tried_count; /* Distinct servers tried; a slow one gets two attempts. */
     uint32_t tried_mask;  /* Servers tried since the list was read. */
@@ -292,6 +302,18 @@ uint64_t client_start(struct novakms *client, const struct client_op *op, const 
 /* Makes a call and waits for it. */
 enum novakms_code client_wait(struct novakms *client, const struct client_op *op, const void *args,
                               struct novakms_result **out);
+/* Defines the blocking and the asynchronous function of client_op_NAME. */
+#define CLIENT_DEFINE_CALL(name, kind)                                                    \
+    enum novakms_code novakms_##name(struct novakms *client,                              \
+                                     const struct novakms_##kind##_args *args,            \
+                                     struct novakms_result **out) {                       \
+        return client_wait(client, &client_op_##name, args, out);                         \
+    }                                                                                     \
+    uint64_t novakms_##name##_start(struct novakms *client,                               \
+                                    const struct novakms_##kind##_args *args, void *data, \
+                                    novakms_result_cb result_cb) {                        \
+        return client_start(client, &client_op_##name, args, data, result_cb);            \
+    }
 /* Delivers the results that are ready. */
 void client_tell_ready(struct novakms *client);
 /* Resumes the calls that were waiting for the member list. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libnovakms, the C client of Nova KMS. An application uses it to derive keys and store data on a
  * cluster of nodes. Client and node authenticate each other by their wallets (Ethereum addresses)
- * in the TLS handshake. docs/developers/libnovakms.md is the guide.
+ * in the TLS handshake. docs/developers/libnovakms.md is the guide. novakms_keys.h has the calls for
+ * named keys and secrets.
  *
  * A minimal program, for a node started with `nova-kms --dev`:
  *
@@ -199,7 +200,7 @@ struct novakms_cfg {
     /* Trusts these wallets: a comma-separated list of "0x" and 40 hex digits each. */
     const char *server_wallets;
     /* The client's identity. Set at most one of identity_path, identity_key and sign_cb. Without an
-     * identity only novakms_status and novakms_nodes work.
+     * identity only novakms_status, novakms_nodes and novakms_get_published_key work.
      *
      * identity_path is a key file, as written by novakms_identity_new. */
     const char *identity_path;
@@ -331,6 +332,10 @@ struct novakms_node {
     bool is_self; /* Whether this is the node that responded. */
 };
 
+struct novakms_key_info;
+struct novakms_secret_info;
+struct novakms_statement;
+
 /* The result of any call. Each field's comment names the calls that set it; for other calls it is
  * zero. Only the library allocates results, so a later release may append fields. */
 struct novakms_result {
@@ -362,6 +367,20 @@ struct novakms_result {
      * current version, with hlc 0 if it holds no value. The hlc strictly increases per key, also across
      * deletes, so it serves as a fencing token. Never pass a version to novakms_raise_seen. */
     struct novakms_stamp version;
+
+    /* For the calls of novakms_keys.h, which defines the types and says which call sets what. */
+    uint32_t key_version;
+    uint32_t key_type; /* An enum novakms_key_type. */
+    bool created;
+    bool has_more; /* Another page follows. */
+    struct novakms_span ciphertext;
+    struct novakms_span public_key;
+    const uint32_t *item_key_versions; /* One for each of `items`. */
+    const struct novakms_statement *statement;
+    const struct novakms_key_info *keys;
+    size_t key_count;
+    const struct novakms_secret_info *secrets;
+    size_t secret_count;
 };
 
 /* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any
@@ -627,9 +646,9 @@ NOVAKMS_API enum novakms_code novakms_identity_show(const char *path,
                                                     char error[NOVAKMS_TEXT_BYTES]);
 
 /* Returns a protobuf-c service on the first server, for calling the generated stubs
- * (novakms/v1/kms.pb-c.h) directly. descriptor is that of KmsService or NodeService. The service is
- * borrowed until the client is closed. Returns NULL if memory is exhausted, cfg.servers was not
- * set, or cfg.rpc_url was set.
+ * (novakms/v1/kms.pb-c.h) directly. descriptor is that of KmsService, NodeService, KeyService or
+ * PublicKeyService. The service is borrowed until the client is closed. Returns NULL if memory is
+ * exhausted, cfg.servers was not set, or cfg.rpc_url was set.
  *
  * These calls use the client's timeout, are never retried and get no timestamps added. Their
  * closures run from the loop and receive NULL if the call failed. */

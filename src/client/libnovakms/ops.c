@@ -1,52 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts public arguments to generated requests, and generated responses to public results. Each
  * call has a build function, a read function and a struct client_op. */
-#include <stddef.h>
-#include <string.h>
+#include "libnovakms/ops.h"
 
-#include "libnovakms/client.h"
-#include "novakms/v1/kms.pb-c.h"
 #include "novakms/v1/node.pb-c.h"
 
-#define BATCH_LIMIT "a batch must have 1 to 256 items"
-
 /* ---- Requests ---- */
-
-/* Returns an initialized message in the arena. */
-static void *make(struct arena *arena, const ProtobufCMessageDescriptor *descriptor) {
-    ProtobufCMessage *message = arena_take(arena, descriptor->sizeof_message);
-    if (message != NULL) {
-        protobuf_c_message_init(descriptor, message);
-    }
-    return message;
-}
-
-static bool copy(struct arena *arena, ProtobufCBinaryData *out, struct novakms_span in) {
-    if (in.len == 0) {
-        return true;
-    }
-    out->data = arena_take(arena, in.len);
-    if (out->data == NULL) {
-        return false;
-    }
-    memcpy(out->data, in.ptr, in.len);
-    out->len = in.len;
-    return true;
-}
-
-/* Returns a zeroed array for a batch. Returns NULL if memory is exhausted, or with *why set if
- * count is out of range. */
-static void *make_array(struct arena *arena, size_t count, size_t size, const char **why) {
-    if (count < 1 || count > NOVAKMS_BATCH_COUNT_MAX) {
-        *why = BATCH_LIMIT;
-        return NULL;
-    }
-    void *array = arena_take(arena, count * size);
-    if (array != NULL) {
-        memset(array, 0, count * size);
-    }
-    return array;
-}
 
 static ProtobufCMessage *build_derive(struct arena *arena, const void *in, const char **why) {
     (void)why;
@@ -256,16 +215,6 @@ static ProtobufCMessage *build_nodes(struct arena *arena, const void *in, const 
 
 /* ---- Responses ---- */
 
-static bool take(struct client_result *r, struct novakms_span *out, ProtobufCBinaryData in) {
-    return client_result_copy(r, out, in.data, in.len);
-}
-
-static void take_wallet(uint8_t out[static NOVAKMS_WALLET_BYTES], ProtobufCBinaryData in) {
-    if (in.len == NOVAKMS_WALLET_BYTES) {
-        memcpy(out, in.data, NOVAKMS_WALLET_BYTES);
-    }
-}
-
 /* Returns a timestamp or a version; zero if it is absent or malformed. */
 static struct novakms_stamp stamp_of(const Novakms__V1__Stamp *in) {
     struct novakms_stamp stamp = { 0 };
@@ -284,26 +233,6 @@ static void take_stamp(struct novakms_stamp *out, const Novakms__V1__Stamp *in,
     if (client_stamp_compare(out, highest) > 0) {
         *highest = *out;
     }
-}
-
-static bool take_item_status(struct client_result *r, struct novakms_item *item,
-                             const Novakms__V1__ItemStatus *in) {
-    item->text = "";
-    if (in == NULL) {
-        return true;
-    }
-    item->code = in->code <= STATUS_CODE_MAX ? (enum novakms_code)in->code : NOVAKMS_UNKNOWN;
-    return client_result_text(r, &item->text, in->message);
-}
-
-/* Allocates count zeroed items. Returns false if memory is exhausted. */
-static bool make_items(struct client_result *r, size_t count) {
-    if (count == 0) {
-        return true;
-    }
-    r->public.items = client_result_array(r, count, sizeof(r->public.items[0]));
-    r->public.item_count = r->public.items == NULL ? 0 : count;
-    return r->public.items != NULL;
 }
 
 static bool read_derive(struct client_result *r, const ProtobufCMessage *in,
@@ -509,10 +438,8 @@ static bool read_nodes(struct client_result *r, const ProtobufCMessage *in,
 
 #define KMS &novakms__v1__kms_service__descriptor
 #define NODE &novakms__v1__node_service__descriptor
-#define TIMEOUT_OF(kind) offsetof(struct novakms_##kind##_args, timeout_ms)
 #define STAMPS_OF(Request) \
     offsetof(Novakms__V1__##Request, seen), offsetof(Novakms__V1__##Request, wrote)
-#define NO_STAMPS 0, 0
 
 const struct client_op client_op_derive = {
     "Derive", KMS, true, true, TIMEOUT_OF(derive), NO_STAMPS, build_derive, read_derive
@@ -582,5 +509,5 @@ const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service
             return ops[i];
         }
     }
-    return NULL;
+    return client_key_op_find(service, method);
 }

@@ -13,7 +13,7 @@ static bool is_declined(const struct client_try *failed) {
 }
 
 static bool is_safe(const struct client_try *failed) {
-    return failed->is_read || failed->executed == RPC_NOT_EXECUTED ||
+    return failed->is_read || failed->is_idempotent || failed->executed == RPC_NOT_EXECUTED ||
            (is_declined(failed) && !failed->has_stamp);
 }
 
@@ -28,7 +28,8 @@ enum client_next client_policy_next(const struct client_try *failed) {
         /* The registry decides about callers, and all nodes read the same one. */
         return failed->code == STATUS_PERMISSION_DENIED ? CLIENT_NEXT_NONE : CLIENT_NEXT_ELSEWHERE;
     }
-    return failed->code == STATUS_UNAVAILABLE ? CLIENT_NEXT_ANY : CLIENT_NEXT_NONE;
+    const bool is_undecided = failed->is_idempotent && failed->code == STATUS_UNKNOWN;
+    return failed->code == STATUS_UNAVAILABLE || is_undecided ? CLIENT_NEXT_ANY : CLIENT_NEXT_NONE;
 }
 
 uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count) {

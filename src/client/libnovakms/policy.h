@@ -15,10 +15,11 @@
 struct client_try {
     enum status_code code;
     enum rpc_executed executed;
-    bool is_refusal; /* Either side refused the connection. */
-    bool is_read;    /* The call changes nothing. */
-    bool has_stamp;  /* The error carries a timestamp: a write was made, whatever the code. */
-    bool is_cut;     /* The attempt timed out, but the call has time left. */
+    bool is_refusal;    /* Either side refused the connection. */
+    bool is_read;       /* The call changes nothing. */
+    bool is_idempotent; /* The call is a write that may be executed twice. */
+    bool has_stamp;     /* The error carries a timestamp: a write was made, whatever the code. */
+    bool is_cut;        /* The attempt timed out, but the call has time left. */
 };
 
 enum client_next {
@@ -27,18 +28,19 @@ enum client_next {
     CLIENT_NEXT_ANY        /* Retry on the next server, which may be the same. */
 };
 
-/* A call is retried only if it is a read or was certainly not executed: it was not sent, or the
- * node responded UNAVAILABLE or UNIMPLEMENTED (docs/reference/protocol.md). The failure must also
- * be one that a retry can fix: a failed or lost connection, a node that is not ready or lacks the
- * method, or a server whose identity was rejected. A node's decision about the call or the caller
- * is final. */
+/* A call is retried only if it is a read, is idempotent, or was certainly not executed: it was not
+ * sent, or the node responded UNAVAILABLE or UNIMPLEMENTED (docs/reference/protocol.md). The failure
+ * must also be one that a retry can fix: a failed or lost connection, a node that is not ready or lacks
+ * the method, a server whose identity was rejected, or an idempotent write's UNKNOWN. A node's decision
+ * about the call or the caller is final. */
 enum client_next client_policy_next(const struct client_try *failed);
 
 /* The shortest attempt. Attempts are limited so that a hung node cannot use up a call's time. */
 #define CLIENT_TRY_MS_MIN 1000u
 /* Returns the timeout of an attempt when untried_count servers, including this one, remain: an
- * equal share of left_ms, but at least CLIENT_TRY_MS_MIN. For a write it applies only until the
- * request is sent. After that the write cannot be retried, so it gets all the remaining time. */
+ * equal share of left_ms, but at least CLIENT_TRY_MS_MIN. For a write that is not idempotent it
+ * applies only until the request is sent. After that the write cannot be retried, so it gets all the
+ * remaining time. */
 uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count);
 
 /* Returns how long a call waits for a connection before it tries the next server in parallel; count

@@ -303,7 +303,7 @@ void rpc_caller_call(struct rpc_caller *caller, const struct rpc_caller_call *ca
 
 /* ---- Statistics ---- */
 
-#define RPC_METHOD_COUNT_MAX 32u
+#define RPC_METHOD_COUNT_MAX 64u
 #define RPC_STATUS_COUNT 17u
 /* Latency of a call in the server, from its frame's arrival to its answer. */
 extern const struct histogram_scale rpc_latency_scale;

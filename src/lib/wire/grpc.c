@@ -34,6 +34,8 @@ static enum grpc_kind kind_of(struct span path) {
 static void read_path(struct grpc_request *request, const struct method_table *methods,
                       struct span path) {
     if (span_has_prefix(path, SPAN_LIT("/" GRPC_KMS_SERVICE "/")) ||
+        span_has_prefix(path, SPAN_LIT("/novakms.v1.KeyService/")) ||
+        span_has_prefix(path, SPAN_LIT("/novakms.v1.PublicKeyService/")) ||
         span_has_prefix(path, SPAN_LIT("/novakms.v1.NodeService/"))) {
         request->method = method_table_find(methods, (struct span){ path.ptr + 1, path.len - 1 });
     }

@@ -1,0 +1,332 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The calls of libnovakms for named keys and secrets. A named key is used inside the node and never
+ * leaves it. A secret is a value that the application's owner has stored for the application.
+ * docs/developers/named-keys.md is the guide.
+ *
+ * What novakms.h says about threads, ownership, timeouts, results and asynchronous calls applies here
+ * too. novakms_free wipes plaintexts, data keys and secrets, and the client wipes its copy of a request.
+ *
+ * A name has 1 to 128 characters from A-Z a-z 0-9 . _ - / and starts with a letter, a digit or _. A
+ * key has versions 1, 2, ... In arguments, version 0 means the newest.
+ *
+ * Errors, besides those of any call:
+ *   NOT_FOUND            there is no such key, version or secret.
+ *   FAILED_PRECONDITION  the version is disabled, or the key's type does not have the operation.
+ *   UNAVAILABLE          no node could confirm with a majority that the key's record is current.
+ *   UNIMPLEMENTED        the nodes that responded are of an older release. */
+#pragma once
+
+#include "novakms.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Buffer size for a name, including the NUL. */
+#define NOVAKMS_NAME_BYTES 129
+#define NOVAKMS_PUBLIC_KEY_BYTES_MAX 65
+#define NOVAKMS_PLAINTEXT_BYTES_MAX 1048576
+/* A ciphertext is this much longer than its plaintext. */
+#define NOVAKMS_CIPHERTEXT_OVERHEAD_BYTES 49
+
+enum novakms_key_type {
+    NOVAKMS_KEY_TYPE_UNSPECIFIED = 0,
+    NOVAKMS_KEY_TYPE_XAES_256_GCM = 1, /* Encrypts and decrypts. */
+    NOVAKMS_KEY_TYPE_SECP256K1 = 2,    /* Signs, as in Ethereum and Bitcoin. */
+    NOVAKMS_KEY_TYPE_ED25519 = 3,      /* Signs, as in RFC 8032. */
+    NOVAKMS_KEY_TYPE_P256 = 4,         /* Signs, as in JWT's ES256 and X.509. */
+    NOVAKMS_KEY_TYPE_AGE = 5           /* Decrypts age files. */
+};
+
+/* ---- Parts of results ---- */
+
+/* A named key's record. */
+struct novakms_key_info {
+    const char *name;
+    enum novakms_key_type type;
+    bool is_public; /* Anybody may read the key's public keys. */
+    uint32_t newest_version;
+    /* Lower versions are disabled. Greater than newest_version if all are. */
+    uint32_t lowest_enabled_version;
+    uint32_t generation; /* Of the master secret from which the newest version is derived. */
+    uint64_t created_unix_ms;
+    uint64_t changed_unix_ms; /* The last rotation, or change of lowest_enabled_version. */
+};
+
+/* The cluster's signed statement that a public key belongs to an application. It has no pointers, so
+ * it can be copied. docs/reference/named-keys.md defines the signature. */
+struct novakms_statement {
+    uint64_t chain_id;
+    uint8_t kms_registry[NOVAKMS_WALLET_BYTES];
+    uint32_t generation;
+    uint64_t app_id;
+    char name[NOVAKMS_NAME_BYTES];
+    enum novakms_key_type type;
+    uint32_t version;
+    /* SECP256K1 and P256: an uncompressed SEC 1 point, 65 bytes. ED25519 and AGE: 32 bytes. */
+    uint8_t public_key[NOVAKMS_PUBLIC_KEY_BYTES_MAX];
+    size_t public_key_len;
+    uint8_t signature[NOVAKMS_SIGNATURE_BYTES];
+};
+
+/* A secret without its value. */
+struct novakms_secret_info {
+    const char *name;
+    uint64_t value_bytes;
+    uint8_t set_by[NOVAKMS_WALLET_BYTES]; /* Who stored it: the owner or a delegate. */
+    uint8_t owner[NOVAKMS_WALLET_BYTES];  /* The application's owner at that time. */
+    uint64_t set_unix_ms;
+};
+
+/* ---- Arguments ---- */
+
+struct novakms_create_key_args {
+    const char *name;
+    enum novakms_key_type type;
+    bool is_public; /* Not for XAES_256_GCM, which has no public key. */
+    /* Optional. FAILED_PRECONDITION, and nothing is created, if version 1 has another public key. */
+    struct novakms_span expected_public_key;
+    uint32_t timeout_ms;
+};
+
+/* For calls that need only the name of a key or secret. */
+struct novakms_name_args {
+    const char *name;
+    uint32_t timeout_ms;
+};
+
+/* One page of keys or secrets. */
+struct novakms_page_args {
+    const char *after; /* The last name of the previous page; NULL for the first page. */
+    uint32_t limit;    /* Names per page, 1 to 1000. 0 means 100. */
+    uint32_t timeout_ms;
+};
+
+struct novakms_rotate_key_args {
+    const char *name;
+    /* If not 0: FAILED_PRECONDITION unless this is the newest version. Set it, so that neither a retry
+     * nor another instance rotates a second time. */
+    uint32_t from_version;
+    uint32_t timeout_ms;
+};
+
+struct novakms_key_version_args {
+    const char *name;
+    uint32_t version;
+    uint32_t timeout_ms;
+};
+
+struct novakms_encrypt_args {
+    const char *name;
+    struct novakms_span plaintext; /* At most NOVAKMS_PLAINTEXT_BYTES_MAX. */
+    /* Authenticated, but not part of the ciphertext: decryption needs the same bytes. At most 64 KiB. */
+    struct novakms_span associated_data;
+    uint32_t timeout_ms;
+};
+
+struct novakms_decrypt_args {
+    const char *name;
+    struct novakms_span ciphertext;      /* For an AGE key: a binary or armored age file. */
+    struct novakms_span associated_data; /* Empty for an AGE key. */
+    uint32_t version; /* Only for an AGE key. 0 tries the 8 newest enabled versions. */
+    uint32_t timeout_ms;
+};
+
+struct novakms_rewrap_args {
+    const char *name;
+    struct novakms_span ciphertext;
+    struct novakms_span associated_data;
+    uint32_t timeout_ms;
+};
+
+struct novakms_data_key_args {
+    const char *name;
+    uint32_t length; /* The data key's length in bytes, 16 to 1024. 0 means 32. */
+    struct novakms_span associated_data;
+    uint32_t timeout_ms;
+};
+
+struct novakms_cipher_entry {
+    struct novakms_span input; /* A plaintext for novakms_batch_encrypt, otherwise a ciphertext. */
+    struct novakms_span associated_data;
+};
+
+/* 1 to NOVAKMS_BATCH_COUNT_MAX entries for one XAES_256_GCM key. Their plaintexts and associated data
+ * total at most NOVAKMS_PLAINTEXT_BYTES_MAX. */
+struct novakms_batch_cipher_args {
+    const char *name;
+    const struct novakms_cipher_entry *entries;
+    size_t entry_count;
+    uint32_t timeout_ms;
+};
+
+struct novakms_sign_args {
+    const char *name;
+    uint32_t version;
+    /* SECP256K1: a digest of 32 bytes. ED25519 and P256: a message of at most 64 KiB. */
+    struct novakms_span input;
+    /* P256: input is a SHA-256 digest. No effect for SECP256K1. INVALID_ARGUMENT for ED25519. */
+    bool is_digest;
+    uint32_t timeout_ms;
+};
+
+struct novakms_published_key_args {
+    uint64_t app_id;
+    const char *name;
+    uint32_t version;
+    uint32_t timeout_ms;
+};
+
+/* ---- Managing keys ----
+ *
+ * The three writes have the errors of novakms_put_if, and return the key's record in keys[0]. The
+ * client retries them after an unknown outcome, except a rotation without from_version. If such a
+ * retry fails too, the result has maybe_executed. */
+
+/* Creates a key with version 1, and sets `created`. Also succeeds if the key exists with the same type
+ * and is_public, so a program can call it at every start. Otherwise ALREADY_EXISTS. */
+NOVAKMS_API enum novakms_code novakms_create_key(struct novakms *client,
+                                                 const struct novakms_create_key_args *args,
+                                                 struct novakms_result **out);
+/* Adds a version, which becomes the newest. Older versions stay enabled. */
+NOVAKMS_API enum novakms_code novakms_rotate_key(struct novakms *client,
+                                                 const struct novakms_rotate_key_args *args,
+                                                 struct novakms_result **out);
+/* Disables `version`, which must not be 0, and all older versions. Only the application's owner can
+ * enable them again. */
+NOVAKMS_API enum novakms_code novakms_disable_key(struct novakms *client,
+                                                  const struct novakms_key_version_args *args,
+                                                  struct novakms_result **out);
+/* Returns the key's record in keys[0]. */
+NOVAKMS_API enum novakms_code novakms_describe_key(struct novakms *client,
+                                                   const struct novakms_name_args *args,
+                                                   struct novakms_result **out);
+/* Returns one page in `keys`, in the byte order of the names, and sets has_more. */
+NOVAKMS_API enum novakms_code novakms_list_keys(struct novakms *client,
+                                                const struct novakms_page_args *args,
+                                                struct novakms_result **out);
+
+/* ---- Using keys ----
+ *
+ * Each call returns its output in `bytes`, and the version that it used in key_version. */
+
+/* Encrypts with the newest version of an XAES_256_GCM key. */
+NOVAKMS_API enum novakms_code novakms_encrypt(struct novakms *client,
+                                              const struct novakms_encrypt_args *args,
+                                              struct novakms_result **out);
+/* Decrypts with an XAES_256_GCM or AGE key. INVALID_ARGUMENT if the ciphertext is damaged, or belongs to
+ * another key, application or associated data. */
+NOVAKMS_API enum novakms_code novakms_decrypt(struct novakms *client,
+                                              const struct novakms_decrypt_args *args,
+                                              struct novakms_result **out);
+/* Re-encrypts a ciphertext with the newest version, without returning the plaintext. */
+NOVAKMS_API enum novakms_code novakms_rewrap(struct novakms *client,
+                                             const struct novakms_rewrap_args *args,
+                                             struct novakms_result **out);
+/* Returns a random key in `bytes`, and the same key encrypted in `ciphertext`. */
+NOVAKMS_API enum novakms_code novakms_generate_data_key(struct novakms *client,
+                                                        const struct novakms_data_key_args *args,
+                                                        struct novakms_result **out);
+/* A batch returns OK if the node processed the entries. Check the code of each of `items`. An item's
+ * output is in its `bytes`, and its version in item_key_versions. */
+NOVAKMS_API enum novakms_code novakms_batch_encrypt(struct novakms *client,
+                                                    const struct novakms_batch_cipher_args *args,
+                                                    struct novakms_result **out);
+NOVAKMS_API enum novakms_code novakms_batch_decrypt(struct novakms *client,
+                                                    const struct novakms_batch_cipher_args *args,
+                                                    struct novakms_result **out);
+NOVAKMS_API enum novakms_code novakms_batch_rewrap(struct novakms *client,
+                                                   const struct novakms_batch_cipher_args *args,
+                                                   struct novakms_result **out);
+/* Signs with a named key, and also sets key_type and public_key. (novakms_sign signs with the client's
+ * wallet.) The signature is
+ *   SECP256K1  r, s and a recovery id of 0 or 1: 65 bytes, deterministic, with a low s.
+ *   ED25519    64 bytes.
+ *   P256       r and s: 64 bytes, as in a JWT. */
+NOVAKMS_API enum novakms_code novakms_sign_with_key(struct novakms *client,
+                                                    const struct novakms_sign_args *args,
+                                                    struct novakms_result **out);
+
+/* ---- Public keys ----
+ *
+ * Both calls set `statement`, and copy three of its fields to public_key, key_type and key_version.
+ * They do not verify the statement, because the client has authenticated the node. */
+
+/* Returns a public key of the caller's application. */
+NOVAKMS_API enum novakms_code novakms_get_public_key(struct novakms *client,
+                                                     const struct novakms_key_version_args *args,
+                                                     struct novakms_result **out);
+/* Returns a public key of any application. Needs no identity. NOT_FOUND also if the key was not
+ * created with is_public. */
+NOVAKMS_API enum novakms_code
+novakms_get_published_key(struct novakms *client, const struct novakms_published_key_args *args,
+                          struct novakms_result **out);
+
+/* ---- Secrets ---- */
+
+/* Returns a secret's value in `bytes`, and its origin in secrets[0]. */
+NOVAKMS_API enum novakms_code novakms_get_secret(struct novakms *client,
+                                                 const struct novakms_name_args *args,
+                                                 struct novakms_result **out);
+/* Returns one page in `secrets`, in the byte order of the names, and sets has_more. */
+NOVAKMS_API enum novakms_code novakms_list_secrets(struct novakms *client,
+                                                   const struct novakms_page_args *args,
+                                                   struct novakms_result **out);
+
+/* ---- The asynchronous forms ---- */
+
+NOVAKMS_API uint64_t novakms_create_key_start(struct novakms *client,
+                                              const struct novakms_create_key_args *args,
+                                              void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_rotate_key_start(struct novakms *client,
+                                              const struct novakms_rotate_key_args *args,
+                                              void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_disable_key_start(struct novakms *client,
+                                               const struct novakms_key_version_args *args,
+                                               void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_describe_key_start(struct novakms *client,
+                                                const struct novakms_name_args *args, void *data,
+                                                novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_list_keys_start(struct novakms *client,
+                                             const struct novakms_page_args *args, void *data,
+                                             novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_encrypt_start(struct novakms *client,
+                                           const struct novakms_encrypt_args *args, void *data,
+                                           novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_decrypt_start(struct novakms *client,
+                                           const struct novakms_decrypt_args *args, void *data,
+                                           novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_rewrap_start(struct novakms *client,
+                                          const struct novakms_rewrap_args *args, void *data,
+                                          novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_generate_data_key_start(struct novakms *client,
+                                                     const struct novakms_data_key_args *args,
+                                                     void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_batch_encrypt_start(struct novakms *client,
+                                                 const struct novakms_batch_cipher_args *args,
+                                                 void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_batch_decrypt_start(struct novakms *client,
+                                                 const struct novakms_batch_cipher_args *args,
+                                                 void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_batch_rewrap_start(struct novakms *client,
+                                                const struct novakms_batch_cipher_args *args,
+                                                void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_sign_with_key_start(struct novakms *client,
+                                                 const struct novakms_sign_args *args, void *data,
+                                                 novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_get_public_key_start(struct novakms *client,
+                                                  const struct novakms_key_version_args *args,
+                                                  void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_get_published_key_start(struct novakms *client,
+                                                     const struct novakms_published_key_args *args,
+                                                     void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_get_secret_start(struct novakms *client,
+                                              const struct novakms_name_args *args, void *data,
+                                              novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_list_secrets_start(struct novakms *client,
+                                                const struct novakms_page_args *args, void *data,
+                                                novakms_result_cb result_cb);
+
+#ifdef __cplusplus
+}
+#endif
