@@ -107,12 +107,16 @@ class Chain:
                  *(["--timestamp", str(int(time.time()) - behind_s)] if behind_s else [])],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=plain_environment(),
                 start_new_session=True)  # npm's anvil is a script around the real one.
-        self.url = "http://" + eventually("anvil listens", self._listens, every_s=0.1).group(1)
-        self.helios = Helios(self.url)
-        self.owner = self.rpc("eth_accounts")[0]
-        self.nonce = 0
-        self.rpc("anvil_setCode", MULTICALL, artifact("Multicall")["deployedBytecode"]["object"])
-        self.deploy()
+        try:
+            self.url = "http://" + eventually("anvil listens", self._listens, every_s=0.1).group(1)
+            self.helios = Helios(self.url)
+            self.owner = self.rpc("eth_accounts")[0]
+            self.nonce = 0
+            self.rpc("anvil_setCode", MULTICALL, artifact("Multicall")["deployedBytecode"]["object"])
+            self.deploy()
+        except BaseException:
+            self.close()
+            raise
 
     def _listens(self):
         log = pathlib.Path(self.dir.name, "anvil.log").read_text()
@@ -120,8 +124,10 @@ class Chain:
         return re.search(r"^Listening on (127\.0\.0\.1:\d+)$", log, re.M)
 
     def close(self):
-        self.helios.close()
-        self.signal(signal.SIGKILL)
+        if hasattr(self, "helios"):  # Not if the start failed early.
+            self.helios.close()
+        with contextlib.suppress(ProcessLookupError):
+            self.signal(signal.SIGKILL)
         self.process.wait()
         self.dir.cleanup()
 
@@ -254,7 +260,11 @@ class Helios:
         self.process = subprocess.Popen(
             [str(ROOT / "tools/helios-sim"), "--upstream", upstream, "--call-ms", str(call_ms)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=plain_environment())
-        self.url = re.search(r"url=(\S+)", self.process.stdout.readline()).group(1)
+        try:
+            self.url = re.search(r"url=(\S+)", self.process.stdout.readline()).group(1)
+        except BaseException:
+            self.close()
+            raise
 
     def close(self):
         self.process.kill()
@@ -552,9 +562,16 @@ class Host:
         self.directory = tempfile.TemporaryDirectory(prefix="nova-host-")
         self.dir = pathlib.Path(self.directory.name)
         self.address = "127.0.0.1", free_port()
-        listen = "%s:%d" % self.address
         self.number = 383
         self.processes = []
+        try:
+            self._start_all()
+        except BaseException:
+            self.close()
+            raise
+
+    def _start_all(self):
+        listen = "%s:%d" % self.address
         with open(self.dir / "caddy.log", "wb") as log:
             self._start(devnet_caddy.prepare(self.dir, listen), stdout=log, stderr=log)
         wire = self._start([str(ROOT / "tools/testbed/devnet-wire"), "--names",
@@ -587,7 +604,8 @@ class Host:
         for process in self.processes:
             process.kill()
             process.wait()
-        self.processes[1].stdout.close()
+            if process.stdout:
+                process.stdout.close()
         self.directory.cleanup()
 
 
