@@ -65,9 +65,10 @@ class Reader:
         (self.dir / "recipes.py").write_text("".join(recipes))
         return self.run(START.strip().replace("app.py", shlex.join(["recipes.py", *arguments])))
 
-    def run_test_recipe(self) -> None:
+    def run_test_recipe(self, options: str = "") -> None:
         (self.dir / "test_app.py").write_text(blocks(COOKBOOK, "python")[-1])
-        assert "1 passed" in self.run("env/bin/python -m pytest -q -p no:cacheprovider test_app.py")
+        command = f"env/bin/python -m pytest -q -p no:cacheprovider {options} test_app.py"
+        assert "1 passed" in self.run(command)
 
 
 def recipes(offline: bool) -> list[str]:

@@ -122,7 +122,9 @@ class Workshop:
         shell('''"$SDK/setup"
                  "$SDK/package" packages
                  /usr/bin/python3 -m zipfile -e packages/*.whl site
-                 mkdir -p node_modules/novakms
+                 /usr/bin/python3 -m zipfile -e packages/testing/*.whl site
+                 mkdir -p node_modules/novakms{,-testing}
+                 tar -xf packages/testing/*.tgz -C node_modules/novakms-testing --strip-components=1
                  tar -xf packages/*.tgz -C node_modules/novakms --strip-components=1
                  ln -s "$SDK"/typescript/node_modules/@* node_modules/
                  cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/driver" ./driver''', folder)

@@ -49,6 +49,7 @@ def test_the_tutorial_and_the_whole_cookbook(node: Node, chain: chains.Chain, tm
     reader = manual.Reader(tmp_path, node)
     reader.run("PATH=/usr/bin:$PATH\n" + manual.INSTALL + blocks(manual.COOKBOOK, "sh")[0])
     reader.follow_tutorial()
+    reader.run('env/bin/pip install "$CLONE/src/sdk/python/testing"')
     reader.run_test_recipe()
     check = """if True:
         import sys

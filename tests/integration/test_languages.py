@@ -21,6 +21,7 @@ import pytest
 
 import harness
 import sdk_cases
+import sdk_helpers
 import sdk_scripts
 import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
@@ -348,6 +349,37 @@ def test_stock_clients_renew_under_load_and_outlive_a_node(shop: Workshop, make_
             assert driver.call("Derive", request)["code"] == UNAVAILABLE, "the old pin must not fit"
             certify(driver, node, tmp_path)
             assert eventually("a key", lambda: driver.call("Derive", request).get("response")) == before
+
+
+# --- the helpers for applications' tests -------------------------------------------------------------
+
+@pytest.fixture(scope="module", params=["python", "typescript", "go"])
+def helper(request: Any, shop: Workshop) -> sdk_helpers.Helper:
+    return sdk_helpers.Helper(shop, request.param)
+
+
+@pytest.mark.parametrize("check", sdk_helpers.CHECKS)
+def test_the_test_helper(helper: sdk_helpers.Helper, check: Any, tmp_path: Path) -> None:
+    check(helper, tmp_path)
+
+
+def test_a_wheel_gets_programs(shop: Workshop, tmp_path: Path) -> None:
+    """With a script for a program: only sdk_install_static.py has static programs."""
+    (tmp_path / "added/bin").mkdir(parents=True)
+    (tmp_path / "added/bin/novakms-agent").write_text("#!/bin/sh\necho the agent\n")
+    assert "the agent" in shell(
+        '''"$VENV/bin/python" "$SDK/add_programs.py" "$SHOP"/packages/*.whl added .
+        "$VENV/bin/python" -m pip install --quiet --no-index --no-deps --no-compile --target site \\
+            --only-binary :all: --platform musllinux_1_1_x86_64 ./*manylinux_2_17_x86_64*.whl
+        site/bin/novakms-agent''', tmp_path, SHOP=shop.dir)
+
+
+def test_dynamic_programs_are_not_packaged(tmp_path: Path) -> None:
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/novakms-agent").symlink_to("/bin/sh")
+    printed = shell('! "$SDK/package" --programs . out 2>&1', tmp_path)
+    assert re.search("novakms-agent is (dynamically linked|not built for x86-64)", printed)
+    assert not (tmp_path / "out").exists()
 
 
 # --- the pages ---------------------------------------------------------------------------------------

@@ -19,7 +19,8 @@ def reader(tmp_path_factory: pytest.TempPathFactory, node: Node) -> manual.Reade
     made.run('"$SDK/setup" python; /usr/bin/python3 -m venv --without-pip env')
     site, = made.dir.glob("env/lib/*/site-packages")
     pinned, = PYTHON.parent.parent.glob("lib/*/site-packages")
-    (site / "offline.pth").write_text(f"{SDK / 'python'}\n{pinned}\n/usr/lib/python3/dist-packages\n")
+    (site / "offline.pth").write_text(
+        f"{SDK / 'python'}\n{SDK / 'python/testing'}\n{pinned}\n/usr/lib/python3/dist-packages\n")
     return made
 
 
@@ -57,4 +58,4 @@ def test_the_cookbook(reader: manual.Reader) -> None:
     printed = reader.run_recipes([*manual.recipes(offline=True), check])
     assert re.fullmatch(r"paying ada with token (\d+)\npaying grace with token \1\nwriting the report\n",
                         printed)
-    reader.run_test_recipe()
+    reader.run_test_recipe("-p novakms_testing.plugin")  # Only an installed package has entry points.

@@ -29,9 +29,13 @@ export function connectError(path: string, why: string): KmsError {
   if (["EACCES", "EPERM"].includes(why)) return wrongUser(path, why);
   if (["ENOTDIR", "ELOOP", "EPROTOTYPE"].includes(why)) return impossiblePath(path, why);
   if (["ENOENT", "ECONNREFUSED"].includes(why)) {
+    const isPackaged = process.platform === "linux" && process.arch === "x64";
+    const hint = isPackaged
+      ? ""
+      : "; it is packaged only for x86-64 Linux, so build it from source";
     return new KmsError(
       "UNAVAILABLE",
-      `no agent answers at ${path} (${why}): start this program as \`novakms-agent [OPTIONS] -- COMMAND\``,
+      `no agent answers at ${path} (${why}${hint}): start this program as \`novakms-agent [OPTIONS] -- COMMAND\``,
     );
   }
   const cause = why === "EAGAIN" ? "too many connections wait for the agent to accept them" : why;

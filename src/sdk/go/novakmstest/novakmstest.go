@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build unix
+
+// Package novakmstest starts a real development node and agent for a test.
+//
+// It runs the programs nova-kms and novakms-agent from Options.Programs, or else from the PATH.
+// They get a temporary directory, free ports and a private socket, and none of the test's
+// environment, so tests may run in parallel. They stop when the test ends or its process dies.
+package novakmstest
+
+import (
+	"bufio"
+	_ "embed"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"novakms"
+)
+
+//go:embed supervise.sh
+var supervise string
+
+// Options are the options of Start.
+type Options struct {
+	Settings map[string]string // The node's settings, such as MASTER_SECRET_HEX or MAX_VALUE_SIZE.
+	Programs string            // The directory of nova-kms and novakms-agent; empty means the PATH.
+	Timeout  time.Duration     // For startup; 0 means one minute.
+}
+
+// DevKMS is a running development node and its agent.
+type DevKMS struct {
+	Client *novakms.ConfiguredClient // Uses NovaV2 and Quorum by default.
+	Socket string                    // For novakms.NewAt, or as NOVAKMS_SOCKET of another program.
+	DevDir string                    // For novakmsctl --dev-dir.
+	log    string
+}
+
+// New starts a node and an agent with the default options, and returns their client.
+func New(t testing.TB) *novakms.ConfiguredClient {
+	t.Helper()
+	return Start(t, nil).Client
+}
+
+// Start starts a node and an agent, and returns when keys are available. Options may be nil.
+// If startup or the test fails, the test's output has the programs' log.
+func Start(t testing.TB, options *Options) *DevKMS {
+	t.Helper()
+	if options == nil {
+		options = &Options{}
+	}
+	kms := &DevKMS{}
+	err := kms.start(t, options)
+	if err != nil {
+		t.Fatalf("the development node and agent did not start: %v\n%s", err, kms.Log())
+	}
+	client, err := novakms.NewAt(kms.Socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kms.Client = client.WithDefaults(novakms.NovaV2, novakms.Quorum)
+	t.Cleanup(func() {
+		client.Close()
+		if t.Failed() {
+			t.Logf("the log of nova-kms and novakms-agent:\n%s", kms.Log())
+		}
+	})
+	return kms
+}
+
+// Log returns what the programs have logged so far. It is empty after the test has ended.
+func (k *DevKMS) Log() string {
+	text, _ := os.ReadFile(k.log)
+	return string(text)
+}
+
+func find(name, programs string) (string, error) {
+	if programs != "" {
+		path, err := filepath.Abs(filepath.Join(programs, name))
+		if err != nil {
+			return "", err
+		}
+		name = path
+	}
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return "", fmt.Errorf("%w: put nova-kms and novakms-agent on the PATH, "+
+			"or name their directory in Options.Programs", err)
+	}
+	return filepath.Abs(path)
+}
+
+// command returns the supervisor of both programs, for a directory that it will remove.
+func command(dir string, options *Options) (*exec.Cmd, error) {
+	cmd := exec.Command("/bin/sh", "-c", supervise, "novakms-testing", dir)
+	for _, name := range []string{"nova-kms", "novakms-agent"} {
+		path, err := find(name, options.Programs)
+		if err != nil {
+			return nil, err
+		}
+		cmd.Args = append(cmd.Args, path)
+	}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	for name, value := range options.Settings {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return cmd, nil
+}
+
+func (k *DevKMS) start(t testing.TB, options *Options) error {
+	parent, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(parent, "novakms-test-")
+	if err != nil {
+		return err
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) }) // In case the supervisor does not start.
+	k.DevDir, k.log = filepath.Join(dir, "kms"), filepath.Join(dir, "log")
+	cmd, err := command(dir, options)
+	if err != nil {
+		return err
+	}
+	log, err := os.OpenFile(k.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stderr = log
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	output, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err = cmd.Start(); err != nil {
+		return err
+	}
+	t.Cleanup(func() {
+		input.Close()
+		cmd.Wait()
+	})
+	k.Socket, err = readSocket(bufio.NewReader(output), options.Timeout)
+	return err
+}
+
+func readSocket(output *bufio.Reader, timeout time.Duration) (string, error) {
+	if timeout == 0 {
+		timeout = time.Minute
+	}
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	lines := make(chan string, 1)
+	go func() {
+		line, _ := output.ReadString('\n')
+		lines <- line
+	}()
+	select {
+	case line := <-lines:
+		if line == "" {
+			return "", fmt.Errorf("a program exited")
+		}
+		return strings.TrimSuffix(line, "\n"), nil
+	case <-timer.C:
+		return "", fmt.Errorf("no keys within %v", timeout)
+	}
+}

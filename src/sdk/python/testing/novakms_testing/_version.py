@@ -1,0 +1,1 @@
+../../novakms/_version.py

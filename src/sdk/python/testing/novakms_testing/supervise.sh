@@ -1,0 +1,1 @@
+../../../go/novakmstest/supervise.sh

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the test helper with the options in $OPTIONS, reports it as a line of JSON, and stops it when a
+line arrives. tests/sdk/node/helper.mjs and tests/sdk/go/helper do the same."""
+import json
+import os
+import sys
+
+from novakms_testing import DevKms
+
+options = json.loads(os.environ["OPTIONS"])
+with DevKms(options.get("settings"), programs=options.get("programs"),
+            timeout=options["timeoutMs"] / 1000) as dev:
+    key = dev.client().derive("k", timeout=120).hex()
+    print(json.dumps({"socket": dev.socket, "devDir": str(dev.dev_dir), "key": key, "log": dev.log()}),
+          flush=True)
+    sys.stdin.readline()
