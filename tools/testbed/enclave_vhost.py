@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The backend side of QEMU's vhost-user protocol (docs/interop/vhost-user.rst in QEMU's sources), and
-split virtqueues (VIRTIO 1.2, section 2.7). Over a Unix socket, QEMU hands this process the guest's
-memory and the queues of one device. The host's kernel takes no part. Runs on one asyncio loop."""
+"""The backend side of vhost-user ("Vhost-user Protocol" in QEMU's manual), and split virtqueues
+(VIRTIO 1.2, section 2.7). Over a Unix socket, QEMU hands this process the guest's memory and the queues
+of one device. No vhost driver of the host takes part. Runs on one asyncio loop."""
 from __future__ import annotations
 
 import asyncio
