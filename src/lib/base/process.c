@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the process's resource usage and memory limits from /proc and /sys/fs/cgroup. */
+/* Reads the process's resource usage and limits from /proc and /sys/fs/cgroup. */
 #include "base/process.h"
 
 #include <fcntl.h>
@@ -12,6 +12,7 @@
 
 /* Enough for /proc/self/cgroup. In the other files, the wanted lines are near the start. */
 #define FILE_BYTES 4096
+#define UNPRIVILEGED_PORT_DEFAULT 1024
 
 /* Reads the start of a kernel file with a single read. Returns an empty span on failure. */
 static struct span read_file(const char *path, uint8_t buf[static FILE_BYTES]) {
@@ -128,4 +129,19 @@ uint64_t process_memory_bytes_max(const char *root) {
         }
     }
     return bytes;
+}
+
+bool process_port_is_privileged(uint16_t port) {
+    uint8_t buf[FILE_BYTES];
+    uint64_t first = 0;
+    struct span text = read_file("/proc/sys/net/ipv4/ip_unprivileged_port_start", buf);
+    if (bytes_parse_decimal(text_trim(text), UINT16_MAX, &first).err != E_OK) {
+        first = UNPRIVILEGED_PORT_DEFAULT;
+    }
+    return port != 0 && port < first;
+}
+
+bool process_may_set_groups(void) {
+    uint8_t buf[FILE_BYTES];
+    return !span_has_prefix(read_file("/proc/self/setgroups", buf), SPAN_LIT("deny"));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The CPU time and memory that the process uses and may use, as Linux reports them. Any thread. */
+/* What the process uses and may use, as Linux reports them. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -19,6 +19,11 @@ void process_read_usage(struct process_usage *out);
  * its control group and that group's ancestors (cgroup v1 or v2, under /sys/fs/cgroup). UINT64_MAX if none can
  * be read. root is prepended to each path: "", except in tests. */
 uint64_t process_memory_bytes_max(const char *root);
+
+/* Returns true if binding the TCP port needs CAP_NET_BIND_SERVICE. Without /proc, ports 1 to 1023 do. */
+bool process_port_is_privileged(uint16_t port);
+/* Returns false if the process's user namespace forbids setgroups, whatever the capabilities. */
+bool process_may_set_groups(void);
 
 /* Finds the line "NAME:  123 kB" in the text of a /proc file. Returns its value in bytes, or 0. */
 uint64_t process_field(struct span text, struct span name);

@@ -62,6 +62,10 @@ static rlim_t raise_fd_limit(rlim_t need) {
     return limit.rlim_cur;
 }
 
+void rpc_server_reserve_fds(uint32_t conn_count_max) {
+    (void)raise_fd_limit(2 * (rlim_t)conn_count_max + HANDSHAKE_COUNT_DEFAULT + SPARE_FDS);
+}
+
 /* The usual soft limit of 1024 descriptors is below the default connection limit. If it cannot be
  * raised, the connection limits are lowered, because running out of descriptors would lock out
  * every client. */

@@ -123,6 +123,10 @@ struct rpc_server_cfg {
 /* The NULL-terminated ALPN names that the TLS configuration must offer. */
 extern const char *const rpc_server_alpn[];
 
+/* Raises the descriptor limit, as far as the process may, to what a server with both ports and the
+ * default handshake_count_max needs. rpc_server_init does the same; call this first if the process
+ * gives up root before that. */
+void rpc_server_reserve_fds(uint32_t conn_count_max);
 /* Creates *out (NULL on error) without starting threads or listening. Copies cfg. Errors:
  * BAD_CONFIG, NOMEM, and those of worker_init. */
 RC rpc_server_init(struct rpc_server **out, const struct rpc_server_cfg *cfg);

@@ -7,6 +7,7 @@
 
 #include "app/internal.h"
 #include "app/legacy.h"
+#include "app/privileges.h"
 #include "app/start.h"
 #include "base/log.h"
 #include "base/url.h"
@@ -293,6 +294,7 @@ RC node_run_on_chain(const struct node_args *args, const struct node_config *con
                      struct status *why) {
     struct registry *source = NULL;
     atomic_bool chain_stop = false;
+    TRY(privileges_drop(config, false, why));
     TRY(open_source(config, &chain_stop, &source, why));
     char host[CONFIG_URL_BYTES];
     config_url_host(config->node_url, host);

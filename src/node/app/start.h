@@ -14,7 +14,8 @@ struct node_args {
 
 /* Runs the node. Prints errors to stderr, and returns the process's exit code. */
 int node_start(const struct node_args *args, struct node_config *config);
-/* Runs a node on chain, as it is deployed. Blocks. On error *why has a message. */
+/* Drops privileges and runs a node on chain, as it is deployed. The process must have only one thread.
+ * Blocks. On error *why has a message. */
 RC node_run_on_chain(const struct node_args *args, const struct node_config *config,
                      struct status *why);
 /* Returns the part of --help that depends on the build. */

@@ -5,6 +5,7 @@
 
 #include "app/dev.h"
 #include "app/node.h"
+#include "app/privileges.h"
 #include "app/start.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
@@ -25,6 +26,7 @@ static RC run_dev(const struct node_args *args, const struct node_config *config
                   struct status *why) {
     AUTO(dev_close) struct dev *dev = NULL;
     TRY(dev_init(&dev, args->dir, config, why));
+    TRY(privileges_drop(config, true, why));
     return dev_run(dev, config, args->version, why);
 }
 

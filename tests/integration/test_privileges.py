@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The node drops root and its capabilities. The tests read what the kernel reports for each thread."""
+import contextlib
+import os
+import pathlib
+import re
+import resource
+import signal
+import subprocess
+import sys
+
+import pytest
+
+import harness
+from harness import DEADLINE_S, Node, eventually, program
+
+ID = 65532
+DAC_OVERRIDE, FOWNER, NET_BIND_SERVICE, IPC_LOCK, SYS_RESOURCE = (1 << n for n in (1, 3, 10, 14, 24))
+LIMITED = ["setpriv", "--bounding-set", "-sys_resource", "prlimit", "--memlock=65536:65536"]
+ONE_ID = ["unshare", "--user", "--map-root-user"]
+# With a network namespace of its own, in which only loopback exists.
+OWN_NETWORK = ["unshare", "--net", sys.executable, "-c", """if True:
+    import fcntl, os, socket, struct, sys
+    fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sh22x", b"lo", 1))  # SIOCSIFFLAGS, IFF_UP
+    os.execvp(sys.argv[1], sys.argv[1:])"""]
+
+
+def need(prefix):
+    done = subprocess.run([*prefix, "true"], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        pytest.skip("this machine does not allow it: " + done.stderr)
+    return prefix
+
+
+def fields(path):
+    return {name: value.split() for name, _, value in (
+        line.partition(":") for line in pathlib.Path(path).read_text().splitlines())}
+
+
+HELD = int(fields("/proc/self/status")["CapEff"][0], 16)
+pytestmark = pytest.mark.skipif(
+    not HELD & IPC_LOCK or "4294967295" not in pathlib.Path("/proc/self/uid_map").read_text(),
+    reason="needs root with all its privileges, outside a user namespace")
+
+
+def check_threads(pid, user, capabilities, is_bounded=True):
+    """CAP_IPC_LOCK is expected in addition if the process locks its memory under a finite limit."""
+    limits = pathlib.Path(f"/proc/{pid}/limits").read_text()
+    is_unlimited = re.search(r"^Max locked memory +unlimited", limits, re.M)
+    threads = []
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has exited.
+            threads.append(fields(task / "status"))
+    assert len(threads) >= 5
+    if is_unlimited:
+        capabilities &= ~IPC_LOCK
+    for thread in threads:
+        assert thread["Uid"] == thread["Gid"] == [str(user)] * 4
+        assert thread["NoNewPrivs"] == ["1"]
+        sets = {name: int(thread["Cap" + name][0], 16) for name in ("Eff", "Prm", "Inh", "Amb")}
+        assert sets == {"Eff": capabilities, "Prm": capabilities, "Inh": 0, "Amb": 0}
+        assert int(thread["CapBnd"][0], 16) == 0 or not is_bounded
+    return threads
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts nodes without --dev. Their chain and Odyn are down, so they run but do not serve."""
+    started = []
+
+    def start_one(prefix, **env):
+        log = tmp_path / f"log-{len(started)}"
+        env = {"HELIOS_RPC_URL": url, "ODYN_URL": url, "NODE_WORKERS": "2",
+               "NODE_RPC_LISTEN": "127.0.0.1:0", "NODE_HTTP_LISTEN": "127.0.0.1:0", **env}
+        # By descriptor, because another user may be unable to reach the build directory.
+        with log.open("wb") as out, open(program("nova-kms"), "rb") as node:
+            process = subprocess.Popen(
+                [*need(prefix), f"/proc/self/fd/{node.fileno()}"], pass_fds=[node.fileno()], stdout=out,
+                stderr=out, stdin=subprocess.DEVNULL, env=harness.plain_environment(env))
+        started.append(process)
+        eventually("the node starts",
+                   lambda: process.poll() is not None or "node.start" in log.read_text())
+        return process, log.read_text
+
+    with harness.held_address() as address:
+        url = "http://" + address
+        yield start_one
+        for process in started:
+            process.kill()
+            process.wait()
+
+
+def stop(process, output):
+    process.terminate()
+    harness.check_end(process, output)
+
+
+def test_a_serving_node_is_unprivileged(make_live_node):
+    node = make_live_node()
+    node.await_log(r"(node\.ready)")
+    check_threads(node.process.pid, ID, IPC_LOCK)
+    assert f"node.privileges uid={ID} gid={ID} " in node.output()
+    tasks = os.listdir(f"/proc/{node.process.pid}/task")
+    own = os.getpriority(os.PRIO_PROCESS, 0)
+    assert min(own + 7, 19) in {os.getpriority(os.PRIO_PROCESS, int(task)) for task in tasks}
+
+
+def test_groups_and_inherited_capabilities_are_dropped(start):
+    node, output = start(["setpriv", "--groups", "4,6",
+                          "--inh-caps", "+chown", "--ambient-caps", "+chown"])
+    assert all(thread["Groups"] == [] for thread in check_threads(node.pid, ID, IPC_LOCK))
+    stop(node, output)
+
+
+def test_memory_stays_locked_under_a_limit_that_cannot_be_raised(start):
+    node, output = start(LIMITED)
+    thread, *_ = check_threads(node.pid, ID, IPC_LOCK)
+    # The files of a process that cannot be dumped belong to root.
+    assert os.stat(f"/proc/{node.pid}/mem").st_uid == 0
+    if not harness.sanitized():
+        # The threads' stacks, of 8 MiB each, were mapped after the change of user.
+        assert int(thread["VmSize"][0]) - int(thread["VmLck"][0]) < 1024
+    stop(node, output)
+
+
+def test_the_descriptor_limit_is_raised_first(start):
+    hard = 1024 if HELD & SYS_RESOURCE else resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    node, output = start(["prlimit", f"--nofile=512:{hard}"], NODE_CONNECTIONS_MAX="1000")
+    limits = pathlib.Path(f"/proc/{node.pid}/limits").read_text()
+    assert re.search(r"^Max open files +2512 ", limits, re.M)
+    assert "node.connections" not in output()
+    stop(node, output)
+
+
+@pytest.mark.parametrize("setting", ["NODE_HTTP_LISTEN", "NODE_RPC_LISTEN"])
+def test_a_port_below_1024_keeps_its_capability(start, setting):
+    node, output = start(OWN_NETWORK, **{setting: "127.0.0.1:443"})
+    check_threads(node.pid, ID, IPC_LOCK | NET_BIND_SERVICE)
+    assert ("http=127.0.0.1:443" in output()) == (setting == "NODE_HTTP_LISTEN")
+    stop(node, output)
+
+
+def test_another_user_stays_and_loses_needless_capabilities(start):
+    granted = "+ipc_lock,+net_raw,+net_bind_service"
+    node, output = start(["setpriv", "--reuid=10001", "--regid=10001", "--clear-groups",
+                          "--inh-caps", granted, "--ambient-caps", granted])
+    check_threads(node.pid, 10001, IPC_LOCK, is_bounded=False)
+    assert "remains root" not in output()
+    stop(node, output)
+
+
+def test_a_service_without_capabilities(start):
+    """As the systemd unit starts it."""
+    node, output = start(["setpriv", "--reuid=10001", "--regid=10001", "--clear-groups",
+                          "--bounding-set", "-all", "--no-new-privs"])
+    check_threads(node.pid, 10001, 0)
+    stop(node, output)
+
+
+@pytest.mark.parametrize("prefix, kept, reason", [
+    (["setpriv", "--bounding-set", "-setuid"], IPC_LOCK, "started without CAP_SETUID"),
+    (["setpriv", "--bounding-set", "-kill"], IPC_LOCK, "or CAP_KILL"),
+    (["setpriv", "--groups", "4", *ONE_ID], 0, "its user namespace does not map")],
+    ids=["setuid", "kill", "one_id"])
+def test_a_node_that_must_remain_root_warns_and_drops_capabilities(start, prefix, kept, reason):
+    node, output = start(prefix)
+    if harness.sanitized():
+        kept = IPC_LOCK  # mlock does nothing there, so it seems to exceed the limit.
+    check_threads(node.pid, 0, kept)
+    assert re.search(r"WARNING.* node\.privileges .*remains root: .*" + reason, output())
+    stop(node, output)
+
+
+def test_a_refused_step_stops_the_node(start):
+    node, output = start(["setpriv", "--securebits", "+keep_caps_locked"])
+    assert node.wait(DEADLINE_S) == 1
+    assert "nova-kms: cannot drop privileges: prctl(PR_SET_KEEPCAPS) failed: " in output()
+    assert "node.start" not in output()
+
+
+def test_the_parents_death_signal_survives_the_change_of_user(start):
+    parent, output = start(["sh", "-c", '"$@" & echo pid=$!; wait', "sh",
+                            "setpriv", "--pdeathsig", "TERM"])
+    node = os.pidfd_open(int(re.search(r"pid=(\d+)", output())[1]))
+    try:
+        assert f"uid={ID}" in output()
+        parent.kill()
+        eventually("the node stops", lambda: "node.drained" in output())
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(node, signal.SIGKILL)
+        os.close(node)
+
+
+@pytest.mark.parametrize("prefix, owner", [([], 0), ([], 10001), (ONE_ID, 0)],
+                         ids=["root", "other_owner", "one_id"])
+def test_a_development_node_keeps_its_directory(tmp_path, prefix, owner):
+    node = Node(tmp_path / "node", start=False, prefix=need(prefix))
+    os.chown(node.dir, owner, owner)
+    node.start()
+    can_lock = not prefix or harness.sanitized()
+    check_threads(node.process.pid, 0, DAC_OVERRIDE | FOWNER | (IPC_LOCK if can_lock else 0))
+    wallet = harness.Wallet()
+    node.enrol(wallet)
+    with node.connect_until_known(wallet) as conn:
+        conn.call("Put", key=b"k", value=b"kept")
+    node.stop()
+    with node.start().connect_until_known(wallet) as conn:
+        assert conn.call("Get", key=b"k").value == b"kept"
+    node.stop()
