@@ -272,10 +272,13 @@ def test_reflection(connect: Connect, app: Wallet, path: str) -> None:
 
     for _ in range(2):
         assert [fields(service, 1)[0] for service in ask(7, b"", 6)] == [
-            b"novakms.v1.KmsService", b"novakms.v1.NodeService", b"grpc.health.v1.Health"]
+            b"novakms.v1.KmsService", b"novakms.v1.KeyService", b"novakms.v1.PublicKeyService",
+            b"novakms.v1.NodeService", b"grpc.health.v1.Health"]
         for name in (b"KmsService", b"KmsService.Derive", b"Kdf", b"PutRequest.value",
                      b"KmsService.PutIf", b"Condition"):
             assert files(4, b"novakms.v1." + name) == ["novakms/v1/kms.proto", "novakms/v1/frame.proto"]
+        assert files(4, b"novakms.v1.KeyService.Sign") == [
+            "novakms/v1/keys.proto", "novakms/v1/kms.proto"]
         assert files(3, b"novakms/v1/node.proto") == ["novakms/v1/node.proto"]
         assert ask(6, b"novakms.v1.Stamp", 5) == [b"novakms.v1.Stamp"]
         for field, name in [(3, b"x"), (4, b"novakms.v1.Kms"), (4, b"novakms.v1.KmsService."), (4, b""),

@@ -295,7 +295,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[15] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[16] =
 {
   {
     "serving",
@@ -477,6 +477,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "statement_signer",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, statement_signer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   5,   /* field[5] = chain_id */
@@ -489,6 +501,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   12,   /* field[12] = next_secret_hash */
   1,   /* field[1] = reason */
   0,   /* field[0] = serving */
+  15,   /* field[15] = statement_signer */
   10,   /* field[10] = total_instances */
   3,   /* field[3] = uptime_ms */
   2,   /* field[2] = version */
@@ -498,7 +511,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
 static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -508,7 +521,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  15,
+  16,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
   1,  novakms__v1__get_status_response__number_ranges,

@@ -85,10 +85,15 @@ struct  Novakms__V1__GetStatusResponse
    * While the node waits: bit i is set if custodian i + 1 of its list has submitted a share.
    */
   uint32_t collected_from;
+  /*
+   * The address that signs statements about public keys (keys.proto), 20 bytes. Empty when the node
+   * holds no master secret, or is of an older release.
+   */
+  ProtobufCBinaryData statement_signer;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL} }
 
 
 struct  Novakms__V1__DataStoreStatus

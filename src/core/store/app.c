@@ -54,6 +54,11 @@ struct app *app_find(const struct store *s, uint64_t app_id) {
     return app;
 }
 
+struct app *app_partner(const struct store *s, uint64_t app_id) {
+    bool has_partner = record_has_internal(app_id) || record_is_internal(app_id);
+    return has_partner ? app_find(s, app_id ^ RECORD_INTERNAL_BITS) : NULL;
+}
+
 /* Inserts the app into the list ordered by id. The tree finds the position. */
 static void link_app(struct store *s, struct app *app) {
     struct app *before = app_up_to(s, app->app_id);
@@ -83,6 +88,11 @@ RC app_open(struct store *s, uint64_t app_id, struct app **out) {
     app->chain = *bucket;
     *bucket = app;
     link_app(s, app);
+    app->partner = app_partner(s, app_id);
+    if (app->partner != NULL) {
+        app->partner->partner = app;
+        s->pair_count++;
+    }
     s->app_count++;
     heap_add(s, app);
     *out = app;
@@ -99,6 +109,10 @@ void app_drop_if_empty(struct store *s, struct app *app) {
         link = &(*link)->chain;
     }
     *link = app->chain;
+    if (app->partner != NULL) {
+        app->partner->partner = NULL;
+        s->pair_count--;
+    }
     unlink_app(s, app);
     heap_remove(s, app);
     index_close(&app->index);

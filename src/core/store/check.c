@@ -105,6 +105,7 @@ static void check_place(const struct store *s, const struct app *app) {
 /* Checks the running totals against a walk over all records and apps. */
 static void check_apps(const struct store *s, struct walk *walk) {
     uint64_t app_count = 0;
+    uint64_t partner_count = 0;
     uint64_t record_count = 0;
     struct sums all = { 0 };
     bool is_recent_there = s->recent_app == NULL;
@@ -124,6 +125,8 @@ static void check_apps(const struct store *s, struct walk *walk) {
         all.expired_count += app->sums.expired_count;
         record_count += app->table.record_count;
         app_count++;
+        ASSERT(app->partner == app_partner(s, app->app_id));
+        partner_count += app->partner != NULL ? 1 : 0;
         is_recent_there = is_recent_there || app == s->recent_app;
     }
     ASSERT(is_recent_there);
@@ -132,6 +135,7 @@ static void check_apps(const struct store *s, struct walk *walk) {
     check_equal(&all, &s->sums);
     ASSERT(record_count == walk->record_count);
     ASSERT(app_count == s->app_count);
+    ASSERT(partner_count == 2 * s->pair_count);
 }
 
 static void check_writers(const struct writers *w, uint64_t use_count) {

@@ -26,6 +26,7 @@ struct app {
     struct app *prev;  /* Neighbours in the order of app ids. */
     struct app *next;
     struct tree_node by_id;
+    struct app *partner; /* The same application's other namespace (app_partner), or NULL. */
     size_t heap_idx;
     uint64_t app_id;
     struct sums sums;
@@ -65,6 +66,7 @@ struct store {
     size_t heap_count_max;
     struct app *recent_app; /* Cache of the app changed last, or NULL. */
     uint64_t app_count;
+    uint64_t pair_count; /* Applications that have both of their namespaces. */
     struct writers writers;
     struct log log;
     struct recent recent;
@@ -84,6 +86,9 @@ struct store {
 
 /* Returns NULL if the app has no records. */
 struct app *app_find(const struct store *s, uint64_t app_id);
+/* Returns the internal namespace of an application's id, or the application's namespace of an internal
+ * id. The two share one quota. Returns NULL if that namespace has no records. */
+struct app *app_partner(const struct store *s, uint64_t app_id);
 /* Creates a namespace that does not exist yet. NOMEM. */
 RC app_open(struct store *s, uint64_t app_id, struct app **out);
 /* Frees the namespace if it has no records. Accepts NULL. */

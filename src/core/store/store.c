@@ -135,15 +135,20 @@ static void show_sums(const struct sums *sums, struct store_stats *out) {
     out->expired_count = sums->expired_count;
 }
 
+/* Returns the charge of both namespaces of the app. */
+static uint64_t shared_charge(const struct store *s, const struct app *app) {
+    return app_charge(s, app) + (app->partner == NULL ? 0 : app_charge(s, app->partner));
+}
+
 void store_stats(const struct store *s, struct store_stats *out) {
-    *out =
-        (struct store_stats){ .namespace_count = s->app_count,
-                              .bytes = store_bytes(s),
-                              .app_bytes_peak = s->app_count == 0 ? 0 : app_charge(s, s->heap[0]),
-                              .writer_count = s->writers.entry_count,
-                              .conflict_count = s->conflict_count,
-                              .mixed_count = s->mixed_count,
-                              .removed_count = s->removed_count };
+    *out = (struct store_stats){ .namespace_count = s->app_count - s->pair_count,
+                                 .bytes = store_bytes(s),
+                                 .app_bytes_peak =
+                                     s->app_count == 0 ? 0 : shared_charge(s, s->heap[0]),
+                                 .writer_count = s->writers.entry_count,
+                                 .conflict_count = s->conflict_count,
+                                 .mixed_count = s->mixed_count,
+                                 .removed_count = s->removed_count };
     show_sums(&s->sums, out);
     memcpy(out->refused_counts, s->refused_counts, sizeof(out->refused_counts));
 }

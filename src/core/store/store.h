@@ -21,6 +21,7 @@
  * reserve_bytes more, so that other apps cannot crowd it out. Merges are bounded by hard_bytes_max.
  * Each record is charged its key, its ciphertext and STORE_RECORD_BYTES; a dead record is charged
  * until it is collected. Each namespace adds STORE_NAMESPACE_BYTES to the totals.
+ * An application's internal namespace (base/record.h) shares the application's quota.
  *
  * Failure: a call that fails has no visible effect, even if it runs out of memory. */
 #pragma once
@@ -427,12 +428,12 @@ struct store_collected {
 void store_collect(struct store *s, const struct store_collect *c, struct store_collected *out);
 
 struct store_stats {
-    uint64_t namespace_count;
+    uint64_t namespace_count; /* An application's two namespaces count as one. */
     uint64_t key_count;       /* Records with a value, including those that have just expired. */
     uint64_t tombstone_count; /* Deleted, not collected yet. */
     uint64_t expired_count;   /* Values whose bytes were freed, not collected yet. */
     uint64_t bytes;           /* As charged against the limits. */
-    uint64_t app_bytes_peak;  /* The charge of the largest namespace. */
+    uint64_t app_bytes_peak;  /* The charge of the app with the largest namespace. */
     uint64_t writer_count;
     uint64_t conflict_count; /* This and the following counters run from the start. */
     uint64_t mixed_count;    /* Plain writes that replaced the result of a conditional write. */

@@ -56,10 +56,11 @@ static RC next_stamp(const struct store *s, const struct store_write *w, const s
     return OK;
 }
 
-/* Returns the quota that is exceeded if a record of new_bytes replaces r, which may be NULL. */
-static enum store_refusal over_bytes(const struct store *s, const struct app *app,
-                                     const struct record *r, uint64_t new_bytes,
-                                     bool is_tombstone) {
+/* Returns the quota that is exceeded if the change stores a record of new_bytes. */
+static enum store_refusal over_bytes(const struct store *s, const struct change *c,
+                                     uint64_t new_bytes) {
+    const struct app *app = c->app;
+    const struct record *r = c->record;
     uint64_t old_bytes = r == NULL ? 0 : record_bytes(r->key_len, r->ciphertext_len);
     if (new_bytes <= old_bytes) {
         return STORE_REFUSED_NONE;
@@ -70,7 +71,12 @@ static enum store_refusal over_bytes(const struct store *s, const struct app *ap
     }
     uint64_t app_bytes = sums.bytes - old_bytes + new_bytes;
     uint64_t was_dead = r != NULL && r->ciphertext_len == 0 ? old_bytes : 0;
-    uint64_t is_dead = is_tombstone ? new_bytes : 0;
+    uint64_t is_dead = c->tombstone ? new_bytes : 0;
+    const struct app *partner = app == NULL ? app_partner(s, c->app_id) : app->partner;
+    if (partner != NULL) {
+        app_bytes += partner->sums.bytes;
+        sums.dead_bytes += partner->sums.dead_bytes;
+    }
     if (store_charge(s, app_bytes, sums.dead_bytes - was_dead + is_dead) > s->cfg.app_bytes_max) {
         return STORE_REFUSED_APP_BYTES;
     }
@@ -90,15 +96,17 @@ static RC check_bytes(struct store *s, const struct store_write *w, const struct
         REFUSE_UNLESS(change_fits(s, c->app, c->record, new_bytes), HARD_BYTES, QUOTA);
         return OK;
     }
-    enum store_refusal over = over_bytes(s, c->app, c->record, new_bytes, c->tombstone);
+    enum store_refusal over = over_bytes(s, c, new_bytes);
     if (over != STORE_REFUSED_NONE && collect_expired(s, w->now_unix_ms, PRESSURE_STEPS) > 0) {
-        over = over_bytes(s, c->app, c->record, new_bytes, c->tombstone);
+        over = over_bytes(s, c, new_bytes);
     }
     return over == STORE_REFUSED_NONE ? OK : refuse(out, over, ERR(QUOTA));
 }
 
 static RC check_counts(const struct store *s, const struct change *c, struct store_written *out) {
-    REFUSE_UNLESS(c->app != NULL || s->app_count < s->cfg.namespace_count_max, NAMESPACES, QUOTA);
+    REFUSE_UNLESS(c->app != NULL || s->app_count - s->pair_count < s->cfg.namespace_count_max ||
+                      app_partner(s, c->app_id) != NULL,
+                  NAMESPACES, QUOTA);
     bool is_tombstone = c->record != NULL && (c->record->flags & RECORD_TOMBSTONE) != 0;
     uint64_t tombstone_count = c->app == NULL ? 0 : c->app->sums.tombstone_count;
     REFUSE_UNLESS(!c->tombstone || is_tombstone || tombstone_count < s->cfg.tombstone_count_max,

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/auth_facts.h"
+#include "base/record.h"
 
 /* The cluster's own records are replicated under this app id, which no caller can have. It is
  * not 0, because nodes built from commit 7fb4dd1 reject records of app 0. */
@@ -15,7 +16,8 @@ static inline bool auth_app_is_taken(uint64_t app_id) {
     return app_id >> 62 == 2; /* Only app ids below 2^62 have such a counterpart. */
 }
 static inline bool auth_app_is_reserved(uint64_t app_id) {
-    return app_id == 0 || app_id == AUTH_APP_ID_CLUSTER || auth_app_is_taken(app_id);
+    return app_id == 0 || app_id == AUTH_APP_ID_CLUSTER || auth_app_is_taken(app_id) ||
+           record_is_internal(app_id);
 }
 
 /* A caller uses KmsService. A peer is a caller that is an instance of the KMS app itself. */

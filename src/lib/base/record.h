@@ -12,6 +12,21 @@
  * again, so it is never overwritten. */
 #define RECORD_WALLET_PREFIX "wallet/eth/app/"
 
+/* An application's named keys and secrets are stored in a second, internal namespace. Its id is the
+ * application's with these bits set. The registry numbers applications from 1, so no caller has such an id,
+ * and older releases replicate the namespace like any other. */
+#define RECORD_INTERNAL_BITS (UINT64_C(6) << 61)
+static inline bool record_has_internal(uint64_t app_id) {
+    return app_id >> 61 == 0;
+}
+static inline bool record_is_internal(uint64_t namespace_id) {
+    return record_has_internal(namespace_id ^ RECORD_INTERNAL_BITS);
+}
+/* Requires record_has_internal. */
+static inline uint64_t record_internal_id(uint64_t app_id) {
+    return app_id | RECORD_INTERNAL_BITS;
+}
+
 #define STORE_KEY_BYTES_MAX 1024
 #define STORE_WRITER_BYTES 16
 /* The low 16 bits of the clock count writes within a millisecond. An overflow carries into the next. */

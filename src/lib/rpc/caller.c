@@ -95,20 +95,26 @@ static const struct wire wire = {
 
 /* ---- For its owner ---- */
 
-RC rpc_caller_open(struct rpc_caller **out, struct rpc_server *server, const struct wallet *wallet,
-                   const struct rpc_caller_ops *ops, void *ctx) {
+RC rpc_caller_open_anonymous(struct rpc_caller **out, const struct rpc_server *server) {
     *out = NULL;
     struct rpc_caller *caller = calloc(1, sizeof(*caller));
     ENSURE(caller != NULL, NOMEM);
     caller->session = (struct rpc_session){
         .wire = &wire,
         .worker = server->workers[rpc_server_plain_worker(server)],
-        .has_wallet = true,
-        .wallet = *wallet,
     };
+    *out = caller;
+    return OK;
+}
+
+RC rpc_caller_open(struct rpc_caller **out, struct rpc_server *server, const struct wallet *wallet,
+                   const struct rpc_caller_ops *ops, void *ctx) {
+    TRY(rpc_caller_open_anonymous(out, server));
+    struct rpc_caller *caller = *out;
+    caller->session.has_wallet = true;
+    caller->session.wallet = *wallet;
     caller->ops = ops;
     caller->ctx = ctx;
-    *out = caller;
     session_offer(&caller->session);
     return OK;
 }
@@ -168,7 +174,7 @@ static struct rpc_call *begin(struct rpc_caller *caller, const struct rpc_caller
 }
 
 void rpc_caller_call(struct rpc_caller *caller, const struct rpc_caller_call *call) {
-    ASSERT(caller->is_judged);
+    ASSERT(caller->is_judged || !caller->session.has_wallet);
     struct status why;
     struct rpc_call *begun = begin(caller, call, &why);
     if (begun == NULL) {

@@ -284,6 +284,9 @@ struct rpc_caller_ops {
 /* Creates *out (NULL on error). Copies wallet; ops must outlive the caller. Errors: NOMEM. */
 RC rpc_caller_open(struct rpc_caller **out, struct rpc_server *server, const struct wallet *wallet,
                    const struct rpc_caller_ops *ops, void *ctx);
+/* Like rpc_caller_open, for a caller without a wallet. It reaches only public services, needs no decision,
+ * and may call at once. Its protocol must limit the rate of its calls. */
+RC rpc_caller_open_anonymous(struct rpc_caller **out, const struct rpc_server *server);
 /* Closes *caller and drops its calls in progress without running ended. May be called from its
  * callbacks; must be called before the worker exits. Accepts *caller == NULL. */
 void rpc_caller_close(struct rpc_caller **caller);
@@ -307,7 +310,7 @@ void rpc_caller_call(struct rpc_caller *caller, const struct rpc_caller_call *ca
 
 /* ---- Statistics ---- */
 
-#define RPC_METHOD_COUNT_MAX 64u
+#define RPC_METHOD_COUNT_MAX 56u
 #define RPC_STATUS_COUNT 17u
 /* Latency of a call in the server, from its frame's arrival to its answer. */
 extern const struct histogram_scale rpc_latency_scale;

@@ -12,7 +12,7 @@
 
 enum grpc_kind {
     GRPC_UNKNOWN,
-    GRPC_CALL, /* KmsService or NodeService. Peers and operators use the native protocol. */
+    GRPC_CALL, /* The services of applications. Peers and operators use the native protocol. */
     GRPC_HEALTH_CHECK,
     GRPC_HEALTH_WATCH,
     GRPC_REFLECTION,

@@ -96,7 +96,7 @@ static RC write_not_found(struct writer *out) {
     return fields_wrap(out, RESPONSE_ERROR, from);
 }
 
-/* Writes the file and its imports, which have no imports themselves. */
+/* Writes the file and its direct imports. A client asks for theirs by name. */
 static RC write_file(struct span file, struct writer *out) {
     if (file.len == 0) {
         return write_not_found(out);
@@ -167,7 +167,9 @@ RC reflection_answer(struct span request, struct writer *out) {
 
 enum health reflection_health(struct span request, bool has_keys) {
     struct span service = fields_last(request, 1);
-    if (service.len == 0 || span_equal(service, SPAN_LIT(GRPC_KMS_SERVICE))) {
+    if (service.len == 0 || span_equal(service, SPAN_LIT(GRPC_KMS_SERVICE)) ||
+        span_equal(service, SPAN_LIT("novakms.v1.KeyService")) ||
+        span_equal(service, SPAN_LIT("novakms.v1.PublicKeyService"))) {
         return has_keys ? HEALTH_SERVING : HEALTH_NOT_SERVING;
     }
     return file_that(serves, service).len > 0 ? HEALTH_SERVING : HEALTH_SERVICE_UNKNOWN;

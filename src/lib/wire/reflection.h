@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 
 #define REFLECTION_REQUEST_BYTES_MAX ((size_t)1024)
-#define REFLECTION_ANSWER_BYTES_MAX ((size_t)12 * 1024)
+#define REFLECTION_ANSWER_BYTES_MAX ((size_t)14 * 1024)
 
 /* A FileDescriptorSet of all services that are available over gRPC. tools/gen generates it. */
 extern const struct span reflection_files;
@@ -18,5 +18,5 @@ RC reflection_answer(struct span request, struct writer *out);
 /* ServingStatus of health.proto. */
 enum health { HEALTH_SERVING = 1, HEALTH_NOT_SERVING = 2, HEALTH_SERVICE_UNKNOWN = 3 };
 
-/* Returns the status for a HealthCheckRequest. has_keys is true if KmsService is ready. */
+/* Returns the status for a HealthCheckRequest. has_keys is true if the services for keys are ready. */
 enum health reflection_health(struct span request, bool has_keys);

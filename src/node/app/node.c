@@ -14,6 +14,7 @@
 #include "base/lock_limit.h"
 #include "base/log.h"
 #include "crypto/random.h"
+#include "pages/published.h"
 #include "service/moment.h"
 
 #define WRITER_COUNT_MAX REPLICA_KNOWN_COUNT_MAX
@@ -144,6 +145,7 @@ static RC make_status(struct node *node) {
     struct service_status_cfg cfg = {
         .readiness = &node->readiness,
         .kv = node->kv,
+        .keys = node->keys,
         .version = node->cfg->version,
         .url = config->node_url,
         .wallet = node->wallet,
@@ -265,6 +267,8 @@ static RC make_parts(struct node *node, struct registry **source) {
         .keys = node->keys,
         .clock = &node->clock,
         .kms_app_id = config->kms_app_id,
+        .chain_id = config->chain_id,
+        .kms_registry = config->kms_registry,
         .value_bytes_max = config->value_bytes_max,
         .read_wait_ms = config->read_wait_ms,
         .durability_stats = &node->durability_stats,
@@ -314,11 +318,12 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
     return peer_service_init(&node->workers[worker_idx].peer, &cfg);
 }
 
-/* Sizes the workers' key caches to at most half of the memory that can still be locked. */
+/* Sizes the workers' key caches to at most half of the memory that can still be locked. Named
+ * keys take two fifths of that. */
 static void fit_keys(struct node *node) {
     size_t left_bytes = lock_limit_left_bytes();
     size_t share_bytes = left_bytes / 2 / ((size_t)node->cfg->config->workers + 1);
-    node->key_count = keys_apps_fit(share_bytes, SERVICE_KEYS_PER_WORKER);
+    node->key_count = keys_apps_fit(share_bytes * 3 / 5, SERVICE_KEYS_PER_WORKER);
     if (node->key_count < SERVICE_KEYS_PER_WORKER) {
         LOG(WARN, "node.memory",
             "locked_kib=%zu keys_per_worker=%" PRIu32
@@ -374,7 +379,10 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
         (struct rpc_service){ .service = &node->recovery_service.service.base, .is_public = true };
     out->services[4] =
         (struct rpc_service){ .service = &node->backup_service.service.base, .is_public = true };
-    out->service_count = 5;
+    out->services[5] = (struct rpc_service){ .service = service_kms_key_service(worker->kms) };
+    out->services[6] = (struct rpc_service){ .service = service_kms_public_service(worker->kms),
+                                             .is_public = true };
+    out->service_count = 7;
     out->authority = authority_ops(worker->authority);
     out->http = http_stream(&node->site);
     return OK;
@@ -426,6 +434,7 @@ static RC make_server(struct node *node) {
         .ctx = node,
     };
     http_node_routes(&node->http, &node->site);
+    http_published_route(&node->http, &node->site);
     fit_keys(node);
     TRY(rpc_server_init(&node->server, &cfg));
     uint32_t conn_count_max = rpc_server_conn_count_max(node->server);

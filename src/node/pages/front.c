@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "crypto/eth.h"
 #include "crypto/sha256.h"
 #include "http/head.h"
 #include "pages/custody.h"
@@ -324,6 +325,11 @@ static void write_node(struct page *page) {
     }
     (void)snprintf(line, sizeof(line), "<code>%s</code>", wallet_format(&now->wallet, text));
     write_about(page, "Wallet", line);
+    if (!span_is_zero(wallet_span(&now->statement_signer))) {
+        (void)snprintf(line, sizeof(line), "<code>%s</code>",
+                       eth_format_checksummed(&now->statement_signer, text));
+        write_about(page, "Statement signer", line);
+    }
     write_about(page, "Version", ESCAPE(page, front->cfg->version));
     write_about(page, "Running for", html_duration(page->arena, now->uptime_ms));
     if (now->tls_not_after_unix_s != 0) {

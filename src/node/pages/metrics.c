@@ -119,7 +119,8 @@ static void write_latency(const struct rpc_method_stats *method, struct http_tex
                          &method->latency);
 }
 
-static void write_net(const struct rpc_stats *net, struct http_text *body) {
+__attribute__((noinline)) static void write_net(const struct rpc_stats *net,
+                                                struct http_text *body) {
     const struct http_sample samples[] = {
         { "calls_in_flight", "gauge", "Calls in progress.", net->calls_in_flight },
         { "connections", "gauge", "Open connections on the TLS port.", net->conn_count },
@@ -201,16 +202,22 @@ static void write_auth(const struct http_node *node, struct http_text *body) {
     write_revocations(&view, body);
 }
 
+/* Not inlined, because the statistics nearly fill a stack frame. */
+__attribute__((noinline)) static void write_server(const struct http_node *node,
+                                                   struct http_text *body) {
+    struct rpc_stats net = { 0 };
+    rpc_server_stats(node->server, &net);
+    write_net(&net, body);
+}
+
 void http_write_metrics(struct http_node *node, const struct service_snapshot *now,
                         struct http_text *body) {
-    struct rpc_stats net = { 0 };
     struct recovery_view recovery;
-    rpc_server_stats(node->server, &net);
     recovery_view(node->recovery, node->now_ms(), &recovery);
     write_node(node, now, body);
     write_process(body);
     write_store(node, now, body);
-    write_net(&net, body);
+    write_server(node, body);
     write_auth(node, body);
     http_write_tee_key(&now->tee_key, body);
     if (node->legacy_metrics != NULL) {

@@ -8,6 +8,7 @@
 
 #include "base/auth_rules.h"
 #include "base/hex.h"
+#include "crypto/eth.h"
 #include "http/text.h"
 #include "pages/custody.h"
 #include "pages/discovery.h"
@@ -71,20 +72,23 @@ static json_t *former_array(const struct service_kept *kept) {
 static json_t *node_object(const struct http_node *node, const struct service_snapshot *now) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     char wallet[WALLET_TEXT_BYTES];
+    char signer[WALLET_TEXT_BYTES];
+    bool has_signer = !span_is_zero(wallet_span(&now->statement_signer));
     char writer[HEX_TEXT_BYTES(STORE_WRITER_BYTES)];
     char hash[2 + HEX_TEXT_BYTES(SERVICE_HASH_BYTES)] = "0x";
     char tee_pubkey[HEX_TEXT_BYTES(AUTH_TEE_PUBKEY_BYTES_MAX)];
     hex_encode((struct span){ now->tee_pubkey, now->tee_pubkey_len }, tee_pubkey);
     hex_encode((struct span){ now->writer, STORE_WRITER_BYTES }, writer);
     hex_encode((struct span){ now->master_hash, SERVICE_HASH_BYTES }, hash + 2);
-    return json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:o,s:I,s:I,s:s,s:o,s:[s]}", "tee_wallet",
+    return json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:o,s:I,s:I,s:s,s:o,s:[s],s:s?}", "tee_wallet",
                      wallet_format(&now->wallet, wallet), "tee_pubkey", tee_pubkey, "node_url",
                      now->url, "is_operator", (int)now->is_operator, "service_available",
                      (int)now->serving, "master_secret_initialized", (int)has_secret(now),
                      "master_secret", secret_object(node, now), "chain_id",
                      (json_int_t)cfg->chain_id, "kms_app_id", (json_int_t)cfg->kms_app_id,
                      "master_secret_hash", hash, "former_master_secret_hashes",
-                     former_array(&now->kept), "writers", writer);
+                     former_array(&now->kept), "writers", writer, "statement_signer",
+                     has_signer ? eth_format_checksummed(&now->statement_signer, signer) : NULL);
 }
 
 static json_t *data_store_object(const struct service_snapshot *now) {

@@ -65,6 +65,11 @@ bool service_has_proof(const struct service_worker *worker, const struct service
  * asked, WAITS, or FAILED once the wait has timed out. */
 enum service_outcome service_seek_proof(struct service_worker *worker, struct service_call *call);
 
+/* Call it before slow work, such as a signature. Returns ANSWERED if the work may run now, or WAITS until it
+ * is the app's turn (turns.h). */
+enum service_outcome service_take_turn(const struct service_worker *worker,
+                                       struct service_call *call);
+
 /* Notes a write that was made for the call. */
 void service_note_written(struct service_call *call, const struct store_stamp *stamp);
 /* Checks the durability of the call's writes. Returns ANSWERED if it is met, WAITS, or FAILED once

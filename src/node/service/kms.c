@@ -1,32 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs KmsService's methods on a worker. A method that must wait is parked, and is called again
+/* Runs the methods of applications on a worker. A method that must wait is parked, and is called again
  * from its start when the wait ends (kms.h). */
 #include "service/kms.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "service/agreement.h"
 
+/* The size of the largest response's struct. */
+#define RESPONSE_BYTES_MAX 256u
+
+/* The generated code passes the address of a service, which is the first member of these. */
+struct key_service {
+    Novakms__V1__KeyService_Service service;
+    struct service_kms *kms;
+};
+struct public_service {
+    Novakms__V1__PublicKeyService_Service service;
+    struct service_kms *kms;
+};
 struct service_kms {
-    Novakms__V1__KmsService_Service service; /* First: the generated code passes its address. */
+    Novakms__V1__KmsService_Service service;
+    struct key_service key_service;
+    struct public_service public_service;
     struct service_worker worker;
     struct service_kms_cfg cfg;
     struct service_waits waits;
+    struct service_turns turns;
 };
 
-enum awaited { AWAITS_SHOWN, AWAITS_ABSENCE, AWAITS_AGREEMENT, AWAITS_ACKS };
+enum awaited { AWAITS_SHOWN, AWAITS_ABSENCE, AWAITS_AGREEMENT, AWAITS_ACKS, AWAITS_PAUSE };
 
 /* One call. On the stack of its stub; copied into the call's arena if it must wait. */
 struct run {
-    struct service_wait wait; /* First. */
+    union { /* First. */
+        struct service_wait wait;
+        struct service_turn turn;
+    };
     struct service_kms *kms;
     struct rpc_call *call;
-    const char *method;
+    const struct service_method *method;
     const void *in;
     ProtobufCClosure closure;
-    void (*run)(struct run *run);
+    const struct service_caller *caller; /* Of service_kms_run. NULL: the connection's. */
+    bool is_unauthenticated;
     bool may_miss;
     bool is_over;
     bool is_unproven;
@@ -37,13 +57,17 @@ struct run {
     struct service_shown shown;
     struct service_written written;
     struct service_agreement *agreements;
+    struct store_stamp pause_stamp;
+    struct service_record_call *records;
+    void *state;
 };
 
 static bool park(struct run *run, const struct service_call *call);
+static void queue(struct run *run, struct service_call *call);
 
 static void fill_call(const struct run *run, struct service_call *call) {
     const struct service_clock *clock = run->kms->worker.shared->clock;
-    call->caller = rpc_call_context(run->call);
+    call->caller = run->caller != NULL ? run->caller : rpc_call_context(run->call);
     call->arena = rpc_call_arena(run->call);
     call->now_unix_ms = service_clock_unix_ms(clock, uv_now(run->kms->cfg.worker.loop));
     call->deadline_at_ms = rpc_call_deadline_at_ms(run->call);
@@ -54,6 +78,12 @@ static void fill_call(const struct run *run, struct service_call *call) {
     call->absence_moment = run->absence_moment;
     call->awaits_absence = false;
     call->awaits_acks = false;
+    call->awaits_turn = false;
+    call->pause_until_ms = 0;
+    call->pause_stamp = STORE_STAMP_NONE;
+    call->is_unauthenticated = run->is_unauthenticated;
+    call->records = run->records;
+    call->state = run->state;
     call->written = run->written;
     call->agreements = run->agreements;
     call->stamp = STORE_STAMP_NONE;
@@ -66,7 +96,8 @@ static void fill_call(const struct run *run, struct service_call *call) {
 static void log_fault(const struct run *run, const struct service_call *call) {
     if (call->why.code == STATUS_INTERNAL || call->why.code == STATUS_DATA_LOSS) {
         LOG_LIMITED(ERROR, "service.fault", "method=%s app=%" PRIu64 " code=%s reason=\"%s\"",
-                    run->method, call->caller->app_id, status_name(call->why.code), call->why.text);
+                    run->method->name, call->caller->app_id, status_name(call->why.code),
+                    call->why.text);
     }
 }
 
@@ -111,37 +142,111 @@ static void answer(const struct run *run, const struct service_call *call,
     run->closure(out, run->call);
 }
 
-/* Defines two functions per method. The generated service calls stub_<name>. run_<name> calls the
- * method, and completes or parks the call. A call that cannot be parked continues at once. */
-#define METHOD(name, request, response, response_name)                                       \
-    static void run_##name(struct run *run) {                                                \
-        struct service_call call;                                                            \
-        Novakms__V1__##response out;                                                         \
-        enum service_outcome outcome = SERVICE_WAITS;                                        \
-        do {                                                                                 \
-            novakms__v1__##response_name##__init(&out);                                      \
-            fill_call(run, &call);                                                           \
-            outcome = service_##name(&run->kms->worker, &call, run->in, &out);               \
-        } while (outcome == SERVICE_WAITS && !park(run, &call));                             \
-        if (outcome == SERVICE_ANSWERED) {                                                   \
-            answer(run, &call, &out.base);                                                   \
-        } else if (outcome == SERVICE_FAILED) {                                              \
-            fail(run, &call);                                                                \
-        }                                                                                    \
-    }                                                                                        \
-    static void stub_##name(Novakms__V1__KmsService_Service *service,                        \
+/* Calls the method, and completes or parks the call. A call that cannot be parked continues at once. */
+static void run_method(struct run *run) {
+    struct service_kms *kms = run->kms; /* A parked run is wiped when its call ends. */
+    const struct service_method *method = run->method;
+    struct service_call call;
+    UNFILLED union {
+        ProtobufCMessage base;
+        uint8_t bytes[RESPONSE_BYTES_MAX];
+    } out;
+    enum service_outcome outcome = SERVICE_WAITS;
+    ASSERT(method->response->sizeof_message <= sizeof(out));
+    do {
+        method->response->message_init(&out.base);
+        fill_call(run, &call);
+        outcome = method->run(&kms->worker, &call, run->in, &out);
+    } while (outcome == SERVICE_WAITS && !call.awaits_turn && !park(run, &call));
+    if (outcome == SERVICE_ANSWERED) {
+        answer(run, &call, &out.base);
+    } else if (outcome == SERVICE_FAILED) {
+        fail(run, &call);
+    } else if (call.awaits_turn) {
+        queue(run, &call);
+    }
+    service_turns_end(&kms->turns);
+}
+
+/* The authority does not check calls of public services. Returns false if the call has ended. */
+static bool check_ready(const struct run *run, bool is_ready) {
+    struct status why;
+    if (!is_ready) {
+        status_set(&why, STATUS_UNAVAILABLE, "the node is not in service; /status has the reason");
+        rpc_call_fail(run->call, &why, NULL);
+    }
+    return is_ready;
+}
+
+void service_kms_run(struct service_kms *kms, const struct service_request *request) {
+    struct service_caller *caller = arena_take(rpc_call_arena(request->call), sizeof(*caller));
+    struct run run = { .kms = kms,
+                       .call = request->call,
+                       .method = request->method,
+                       .in = request->in,
+                       .closure = request->closure,
+                       .caller = caller,
+                       .is_unauthenticated = request->is_unauthenticated,
+                       .state = request->state };
+    if (caller == NULL) {
+        struct status why;
+        status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");
+        rpc_call_fail(run.call, &why, NULL);
+    } else if (check_ready(&run, service_readiness_admits(kms->worker.shared->readiness))) {
+        *caller = (struct service_caller){ .app_id = request->app_id };
+        run_method(&run);
+    }
+}
+
+/* ---- The generated services ---- */
+
+#define METHOD(name, request, response, response_name)                                             \
+    static enum service_outcome run_##name(struct service_worker *worker,                          \
+                                           struct service_call *call, const void *in, void *out) { \
+        return service_##name(worker, call, in, out);                                              \
+    }                                                                                              \
+    static const struct service_method method_##name = {                                           \
+        #name, &novakms__v1__##response_name##__descriptor, run_##name                             \
+    };
+SERVICE_METHOD_MAP(METHOD)
+SERVICE_KEY_METHOD_MAP(METHOD)
+SERVICE_PUBLIC_METHOD_MAP(METHOD)
+#undef METHOD
+
+/* Defines stub_<name>, which the generated service calls. `owner` finds the struct service_kms. */
+#define STUB(type, owner, name, request, response)                                           \
+    static void stub_##name(Novakms__V1__##type##_Service *service,                          \
                             const Novakms__V1__##request *in,                                \
                             Novakms__V1__##response##_Closure closure, void *closure_data) { \
-        struct run run = { .kms = (struct service_kms *)service,                             \
+        struct run run = { .kms = (owner),                                                   \
                            .call = rpc_call_from(closure_data),                              \
-                           .method = #name,                                                  \
+                           .method = &method_##name,                                         \
                            .in = in,                                                         \
-                           .closure = (ProtobufCClosure)closure,                             \
-                           .run = run_##name };                                              \
-        run_##name(&run);                                                                    \
+                           .closure = (ProtobufCClosure)closure };                           \
+        run_method(&run);                                                                    \
     }
-SERVICE_METHOD_MAP(METHOD)
-#undef METHOD
+#define KMS_STUB(name, request, response, response_name) \
+    STUB(KmsService, (struct service_kms *)service, name, request, response)
+#define KEY_STUB(name, request, response, response_name) \
+    STUB(KeyService, ((struct key_service *)service)->kms, name, request, response)
+SERVICE_METHOD_MAP(KMS_STUB)
+SERVICE_KEY_METHOD_MAP(KEY_STUB)
+#undef KEY_STUB
+#undef KMS_STUB
+#undef STUB
+
+static void stub_get_published_key(Novakms__V1__PublicKeyService_Service *service,
+                                   const Novakms__V1__GetPublishedKeyRequest *in,
+                                   Novakms__V1__GetPublicKeyResponse_Closure closure,
+                                   void *closure_data) {
+    const struct service_request request = { .call = rpc_call_from(closure_data),
+                                             .method = &method_get_published_key,
+                                             .in = in,
+                                             .closure = (ProtobufCClosure)closure,
+                                             .app_id = in->app_id,
+                                             .is_unauthenticated = true };
+    service_kms_run(((struct public_service *)service)->kms, &request);
+}
 
 /* ---- Waiting ---- */
 
@@ -172,19 +277,29 @@ static bool has_acks(const struct service_wait *wait, const struct store *store)
     return service_is_durable(run->kms->worker.shared->replica, store, &run->written, &ack_count);
 }
 
+static bool is_spread(const struct service_wait *wait, const struct store *store) {
+    const struct run *run = run_of(wait);
+    (void)store;
+    return !store_stamp_is_none(&run->pause_stamp) &&
+           replica_living_have(run->kms->worker.shared->replica, &run->pause_stamp);
+}
+
 /* Rechecks a call that waited before it had any effect. The caller is authorized against the
  * current registry state, and must still belong to the same app. A node that is handing over makes
  * no more writes, because the members may already have pulled everything. Returns false if the call
  * has ended. */
 static bool may_go_on(const struct run *run) {
-    if (!rpc_call_recheck(run->call)) {
+    const struct service_readiness *readiness = run->kms->worker.shared->readiness;
+    if (run->caller != NULL ? !check_ready(run, service_readiness_allows(readiness))
+                            : !rpc_call_recheck(run->call)) {
         return false;
     }
-    const struct service_caller *caller = rpc_call_context(run->call);
+    const struct service_caller *caller =
+        run->caller != NULL ? run->caller : rpc_call_context(run->call);
     struct status why;
     if (caller->app_id != run->app_id) {
         status_set(&why, STATUS_ABORTED, "the wallet's app changed during the call; try again");
-    } else if (run->is_write && !service_readiness_admits(run->kms->worker.shared->readiness)) {
+    } else if (run->is_write && !service_readiness_admits(readiness)) {
         status_set(&why, STATUS_UNAVAILABLE, "the node is stopping");
     } else {
         return true;
@@ -228,6 +343,15 @@ static void end_wait(struct run *run, bool is_due) {
     case AWAITS_ACKS:
         run->is_over = true;
         break;
+    case AWAITS_PAUSE:
+        break;
+    }
+}
+
+static void go_on_cb(void *ctx) {
+    struct run *run = ctx;
+    if (may_have_written(run) || may_go_on(run)) {
+        run_method(run);
     }
 }
 
@@ -238,9 +362,7 @@ static void resume_cb(struct service_wait *wait, bool is_due) {
         service_durability_count(run->kms->worker.shared->durability_stats,
                                  uv_now(run->kms->cfg.worker.loop) - run->written.at_ms, is_due);
     }
-    if (may_have_written(run) || may_go_on(run)) {
-        run->run(run);
-    }
+    go_on_cb(run);
 }
 
 static void abandon_cb(struct service_wait *wait) {
@@ -273,9 +395,36 @@ static uint64_t until_known(const struct run *run, const struct service_call *ca
     return until_ms < last_ms && !call->awaits_absence ? until_ms : last_ms;
 }
 
+static uint64_t until_of(const struct run *run, const struct service_call *call, uint64_t now_ms) {
+    uint64_t until_ms = until_answer(run, now_ms);
+    uint64_t sooner_ms = until_ms;
+    switch (run->awaited) {
+    case AWAITS_SHOWN:
+        return until_known(run, call, now_ms);
+    case AWAITS_ABSENCE:
+        if (call->records == NULL) {
+            return until_known(run, call, now_ms);
+        }
+        /* A partitioned node refuses every use of a key. The client needs time for another node. */
+        sooner_ms = left_ms_of(run, now_ms) / 2;
+        sooner_ms = now_ms + (sooner_ms < SERVICE_LEASE_MS ? sooner_ms : SERVICE_LEASE_MS);
+        break;
+    case AWAITS_PAUSE:
+        sooner_ms = call->pause_until_ms;
+        break;
+    case AWAITS_AGREEMENT:
+    case AWAITS_ACKS:
+        break;
+    }
+    return sooner_ms < until_ms ? sooner_ms : until_ms;
+}
+
 static enum awaited awaited_by(const struct service_call *call) {
     if (service_agreement_is_open(call->agreements)) {
         return AWAITS_AGREEMENT;
+    }
+    if (call->pause_until_ms != 0) {
+        return AWAITS_PAUSE;
     }
     if (call->awaits_absence) {
         return AWAITS_ABSENCE;
@@ -283,38 +432,70 @@ static enum awaited awaited_by(const struct service_call *call) {
     return call->awaits_acks ? AWAITS_ACKS : AWAITS_SHOWN;
 }
 
+/* Copies what the method's next run needs. */
+static void keep(struct run *run, const struct service_call *call) {
+    run->written = call->written;
+    run->agreements = call->agreements;
+    run->absence_moment = call->absence_moment;
+    run->is_over = call->is_over;
+    run->records = call->records;
+    run->state = call->state;
+    run->pause_stamp = call->pause_stamp;
+    run->app_id = call->caller->app_id;
+    run->is_write = call->is_write;
+    run->shown = call->shown;
+}
+
+/* Queues the call for its app's turn, or fails it. Unauthenticated clients share one queue. */
+static void queue(struct run *run, struct service_call *call) {
+    struct run *queued = arena_take(call->arena, sizeof(*queued));
+    struct rc rc = ERR(NOMEM);
+    keep(run, call);
+    if (queued != NULL) {
+        *queued = *run;
+        queued->turn =
+            (struct service_turn){ .call = run->call, .resume = go_on_cb, .ctx = queued };
+        rc = service_turns_add(&run->kms->turns, run->is_unauthenticated ? 0 : run->app_id,
+                               &queued->turn);
+    }
+    if (rc.err != E_OK) {
+        status_set(&call->why, STATUS_UNAVAILABLE,
+                   "too many slow calls are queued on this node; try again");
+        fail(run, call);
+    }
+}
+
+static bool may_wait(const struct run *run) {
+    const struct service_waits *waits = &run->kms->waits;
+    return service_waits_has_capacity(waits, run->call) &&
+           (!run->is_unauthenticated ||
+            atomic_load(&waits->count) < SERVICE_WAIT_UNAUTHENTICATED_COUNT_MAX);
+}
+
 /* Parks the call. Returns false if it cannot wait: the method must then be called again, and will
  * not wait for the same thing. A call may wait several times, for example first for the caller's
  * timestamps and then for acknowledgements. */
 static bool park(struct run *run, const struct service_call *call) {
     static bool (*const is_due[])(const struct service_wait *wait, const struct store *store) = {
-        [AWAITS_SHOWN] = knows_shown,
-        [AWAITS_ABSENCE] = is_proven,
-        [AWAITS_AGREEMENT] = is_agreed,
-        [AWAITS_ACKS] = has_acks,
+        [AWAITS_SHOWN] = knows_shown, [AWAITS_ABSENCE] = is_proven, [AWAITS_AGREEMENT] = is_agreed,
+        [AWAITS_ACKS] = has_acks,     [AWAITS_PAUSE] = is_spread,
     };
     struct service_kms *kms = run->kms;
     uint64_t now_ms = uv_now(kms->cfg.worker.loop);
-    run->written = call->written;
+    keep(run, call);
     run->written.at_ms = now_ms;
-    run->agreements = call->agreements;
-    run->absence_moment = call->absence_moment;
     run->awaited = awaited_by(call);
     bool is_agreeing = run->awaited == AWAITS_AGREEMENT;
-    uint64_t until_ms = is_agreeing || run->awaited == AWAITS_ACKS ? until_answer(run, now_ms)
-                                                                   : until_known(run, call, now_ms);
+    uint64_t until_ms = until_of(run, call, now_ms);
     struct run *parked = NULL;
     if (until_ms > now_ms) {
         parked = arena_take(rpc_call_arena(run->call), sizeof(*parked));
     }
-    if (parked == NULL || !service_waits_has_capacity(&kms->waits, run->call)) {
+    if (parked == NULL || !may_wait(run)) {
         end_wait(run, false);
         return false;
     }
     *parked = *run;
-    parked->app_id = call->caller->app_id;
-    parked->is_write = call->is_write;
-    parked->shown = call->shown;
     parked->wait = (struct service_wait){
         .call = run->call,
         .until_ms = until_ms,
@@ -340,10 +521,17 @@ RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg)
     ENSURE(kms != NULL, NOMEM);
     kms->cfg = *cfg;
     kms->service = (Novakms__V1__KmsService_Service)NOVAKMS__V1__KMS_SERVICE__INIT(stub_);
+    kms->key_service = (struct key_service){ NOVAKMS__V1__KEY_SERVICE__INIT(stub_), kms };
+    kms->public_service =
+        (struct public_service){ NOVAKMS__V1__PUBLIC_KEY_SERVICE__INIT(stub_), kms };
     kms->worker.shared = cfg->shared;
+    kms->worker.turns = &kms->turns;
+    kms->worker.ask_members = cfg->ask_members;
+    kms->worker.ctx = cfg->ctx;
     kms->worker.takes_old_paths = cfg->takes_old_paths;
     uint32_t key_count = cfg->key_count == 0 ? SERVICE_KEYS_PER_WORKER : cfg->key_count;
     struct rc rc = keys_apps_init(&kms->worker.keys, cfg->shared->keys, key_count);
+    rc = rc.err == E_OK ? keys_named_init(&kms->worker.named, kms->worker.keys, key_count) : rc;
     if (rc.err == E_OK) {
         keys_apps_use(kms->worker.keys, cfg->shared->secret_hash);
         const struct service_waits_cfg waits = {
@@ -355,10 +543,10 @@ RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg)
         rc = service_waits_init(&kms->waits, &waits);
     }
     if (rc.err != E_OK) {
-        keys_apps_close(&kms->worker.keys);
-        free(kms);
+        service_kms_close(&kms);
         return rc;
     }
+    service_turns_init(&kms->turns, cfg->worker.loop, clock_mono_us);
     *out = kms;
     return OK;
 }
@@ -367,12 +555,22 @@ ProtobufCService *service_kms_service(struct service_kms *kms) {
     return &kms->service.base;
 }
 
+ProtobufCService *service_kms_key_service(struct service_kms *kms) {
+    return &kms->key_service.service.base;
+}
+
+ProtobufCService *service_kms_public_service(struct service_kms *kms) {
+    return &kms->public_service.service.base;
+}
+
 struct service_waits *service_kms_waits(struct service_kms *kms) {
     return &kms->waits;
 }
 
 void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]) {
     keys_apps_use(kms->worker.keys, hash);
+    keys_named_forget(kms->worker.named);
+    kms->worker.lease = (struct service_lease){ 0 };
 }
 
 bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
@@ -386,12 +584,14 @@ bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *
 
 void service_kms_stop(struct service_kms *kms) {
     service_waits_stop(&kms->waits);
+    service_turns_stop(&kms->turns);
 }
 
 void service_kms_close(struct service_kms **kms) {
     if (*kms == NULL) {
         return;
     }
+    keys_named_close(&(*kms)->worker.named);
     keys_apps_close(&(*kms)->worker.keys);
     free(*kms);
     *kms = NULL;

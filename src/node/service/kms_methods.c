@@ -32,6 +32,12 @@ RC service_app_keys_of(struct service_worker *worker, const struct service_call 
     return keys_apps_get(worker->keys, call->caller->app_id, out);
 }
 
+enum service_outcome service_take_turn(const struct service_worker *worker,
+                                       struct service_call *call) {
+    call->awaits_turn = worker->turns != NULL && !service_turns_begin(worker->turns);
+    return call->awaits_turn ? SERVICE_WAITS : SERVICE_ANSWERED;
+}
+
 static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
     return in->length == 0 ? SERVICE_KEY_LENGTH_DEFAULT : in->length;
 }

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The methods of KmsService, independent of the transport: each takes a request and its caller, and
+/* The methods of KmsService, KeyService and PublicKeyService, independent of the transport: each takes a request and its caller, and
  * produces a response or an error. kms.h connects them to the generated service. A method runs on
  * one worker's thread; struct service_shared holds what all workers share. */
 #pragma once
 
+#include <novakms/v1/keys.pb-c.h>
 #include <novakms/v1/kms.pb-c.h>
 
 #include "base/arena.h"
@@ -14,12 +15,15 @@
 #include "consensus/consensus.h"
 #include "crypto/random.h"
 #include "keys/apps.h"
+#include "keys/named.h"
 #include "replica/replica.h"
 #include "service/clock.h"
 #include "service/durability.h"
 #include "service/kv.h"
+#include "service/lease.h"
 #include "service/readiness.h"
 #include "service/seal.h"
+#include "service/turns.h"
 
 #define SERVICE_PATH_BYTES_MAX 1024u
 #define SERVICE_CONTEXT_BYTES_MAX 1024u
@@ -46,6 +50,8 @@ struct service_shared {
     uint8_t secret_hash[KEYS_HASH_BYTES];
     const struct service_clock *clock;
     uint64_t kms_app_id;
+    uint64_t chain_id; /* This and the next are the domain of statements. */
+    struct wallet kms_registry;
     uint64_t value_bytes_max;
     uint64_t read_wait_ms;
     struct service_durability_stats *durability_stats;
@@ -58,6 +64,11 @@ struct service_worker {
     bool takes_old_paths; /* See struct service_kms_cfg. */
     bool is_for_node;     /* It serves no client, and may use the cluster's namespace. */
     struct random_nonces nonces;
+    struct keys_named *named;    /* NULL if the worker does not serve KeyService. */
+    struct service_turns *turns; /* NULL: slow work runs at once. */
+    struct service_lease lease;
+    void (*ask_members)(void *ctx); /* See struct service_kms_cfg. */
+    void *ctx;
 };
 
 /* The caller, according to the current registry state. */
@@ -76,13 +87,16 @@ enum service_outcome {
     SERVICE_FAILED,   /* why is set. */
     /* Call the method again:
      * - if service_agreement_is_open, after service_agreement_collect;
+     * - with awaits_turn, when it is the app's turn;
+     * - with pause_until_ms, at that time, or once the responding members have pause_stamp;
      * - with awaits_absence, when replica_prove_absence succeeds, or with is_unproven set;
      * - with awaits_acks, when service_is_durable holds, or with is_over set;
      * - otherwise when this node has the writes in `shown`, or with may_miss set. */
     SERVICE_WAITS,
 };
 
-struct service_agreement; /* service/agreement.h */
+struct service_agreement;   /* service/agreement.h */
+struct service_record_call; /* service/records.c */
 
 struct service_call {
     const struct service_caller *caller; /* Borrowed. */
@@ -93,6 +107,7 @@ struct service_call {
     bool may_miss;           /* The wait for `shown` timed out: proceed, and tell the caller. */
     bool is_over;            /* The wait for acknowledgements timed out. */
     bool is_unproven;        /* The wait for the proof of absence timed out. */
+    bool is_unauthenticated; /* Anybody may have sent the call. */
     /* Out. */
     struct status why;
     struct store_stamp stamp;   /* Of the delete that NOT_FOUND read, or none. */
@@ -101,12 +116,25 @@ struct service_call {
     bool is_write;              /* The call writes after the wait. */
     bool awaits_absence;        /* The call waits for the proof of absence. */
     bool awaits_acks;           /* The call waits for acknowledgements of its writes. */
+    bool awaits_turn;
+    uint64_t pause_until_ms;        /* Monotonic. 0: the call does not pause. */
+    struct store_stamp pause_stamp; /* None: the pause does not end early. */
     /* In and out: the moment since which members must have been pulled. 0: none was asked. */
     uint64_t absence_moment;
     /* In and out: what the call has written. A resumed call does not write it again. */
     struct service_written written;
     /* In and out: the call's conditional writes and linearizable reads, newest first; or NULL. */
     struct service_agreement *agreements;
+    struct service_record_call *records; /* In and out: the progress of records.h; or NULL. */
+    void *state;                         /* In and out: the method's own, in the arena; or NULL. */
+};
+
+/* A method, for the code that runs it. */
+struct service_method {
+    const char *name; /* For the log. */
+    const ProtobufCMessageDescriptor *response;
+    enum service_outcome (*run)(struct service_worker *worker, struct service_call *call,
+                                const void *in, void *out);
 };
 
 /* Each method fills *out, which was initialised with its INIT macro. */
@@ -126,9 +154,33 @@ struct service_call {
     X(get_latest, GetLatestRequest, GetLatestResponse, get_latest_response)         \
     X(who_am_i, WhoAmIRequest, WhoAmIResponse, who_am_iresponse)
 
+#define SERVICE_KEY_METHOD_MAP(X)                                                         \
+    X(create_key, CreateKeyRequest, CreateKeyResponse, create_key_response)               \
+    X(describe_key, DescribeKeyRequest, DescribeKeyResponse, describe_key_response)       \
+    X(list_keys, ListKeysRequest, ListKeysResponse, list_keys_response)                   \
+    X(rotate_key, RotateKeyRequest, RotateKeyResponse, rotate_key_response)               \
+    X(disable_key, DisableKeyRequest, DisableKeyResponse, disable_key_response)           \
+    X(encrypt, EncryptRequest, EncryptResponse, encrypt_response)                         \
+    X(decrypt, DecryptRequest, DecryptResponse, decrypt_response)                         \
+    X(rewrap, RewrapRequest, RewrapResponse, rewrap_response)                             \
+    X(generate_data_key, GenerateDataKeyRequest, GenerateDataKeyResponse,                 \
+      generate_data_key_response)                                                         \
+    X(batch_encrypt, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)      \
+    X(batch_decrypt, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)      \
+    X(batch_rewrap, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)       \
+    X(sign, SignRequest, SignResponse, sign_response)                                     \
+    X(get_public_key, GetPublicKeyRequest, GetPublicKeyResponse, get_public_key_response) \
+    X(get_secret, GetSecretRequest, GetSecretResponse, get_secret_response)               \
+    X(list_secrets, ListSecretsRequest, ListSecretsResponse, list_secrets_response)
+
+#define SERVICE_PUBLIC_METHOD_MAP(X) \
+    X(get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse, get_public_key_response)
+
 #define SERVICE_METHOD_DECLARE(name, request, response, response_name)                            \
     enum service_outcome service_##name(struct service_worker *worker, struct service_call *call, \
                                         const Novakms__V1__##request *in,                         \
                                         Novakms__V1__##response *out);
 SERVICE_METHOD_MAP(SERVICE_METHOD_DECLARE)
+SERVICE_KEY_METHOD_MAP(SERVICE_METHOD_DECLARE)
+SERVICE_PUBLIC_METHOD_MAP(SERVICE_METHOD_DECLARE)
 #undef SERVICE_METHOD_DECLARE

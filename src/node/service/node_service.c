@@ -71,6 +71,9 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     out.total_instances = now.member_count;
     out.collecting = now.collecting;
     out.collected_from = now.collected_from;
+    if (!span_is_zero(wallet_span(&now.statement_signer))) {
+        out.statement_signer = (ProtobufCBinaryData){ WALLET_BYTES, now.statement_signer.bytes };
+    }
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL) {

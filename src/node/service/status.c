@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "keys/named.h"
+
 struct service_status {
     struct service_status_cfg cfg;
     atomic_uint_least64_t tls_not_after_unix_s;
@@ -16,6 +18,7 @@ struct service_status {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
     uint8_t master_hash[SERVICE_HASH_BYTES];
+    struct wallet statement_signer;
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
@@ -31,8 +34,8 @@ RC service_status_init(struct service_status **out, const struct service_status_
     status->wallet = cfg->wallet;
     status->tee_key.is_required = cfg->requires_tee_key;
     (void)snprintf(status->url, sizeof(status->url), "%s", cfg->url);
-    memcpy(status->master_hash, cfg->master_hash, sizeof(status->master_hash));
     ASSERT(pthread_mutex_init(&status->mutex, NULL) == 0);
+    service_status_set_master_hash(status, cfg->master_hash);
     *out = status;
     return OK;
 }
@@ -72,7 +75,13 @@ void service_status_set_url(struct service_status *status, const char *url) {
 
 void service_status_set_master_hash(struct service_status *status,
                                     const uint8_t hash[static SERVICE_HASH_BYTES]) {
+    struct wallet signer = { 0 };
+    if (status->cfg.keys != NULL &&
+        keys_signer_address(status->cfg.keys, hash, &signer).err != E_OK) {
+        signer = (struct wallet){ 0 }; /* The hash is zero. */
+    }
     (void)pthread_mutex_lock(&status->mutex);
+    status->statement_signer = signer;
     memcpy(status->master_hash, hash, sizeof(status->master_hash));
     (void)pthread_mutex_unlock(&status->mutex);
 }
@@ -149,6 +158,7 @@ static void read_guarded(struct service_status *status, struct service_snapshot 
     out->wallet = status->wallet;
     memcpy(out->url, status->url, sizeof(out->url));
     memcpy(out->master_hash, status->master_hash, sizeof(out->master_hash));
+    out->statement_signer = status->statement_signer;
     out->kept = status->kept;
     out->tee_key = status->tee_key;
     memcpy(out->tee_pubkey, status->tee_pubkey, sizeof(out->tee_pubkey));

@@ -3,6 +3,7 @@
  * thread. */
 #pragma once
 
+#include "keys/ring.h"
 #include "registry/registry.h"
 #include "service/clock.h"
 #include "service/kv.h"
@@ -45,6 +46,7 @@ struct service_development {
 struct service_status_cfg {
     struct service_readiness *readiness;
     struct service_kv *kv;
+    struct keys_ring *keys; /* For the statement signer. NULL: there is none. */
     const char *version;
     const char *url;      /* The node's own URL. Empty if not known yet; see the setters. */
     struct wallet wallet; /* This and master_hash are zero if not known yet. */
@@ -104,6 +106,7 @@ struct service_snapshot {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
     uint8_t master_hash[SERVICE_HASH_BYTES];
+    struct wallet statement_signer; /* Zero without a master secret. */
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len; /* 0: not known yet. */

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A set-associative cache of named keys in locked memory (named.h). A key can be in one of WAY_COUNT
+ * entries, and replaces the least recently used of them. A lookup is therefore bounded, whichever names an
+ * application chooses. */
+#include "keys/named.h"
+
+#include <stdlib.h>
+
+#include "base/siphash.h"
+
+#define WAY_COUNT 4u
+/* Until the master secret can be rotated, there is only this generation. */
+#define GENERATION 0u
+
+struct entry {
+    uint64_t used_at; /* The value of use_count; 0 if the entry is free. */
+    struct named_key_id id;
+    uint8_t name[NAMED_KEY_NAME_BYTES_MAX];
+    struct keys_named_key value;
+};
+
+struct locked {
+    bool has_signer;
+    struct named_key signer;
+    struct entry entries[];
+};
+
+struct keys_named {
+    struct keys_apps *apps;
+    struct secret memory;
+    struct locked *locked;
+    uint32_t set_count;
+    uint64_t use_count;
+};
+
+RC keys_named_init(struct keys_named **out, struct keys_apps *apps, uint32_t key_count) {
+    *out = NULL;
+    ENSURE(key_count >= 1 && key_count <= KEYS_APP_COUNT_MAX, BAD_CONFIG);
+    AUTO(keys_named_close) struct keys_named *keys = calloc(1, sizeof(*keys));
+    ENSURE(keys != NULL, NOMEM);
+    keys->apps = apps;
+    keys->set_count = (key_count + WAY_COUNT - 1) / WAY_COUNT;
+    size_t entry_count = (size_t)keys->set_count * WAY_COUNT;
+    TRY(secret_init(&keys->memory, sizeof(struct locked) + entry_count * sizeof(struct entry)));
+    keys->locked = (struct locked *)(void *)keys->memory.ptr;
+    *out = keys;
+    keys = NULL;
+    return OK;
+}
+
+void keys_named_close(struct keys_named **keys) {
+    if (*keys == NULL) {
+        return;
+    }
+    secret_close(&(*keys)->memory);
+    free(*keys);
+    *keys = NULL;
+}
+
+void keys_named_forget(struct keys_named *keys) {
+    secret_wipe(keys->memory.ptr, keys->memory.len);
+}
+
+static bool holds(const struct entry *entry, const struct named_key_id *id) {
+    return entry->used_at != 0 && entry->id.app_id == id->app_id &&
+           entry->id.version == id->version && entry->id.generation == id->generation &&
+           entry->id.type == id->type && span_equal(entry->id.name, id->name);
+}
+
+static RC fill(struct keys_named *keys, struct entry *entry, const struct named_key_id *id) {
+    const struct keys_app *app = NULL;
+    ENSURE(id->generation == GENERATION, UNAVAILABLE);
+    TRY(keys_apps_get(keys->apps, id->app_id, &app));
+    secret_wipe(entry, sizeof(*entry));
+    TRY(span_copy(id->name, entry->name, sizeof(entry->name)));
+    entry->id = *id;
+    entry->id.name.ptr = entry->name;
+    return named_key_derive(&app->derive, id, &entry->value.key);
+}
+
+RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
+                  struct keys_named_key **out) {
+    const struct siphash_key seed = { id->app_id, id->version };
+    struct entry *set =
+        &keys->locked->entries[siphash(&seed, id->name) % keys->set_count * WAY_COUNT];
+    struct entry *entry = &set[0];
+    bool is_cached = false;
+    for (size_t i = 0; i < WAY_COUNT && !is_cached; i++) {
+        is_cached = holds(&set[i], id);
+        entry = is_cached || set[i].used_at < entry->used_at ? &set[i] : entry;
+    }
+    if (!is_cached) {
+        TRY(fill(keys, entry, id));
+    }
+    entry->used_at = ++keys->use_count;
+    *out = &entry->value;
+    return OK;
+}
+
+RC keys_named_signer(struct keys_named *keys, uint32_t generation, const struct named_key **out) {
+    struct locked *locked = keys->locked;
+    ENSURE(generation == GENERATION, UNAVAILABLE);
+    if (!locked->has_signer) {
+        const struct keys_app *zero = NULL;
+        TRY(keys_apps_get(keys->apps, 0, &zero));
+        TRY(named_key_derive_signer(&zero->derive, generation, &locked->signer));
+        locked->has_signer = true;
+    }
+    *out = &locked->signer;
+    return OK;
+}
+
+RC keys_signer_address(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                       struct wallet *out) {
+    AUTO(kdf_app_close) struct kdf_app zero = { 0 };
+    AUTO(named_key_close) struct named_key signer = { 0 };
+    TRY(keys_ring_derive(ring, hash, 0, &zero));
+    TRY(named_key_derive_signer(&zero, GENERATION, &signer));
+    *out = eth_wallet_of_point(signer.public_key);
+    return OK;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The stored record of a named key. It holds no key material. Rotating, disabling and enabling keep its
+ * length, so they succeed even if the application's quota is full. docs/reference/named-keys.md has the
+ * format, which backups contain. Pure, any thread. */
+#pragma once
+
+#include "crypto/named_key_id.h"
+
+#define KEY_RECORD_VERSION_MAX 65535u
+#define KEY_RECORD_RUN_COUNT_MAX 16u
+#define KEY_RECORD_BYTES_MAX (28u + 8u * KEY_RECORD_RUN_COUNT_MAX)
+
+/* The versions from first_version up to the next run are derived from this generation. */
+struct key_record_run {
+    uint32_t first_version;
+    uint32_t generation;
+};
+
+struct key_record {
+    enum named_key_type type;
+    bool is_public;
+    uint32_t newest_version;
+    uint32_t lowest_enabled_version; /* newest_version + 1 if all versions are disabled. */
+    uint64_t created_unix_ms;
+    uint64_t changed_unix_ms; /* Increases with every change. */
+    uint8_t run_count;        /* At least 1; the first run starts at version 1. */
+    struct key_record_run runs[KEY_RECORD_RUN_COUNT_MAX];
+};
+
+/* Parses a record. FUTURE: it has a format or type of a later release. TRUNCATED, MALFORMED. */
+RC key_record_read(struct span bytes, struct key_record *out);
+/* Appends a record, at most KEY_RECORD_BYTES_MAX bytes. TOO_BIG. */
+RC key_record_write(const struct key_record *record, struct writer *out);
+/* Returns the generation of a version. A version above the newest has the newest's. */
+uint32_t key_record_generation(const struct key_record *record, uint32_t version);
+
+static inline bool key_record_is_all_disabled(const struct key_record *record) {
+    return record->lowest_enabled_version > record->newest_version;
+}

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The methods that manage named keys: create, describe, list, rotate, disable and enable. */
+#include "service/named_keys.h"
+
+#include <inttypes.h>
+
+#include "service/checks.h"
+#include "service/key_use.h"
+
+/* *out borrows name. */
+static enum service_outcome describe(struct service_call *call, const char *name,
+                                     const struct key_record *record, Novakms__V1__KeyInfo **out) {
+    Novakms__V1__KeyInfo *info = arena_take(call->arena, sizeof(*info));
+    if (info == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    novakms__v1__key_info__init(info);
+    info->name = (char *)(uintptr_t)name; /* A response is only read. */
+    info->type = (Novakms__V1__KeyType)record->type;
+    info->is_public = record->is_public;
+    info->newest_version = record->newest_version;
+    info->lowest_enabled_version = record->lowest_enabled_version;
+    info->generation = key_record_generation(record, record->newest_version);
+    info->created_unix_ms = record->created_unix_ms;
+    info->changed_unix_ms = record->changed_unix_ms;
+    *out = info;
+    return SERVICE_ANSWERED;
+}
+
+static enum service_outcome describe_stored(struct service_call *call, const char *name,
+                                            struct span bytes, Novakms__V1__KeyInfo **out) {
+    struct key_record record = { 0 };
+    return key_use_parse(bytes, &record, &call->why) ? describe(call, name, &record, out)
+                                                     : SERVICE_FAILED;
+}
+
+static enum service_record_action put(struct service_call *call, const struct key_record *record,
+                                      struct span *next) {
+    struct writer w = { arena_take(call->arena, KEY_RECORD_BYTES_MAX), 0, KEY_RECORD_BYTES_MAX };
+    struct rc rc = w.ptr == NULL ? ERR(NOMEM) : key_record_write(record, &w);
+    if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        return SERVICE_RECORD_REFUSE;
+    }
+    *next = writer_span(&w);
+    return SERVICE_RECORD_PUT;
+}
+
+/* ---- Creating ---- */
+
+static bool check_create(const Novakms__V1__CreateKeyRequest *in, struct status *why) {
+    if (!named_key_is_type(in->type)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "type: is %d; it must be " NAMED_KEY_TYPE_NAMES,
+                   (int)in->type);
+        return false;
+    }
+    enum named_key_type type = (enum named_key_type)in->type;
+    size_t public_len = named_key_public_len(type);
+    size_t expected_len = in->expected_public_key.len;
+    if (public_len == 0 && (in->is_public || expected_len > 0)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "%s: a key of type %s has no public key",
+                   in->is_public ? "is_public" : "expected_public_key", named_key_type_name(type));
+        return false;
+    }
+    if (expected_len > 0 && expected_len != public_len) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "expected_public_key: has %zu bytes; a public key of type %s has %zu",
+                   expected_len, named_key_type_name(type), public_len);
+        return false;
+    }
+    return true;
+}
+
+static struct key_record new_record(const Novakms__V1__CreateKeyRequest *in, uint64_t now_unix_ms) {
+    return (struct key_record){ .type = (enum named_key_type)in->type,
+                                .is_public = in->is_public != 0,
+                                .newest_version = 1,
+                                .lowest_enabled_version = 1,
+                                .created_unix_ms = now_unix_ms,
+                                .changed_unix_ms = now_unix_ms,
+                                .run_count = 1,
+                                .runs = { { .first_version = 1, .generation = 0 } } };
+}
+
+static enum service_record_action create_cb(const void *ctx, struct service_call *call,
+                                            const struct service_value *latest, struct span *next) {
+    const struct key_record record = new_record(ctx, call->now_unix_ms);
+    return latest->is_found ? SERVICE_RECORD_KEEP : put(call, &record, next);
+}
+
+/* Checks that use->record, stored or not, describes the key that the request asks for. */
+static enum service_outcome check_same(const struct key_use *use,
+                                       const Novakms__V1__CreateKeyRequest *in) {
+    const struct key_record *record = &use->record;
+    if (record->type != (enum named_key_type)in->type ||
+        record->is_public != (in->is_public != 0)) {
+        status_set(&use->call->why, STATUS_ALREADY_EXISTS,
+                   "name: the key exists, has the type %s and is %s; choose another name",
+                   named_key_type_name(record->type), record->is_public ? "public" : "not public");
+        return SERVICE_FAILED;
+    }
+    if (in->expected_public_key.len == 0) {
+        return SERVICE_ANSWERED;
+    }
+    const struct named_key_id id = key_use_id(use, 1);
+    struct keys_named_key *key = NULL;
+    SERVICE_TRY(service_take_turn(use->worker, use->call));
+    SERVICE_TRY(key_use_derive(use, &id, &key));
+    if (!span_equal(named_key_public(&key->key), service_span(in->expected_public_key))) {
+        status_set(&use->call->why, STATUS_FAILED_PRECONDITION,
+                   "expected_public_key: version 1 has another public key; check the cluster, the "
+                   "app id, the name and the type");
+        return SERVICE_FAILED;
+    }
+    return SERVICE_ANSWERED;
+}
+
+enum service_outcome service_create_key(struct service_worker *worker, struct service_call *call,
+                                        const Novakms__V1__CreateKeyRequest *in,
+                                        Novakms__V1__CreateKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    if (!check_create(in, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    /* Applications call this at every start, so an existing key needs no conditional write. */
+    if (call->agreements == NULL) {
+        use.record = new_record(in, call->now_unix_ms);
+        SERVICE_TRY(key_use_find(&use, true));
+        SERVICE_TRY(check_same(&use, in));
+    }
+    if (!use.is_found) {
+        const struct service_record_change change = { { SERVICE_RECORD_KEY, use.name },
+                                                      create_cb,
+                                                      in };
+        struct service_record_changed changed = { 0 };
+        SERVICE_TRY(service_record_change(worker, call, &change, &changed));
+        if (!key_use_parse(changed.plain, &use.record, &call->why)) {
+            return SERVICE_FAILED;
+        }
+        SERVICE_TRY(changed.existed ? check_same(&use, in) : SERVICE_ANSWERED);
+        out->created = !changed.existed;
+    }
+    return describe(call, in->name, &use.record, &out->key);
+}
+
+/* ---- Reading ---- */
+
+enum service_outcome service_describe_key(struct service_worker *worker, struct service_call *call,
+                                          const Novakms__V1__DescribeKeyRequest *in,
+                                          Novakms__V1__DescribeKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    SERVICE_TRY(key_use_read(&use, true));
+    return describe(call, in->name, &use.record, &out->key);
+}
+
+enum service_outcome service_list_keys(struct service_worker *worker, struct service_call *call,
+                                       const Novakms__V1__ListKeysRequest *in,
+                                       Novakms__V1__ListKeysResponse *out) {
+    const struct service_record_id after = { SERVICE_RECORD_KEY, span_str(in->after) };
+    struct service_record_page page = { 0 };
+    SERVICE_TRY(service_record_list(worker, call, &after, in->limit, &page));
+    out->keys = arena_take(call->arena, page.count * sizeof(Novakms__V1__KeyInfo *));
+    if (out->keys == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    for (size_t i = 0; i < page.count; i++) {
+        const struct service_record *record = &page.records[i];
+        SERVICE_TRY(describe_stored(call, record->name, record->plain, &out->keys[i]));
+    }
+    out->n_keys = page.count;
+    out->has_more = page.has_more;
+    return SERVICE_ANSWERED;
+}
+
+/* ---- Changing versions ---- */
+
+/* A change of an existing key. */
+struct edit {
+    const char *name;
+    uint32_t version;
+    uint64_t changed_unix_ms;
+    /* Changes *record and returns PUT, or returns KEEP, or sets *why and returns REFUSE. */
+    enum service_record_action (*apply)(const struct edit *edit, struct key_record *record,
+                                        struct status *why);
+};
+
+static enum service_record_action edit_cb(const void *ctx, struct service_call *call,
+                                          const struct service_value *latest, struct span *next) {
+    const struct edit *edit = ctx;
+    struct key_record record = { 0 };
+    if (!latest->is_found) {
+        key_use_explain_missing(&call->why);
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (!key_use_parse(latest->plain, &record, &call->why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    enum service_record_action action = edit->apply(edit, &record, &call->why);
+    uint64_t least_unix_ms = record.changed_unix_ms + 1;
+    record.changed_unix_ms = call->now_unix_ms > least_unix_ms ? call->now_unix_ms : least_unix_ms;
+    return action == SERVICE_RECORD_PUT ? put(call, &record, next) : action;
+}
+
+static enum service_outcome edit_key(struct service_worker *worker, struct service_call *call,
+                                     const struct edit *edit, Novakms__V1__KeyInfo **out) {
+    const struct service_record_change change = { { SERVICE_RECORD_KEY, span_str(edit->name) },
+                                                  edit_cb,
+                                                  edit };
+    struct service_record_changed changed = { 0 };
+    if (!service_check_name("name", change.id.name, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(service_record_change(worker, call, &change, &changed));
+    return describe_stored(call, edit->name, changed.plain, out);
+}
+
+static enum service_record_action rotate(const struct edit *edit, struct key_record *record,
+                                         struct status *why) {
+    if (edit->version != 0 && edit->version != record->newest_version) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "from_version: is %" PRIu32 "; the key's newest version is %" PRIu32,
+                   edit->version, record->newest_version);
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (record->newest_version == KEY_RECORD_VERSION_MAX) {
+        status_set(
+            why, STATUS_FAILED_PRECONDITION,
+            "name: the key has %u versions, the most that a key can have; create another key",
+            KEY_RECORD_VERSION_MAX);
+        return SERVICE_RECORD_REFUSE;
+    }
+    record->newest_version++;
+    return SERVICE_RECORD_PUT;
+}
+
+enum service_outcome service_rotate_key(struct service_worker *worker, struct service_call *call,
+                                        const Novakms__V1__RotateKeyRequest *in,
+                                        Novakms__V1__RotateKeyResponse *out) {
+    const struct edit edit = { .name = in->name, .version = in->from_version, .apply = rotate };
+    return edit_key(worker, call, &edit, &out->key);
+}
+
+static enum service_outcome fail_no_version(struct service_call *call) {
+    status_set(&call->why, STATUS_INVALID_ARGUMENT, "version: is required; it must be 1 or more");
+    return SERVICE_FAILED;
+}
+
+static enum service_record_action disable(const struct edit *edit, struct key_record *record,
+                                          struct status *why) {
+    if (!key_use_check_exists(record, edit->version, why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (edit->version < record->lowest_enabled_version) {
+        return SERVICE_RECORD_KEEP;
+    }
+    record->lowest_enabled_version = edit->version + 1;
+    return SERVICE_RECORD_PUT;
+}
+
+enum service_outcome service_disable_key(struct service_worker *worker, struct service_call *call,
+                                         const Novakms__V1__DisableKeyRequest *in,
+                                         Novakms__V1__DisableKeyResponse *out) {
+    const struct edit edit = { .name = in->name, .version = in->version, .apply = disable };
+    return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, &out->key);
+}
+
+static enum service_record_action enable(const struct edit *edit, struct key_record *record,
+                                         struct status *why) {
+    if (!key_use_check_exists(record, edit->version, why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (edit->version >= record->lowest_enabled_version) {
+        return SERVICE_RECORD_KEEP;
+    }
+    if (edit->changed_unix_ms != record->changed_unix_ms) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "the key has changed since the request was signed; sign a new request");
+        return SERVICE_RECORD_REFUSE;
+    }
+    record->lowest_enabled_version = edit->version;
+    return SERVICE_RECORD_PUT;
+}
+
+enum service_outcome service_enable_key(struct service_worker *worker, struct service_call *call,
+                                        const struct service_enable *in,
+                                        Novakms__V1__KeyInfo **out) {
+    const struct edit edit = { in->name, in->version, in->changed_unix_ms, enable };
+    return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, out);
+}
