@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "crypto/age.h"
-#include "crypto/named_key.h"
+#include "crypto/bech32.h"
+#include "crypto/keccak.h"
 
 #define COORDINATE_BYTES 32
 #define POINT_UNCOMPRESSED 0x04
@@ -14,7 +14,7 @@
 #define PEM_LINE_CHARS 64
 #define WORD_BYTES 32
 
-_Static_assert(PUBLIC_KEY_ADDRESS_BYTES >= AGE_RECIPIENT_TEXT_BYTES, "the longer kind of address");
+_Static_assert(PUBLIC_KEY_ADDRESS_BYTES >= BECH32_TEXT_BYTES(3), "the longer kind of address");
 
 /* ---- Text forms ---- */
 
@@ -88,9 +88,8 @@ RC public_key_format(enum named_key_type type, struct span key, struct public_ke
         const struct wallet wallet = eth_wallet_of_point(key.ptr);
         (void)eth_format_checksummed(&wallet, out->address);
     } else if (type == NAMED_KEY_AGE) {
-        struct age_recipient recipient;
-        memcpy(recipient.key, key.ptr, sizeof(recipient.key));
-        age_recipient_write(&recipient, out->address);
+        /* Not age_recipient_write, which would link age's ciphers into libnovakms. */
+        bech32_write("age", key.ptr, out->address);
     }
     return OK;
 }
@@ -134,7 +133,8 @@ static struct word hash_of(struct span bytes) {
     return word;
 }
 
-static struct word digest_of(const struct public_key_statement *statement) {
+void public_key_digest(const struct public_key_statement *statement,
+                       uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]) {
     const struct word domain[] = {
         hash_of(SPAN_LIT("EIP712Domain(string name,string version,uint256 chainId,"
                          "address verifyingContract)")),
@@ -159,28 +159,16 @@ static struct word digest_of(const struct public_key_statement *statement) {
     };
     const struct span parts[] = { SPAN_LIT("\x19\x01"),
                                   { (const uint8_t *)hashes, sizeof(hashes) } };
-    struct word digest;
-    keccak256_parts(parts, 2, digest.bytes);
-    return digest;
-}
-
-RC public_key_sign(struct public_key_statement *statement, const struct named_key *signer) {
-    ASSERT(signer->type == NAMED_KEY_SIGNER);
-    const struct word digest = digest_of(statement);
-    size_t len = 0;
-    TRY(named_key_sign(signer, (struct span){ digest.bytes, WORD_BYTES }, true,
-                       statement->signature.bytes, &len));
-    uint8_t *v = &statement->signature.bytes[ETH_SIGNATURE_BYTES - 1];
-    *v = (uint8_t)(*v + ETH_V_BASE);
-    return OK;
+    keccak256_parts(parts, 2, out);
 }
 
 RC public_key_verify(const struct public_key_statement *statement,
                      const struct public_key_expected *expected, struct status *why) {
-    const struct word digest = digest_of(statement);
+    uint8_t digest[PUBLIC_KEY_DIGEST_BYTES];
+    public_key_digest(statement, digest);
     struct wallet signer = { 0 };
     char text[WALLET_TEXT_BYTES];
-    const struct rc rc = eth_recover_hash(digest.bytes, &statement->signature, &signer);
+    const struct rc rc = eth_recover_hash(digest, &statement->signature, &signer);
     if (rc.err == E_CRYPTO) {
         status_set(why, STATUS_INTERNAL, "The statement's signature could not be checked.");
         return rc;

@@ -13,6 +13,7 @@
 #define PUBLIC_KEY_PEM_BYTES 192
 #define PUBLIC_KEY_JWK_BYTES 144
 #define PUBLIC_KEY_ADDRESS_BYTES 64
+#define PUBLIC_KEY_DIGEST_BYTES 32
 #define PUBLIC_KEY_FILE_BYTES_MAX 16384u
 
 /* NUL-terminated texts. */
@@ -47,6 +48,10 @@ RC public_key_statement_set(struct public_key_statement *statement, const struct
 static inline struct span public_key_of(const struct public_key_statement *statement) {
     return (struct span){ statement->key, named_key_public_len(statement->type) };
 }
+
+/* Writes the EIP-712 digest that the statement's signature signs. */
+void public_key_digest(const struct public_key_statement *statement,
+                       uint8_t out[static PUBLIC_KEY_DIGEST_BYTES]);
 
 struct named_key; /* crypto/named_key.h */
 /* Sets statement->signature with the key from named_key_derive_signer. CRYPTO. */

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Signs a statement. This is a file of its own so that libnovakms, which only verifies, does not depend on
+ * the libraries that named keys use. See public_key.h. */
+#include "crypto/named_key.h"
+#include "formats/public_key.h"
+
+RC public_key_sign(struct public_key_statement *statement, const struct named_key *signer) {
+    ASSERT(signer->type == NAMED_KEY_SIGNER);
+    uint8_t digest[PUBLIC_KEY_DIGEST_BYTES];
+    public_key_digest(statement, digest);
+    size_t len = 0;
+    TRY(named_key_sign(signer, (struct span){ digest, sizeof(digest) }, true,
+                       statement->signature.bytes, &len));
+    uint8_t *v = &statement->signature.bytes[ETH_SIGNATURE_BYTES - 1];
+    *v = (uint8_t)(*v + ETH_V_BASE);
+    return OK;
+}
