@@ -72,7 +72,34 @@ def test_every_method_is_passed_on(agent: Agent, node: Node) -> None:
         agent.call("Put", key=b"m/2", value=b"w", only_new=True)
     ask = agent.channel.stream_stream("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo")
     services, = ask(iter([b"\x3a\x00"]), timeout=DEADLINE_S)
-    assert b"novakms.v1.KmsService" in services and b"PeerService" not in services
+    assert all(b"novakms.v1.%sService" % name in services for name in (b"Kms", b"Key", b"PublicKey"))
+    assert b"PeerService" not in services
+
+
+def test_named_keys_are_passed_on(agent: Agent, node: Node) -> None:
+    def call(method: str, **fields: Any) -> Any:
+        return agent.call("KeyService/" + method, **fields)
+
+    assert call("CreateKey", name="cards", type="KEY_TYPE_XAES_256_GCM").created
+    plaintext = os.urandom(1 << 20)
+    first = call("Encrypt", name="cards", plaintext=plaintext).ciphertext
+    assert call("RotateKey", name="cards").key.newest_version == 2
+    second = call("Rewrap", name="cards", ciphertext=first).ciphertext
+    assert call("DisableKey", name="cards", version=1).key == call("DescribeKey", name="cards").key
+    assert call("Decrypt", name="cards", ciphertext=second).plaintext == plaintext
+    with fails("FAILED_PRECONDITION", "disabled"):
+        call("Decrypt", name="cards", ciphertext=first)
+    data = call("GenerateDataKey", name="cards").plaintext
+    done = data
+    for name in "BatchEncrypt", "BatchRewrap", "BatchDecrypt":
+        done = call(name, name="cards", entries=[{"input": done}]).items[0].output
+    assert done == data and len(data) == 32
+    call("CreateKey", name="tokens", type="KEY_TYPE_ED25519", is_public=True)
+    published = agent.call("PublicKeyService/GetPublishedKey", app_id=1001, name="tokens")
+    assert published == call("GetPublicKey", name="tokens")
+    assert call("Sign", name="tokens").public_key == published.public_key
+    assert published.public_key == ctl(node, "public-key", "tokens")
+    assert [key.name for key in call("ListKeys").keys] == ["cards", "tokens"]
 
 
 def test_the_environment_never_changes_an_applications_key(agent: Agent, node: Node) -> None:

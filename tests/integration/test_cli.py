@@ -17,8 +17,10 @@ from harness import ROOT, program
 
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
-            "certificate", "backup", "restore", "permit", "recovery"]
-RECOVERY = ["status", "fetch", "give", "resume"]
+            "certificate", "backup", "restore", "permit", "recovery", "key", "public-key",
+            "verify-statement", "sign", "encrypt", "decrypt", "rewrap"]
+GROUPS = {"recovery": ["status", "fetch", "give", "resume"],
+          "key": ["create", "rotate", "disable", "show", "list"]}
 BINARY = bytes(range(256)) + b"\n\0\n"
 
 
@@ -629,7 +631,7 @@ def test_the_man_page_names_everything():
     text = run("--help").stdout.decode()
     for word in COMMANDS + re.findall(r"NOVAKMS_[A-Z_]+", text):
         assert word in page, word
-    for command in [[c] for c in COMMANDS] + [["recovery", verb] for verb in RECOVERY]:
+    for command in [[c] for c in COMMANDS] + [[g, verb] for g in GROUPS for verb in GROUPS[g]]:
         for option in options_of(command):
             assert option in page, option
 
@@ -663,7 +665,7 @@ def complete(*words):
 
 def test_completion(tmp_path):
     assert sorted(complete("")) == sorted(COMMANDS)
-    assert complete("de") == ["derive", "delete"]
+    assert complete("de") == ["derive", "delete", "decrypt"]
     assert set(complete("put", "--")) == options_of(["put"])
     assert set(complete("--")) == options_of([])
     assert complete("--server", "a:1", "who") == ["whoami"]
@@ -671,7 +673,9 @@ def test_completion(tmp_path):
     assert complete("put", "k", "--durability", "q") == ["quorum"]
     assert complete("get", "--format", "") == ["hex", "base64", "raw"]
     assert complete("identity", "") == ["new", "show"]
-    assert complete("recovery", "") == RECOVERY
+    assert {group: complete(group, "") for group in GROUPS} == GROUPS
+    assert complete("key", "create", "k", "--type", "p") == ["p256"]
+    assert complete("public-key", "k", "--format", "j") == ["jwk"]
     assert set(complete("recovery", "give", "--")) == options_of(["recovery", "give"])
     assert complete("identity", "new", str(tmp_path)) == [str(tmp_path)]
 

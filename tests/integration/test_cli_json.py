@@ -12,6 +12,7 @@ from harness import Node, program
 from test_cli import DONE, UNAVAILABLE, USAGE, run
 from test_custodians import ALICE, BOB, recipient
 
+VECTORS = json.loads((harness.ROOT / "tests/vectors/named-keys.json").read_text())
 # What follows each command, in an order in which they work against a development node.
 ARGUMENTS = {
     "derive": "db", "put": "key value", "get": "key", "list": "", "batch": "derive batch.json",
@@ -20,7 +21,13 @@ ARGUMENTS = {
     "permit": "0x" + "12" * 20, "recovery status": "",
     "recovery fetch": "--identity age.key --out shares",
     "recovery give": "shares/share-1.age --identity age.key", "recovery resume": "",
+    "key create": "cards --type xaes-256-gcm", "encrypt": "cards --out card", "key rotate": "cards",
+    "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
+    "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
+    "public-key": "tokens",
+    "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
+OFFLINE = {"verify-statement"}
 # These succeed only on a chain. test_recovery.py runs them with --json.
 NEED_A_CHAIN = {"recovery give", "recovery resume"}
 
@@ -40,13 +47,15 @@ def test_every_command(make_node: Any, tmp_path: pathlib.Path, monkeypatch: pyte
     (tmp_path / "custodians").write_text(f"needed 2\n{recipient(ALICE)} Alice\n{recipient(BOB)} Bob\n")
     (tmp_path / "batch.json").write_text('[{"path": "db"}]')
     node = make_node(RECOVERY_CUSTODIANS=tmp_path / "custodians")
+    (tmp_path / "statement.json").write_text(json.dumps(VECTORS["keys"][0]["statement"]))
+    assert run("--dev-dir", node.dir, "key", "create", "tokens", "--type", "p256").returncode == DONE
     table = one_object("--help")[1]["commands"]
     assert sorted(command["name"] for command in table) == sorted(ARGUMENTS)
     for name, arguments in ARGUMENTS.items():
         words = f"{name} {arguments}".split()
         code, _ = one_object(*words, NOVAKMS_DEV_DIR=str(node.dir))
         assert (code == DONE) == (name not in NEED_A_CHAIN), name
-        assert one_object(*words, NOVAKMS_DEV_DIR=str(tmp_path))[0] != DONE, name
+        assert (one_object(*words, NOVAKMS_DEV_DIR=str(tmp_path))[0] == DONE) == (name in OFFLINE), name
         assert one_object(*words, "--unknown")[0] == USAGE
         own = one_object(*words, "--help")[1]["commands"]
         assert own == [command for command in table if command["name"] == name]

@@ -88,12 +88,21 @@ def test_the_manuals_conditional_writes(node: Node, tmp_path: pathlib.Path) -> N
     """With grpcurl, which knows the messages only from reflection."""
     (tmp_path / "kms").symlink_to(node.dir)
     certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
-    example, = blocks("docs/developers/grpc.md", "bash")
+    example, _ = blocks("docs/developers/grpc.md", "bash")
     create = example.splitlines()[0]
     script = f"{certificates}{grpcurl.splitlines()[0]}\n{example}{create}\n! {create} 2>&1"
     printed, error = shell(script, tmp_path).split("AlreadyExists")
     assert '"existed": true' in printed
     assert re.findall(r'"version": {\s*"hlc": "(\d+)"', printed)[-1] in error
+
+
+def test_the_manuals_named_keys(node: Node, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "kms").symlink_to(node.dir)
+    certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
+    _, example = blocks("docs/developers/grpc.md", "bash")
+    printed = shell(f"{certificates}{grpcurl.splitlines()[0]}\n{example}", tmp_path)
+    signing, published = re.findall(r'"public_?[kK]ey": "(.+)"', printed)
+    assert signing == published and "BEGIN PUBLIC KEY" in printed
 
 
 def test_inside_an_upgraded_connection(node: Node, app: Wallet) -> None:

@@ -57,9 +57,9 @@ def page():
 
 
 def examples():
-    """The program, and how an application in an enclave opens its client."""
+    """The program, how an application in an enclave opens its client, and a named key."""
     found = re.findall(r"^```c\n(.*?)^```", page(), re.M | re.S)
-    assert len(found) == 2 and found[0].count("\n") <= 40
+    assert len(found) == 3 and found[0].count("\n") <= 40
     return found
 
 
@@ -143,6 +143,107 @@ def test_an_application_signs_through_odyn(node, sdk, pkg_config, tmp_path):
             assert done.stdout == "app 1001 \n" and "Odyn has the identity" in done.stderr
         finally:
             sim.terminate()
+
+
+NAMED_KEYS = r"""
+#include <stdlib.h>
+#include <string.h>
+
+#define CHECK(condition) check((condition), #condition)
+#define RESULT __attribute__((cleanup(novakms_free))) struct novakms_result *
+
+static void check(bool holds, const char *condition) {
+    if (!holds) {
+        (void)fprintf(stderr, "failed: %s\n", condition);
+        _Exit(1);
+    }
+}
+
+static bool is_equal(struct novakms_span a, struct novakms_span b) {
+    return a.len == b.len && memcmp(a.ptr, b.ptr, a.len) == 0;
+}
+
+static void use_data_keys_and_batches(struct novakms *kms) {
+    const struct novakms_span row = novakms_text("row 1");
+    RESULT key = NULL;
+    const struct novakms_data_key_args generate = { .name = "cards",
+                                                    .length = 16,
+                                                    .associated_data = row };
+    CHECK(novakms_generate_data_key(kms, &generate, &key) == NOVAKMS_OK);
+    CHECK(key->bytes.len == 16 && key->ciphertext.len == 16 + NOVAKMS_CIPHERTEXT_OVERHEAD_BYTES);
+
+    struct novakms_cipher_entry entries[3] = { { novakms_text("value"), row } };
+    struct novakms_batch_cipher_args batch = { .name = "cards",
+                                               .entries = entries,
+                                               .entry_count = 1 };
+    RESULT encrypted = NULL;
+    RESULT rotated = NULL;
+    RESULT rewrapped = NULL;
+    CHECK(novakms_batch_encrypt(kms, &batch, &encrypted) == NOVAKMS_OK);
+    CHECK(novakms_rotate_key(kms, &(struct novakms_rotate_key_args){ .name = "cards" }, &rotated) ==
+          NOVAKMS_OK);
+    entries[0].input = encrypted->items[0].bytes;
+    CHECK(novakms_batch_rewrap(kms, &batch, &rewrapped) == NOVAKMS_OK);
+
+    entries[0].input = rewrapped->items[0].bytes;
+    entries[1] = (struct novakms_cipher_entry){ key->ciphertext, novakms_text("row 2") };
+    entries[2] = (struct novakms_cipher_entry){ key->ciphertext, row };
+    batch.entry_count = 3;
+    RESULT plain = NULL;
+    CHECK(novakms_batch_decrypt(kms, &batch, &plain) == NOVAKMS_OK && plain->item_count == 3);
+    CHECK(is_equal(plain->items[0].bytes, novakms_text("value")) &&
+          plain->item_key_versions[0] == 2);
+    CHECK(plain->items[1].code == NOVAKMS_INVALID_ARGUMENT && plain->items[1].text[0] != '\0');
+    CHECK(is_equal(plain->items[2].bytes, key->bytes) && plain->item_key_versions[2] == 1);
+}
+
+static void verify_a_statement(struct novakms *kms) {
+    RESULT created = NULL;
+    RESULT status = NULL;
+    RESULT key = NULL;
+    const struct novakms_create_key_args create = { .name = "wallet",
+                                                    .type = NOVAKMS_KEY_TYPE_SECP256K1 };
+    CHECK(novakms_create_key(kms, &create, &created) == NOVAKMS_OK);
+    CHECK(novakms_get_public_key(kms, &(struct novakms_key_version_args){ .name = "wallet" },
+                                 &key) == NOVAKMS_OK);
+    CHECK(novakms_status(kms, NULL, &status) == NOVAKMS_OK &&
+          status->statement_signer.len == NOVAKMS_WALLET_BYTES);
+    char signer[NOVAKMS_WALLET_TEXT_BYTES] = "0x";
+    for (size_t i = 0; i < NOVAKMS_WALLET_BYTES; i++) {
+        (void)snprintf(signer + 2 + 2 * i, 3, "%02x",
+                       (unsigned)((const uint8_t *)status->statement_signer.ptr)[i]);
+    }
+
+    const struct novakms_verify_args expected = { .signer = signer,
+                                                  .app_id = 1001,
+                                                  .name = "wallet" };
+    struct novakms_statement statement = *key->statement;
+    CHECK(novakms_statement_verify(&statement, &expected, NULL) == NOVAKMS_OK);
+    const struct novakms_verify_args incomplete = { .signer = signer };
+    CHECK(novakms_statement_verify(&statement, &incomplete, NULL) == NOVAKMS_INVALID_ARGUMENT);
+    statement.version++;
+    CHECK(novakms_statement_verify(&statement, &expected, NULL) == NOVAKMS_INVALID_ARGUMENT);
+    statement.public_key_len = SIZE_MAX;
+    CHECK(novakms_statement_verify(&statement, &expected, NULL) == NOVAKMS_INVALID_ARGUMENT);
+}
+
+int main(int argc, char **argv) {
+    struct novakms *kms = NULL;
+    CHECK(novakms_open(&(struct novakms_cfg){ .dev_dir = argv[argc - 1] }, &kms, NULL) ==
+          NOVAKMS_OK);
+    CHECK(encrypt_a_card(kms) != 0);
+    use_data_keys_and_batches(kms);
+    verify_a_statement(kms);
+    novakms_close(&kms);
+    return 0;
+}
+"""
+
+
+def test_named_keys(node, pkg_config, tmp_path):
+    """The page's function, and the calls that novakmsctl does not make."""
+    program = compile_with(tmp_path, examples()[2] + NAMED_KEYS, static(pkg_config))
+    assert run(program, node.dir).stdout == "4111 1111 1111 1111\n"
 
 
 def test_the_example_says_what_is_wrong(sdk, pkg_config, tmp_path):

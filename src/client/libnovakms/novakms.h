@@ -381,6 +381,9 @@ struct novakms_result {
     size_t key_count;
     const struct novakms_secret_info *secrets;
     size_t secret_count;
+    /* status: the address that signs statements, NOVAKMS_WALLET_BYTES long. Empty if the node has no master
+     * secret, or is of an older release. */
+    struct novakms_span statement_signer;
 };
 
 /* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any

@@ -25,6 +25,8 @@ extern "C" {
 /* Buffer size for a name, including the NUL. */
 #define NOVAKMS_NAME_BYTES 129
 #define NOVAKMS_PUBLIC_KEY_BYTES_MAX 65
+/* Buffer size for novakms_statement_format. */
+#define NOVAKMS_STATEMENT_TEXT_BYTES 2048
 #define NOVAKMS_PLAINTEXT_BYTES_MAX 1048576
 /* A ciphertext is this much longer than its plaintext. */
 #define NOVAKMS_CIPHERTEXT_OVERHEAD_BYTES 49
@@ -261,6 +263,43 @@ NOVAKMS_API enum novakms_code novakms_get_public_key(struct novakms *client,
 NOVAKMS_API enum novakms_code
 novakms_get_published_key(struct novakms *client, const struct novakms_published_key_args *args,
                           struct novakms_result **out);
+
+/* ---- Statements, offline ----
+ *
+ * These functions need no client, and are thread-safe. error may be NULL. */
+
+/* What a verifier knows in advance. Never take these values from the statement. */
+struct novakms_verify_args {
+    const char *signer; /* The cluster's statement signer: "0x" and 40 hex digits. */
+    uint64_t app_id;
+    const char *name;
+};
+
+/* Returns OK if the signer has signed the statement, and the statement is about that app and name.
+ * Otherwise INVALID_ARGUMENT. A statement does not prove that its version is still enabled. */
+NOVAKMS_API enum novakms_code novakms_statement_verify(const struct novakms_statement *statement,
+                                                       const struct novakms_verify_args *args,
+                                                       char error[NOVAKMS_TEXT_BYTES]);
+/* Parses a statement's JSON, and verifies it like novakms_statement_verify. *out is zero on failure. */
+NOVAKMS_API enum novakms_code novakms_statement_read(struct novakms_span json,
+                                                     const struct novakms_verify_args *args,
+                                                     struct novakms_statement *out,
+                                                     char error[NOVAKMS_TEXT_BYTES]);
+
+enum novakms_key_form {
+    NOVAKMS_KEY_FORM_PEM = 0, /* A SubjectPublicKeyInfo. It ends with a newline. */
+    NOVAKMS_KEY_FORM_JWK = 1,
+    /* SECP256K1: the Ethereum address. AGE: the recipient. Otherwise FAILED_PRECONDITION. */
+    NOVAKMS_KEY_FORM_ADDRESS = 2,
+    NOVAKMS_KEY_FORM_STATEMENT = 3 /* The JSON for novakms_statement_read, on one line. */
+};
+
+/* Writes a form of the statement's public key as a C string, which is empty on failure. Does not verify
+ * the statement. INVALID_ARGUMENT if the statement is malformed. */
+NOVAKMS_API enum novakms_code novakms_statement_format(const struct novakms_statement *statement,
+                                                       enum novakms_key_form form,
+                                                       char text[NOVAKMS_STATEMENT_TEXT_BYTES],
+                                                       char error[NOVAKMS_TEXT_BYTES]);
 
 /* ---- Secrets ---- */
 

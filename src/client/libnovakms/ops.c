@@ -406,7 +406,9 @@ static bool read_status(struct client_result *r, const ProtobufCMessage *in,
     }
     return client_result_text(r, &n->reason, m->reason) &&
            client_result_text(r, &n->version, m->version) &&
-           take(r, &n->master_secret_hash, m->master_secret_hash);
+           take(r, &n->master_secret_hash, m->master_secret_hash) &&
+           (m->statement_signer.len != NOVAKMS_WALLET_BYTES ||
+            take(r, &r->public.statement_signer, m->statement_signer));
 }
 
 static bool read_nodes(struct client_result *r, const ProtobufCMessage *in,

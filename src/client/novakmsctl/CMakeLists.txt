@@ -1,7 +1,8 @@
 nova_module(ctl
   SOURCES backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c batch.c
-    certificate.c commands.c condition.c fetch.c give.c input.c key.c nodes.c options.c output.c
-    permit.c recovery.c restore.c salvage.c share_file.c witness.c
+    certificate.c commands.c condition.c fetch.c give.c input.c key.c named_key.c named_key_options.c
+    named_key_use.c nodes.c options.c output.c permit.c public_key.c recovery.c restore.c
+    salvage.c share_file.c witness.c
   MODULES options libnovakms formats registry crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 

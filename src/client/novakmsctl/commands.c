@@ -14,6 +14,7 @@
 #include "novakmsctl/batch.h"
 #include "novakmsctl/certificate.h"
 #include "novakmsctl/input.h"
+#include "novakmsctl/named_key.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/recovery.h"
 
@@ -321,13 +322,16 @@ static enum ctl_exit run_whoami(const struct ctl_options *o, struct novakms *cli
     return CTL_DONE;
 }
 
-static json_t *status_json(const struct novakms_node_status *n) {
+static json_t *status_json(const struct novakms_result *result) {
+    const struct novakms_node_status *n = &result->node;
+    const uint8_t *signer = result->statement_signer.ptr;
     return json_pack(
-        "{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}", "serving", (int)n->serving,
+        "{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}", "serving", (int)n->serving,
         "reason", ctl_json_text(n->reason), "version", ctl_json_text(n->version), "uptime_ms",
         ctl_json_u64(n->uptime_ms), "wallet", ctl_json_wallet(n->wallet), "chain_id",
         ctl_json_u64(n->chain_id), "kms_app_id", ctl_json_u64(n->kms_app_id), "master_secret_hash",
-        ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX), "total_instances",
+        ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX), "statement_signer",
+        signer == NULL ? json_null() : ctl_json_wallet(signer), "total_instances",
         ctl_json_u64(n->instance_count), "data_store", "namespaces",
         ctl_json_u64(n->namespace_count), "total_keys", ctl_json_u64(n->key_count), "total_bytes",
         ctl_json_u64(n->stored_bytes), "tombstones", ctl_json_u64(n->tombstone_count));
@@ -340,7 +344,7 @@ static enum ctl_exit run_status(const struct ctl_options *o, struct novakms *cli
     }
     const struct novakms_node_status *n = &result->node;
     if (o->json) {
-        return ctl_json_print(status_json(n));
+        return ctl_json_print(status_json(result));
     }
     char wallet[NOVAKMS_WALLET_TEXT_BYTES];
     char hash[HEX_TEXT_BYTES(NOVAKMS_HASH_BYTES)] = "none";
@@ -359,6 +363,8 @@ static enum ctl_exit run_status(const struct ctl_options *o, struct novakms *cli
     printf("namespaces   %" PRIu64 "\nkeys         %" PRIu64 "\nstored       %" PRIu64
            " bytes\ntombstones   %" PRIu64 "\n",
            n->namespace_count, n->key_count, n->stored_bytes, n->tombstone_count);
+    const uint8_t *signer = result->statement_signer.ptr;
+    printf("signer       %s\n", signer == NULL ? "none" : ctl_wallet_text(signer, wallet));
     return CTL_DONE;
 }
 
@@ -439,6 +445,16 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_DELETE] = { run_delete, IDENTITY_CALLS },
     [CTL_LIST] = { run_list, IDENTITY_CALLS },
     [CTL_BATCH] = { ctl_batch, IDENTITY_CALLS },
+    [CTL_KEY_CREATE] = { ctl_key_create, IDENTITY_CALLS },
+    [CTL_KEY_ROTATE] = { ctl_key_rotate, IDENTITY_CALLS },
+    [CTL_KEY_DISABLE] = { ctl_key_disable, IDENTITY_CALLS },
+    [CTL_KEY_SHOW] = { ctl_key_show, IDENTITY_CALLS },
+    [CTL_KEY_LIST] = { ctl_key_list, IDENTITY_CALLS },
+    [CTL_PUBLIC_KEY] = { ctl_public_key, IDENTITY_CALLS },
+    [CTL_SIGN] = { ctl_sign, IDENTITY_CALLS },
+    [CTL_ENCRYPT] = { ctl_encrypt, IDENTITY_CALLS },
+    [CTL_DECRYPT] = { ctl_decrypt, IDENTITY_CALLS },
+    [CTL_REWRAP] = { ctl_rewrap, IDENTITY_CALLS },
     [CTL_WHOAMI] = { run_whoami, IDENTITY_CALLS },
     [CTL_STATUS] = { run_status, IDENTITY_MAY_CALL },
     [CTL_NODES] = { run_nodes, IDENTITY_MAY_CALL },
@@ -447,6 +463,13 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_RESTORE] = { ctl_restore, IDENTITY_SIGNS },
     [CTL_PERMIT] = { ctl_permit, IDENTITY_SIGNS },
 };
+
+/* With --app-id, some commands do not run as the application. */
+static const struct remote *remote_of(const struct ctl_options *o) {
+    /* Anonymous, because a node refuses the connection of an unregistered wallet. */
+    static const struct remote published = { ctl_public_key, IDENTITY_SIGNS };
+    return o->command == CTL_PUBLIC_KEY && o->app_id != 0 ? &published : &remotes[o->command];
+}
 
 /* Checks that the options name a node and, if needed, an identity. */
 static bool check_where(const struct ctl_options *o, bool needs_identity) {
@@ -509,7 +532,10 @@ static enum ctl_exit run_recovery(const struct ctl_options *o, recovery_fn run) 
 }
 
 enum ctl_exit ctl_run(const struct ctl_options *o) {
-    const struct remote *remote = &remotes[o->command];
+    const struct remote *remote = remote_of(o);
+    if (o->command == CTL_VERIFY_STATEMENT) {
+        return ctl_verify_statement(o);
+    }
     if (recoveries[o->command] != NULL) {
         return run_recovery(o, recoveries[o->command]);
     }

@@ -15,10 +15,10 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --only-new | --proven-absence | --or-same | --consistent | --salvage | --without-text | --yes | --help | --version | --) ;;
+        --json | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --without-text | --yes | --help | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
-        recovery) first="recovery " ;; # And its second word.
+        key | recovery) first="${COMP_WORDS[i]} " ;; # And its second word.
         *)
             echo "$first${COMP_WORDS[i]}"
             return
@@ -33,8 +33,14 @@ _novakmsctl() {
     command=$(_novakmsctl_command)
     COMPREPLY=()
     case $before in
-    --format | --key-format)
-        mapfile -t COMPREPLY < <(compgen -W "hex base64 raw" -- "$word")
+    --format | --key-format | --input-format)
+        local formats="hex base64 raw"
+        [[ $command != public-key && $command != verify-statement ]] || formats+=" pem jwk address"
+        mapfile -t COMPREPLY < <(compgen -W "$formats" -- "$word")
+        return
+        ;;
+    --type)
+        mapfile -t COMPREPLY < <(compgen -W "xaes-256-gcm secp256k1 ed25519 p256 age" -- "$word")
         return
         ;;
     --kdf)
@@ -49,7 +55,8 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "absent any" -- "$word")
         return
         ;;
-    --identity | --registry | --file | --out | --permission | --check | --unproven | backup | restore)
+    --identity | --registry | --file | --out | --permission | --check | --unproven | backup | restore | \
+        --associated-data-file | verify-statement)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
@@ -65,12 +72,19 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "new show" -- "$word")
         return
         ;;
+    key)
+        if [ "$command" = "key " ]; then
+            mapfile -t COMPREPLY < <(compgen -W "create rotate disable show list" -- "$word")
+            return
+        fi
+        ;;
     recovery)
         mapfile -t COMPREPLY < <(compgen -W "status fetch give resume" -- "$word")
         return
         ;;
     --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
-        --prefix | --limit | --lifetime | --app-id | --nonce | --until | --signature | --recipient | --chain-rpc | permit)
+        --prefix | --limit | --lifetime | --app-id | --nonce | --until | --signature | --recipient | --chain-rpc | permit | \
+        --version | --from-version | --expected-public-key | --associated-data | --signer | --name)
         return
         ;;
     esac
@@ -79,6 +93,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
         local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit recovery"
+        commands+=" key public-key verify-statement sign encrypt decrypt rewrap"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

@@ -9,23 +9,46 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "crypto/named_key_id.h"
+#include "novakmsctl/named_key_options.h"
 #include "novakmsctl/output.h"
 
-#define BIT_OF(command) (1u << (command))
+#define BIT_OF(command) (UINT64_C(1) << (command))
 #define BIT(command) BIT_OF(CTL_##command)
 #define KEYED (BIT(PUT) | BIT(GET) | BIT(DELETE) | BIT(LIST) | BIT(BATCH))
 #define BACKUPS (BIT(BACKUP) | BIT(RESTORE) | BIT(PERMIT))
-#define REMOTE \
-    (BIT(DERIVE) | KEYED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | BACKUPS)
+#define KEY_ADMIN \
+    (BIT(KEY_CREATE) | BIT(KEY_ROTATE) | BIT(KEY_DISABLE) | BIT(KEY_SHOW) | BIT(KEY_LIST))
+#define CIPHERS (BIT(ENCRYPT) | BIT(DECRYPT) | BIT(REWRAP))
+#define KEY_USE (BIT(SIGN) | CIPHERS)
+#define NAMED (KEY_ADMIN | KEY_USE | BIT(PUBLIC_KEY))
+#define VERSIONED (BIT(KEY_DISABLE) | BIT(PUBLIC_KEY) | BIT(SIGN) | BIT(DECRYPT))
+#define REMOTE                                                                                 \
+    (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | \
+     BACKUPS)
 /* recovery give has its own rules for finding and verifying nodes. */
 #define ASKING (REMOTE | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
-#define EVERY (GIVING | BIT(IDENTITY))
+#define OFFLINE (BIT(IDENTITY) | BIT(VERIFY_STATEMENT))
+#define EVERY (GIVING | OFFLINE)
 /* The commands whose --identity is a custodian's key. */
 #define OWNED (BIT(RECOVERY_FETCH) | BIT(RECOVERY_GIVE))
 
+_Static_assert(CTL_COMMAND_COUNT <= 64, "a mask has one bit per command");
+
 /* The first word of several commands. */
-#define RECOVERY "recovery"
+struct group {
+    const char *start; /* The word and a space. */
+    const char *verbs;
+    const char *help;
+};
+
+static const struct group groups[] = {
+    { "key ", "create, rotate, disable, show or list",
+      "Commands for named keys, which are used inside the node and never leave it." },
+    { "recovery ", "status, fetch, give or resume",
+      "Commands for custodians, whose shares together recover a lost master secret." },
+};
 
 /* Texts of more than this are cut in usage errors. */
 #define SHOWN_MAX 60
@@ -47,6 +70,25 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
     [CTL_LIST] = { "list", "", 0, 0, "List keys in byte order, one per line." },
     [CTL_BATCH] = { "batch", "(derive|get|put) (FILE | -)", 2, 2,
                     "Run up to 256 operations from a JSON array in one call. Writes JSON." },
+    [CTL_KEY_CREATE] = { "key create", "NAME --type TYPE", 1, 1,
+                         "Create a named key, which never leaves the node. Succeeds if it "
+                         "exists." },
+    [CTL_KEY_ROTATE] = { "key rotate", "NAME", 1, 1, "Add a version to a named key." },
+    [CTL_KEY_DISABLE] = { "key disable", "NAME --version N", 1, 1,
+                          "Disable version N and all older ones. Only the owner can undo this." },
+    [CTL_KEY_SHOW] = { "key show", "NAME", 1, 1, "Show a named key's type and versions." },
+    [CTL_KEY_LIST] = { "key list", "", 0, 0, "List the named keys, one per line." },
+    [CTL_PUBLIC_KEY] = { "public-key", "NAME", 1, 1,
+                         "Show a public key; with --json, the cluster's signed statement." },
+    [CTL_VERIFY_STATEMENT] = { "verify-statement", "(FILE | -)", 1, 1,
+                               "Verify a statement offline, and show its public key." },
+    [CTL_SIGN] = { "sign", "NAME", 1, 1,
+                   "Sign standard input; for secp256k1 it is a digest of 32 bytes." },
+    [CTL_ENCRYPT] = { "encrypt", "NAME", 1, 1, "Encrypt standard input with a named key." },
+    [CTL_DECRYPT] = { "decrypt", "NAME", 1, 1,
+                      "Decrypt a ciphertext or an age file from standard input." },
+    [CTL_REWRAP] = { "rewrap", "NAME", 1, 1,
+                     "Re-encrypt a ciphertext from standard input with the newest version." },
     [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show the caller's identity as the node sees it." },
     [CTL_STATUS] = { "status", "", 0, 0, "Show the node's state. Needs no identity." },
     [CTL_NODES] = { "nodes", "", 0, 0, "List the cluster's members. Needs no identity." },
@@ -63,14 +105,14 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
                       "application." },
     [CTL_PERMIT] = { "permit", "WALLET", 1, 1,
                      "As KMSRegistry's owner, let a wallet take backups, for 90 days at most." },
-    [CTL_RECOVERY_STATUS] = { RECOVERY " status", "", 0, 0,
+    [CTL_RECOVERY_STATUS] = { "recovery status", "", 0, 0,
                               "Show the custodians and the progress of a recovery." },
-    [CTL_RECOVERY_FETCH] = { RECOVERY " fetch", "", 0, 0,
+    [CTL_RECOVERY_FETCH] = { "recovery fetch", "", 0, 0,
                              "Fetch a custodian's share of the master secret, encrypted to their "
                              "key." },
-    [CTL_RECOVERY_GIVE] = { RECOVERY " give", "SHARE", 1, 1,
+    [CTL_RECOVERY_GIVE] = { "recovery give", "SHARE", 1, 1,
                             "Submit a share to a cluster that has lost the master secret." },
-    [CTL_RECOVERY_RESUME] = { RECOVERY " resume", "", 0, 0,
+    [CTL_RECOVERY_RESUME] = { "recovery resume", "", 0, 0,
                               "After a recovery without a backup: serve data again, accepting the "
                               "loss." },
 };
@@ -131,6 +173,18 @@ static bool parse_format(const char *text, void *field) {
     return i < 3;
 }
 
+/* Also accepts the forms of a public key. */
+static bool parse_output_format(const char *text, void *field) {
+    static const char *const names[] = { "pem", "jwk", "address" };
+    static const enum ctl_format values[] = { CTL_FORMAT_PEM, CTL_FORMAT_JWK, CTL_FORMAT_ADDRESS };
+    size_t i = name_index(text, names, 3);
+    if (i == 3) {
+        return parse_format(text, field);
+    }
+    *(enum ctl_format *)field = values[i];
+    return true;
+}
+
 /* "-" means standard output, the default. */
 static bool parse_out(const char *text, void *field) {
     *(const char **)field = strcmp(text, "-") == 0 ? NULL : text;
@@ -160,9 +214,17 @@ static const struct cli_option options[] = {
     CLI_WHERE_OPTIONS(ASKING, GIVING),
     CLI_IDENTITY_OPTION(REMOTE | OWNED,
                         "The caller's key file; for a custodian, the age identity."),
-    { "format", "hex|base64|raw", NULL, BIT(DERIVE) | BIT(PUT) | BIT(GET) | BIT(BATCH),
-      parse_format, FIELD(format), "hex, base64 or raw",
-      "How keys and values are written, and VALUE is read. Default hex for derive, else raw." },
+    { "format", "hex|base64|raw", NULL,
+      BIT(DERIVE) | BIT(PUT) | BIT(GET) | BIT(BATCH) | KEY_USE | BIT(PUBLIC_KEY) |
+          BIT(VERIFY_STATEMENT),
+      parse_output_format, FIELD(format),
+      "hex, base64 or raw; for a public key also pem, jwk or address",
+      "How results are written, and VALUE is read. Default hex for derive and sign, base64 for "
+      "encrypt, the input's for rewrap, else raw. "
+      "A public key: pem (the default), jwk, address, or its bytes." },
+    { "input-format", "hex|base64|raw", NULL, KEY_USE, parse_format, FIELD(input_format),
+      "hex, base64 or raw",
+      "How the input is read. Default raw; the format of a ciphertext is detected." },
     { "key-format", "hex|base64|raw", NULL, KEYED | BIT(RESTORE), parse_format, FIELD(key_format),
       "hex, base64 or raw", "How KEY and --prefix are read, and list writes keys. Default raw." },
     { "json", NULL, NULL, EVERY, parse_flag, FIELD(json), "", "Write one JSON object." },
@@ -173,8 +235,8 @@ static const struct cli_option options[] = {
     { "kdf", "nova-v1|nova-v2", "NOVAKMS_KDF", BIT(DERIVE) | BIT(BATCH), parse_kdf, FIELD(kdf),
       "nova-v1 or nova-v2",
       "The key derivation function. Default nova-v1; use nova-v2 for new keys." },
-    { "file", "FILE", NULL, BIT(PUT), cli_parse_text, FIELD(file), "a file",
-      "Take the value from FILE." },
+    { "file", "FILE", NULL, BIT(PUT) | KEY_USE, cli_parse_text, FIELD(file), "a file",
+      "Take the value, or the input, from FILE." },
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT), parse_ttl, FIELD(ttl_ms),
       "a time with a unit of ms, s, m, h or d, at most 3650d",
       "When the value, or the permission, expires." },
@@ -194,10 +256,35 @@ static const struct cli_option options[] = {
       "With a condition: also succeed if the key holds this value. For retries." },
     { "consistent", NULL, NULL, BIT(GET) | BIT(BATCH), parse_flag, FIELD(consistent), "",
       "Read the latest value from a majority of the cluster, and show its version." },
-    { "out", "FILE|DIR", NULL, BIT(GET) | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH),
-      parse_out, FIELD(out), "a file",
-      "Write the value to FILE (mode 0600 when new; - is standard output), or a share or "
+    { "out", "FILE|DIR", NULL,
+      BIT(GET) | KEY_USE | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH), parse_out,
+      FIELD(out), "a file",
+      "Write the result to FILE (mode 0600 when new; - is standard output), or a share or "
       "certificates into DIR." },
+    { "type", "TYPE", NULL, BIT(KEY_CREATE), ctl_parse_key_type, FIELD(key_type),
+      NAMED_KEY_TYPE_NAMES, "The key's type: " NAMED_KEY_TYPE_NAMES "." },
+    { "public", NULL, NULL, BIT(KEY_CREATE), parse_flag, FIELD(is_public), "",
+      "Let anybody read the key's public keys. This cannot be changed later." },
+    { "expected-public-key", "HEX", NULL, BIT(KEY_CREATE), ctl_parse_public_key,
+      FIELD(expected_public_key), "a public key as public-key --format hex shows it",
+      "Fail unless version 1 has this public key. For creating a key again after data loss." },
+    { "version", "N", NULL, VERSIONED, ctl_parse_key_version, FIELD(key_version),
+      "a key's version, 1 or more",
+      "The key's version. sign and public-key default to the newest." },
+    { "from-version", "N", NULL, BIT(KEY_ROTATE), ctl_parse_key_version, FIELD(from_version),
+      "a key's version, 1 or more", "Rotate only if N is the newest version. Makes retries safe." },
+    { "associated-data", "TEXT", NULL, CIPHERS, parse_any_text, FIELD(associated_data), "a text",
+      "Bind the ciphertext to TEXT. Decryption needs the same bytes." },
+    { "associated-data-file", "FILE", NULL, CIPHERS, cli_parse_text, FIELD(associated_data_file),
+      "a file", "Take the associated data from FILE." },
+    { "digest", NULL, NULL, BIT(SIGN), parse_flag, FIELD(is_digest), "",
+      "For p256: the input is a SHA-256 digest, not the message." },
+    { "der", NULL, NULL, BIT(SIGN), parse_flag, FIELD(der), "",
+      "For p256 and secp256k1: encode the signature in DER, as OpenSSL and X.509 expect." },
+    { "signer", "0x...", NULL, BIT(VERIFY_STATEMENT), cli_parse_text, FIELD(signer),
+      "0x and 40 hex digits", "The cluster's statement signer, from a source that you trust." },
+    { "name", "NAME", NULL, BIT(VERIFY_STATEMENT), cli_parse_text, FIELD(name), "a key's name",
+      "The key that the statement must be about." },
     { "lifetime", "TIME", NULL, BIT(CERTIFICATE), parse_lifetime, FIELD(lifetime_ms),
       "a time from 1s to 23h", "How long client.key and client.crt are valid. Default 1h." },
     { "prefix", "TEXT", NULL, BIT(LIST) | BIT(RESTORE), parse_any_text, FIELD(prefix), "a text",
@@ -210,9 +297,10 @@ static const struct cli_option options[] = {
       "Take no backup; have a node verify FILE." },
     { "unproven", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(unproven), "",
       "For a last survivor: write FILE.unproven, which may lack acknowledged writes." },
-    { "app-id", "N", NULL, BIT(RESTORE), cli_parse_u64, FIELD(app_id),
-      "a number from 1 to 18446744073709551615",
-      "Restore only this application's keys, in a cluster that serves data." },
+    { "app-id", "N", NULL, BIT(RESTORE) | BIT(PUBLIC_KEY) | BIT(VERIFY_STATEMENT), cli_parse_u64,
+      FIELD(app_id), "a number from 1 to 18446744073709551615",
+      "The application. restore: only its keys, in a cluster that serves data. public-key: its "
+      "published key, without an identity." },
     { "recipient", "age1...", NULL, OWNED, cli_parse_text, FIELD(recipient), "an age recipient",
       "The custodian's public key, if the --identity file does not name it." },
     { "chain-rpc", "URL", NULL, BIT(RECOVERY_GIVE), parse_chain_rpc, FIELD(chain_rpc),
@@ -236,7 +324,7 @@ static const struct cli_option options[] = {
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
-static void print_options(unsigned mask, bool shared) {
+static void print_options(uint64_t mask, bool shared) {
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         bool is_shared = (options[i].commands & REMOTE) == REMOTE;
         if ((options[i].commands & mask) != 0 && is_shared == shared) {
@@ -257,10 +345,10 @@ static void print_commands(const char *start) {
     }
 }
 
-static void print_recovery_help(void) {
-    printf("usage: novakmsctl " RECOVERY " COMMAND [OPTION]... [OPERAND]\n\n"
-           "Commands for custodians, whose shares together recover a lost master secret.\n\n");
-    print_commands(RECOVERY " ");
+static void print_group_help(const struct group *group) {
+    printf("usage: novakmsctl %sCOMMAND [OPTION]... [OPERAND]\n\n%s\n\n", group->start,
+           group->help);
+    print_commands(group->start);
 }
 
 static void print_help(void) {
@@ -272,7 +360,8 @@ static void print_help(void) {
     printf("  %-36s %s\n  %-36s %s\n", "--help", "Show this help, or a command's help.",
            "--version", "The version.");
     printf("\nexit status: 0 done, 2 usage, 3 not found, 4 permission, 5 unavailable, 1 other;\n"
-           "with --if-version also 6 condition failed, 7 outcome unknown.\n"
+           "with --if-version, and when a named key is changed, also 6 condition failed, 7 outcome "
+           "unknown.\n"
            "Times have a unit: ms, s, m, h, d. \"--\" ends the options.\n");
 }
 
@@ -281,7 +370,7 @@ static void print_command_help(enum ctl_command command) {
     printf("usage: novakmsctl %s [OPTION]...%s%s\n\n%s\n\noptions:\n", c->name,
            c->operands[0] == '\0' ? "" : " ", c->operands, c->help);
     print_options(BIT_OF(command), false);
-    if (command != CTL_IDENTITY) {
+    if ((BIT_OF(command) & OFFLINE) == 0) {
         printf("\noptions of every command [environment]:\n");
         print_options(BIT_OF(command), true);
     }
@@ -336,7 +425,7 @@ struct walk {
     bool help;
     bool wants_json; /* Anywhere on the line. */
     bool has_command;
-    bool is_recovery; /* The first word of its command was there. */
+    const struct group *group; /* The first of a command's two words, or NULL. */
 };
 
 /* Reports an unknown option. After put it may be a secret value, so it is not echoed. */
@@ -369,7 +458,7 @@ static bool read_option(struct walk *w, const struct ctl_options *out) {
 static bool read_command(struct walk *w, struct ctl_options *out) {
     const char *text = w->line.argv[w->line.at];
     char name[SHOWN_MAX];
-    (void)snprintf(name, sizeof(name), "%s%s", w->is_recovery ? RECOVERY " " : "", text);
+    (void)snprintf(name, sizeof(name), "%s%s", w->group == NULL ? "" : w->group->start, text);
     for (int i = 0; i < CTL_COMMAND_COUNT; i++) {
         if (strcmp(name, commands[i].name) == 0) {
             out->command = (enum ctl_command)i;
@@ -377,9 +466,12 @@ static bool read_command(struct walk *w, struct ctl_options *out) {
             return true;
         }
     }
-    if (!w->is_recovery && strcmp(text, RECOVERY) == 0) {
-        w->is_recovery = true;
-        return true;
+    const size_t len = strlen(text);
+    for (size_t i = 0; w->group == NULL && i < sizeof(groups) / sizeof(groups[0]); i++) {
+        if (strlen(groups[i].start) == len + 1 && strncmp(text, groups[i].start, len) == 0) {
+            w->group = &groups[i];
+            return true;
+        }
     }
     ctl_complain("\"%s\" is not a command; --help lists them.", name);
     return false;
@@ -408,6 +500,16 @@ static enum ctl_exit print_version(const struct walk *w) {
     return CTL_DONE;
 }
 
+/* Returns true if the --version at line.at names a key's version. Showing the program's version instead
+ * would make `key disable` succeed without disabling anything. */
+static bool is_key_version(const struct walk *w, const struct ctl_options *out) {
+    if (w->has_command) {
+        return (BIT_OF(out->command) & (NAMED | BIT(VERIFY_STATEMENT))) != 0;
+    }
+    uint64_t number = 0;
+    return w->line.at + 2 < w->line.argc && cli_parse_u64(w->line.argv[w->line.at + 1], &number);
+}
+
 /* Returns false after an error or --version. */
 static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exit *exit_code) {
     for (; w->line.at < w->line.argc; w->line.at++) {
@@ -417,7 +519,7 @@ static bool walk_arguments(struct walk *w, struct ctl_options *out, enum ctl_exi
             w->options_ended = true;
         } else if (is_option && (strcmp(text, "--help") == 0 || strcmp(text, "-h") == 0)) {
             w->help = true;
-        } else if (is_option && strcmp(text, "--version") == 0) {
+        } else if (is_option && strcmp(text, "--version") == 0 && !is_key_version(w, out)) {
             *exit_code = print_version(w);
             return false;
         } else if (!(is_option ? read_option(w, out) : read_operand(w, out))) {
@@ -481,7 +583,7 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
         ctl_complain("identity needs new or show, and a FILE.");
         return false;
     }
-    return check_condition(out);
+    return check_condition(out) && ctl_check_key_options(out);
 }
 
 /* Returns true if --json is among the arguments, even after an invalid one or with a value. */
@@ -496,13 +598,13 @@ static bool wants_json(int argc, char *const argv[]) {
 
 static enum ctl_exit answer_help(const struct walk *w, const struct ctl_options *out) {
     if (out->json) {
-        const char *group = w->is_recovery ? RECOVERY : "";
+        const char *group = w->group == NULL ? "" : w->group->start;
         return print_json_help(w->has_command ? commands[out->command].name : group);
     }
     if (w->has_command) {
         print_command_help(out->command);
-    } else if (w->is_recovery) {
-        print_recovery_help();
+    } else if (w->group != NULL) {
+        print_group_help(w->group);
     } else {
         print_help();
     }
@@ -530,9 +632,12 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
         *exit_code = answer_help(&w, out);
         return false;
     }
+    if (!w.has_command && w.group != NULL) {
+        ctl_complain("%sneeds %s.", w.group->start, w.group->verbs);
+        return false;
+    }
     if (!w.has_command) {
-        ctl_complain(w.is_recovery ? RECOVERY " needs status, fetch, give or resume."
-                                   : "a command is missing; --help lists them.");
+        ctl_complain("a command is missing; --help lists them.");
         return false;
     }
     /* The environment's identity is an application's, never a custodian's. */

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "libnovakms/novakms.h"
+#include "libnovakms/novakms_keys.h"
 #include "novakmsctl/condition.h"
 #include "options/where.h"
 
@@ -18,7 +18,7 @@ enum ctl_exit {
     CTL_NOT_FOUND = 3,
     CTL_PERMISSION = 4,
     CTL_UNAVAILABLE = 5,
-    /* Only for conditional writes. Other writes keep their released exit codes. */
+    /* Only for conditional writes and changes of named keys. Other writes keep their released exit codes. */
     CTL_CONDITION_FAILED = 6,
     CTL_OUTCOME_UNKNOWN = 7
 };
@@ -30,6 +30,17 @@ enum ctl_command {
     CTL_DELETE,
     CTL_LIST,
     CTL_BATCH,
+    CTL_KEY_CREATE,
+    CTL_KEY_ROTATE,
+    CTL_KEY_DISABLE,
+    CTL_KEY_SHOW,
+    CTL_KEY_LIST,
+    CTL_PUBLIC_KEY,
+    CTL_VERIFY_STATEMENT,
+    CTL_SIGN,
+    CTL_ENCRYPT,
+    CTL_DECRYPT,
+    CTL_REWRAP,
     CTL_WHOAMI,
     CTL_STATUS,
     CTL_NODES,
@@ -46,7 +57,21 @@ enum ctl_command {
 };
 
 /* How bytes are written as text. */
-enum ctl_format { CTL_FORMAT_DEFAULT, CTL_FORMAT_HEX, CTL_FORMAT_BASE64, CTL_FORMAT_RAW };
+enum ctl_format {
+    CTL_FORMAT_DEFAULT,
+    CTL_FORMAT_HEX,
+    CTL_FORMAT_BASE64,
+    CTL_FORMAT_RAW,
+    /* Only for public keys. */
+    CTL_FORMAT_PEM,
+    CTL_FORMAT_JWK,
+    CTL_FORMAT_ADDRESS
+};
+
+struct ctl_raw_public_key {
+    uint8_t bytes[NOVAKMS_PUBLIC_KEY_BYTES_MAX];
+    size_t len; /* 0: not given. */
+};
 
 /* For restore: a file and up to 64 keys. */
 #define CTL_OPERAND_COUNT_MAX 65
@@ -97,6 +122,20 @@ struct ctl_options {
     uint64_t nonce;
     bool salvage;
     bool yes;
+
+    /* For named keys. A version of 0 was not given. */
+    enum novakms_key_type key_type;
+    uint32_t key_version;
+    uint32_t from_version;
+    enum ctl_format input_format;
+    struct ctl_raw_public_key expected_public_key;
+    const char *associated_data;
+    const char *associated_data_file;
+    const char *signer;
+    const char *name;
+    bool is_public;
+    bool is_digest;
+    bool der;
 };
 
 /* Parses argv and the environment. Returns true if the command in *out is to be run. Otherwise it

@@ -11,7 +11,7 @@ struct cli_option {
     const char *name;
     const char *operand; /* The value's name in --help; NULL for a flag. */
     const char *env;     /* The fallback environment variable, or NULL. */
-    unsigned commands;   /* A mask of the commands that accept it. */
+    uint64_t commands;   /* A mask of the commands that accept it. */
     /* Parses text into *field. Returns false if it is invalid. */
     bool (*parse)(const char *text, void *field);
     size_t field;        /* The field's offset in cli_line.out. */

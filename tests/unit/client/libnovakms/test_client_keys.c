@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Named keys in libnovakms: which failures are retried, and responses that a real node never sends.
- * tests/integration/test_cli_keys.py runs every call against a real node. */
+ * test_cli_keys.py and test_sdk.py in tests/integration call a real node. */
 #include "client_world.h"
 #include "libnovakms/client.h"
 #include "libnovakms/novakms_keys.h"
@@ -33,23 +33,23 @@ static uint64_t describe(struct world *w) {
 }
 
 /* Starts a call as the agent does. */
-static uint64_t forward(struct world *w, const Novakms__V1__RotateKeyRequest *request) {
+static uint64_t forward(struct world *w, uint32_t from_version) {
+    static Novakms__V1__RotateKeyRequest request;
+    novakms__v1__rotate_key_request__init(&request);
+    request.from_version = from_version;
     const struct client_raw raw = { &novakms__v1__key_service__descriptor, "RotateKey",
-                                    &request->base, 0 };
+                                    &request.base, 0 };
     uint64_t id = 0;
     assert_ok(client_forward(w->client, &raw, &id, w, keep));
     return id;
 }
 
 static uint64_t forward_rotate(struct world *w) {
-    static const Novakms__V1__RotateKeyRequest request = NOVAKMS__V1__ROTATE_KEY_REQUEST__INIT;
-    return forward(w, &request);
+    return forward(w, 0);
 }
 
 static uint64_t forward_rotate_from(struct world *w) {
-    static Novakms__V1__RotateKeyRequest request = NOVAKMS__V1__ROTATE_KEY_REQUEST__INIT;
-    request.from_version = 1;
-    return forward(w, &request);
+    return forward(w, 1);
 }
 
 /* ---- Retries ---- */
@@ -122,7 +122,8 @@ static void respond(const struct scripted_request *r) {
         scripted_fail(r, code, "scripted", NULL);
     } else {
         /* The responses of all these methods have the record in field 1. */
-        Novakms__V1__KeyInfo key = NOVAKMS__V1__KEY_INFO__INIT;
+        Novakms__V1__KeyInfo key;
+        novakms__v1__key_info__init(&key);
         Novakms__V1__DescribeKeyResponse response = NOVAKMS__V1__DESCRIBE_KEY_RESPONSE__INIT;
         key.newest_version = 2;
         response.key = &key;
@@ -178,6 +179,50 @@ static void test_incomplete_responses_are_errors(void **state) {
     close_world(w);
 }
 
+static void respond_secret(const struct scripted_request *r) {
+    Novakms__V1__SecretInfo info;
+    novakms__v1__secret_info__init(&info);
+    info.name = mutable_text("TOKEN");
+    info.value_bytes = 5;
+    info.set_by = bin("the delegate's bytes");
+    info.owner = bin("the owner's 20 bytes");
+    info.set_unix_ms = 7;
+    Novakms__V1__GetSecretResponse one = NOVAKMS__V1__GET_SECRET_RESPONSE__INIT;
+    one.value = bin("value");
+    one.secret = &info;
+    Novakms__V1__ListSecretsResponse page = NOVAKMS__V1__LIST_SECRETS_RESPONSE__INIT;
+    page.secrets = &one.secret;
+    page.n_secrets = 1;
+    page.has_more = 1;
+    scripted_answer_with(r, strstr(r->method, "/ListSecrets") != NULL ? &page.base : &one.base);
+}
+
+static void test_secrets(void **state) {
+    (void)state;
+    struct world *w = open_world(1);
+    w->answer = respond_secret;
+    const struct novakms_name_args name = { .name = "TOKEN" };
+    const struct novakms_page_args page = { .after = "A", .limit = 1 };
+    const struct span sent[] = { SPAN_LIT("\x0a\x05TOKEN"), SPAN_LIT("\x0a\x01\x41\x10\x01") };
+    for (size_t i = 0; i < 2; i++) {
+        assert_true((i == 0 ? novakms_get_secret_start(w->client, &name, w, keep)
+                            : novakms_list_secrets_start(w->client, &page, w, keep)) > 0);
+        struct novakms_result *r = wait_ok(w);
+        const struct scripted_request *request = &w->servers[0].requests[i];
+        assert_true(span_equal((struct span){ request->payload, request->payload_len }, sent[i]));
+        assert_span(r->bytes, i == 0 ? "value" : "");
+        assert_int_equal(r->has_more, i == 1);
+        assert_int_equal(r->secret_count, 1);
+        assert_string_equal(r->secrets[0].name, "TOKEN");
+        assert_int_equal(r->secrets[0].value_bytes, 5);
+        assert_memory_equal(r->secrets[0].set_by, "the delegate's bytes", NOVAKMS_WALLET_BYTES);
+        assert_memory_equal(r->secrets[0].owner, "the owner's 20 bytes", NOVAKMS_WALLET_BYTES);
+        assert_int_equal(r->secrets[0].set_unix_ms, 7);
+        novakms_free(&r);
+    }
+    close_world(w);
+}
+
 static void test_the_agent_forwards_every_method(void **state) {
     (void)state;
     const ProtobufCServiceDescriptor *const services[] = {
@@ -198,11 +243,12 @@ _Static_assert(offsetof(struct novakms_result, key_version) ==
                "new fields of novakms_result go at its end");
 
 int main(void) {
-    struct CMUnitTest tests[2 + TEST_ROWS(retries)] = {
+    struct CMUnitTest tests[3 + TEST_ROWS(retries)] = {
         cmocka_unit_test(test_incomplete_responses_are_errors),
+        cmocka_unit_test(test_secrets),
         cmocka_unit_test(test_the_agent_forwards_every_method),
     };
-    size_t count = 2;
+    size_t count = 3;
     TEST_ADD_ROWS(tests, count, test_retry, retries);
     return cmocka_run_group_tests_name("client_keys", tests, NULL, NULL);
 }
