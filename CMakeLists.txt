@@ -13,6 +13,7 @@ endif()
 option(NOVA_KMS_PRODUCTION "Leave out all development code; what the Dockerfile builds" OFF)
 option(NOVA_KMS_LEGACY "Build the HTTP API and the takeover into the node" ON)
 option(NOVA_ACCELERATE "Faster libraries compute for the mbedTLS of the node" ON)
+option(NOVA_STATIC "Link the programs statically; needs the Dockerfile's toolchain stage" OFF)
 option(NOVA_TESTS "Build the tests" ON)
 option(NOVA_FUZZ "Build the libFuzzer targets (clang)" OFF)
 

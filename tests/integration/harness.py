@@ -22,6 +22,7 @@ import tempfile
 import threading
 import time
 import types
+import unittest
 import urllib.error
 import urllib.request
 import weakref
@@ -62,6 +63,8 @@ def program(name):
 
 def preload(name):
     """The environment of a program that a built library changes, also of one with ASan."""
+    if "\nNOVA_STATIC:BOOL=ON\n" in (BUILD / "CMakeCache.txt").read_text():
+        raise unittest.SkipTest("static programs ignore LD_PRELOAD; tools/test runs this test")
     return {"LD_PRELOAD": program(name),
             "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 

@@ -618,7 +618,7 @@ def test_help_and_version():
         own = run(command, "--help")
         assert own.returncode == DONE and own.stdout.startswith(b"usage: novakmsctl " +
                                                                command.encode())
-    assert re.fullmatch(rb"novakmsctl \d+\.\d+\.\d+\n", run("--version").stdout)
+    assert re.fullmatch(rb"novakmsctl \d+\.\d+\.\d+\n([\w-]+ \d[\d.]+\n)+", run("--version").stdout)
 
 
 def options_of(command):

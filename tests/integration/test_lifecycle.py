@@ -357,7 +357,10 @@ def test_help_and_version():
     for flag in ("--dev", "--dir", "--rpc", "--http", "--check-config", "--version"):
         assert flag in done.stdout
     done = run(["--version"])
-    assert done.returncode == 0 and re.search(r"\d+\.\d+\.\d+", done.stdout)
+    first, *libraries = done.stdout.splitlines()
+    assert done.returncode == 0 and re.fullmatch(r"nova-kms \d+\.\d+\.\d+ \(development\)", first)
+    versions = dict(line.split() for line in libraries)
+    assert versions["mbedtls"][:4] in ("2.28", "3.6.") and {"glibc", "libcurl", "llhttp"} < set(versions)
 
 
 @pytest.mark.parametrize("arguments", [

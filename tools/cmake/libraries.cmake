@@ -4,12 +4,46 @@ set(THREADS_PREFER_PTHREAD_FLAG ON)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 
+# Records what --version prints for a library (nova_list_libraries in module.cmake).
+function(nova_describe target name version)
+  if(NOT version MATCHES "^[0-9][0-9.]*")
+    message(FATAL_ERROR "cannot find the version of ${name}")
+  endif()
+  set_property(GLOBAL PROPERTY NOVA_LIBRARY_${target} "${name} ${CMAKE_MATCH_0}")
+endfunction()
+
+# The same for a library without a pkg-config file, whose headers define <prefix>_MAJOR, _MINOR and _PATCH.
+function(nova_describe_header target name prefix)
+  set(parts "")
+  foreach(header ${ARGN})
+    if(EXISTS ${header})
+      file(STRINGS ${header} lines REGEX "^#define ${prefix}_(MAJOR|MINOR|PATCH) ")
+      list(TRANSFORM lines REPLACE "^.* " "")
+      list(APPEND parts ${lines})
+    endif()
+  endforeach()
+  list(JOIN parts . version)
+  nova_describe(${target} ${name} "${version}")
+endfunction()
+
 # nova_pkg(<target> <pkg-config module>)
 function(nova_pkg target module)
   string(MAKE_C_IDENTIFIER ${module} id)
   pkg_check_modules(${id} REQUIRED IMPORTED_TARGET GLOBAL ${module})
   add_library(${target} ALIAS PkgConfig::${id})
+  string(REGEX REPLACE "^hogweed$" nettle name ${module}) # Part of nettle.
+  nova_describe(${target} ${name} "${${id}_VERSION}")
 endfunction()
+
+if(NOVA_TESTS)
+  nova_pkg(Cmocka::Cmocka cmocka) # Before the switch to archives: Debian has only the shared library.
+endif()
+if(NOVA_STATIC)
+  set(CMAKE_FIND_LIBRARY_SUFFIXES .a)
+  # In a group the order of the archives does not matter. libcurl, for example, needs mbedTLS.
+  string(REPLACE "<LINK_LIBRARIES>" "-Wl,--start-group <LINK_LIBRARIES> -Wl,--end-group"
+    CMAKE_C_LINK_EXECUTABLE "${CMAKE_C_LINK_EXECUTABLE}")
+endif()
 
 nova_pkg(Jansson::Jansson jansson)
 nova_pkg(Uv::Uv libuv)
@@ -34,10 +68,12 @@ foreach(name mbedcrypto mbedx509 mbedtls)
   add_library(MbedTLS::${name} INTERFACE IMPORTED GLOBAL)
   target_include_directories(MbedTLS::${name} INTERFACE ${mbedtls_INCLUDE})
   target_link_libraries(MbedTLS::${name} INTERFACE ${below})
+  nova_describe_header(MbedTLS::${name} mbedtls MBEDTLS_VERSION
+    ${mbedtls_INCLUDE}/mbedtls/version.h ${mbedtls_INCLUDE}/mbedtls/build_info.h)
 endforeach()
+
 find_package(Llhttp REQUIRED)
+nova_describe_header(Llhttp::Llhttp llhttp LLHTTP_VERSION ${Llhttp_INCLUDE_DIR}/llhttp.h)
 
 find_package(nanopb CONFIG REQUIRED)
-if(NOVA_TESTS)
-  nova_pkg(Cmocka::Cmocka cmocka)
-endif()
+nova_describe(nanopb::protobuf-nanopb-static nanopb "${nanopb_VERSION}")

@@ -6,6 +6,6 @@ nova_module(agent
 
 nova_program(novakms-agent SOURCES main.c OLD_FOLDER src/agent)
 target_link_libraries(novakms-agent PRIVATE agent nova_warnings)
-target_link_options(novakms-agent PRIVATE -pie)
+nova_list_libraries(agent novakms-agent)
 install(TARGETS novakms-agent DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT agent)
 install(FILES novakms-agent.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT agent)

@@ -2,6 +2,7 @@
 /* novakms-agent's table of options, and its --help. */
 #include "agent/options.h"
 
+#include <libraries.h>
 #include <stdio.h>
 
 #include "base/text.h"
@@ -62,7 +63,7 @@ static RC read_argument(struct cli_line *line, struct agent_options *out, struct
         return OK;
     }
     if (strcmp(text, "--version") == 0) {
-        printf("novakms-agent %s\n", novakms_version());
+        printf("novakms-agent %s\n%s", novakms_version(), NOVA_LIBRARIES);
         out->is_answered = true;
         return OK;
     }

@@ -8,6 +8,7 @@ nova_module(ctl
 
 nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)
 target_link_libraries(novakmsctl PRIVATE ctl nova_warnings)
+nova_list_libraries(ctl novakmsctl)
 
 install(TARGETS novakmsctl DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ctl)
 install(FILES novakmsctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT ctl)

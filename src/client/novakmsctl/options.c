@@ -3,6 +3,7 @@
 #include "novakmsctl/options.h"
 
 #include <inttypes.h>
+#include <libraries.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -496,7 +497,7 @@ static enum ctl_exit print_version(const struct walk *w) {
     if (w->wants_json) {
         return ctl_json_print(json_pack("{s:s}", "version", novakms_version()));
     }
-    printf("novakmsctl %s\n", novakms_version());
+    printf("novakmsctl %s\n%s", novakms_version(), NOVA_LIBRARIES);
     return CTL_DONE;
 }
 

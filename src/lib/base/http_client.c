@@ -3,8 +3,11 @@
  * each request in flight. */
 #include "base/http_client.h"
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include <curl/curl.h>
 
@@ -12,6 +15,9 @@
 
 #define POLL_MS 200
 #define BODY_BYTES_FIRST 4096u
+
+/* The file with the CA certificates, or empty for libcurl's own. Written once, by start_curl. */
+static char ca_file[PATH_MAX];
 
 struct http_client {
     struct http_client_cfg cfg;
@@ -90,6 +96,9 @@ static RC set_connection(const struct transfer *t, const struct http_client_cfg 
     TRY(set_pointer(t, CURLOPT_PROTOCOLS_STR, cfg->protocols));
     TRY(set_number(t, CURLOPT_SSL_VERIFYPEER, cfg->accepts_any_certificate ? 0 : 1));
     TRY(set_number(t, CURLOPT_SSL_VERIFYHOST, cfg->accepts_any_certificate ? 0 : 2));
+    if (ca_file[0] != '\0') {
+        TRY(set_pointer(t, CURLOPT_CAINFO, ca_file));
+    }
     TRY(set_number(t, CURLOPT_FOLLOWLOCATION, 0));
     TRY(set_number(t, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1));
     TRY(set_number(t, CURLOPT_NOSIGNAL, 1)); /* Signals are not safe with threads. */
@@ -175,7 +184,7 @@ static void finish(const struct transfer *t, CURLcode code) {
     /* libcurl quotes a proxy URL that it cannot parse, including the password. */
     bool is_safe =
         t->error[0] != '\0' && strstr(t->error, "://") == NULL && strchr(t->error, '@') == NULL;
-    (void)text_escape(span_str(is_safe ? t->error : response->summary), response->detail,
+    (void)text_escape(text_trim(span_str(is_safe ? t->error : response->summary)), response->detail,
                       sizeof(response->detail));
 }
 
@@ -239,8 +248,32 @@ void http_client_response_close(struct http_client_response *response) {
 
 static bool is_curl_ready;
 
+/* The libcurl of a static program has no built-in path for CA certificates, because the program
+ * runs on any distribution. If the file cannot be read, every verification fails. */
+static void find_ca_file(void) {
+    static const char *const usual[] = {
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Alpine, Arch */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL, Amazon Linux */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        "/etc/ssl/cert.pem",
+    };
+    const char *found = text_variable("SSL_CERT_FILE");
+    for (size_t i = 0; found == NULL && i < sizeof(usual) / sizeof(usual[0]); i++) {
+        found = access(usual[i], R_OK) == 0 ? usual[i] : NULL;
+    }
+    struct span path = text_path(found != NULL ? found : usual[0]);
+    if (path.len >= sizeof(ca_file)) {
+        path = SPAN_LIT("/dev/null"); /* No file has such a name. Trust nothing. */
+    }
+    memcpy(ca_file, path.ptr, path.len);
+}
+
 static void start_curl(void) {
     is_curl_ready = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+    const curl_version_info_data *built = curl_version_info(CURLVERSION_NOW);
+    if (built->cainfo == NULL && built->capath == NULL) {
+        find_ca_file();
+    }
 }
 
 RC http_client_init(struct http_client **out, const struct http_client_cfg *cfg) {

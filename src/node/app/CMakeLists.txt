@@ -54,6 +54,6 @@ nova_accelerate(nova-kms)
 # Link-time optimization for the modules that every call goes through. None of them may contain development
 # code: tools/production detects such code by its function names, which inlining would hide.
 nova_optimize_together(nova-kms base crypto wire store auth keys net rpc service)
-target_link_options(nova-kms PRIVATE -pie)
+nova_list_libraries(app nova-kms)
 install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
 install(FILES nova-kms.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT node)

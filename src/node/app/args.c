@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses the command line and the environment of nova-kms, and starts the node. */
 #include <getopt.h>
+#include <libraries.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,7 +50,7 @@ static void print_help(void) {
         "  --http HOST:PORT  listen address of the plain HTTP port (/health, /status, /metrics)\n"
         "  --check-config    validate the settings, print them, and exit\n"
         "  --help            print this help\n"
-        "  --version         print the version\n"
+        "  --version         print the version, and the libraries with their versions\n"
         "\n"
         "Exit codes: 0 stopped by SIGTERM, SIGINT or SIGQUIT, 1 failed, 2 invalid usage or "
         "configuration.\n"
@@ -209,7 +210,7 @@ int node_main(int argc, char **argv, const char *version) {
         if (command.help) {
             print_help();
         } else {
-            (void)printf("nova-kms %s (%s)\n", version, config_build_name());
+            (void)printf("nova-kms %s (%s)\n%s", version, config_build_name(), NOVA_LIBRARIES);
         }
         return fflush(stdout) == 0 ? NODE_EXIT_OK : NODE_EXIT_FAILED;
     }
