@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Debian packages of this build, installed by dpkg into a root of their own, and used from there."""
+import hashlib
 import pathlib
 import re
 import subprocess
@@ -31,7 +32,10 @@ def dpkg(root: pathlib.Path, *arguments: object) -> None:
 def packages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, pathlib.Path]:
     out = tmp_path_factory.mktemp("packages")
     run(ROOT / "tools/package", "--build", harness.BUILD, "--out", out, "--no-sdks", NOVA_SETUP="no")
-    return {path.name.split("_")[0]: path for path in out.iterdir()}
+    sums = {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}"
+            for path in out.glob("*.deb")}
+    assert set((out / "SHA256SUMS").read_text().splitlines()) == sums
+    return {path.name.split("_")[0]: path for path in out.iterdir() if path.name != "SHA256SUMS"}
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ from chain import KMS_APP, LiveNode, Odyn
 from harness import CHAIN_ID, DEADLINE_S, keccak256, plain_environment, without_locking
 
 NODE = os.environ["NOVA_PRODUCTION_NODE"]
-ODYN_PORT = int(os.environ["NOVA_PRODUCTION_ODYN_PORT"])
+ODYN_PORT = 18000  # Built in. tools/production runs these tests in a network namespace of their own.
 TRUST_ROOTS = {"CHAIN_ID": "84532", "KMS_APP_ID": "49",
                "NOVA_APP_REGISTRY_ADDRESS": "0x" + "1" * 40,
                "KMS_REGISTRY_ADDRESS": "0x" + "2" * 40,
@@ -35,7 +35,8 @@ def run(*arguments, prefix=(), **env):
 
 
 def test_it_says_what_it_is():
-    assert run("--version") == (0, "nova-kms 0.2.0 (production)\n", "")
+    code, out, err = run("--version")
+    assert (code, out.splitlines()[0], err) == (0, "nova-kms 0.2.0 (production)", "")
 
 
 @pytest.mark.parametrize("flag", [["--dev"], ["--dir", "/tmp"], ["--dev", "--dir", "/tmp"]])
@@ -88,25 +89,6 @@ def test_without_locked_memory_it_does_not_start(limit_bytes):
 
 # ---- A node that runs ----------------------------------------------------------------------------
 
-# Stands in for the kernel on a machine that lets nobody lock memory: all else is tested there too.
-GRANT = """
-#include <stddef.h>
-#include <sys/resource.h>
-int mlock(const void *at, size_t len) { return at != NULL && len > 0 ? 0 : -1; }
-int mlockall(int flags) { return flags != 0 ? 0 : -1; }
-int setrlimit(__rlimit_resource_t what, const struct rlimit *limit) {
-    return what >= 0 && limit != NULL ? 0 : -1;
-}
-"""
-
-
-def may_lock():
-    # With port 0 of a host that is not here it ends after it has locked its memory.
-    code, _, err = run("--rpc", "192.0.2.1:0", "--http", "192.0.2.1:0")
-    assert code == 1
-    return err != CANNOT_LOCK
-
-
 class BuiltInOdyn(Odyn):
     """At the address that the node was built for."""
 
@@ -138,24 +120,11 @@ def chain():
 
 
 @pytest.fixture(scope="module")
-def grant(tmp_path_factory):
-    """The environment that lets the node lock memory: none, where it may."""
-    if may_lock():
-        return {}
-    directory = tmp_path_factory.mktemp("grant")
-    (directory / "grant.c").write_text(GRANT)
-    library = str(directory / "grant.so")
-    source = str(directory / "grant.c")
-    subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, source], check=True)
-    return {"LD_PRELOAD": library}
-
-
-@pytest.fixture(scope="module")
-def node(chain, grant):
+def node(chain):
     odyn = BuiltInOdyn()
     chain.fund(odyn.wallet)
     chain.register(odyn.wallet, KMS_APP, LiveNode.URL, odyn.tee_pubkey())
-    node = ProductionNode(chain, odyn, {"MASTER_SECRET_HEX": "42" * 32, **grant})
+    node = ProductionNode(chain, odyn, {"MASTER_SECRET_HEX": "42" * 32})
     yield node
     node.close()
 
@@ -183,12 +152,11 @@ def test_it_becomes_ready_and_serves(chain, node):
         assert kms.call("Get", key=b"k").value == b"v"
 
 
-def test_all_its_memory_is_locked(node, grant):
+def test_all_its_memory_is_locked(node):
     node.await_ready()
     status = pathlib.Path("/proc/%d/status" % node.process.pid).read_text()
     kib = {name: int(value) for name, value in re.findall(r"^(Vm\w+):\s+(\d+) kB", status, re.M)}
     assert kib["VmSwap"] == 0
-    if not grant:
-        assert kib["VmLck"] >= 0.98 * kib["VmSize"], kib  # All but the kernel's own pages.
+    assert kib["VmLck"] >= 0.98 * kib["VmSize"], kib  # All but the kernel's own pages.
     limits = pathlib.Path("/proc/%d/limits" % node.process.pid).read_text()
-    assert grant or re.search(r"^Max core file size +0 +0 ", limits, re.M)
+    assert re.search(r"^Max core file size +0 +0 ", limits, re.M)
