@@ -99,7 +99,7 @@ def test_named_keys_are_passed_on(agent: Agent, node: Node) -> None:
     assert published == call("GetPublicKey", name="tokens")
     assert call("Sign", name="tokens").public_key == published.public_key
     assert published.public_key == ctl(node, "public-key", "tokens")
-    assert [key.name for key in call("ListKeys").keys] == ["cards", "tokens"]
+    assert [key.name for key in call("ListKeys", limit=2).keys] == ["cards", "tokens"]
 
 
 def test_the_environment_never_changes_an_applications_key(agent: Agent, node: Node) -> None:
@@ -265,6 +265,11 @@ if not harness.sanitized():  # Their shadow memory has terabytes.
             for count in 10000, 1:
                 agent.call("Put", key=b"wiped", value=value * count)
                 agent.call("Get", key=b"wiped")
+            plaintext = os.urandom(32)
+            agent.call("KeyService/CreateKey", name="wiped", type="KEY_TYPE_XAES_256_GCM")
+            for count in 10000, 1:
+                encrypted = agent.call("KeyService/Encrypt", name="wiped", plaintext=plaintext * count)
+                agent.call("KeyService/Decrypt", name="wiped", ciphertext=encrypted.ciphertext)
             text = post(agent, "derive", {"path": "wiped"})[1]["key"].encode()
             assert platform_request(agent, "POST", "/v1/app-wallet/sign", {"message": "m"}, {})[0] == 200
             wallet = ctl(node, "get", "wallet/eth/app/main/private_key")
@@ -274,7 +279,7 @@ if not harness.sanitized():  # Their shadow memory has terabytes.
             eventually("a tick", lambda: time.monotonic() > ticked)
             identity = bytes.fromhex((node.dir / "app.key").read_text())
             for pid, expected in (agent.pid(), [identity]), (agent.process.pid, []):
-                secrets = identity, value, text, key, wallet
+                secrets = identity, value, plaintext, text, key, wallet
                 eventually("all else is wiped", lambda: expected == [
                     s for s in secrets if harness.memory_has(pid, s)], deadline_s=10)
 
