@@ -433,9 +433,9 @@ static bool read_list_secrets(struct client_result *r, const ProtobufCMessage *i
 /* ---- The table ---- */
 
 /* The fields from `service` to `needs_identity` of a struct client_op. */
-#define WRITE &novakms__v1__key_service__descriptor, false, true
-#define READ &novakms__v1__key_service__descriptor, true, true
-#define ANONYMOUS_READ &novakms__v1__public_key_service__descriptor, true, false
+#define ACCESS_WRITE &novakms__v1__key_service__descriptor, false, true
+#define ACCESS_READ &novakms__v1__key_service__descriptor, true, true
+#define ACCESS_ANONYMOUS_READ &novakms__v1__public_key_service__descriptor, true, false
 
 /* The function's name, the method, its access, the kind of its arguments, and its two conversions. */
 /* clang-format off */
@@ -459,9 +459,10 @@ static bool read_list_secrets(struct client_result *r, const ProtobufCMessage *i
     X(list_secrets, "ListSecrets", READ, page, build_list_secrets, read_list_secrets)
 /* clang-format on */
 
-#define DEFINE_OP(name, method, access, kind, build, read)                                  \
-    static const struct client_op client_op_##name = { method,    access, TIMEOUT_OF(kind), \
-                                                       NO_STAMPS, build,  read };           \
+#define DEFINE_OP(name, method, access, kind, build, read)                \
+    static const struct client_op client_op_##name = {                    \
+        method, ACCESS_##access, TIMEOUT_OF(kind), NO_STAMPS, build, read \
+    };                                                                    \
     CLIENT_DEFINE_CALL(name, kind)
 KEY_OP_MAP(DEFINE_OP)
 
