@@ -18,7 +18,7 @@ from sdk_drivers import blocks, ctl, shell
 
 TUTORIAL = "docs/developers/tutorial.md"
 COOKBOOK = "docs/developers/cookbook.md"
-ENTER, CALL, INSTALL, START, REQUEST, COPY_SOURCE = blocks(TUTORIAL, "sh")
+ENTER, CALL, INSTALL, START, REQUEST, *COPY_PACKAGES = blocks(TUTORIAL, "sh")
 
 
 class Reader:

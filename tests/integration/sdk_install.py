@@ -2,6 +2,7 @@
 """The tests of src/sdk/install-check. They fetch the SDKs' dependencies as a user would, unpinned, and
 so are not among those of tools/test."""
 import contextlib
+import re
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,21 @@ def test_installed_as_its_readme_says(node: Node, packages: Path, tmp_path: Path
                     GIT_CONFIG_COUNT="1", GIT_CONFIG_KEY_0="url.%s.insteadOf" % url,
                     GIT_CONFIG_VALUE_0="https://" + GO_REPOSITORY)
     assert first_key(node) in printed.split()
+
+
+@pytest.mark.parametrize("runner", ["vitest@2.1.9", "jest@29.7.0"])
+def test_the_test_helper_in_other_runners(packages: Path, tmp_path: Path, runner: str) -> None:
+    source = blocks("docs/developers/testing.md", "ts")[0]
+    if runner.startswith("vitest"):
+        (tmp_path / "app.test.mjs").write_text(source.replace("node:test", "vitest"))
+    else:
+        source = re.sub(r"import (.*) from (.*);", r"const \1 = require(\2);", source)
+        (tmp_path / "app.test.js").write_text(re.sub(r".*node:test.*", "", source))
+    printed = shell(f"""echo {{}} >package.json
+                        npm install "$PACKAGES"/novakms-*.tgz "$PACKAGES"/testing/*.tgz {runner}
+                        node_modules/.bin/{runner.partition("@")[0]} 2>&1""",
+                    tmp_path, PACKAGES=packages, CI="1", NO_COLOR="1")
+    assert re.search(r"Tests:? +1 passed", printed), printed
 
 
 def test_the_tutorial_and_the_whole_cookbook(node: Node, chain: chains.Chain, tmp_path: Path) -> None:

@@ -34,16 +34,15 @@ def test_the_tutorial(reader: manual.Reader) -> None:
     reader.follow_tutorial()
 
 
-def test_the_tutorials_dockerfile_fits_the_sources_and_the_agent(reader: manual.Reader) -> None:
-    """Docker is not available to tests."""
-    dockerfile = blocks(manual.TUTORIAL, "dockerfile")[0].replace("\\\n", "")
-    reader.run(manual.COPY_SOURCE, CLONE=ROOT)
-    for script, option in re.findall(r"(tools/\w+) (--[\w-]+)", dockerfile):
-        assert option in reader.run(f"nova-kms/{script} --help")
-    assert (reader.dir / re.findall(r"^COPY (\S+) /tmp/sdk$", dockerfile, re.M)[0] / "novakms").is_dir()
+@pytest.mark.parametrize("dockerfile", blocks(manual.TUTORIAL, "dockerfile"),
+                         ids=["python", "node", "go"])
+def test_the_tutorials_entry_points_fit_the_agent(reader: manual.Reader, dockerfile: str) -> None:
+    """sdk_install_static.py runs the other steps."""
+    dockerfile = dockerfile.replace("\\\n", "")
     program, *words = json.loads(dockerfile.split("ENTRYPOINT")[1])
     options = words[:words.index("--"):2]
-    assert options and set(options) <= set(reader.run(program + " --help").split())
+    assert program.endswith("/novakms-agent")
+    assert options and set(options) <= set(reader.run("novakms-agent --help").split())
     production = (ROOT / "Dockerfile").read_text()
     for option, argument in ("--registry", "APP_REGISTRY"), ("--kms-app-id", "APP_ID"):
         assert f"ARG NOVA_KMS_{argument}={words[words.index(option) + 1]}\n" in production

@@ -33,12 +33,12 @@ exec >/dev/null
 trap : HUP INT TERM # These interrupt the read.
 read -r line
 trap '' HUP INT TERM
-kill -s TERM -- -$$
-kill -s CONT -- -$$ # A test may have paused a program.
+kill -TERM -$$
+kill -CONT -$$ # A test may have paused a program.
 # The agent's serving process would wait 2 s for any client that the test has left open.
 # shellcheck disable=SC2046 # A list of process ids.
 if read -r _ _ _ parent _ <"/proc/$!/stat" && [ "$parent" = $$ ]; then
-    kill -s KILL $(cat "/proc/$!/task/$!/children")
+    kill -KILL $(cat "/proc/$!/task/$!/children")
 fi 2>/dev/null
 wait
 cd / && rm -rf "$dir"
