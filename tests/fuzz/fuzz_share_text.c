@@ -1,4 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
+#include "crypto/named_key_id.h"
+#include "formats/env_file.h"
 #include "formats/share_text.h"
 #include "fuzz.h"
 
@@ -16,7 +20,22 @@ static void travel(const struct share_text *text) {
                       (struct span){ (const uint8_t *)&again, sizeof(again) }));
 }
 
-/* The text beside a recovery share, as a custodian gives it to a node. */
+/* The values never need more space than the file has. */
+static void read_env_file(struct span content) {
+    struct env_file file = { content, 1, { malloc(content.len + 1), 0, content.len } };
+    struct env_entry entry;
+    const char *why = NULL;
+    ASSERT(file.values.ptr != NULL);
+    struct rc rc = env_file_next(&file, &entry, &why);
+    for (; rc.err == E_OK; rc = env_file_next(&file, &entry, &why)) {
+        ASSERT(named_key_is_name(entry.name));
+    }
+    ASSERT(rc.err == E_NOT_FOUND || (rc.err == E_MALFORMED && why != NULL));
+    ASSERT(entry.line <= content.len + 1);
+    free(file.values.ptr);
+}
+
+/* The files that people write or keep: the text beside a recovery share, and a .env file. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct share_text text;
     struct status why = { 0 };
@@ -25,5 +44,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (rc.err == E_OK) {
         travel(&text);
     }
+    read_env_file((struct span){ data, size });
     return 0;
 }

@@ -133,7 +133,8 @@ def messages(method):
     file = "keys" if service.endswith("KeyService") else service.removesuffix("Service").lower()
     module = importlib.import_module("novakms.v1.%s_pb2" % file)
     found = module.DESCRIPTOR.services_by_name[service].methods_by_name[name]
-    return getattr(module, found.input_type.name), getattr(module, found.output_type.name)
+    return tuple(getattr(sys.modules[kind.file.name.replace(".proto", "_pb2").replace("/", ".")],
+                         kind.name) for kind in (found.input_type, found.output_type))
 
 
 # --- wallets and certificates ------------------------------------------------------------------------

@@ -18,9 +18,10 @@ from harness import ROOT, program
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key",
-            "verify-statement", "sign", "encrypt", "decrypt", "rewrap"]
+            "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret"]
 GROUPS = {"recovery": ["status", "fetch", "give", "resume"],
-          "key": ["create", "rotate", "disable", "show", "list"]}
+          "key": ["create", "rotate", "disable", "enable", "show", "list"],
+          "secret": ["set", "list", "delete"]}
 BINARY = bytes(range(256)) + b"\n\0\n"
 
 
@@ -643,7 +644,8 @@ def test_the_examples_use_nova_v2_and_quorum():
     text = "".join(page.read_text() for page in pages).replace("\\-", "-")
     lines = re.findall(r"^(?: {4}.*)?novakmsctl .*", re.sub(r"\\e?\n", "", text), re.M)
     derives = [line for line in lines if " derive " in line]
-    writes = [line for line in lines if re.search(" (put|delete) ", line) and "--if-version" not in line]
+    writes = [line for line in lines if re.search("(?<!secret) (put|delete) ", line)
+              and "--if-version" not in line]
     assert derives and [line for line in derives if "--kdf nova-v2" not in line] == []
     assert writes and [line for line in writes if "--durability quorum" not in line] == []
 

@@ -24,7 +24,8 @@ ARGUMENTS = {
     "key create": "cards --type xaes-256-gcm", "encrypt": "cards --out card", "key rotate": "cards",
     "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
     "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
-    "public-key": "tokens",
+    "public-key": "tokens", "key enable": "cards --version 1", "secret set": "TOKEN value",
+    "secret list": "", "secret delete": "TOKEN",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
 OFFLINE = {"verify-statement"}

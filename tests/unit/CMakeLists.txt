@@ -70,6 +70,7 @@ nova_test(node/legacy/takeover/takeover_message MODULES takeover LIBRARIES Janss
 nova_test(node/app/authority MODULES app)
 nova_test(node/backup/backup MODULES backup)
 nova_test(lib/formats/backup_format MODULES formats store)
+nova_test(lib/formats/owner_formats MODULES formats)
 nova_test(lib/formats/share_text MODULES formats)
 nova_test(lib/crypto/named_key MODULES formats crypto)
 if(NOVA_ACCELERATE)

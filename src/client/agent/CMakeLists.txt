@@ -1,6 +1,6 @@
 nova_module(agent
   SOURCES app_wallet.c application.c listeners.c options.c parent.c platform.c platform_http.c
-    platform_port.c relay.c serve.c sign_request.c upstream.c
+    platform_port.c relay.c secrets.c serve.c sign_request.c upstream.c
   MODULES options libnovakms platform http rpc net identity wire crypto base
   LIBRARIES gen_protobuf_c Uv::Uv)
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Executes the application, with the agent's socket in its environment. */
+/* Executes the application, with the agent's socket and the owner's secrets in its environment. */
 #define _GNU_SOURCE /* environ, execvpe */
 #include "agent/application.h"
 
@@ -10,41 +10,55 @@
 #include <unistd.h>
 
 #include "agent/listeners.h"
+#include "base/secret.h"
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND 127
 
-/* Returns our environment without the agent's settings and with `added`, or NULL if memory is
- * exhausted. */
-static char **make_environment(char *added) {
+/* Returns our environment without the agent's settings, with `socket_entry`, and with the entries in
+ * `secrets` instead of the variables of the same names. Returns NULL if memory is exhausted. */
+static char **make_environment(const struct agent_options *o, char *socket_entry, char *secrets,
+                               size_t secrets_len) {
     size_t count = 0;
     while (environ[count] != NULL) {
         count++;
     }
-    char **entries = calloc(count + 2, sizeof(*entries));
+    char **entries = calloc(count + AGENT_SECRET_COUNT_MAX + 2, sizeof(*entries));
     if (entries == NULL) {
         return NULL;
     }
     size_t kept_count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (!agent_is_setting(environ[i])) {
+        if (!agent_is_setting(environ[i]) && !agent_is_secret(o, environ[i])) {
             entries[kept_count++] = environ[i];
         }
     }
-    entries[kept_count] = added;
+    for (size_t at = 0; at < secrets_len; at += strlen(secrets + at) + 1) {
+        entries[kept_count++] = secrets + at;
+    }
+    entries[kept_count] = socket_entry;
     return entries;
 }
 
-_Noreturn void agent_application_exec(char *const command[], const char *socket_path) {
+_Noreturn void agent_application_exec(const struct agent_options *o, const char *socket_path,
+                                      struct agent_secrets *secrets) {
     char entry[sizeof(AGENT_SOCKET_VARIABLE) + AGENT_PATH_BYTES];
     (void)snprintf(entry, sizeof(entry), AGENT_SOCKET_VARIABLE "=%s", socket_path);
-    char **entries = make_environment(entry);
+    const size_t secrets_len = secrets == NULL ? 0 : secrets->len;
+    char *copy = malloc(secrets_len + 1);
+    if (copy != NULL && secrets_len > 0) { /* The shared pages outlive the exec. */
+        memcpy(copy, secrets->entries, secrets_len);
+        secret_wipe(secrets->entries, secrets_len);
+    }
+    char **entries = copy == NULL ? NULL : make_environment(o, entry, copy, secrets_len);
     if (entries != NULL) {
-        (void)execvpe(command[0], command, entries);
+        (void)execvpe(o->command[0], o->command, entries);
     }
     int cause = errno;
     free(entries);
-    (void)fprintf(stderr, "novakms-agent: %s cannot be started: %s.\n", command[0],
+    secret_wipe(copy, copy == NULL ? 0 : secrets_len);
+    free(copy);
+    (void)fprintf(stderr, "novakms-agent: %s cannot be started: %s.\n", o->command[0],
                   strerror(cause));
     _exit(cause == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
 }

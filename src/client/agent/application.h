@@ -2,7 +2,10 @@
 /* Starts the application that the agent runs beside. */
 #pragma once
 
-/* Runs in a child process: executes command, searching PATH. The environment gains the socket's
- * path and loses the agent's settings. On failure it exits like a shell: 127 if the command is not
- * found, otherwise 126. */
-_Noreturn void agent_application_exec(char *const command[], const char *socket_path);
+#include "agent/secrets.h"
+
+/* Runs in a child process: executes o->command, searching the agent's own PATH. The environment gains the
+ * socket's path and the secrets, and loses the agent's settings. `secrets` is NULL or complete, and is wiped.
+ * On failure it exits like a shell: 127 if the command is not found, otherwise 126. */
+_Noreturn void agent_application_exec(const struct agent_options *o, const char *socket_path,
+                                      struct agent_secrets *secrets);

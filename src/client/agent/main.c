@@ -6,8 +6,6 @@
 #include "base/fds.h"
 
 #define EXIT_USAGE 2
-/* As in env(1) and timeout(1). Few applications use this status. */
-#define EXIT_NOT_STARTED 125
 
 int main(int argc, char *argv[]) {
     fds_fill_standard();
@@ -19,7 +17,7 @@ int main(int argc, char *argv[]) {
         return fflush(stdout) == 0 ? 0 : 1;
     }
     if (rc.err == E_OK) {
-        code = EXIT_NOT_STARTED;
+        code = AGENT_EXIT_NOT_STARTED;
         rc = agent_parent_run(&options, &code, &why);
     }
     if (rc.err != E_OK) {

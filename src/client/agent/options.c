@@ -22,6 +22,44 @@ static bool parse_port(const char *text, void *field) {
     return ok;
 }
 
+static bool is_variable_name(struct span name) {
+    for (size_t i = 0; i < name.len; i++) {
+        const uint8_t c = name.ptr[i];
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+        if (!is_letter && (i == 0 || c < '0' || c > '9')) {
+            return false;
+        }
+    }
+    return name.len < AGENT_SECRET_NAME_BYTES;
+}
+
+static bool has_name(struct span list, struct span name) {
+    struct span item = SPAN_EMPTY;
+    while (text_next(&list, &item)) {
+        if (span_equal(item, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A second --secrets-env is refused, because it would silently replace the first. */
+static bool parse_secret_names(const char *text, void *field) {
+    const char **names = field;
+    struct span list = text_setting(text);
+    struct span name = SPAN_EMPTY;
+    size_t count = 0;
+    while (text_next(&list, &name)) {
+        if (++count > AGENT_SECRET_COUNT_MAX || !is_variable_name(name) || has_name(list, name) ||
+            span_equal(name, SPAN_LIT(AGENT_SOCKET_VARIABLE))) {
+            return false;
+        }
+    }
+    const bool is_first = *names == NULL;
+    *names = text;
+    return is_first && count > 0;
+}
+
 static const struct cli_option options[] = {
     CLI_WHERE_OPTIONS(0, 0),
     CLI_IDENTITY_OPTION(0, "The application's key file."),
@@ -31,6 +69,11 @@ static const struct cli_option options[] = {
       "Where gRPC is served, in a directory of mode 0700." },
     { "wait", "TIME", NULL, 0, parse_wait, FIELD(wait_ms), "a time such as 30s or 5m, at most 1d",
       "Delay COMMAND until keys are available, for at most TIME." },
+    /* It has no variable: the image decides which names may be set, and may not control the environment. */
+    { "secrets-env", "NAME,...", NULL, 0, parse_secret_names, FIELD(secret_names),
+      "given once, with 1 to 256 different names of environment variables other "
+      "than " AGENT_SOCKET_VARIABLE,
+      "Start COMMAND only with these secrets of the owner in its environment." },
     { "grpc-port", "PORT", NULL, 0, parse_port, FIELD(grpc_port), PORT_ALLOWED,
       "Serve gRPC on 127.0.0.1 too. Any local user can get the keys." },
     { "platform-port", "PORT", NULL, 0, parse_port, FIELD(platform_port), PORT_ALLOWED,
@@ -99,9 +142,17 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
             return OK;
         }
     }
+    if (out->secret_names != NULL && out->command == NULL) {
+        return FAIL(why, INVALID, "--secrets-env needs a COMMAND, after --.");
+    }
     TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
     TRY(cli_where_check(&out->where, why));
     return check_identity(out, why);
+}
+
+bool agent_is_secret(const struct agent_options *o, const char *entry) {
+    const struct span name = { (const uint8_t *)entry, strcspn(entry, "=") };
+    return o->secret_names != NULL && has_name(text_setting(o->secret_names), name);
 }
 
 bool agent_is_setting(const char *entry) {

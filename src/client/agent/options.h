@@ -6,6 +6,9 @@
 
 #define AGENT_SOCKET_VARIABLE "NOVAKMS_SOCKET"
 
+#define AGENT_SECRET_COUNT_MAX 256u
+#define AGENT_SECRET_NAME_BYTES 129u /* With its NUL. */
+
 struct agent_port {
     bool is_wanted;
     uint16_t number; /* 0: any free port. */
@@ -17,6 +20,7 @@ struct agent_options {
     const char *odyn_url;   /* NULL: the identity is in where. */
     const char *socket;     /* NULL: not given. */
     uint64_t wait_ms;
+    const char *secret_names; /* A list for text_setting and text_next. NULL: not given. */
     struct agent_port grpc_port;
     struct agent_port platform_port;
     char *const *command; /* NULL-terminated; NULL without an application. */
@@ -27,3 +31,5 @@ struct agent_options {
 RC agent_options_parse(struct agent_options *out, int argc, char *const argv[], struct status *why);
 /* Returns true if the environment entry "NAME=value" is one of the agent's settings. */
 bool agent_is_setting(const char *entry);
+/* Returns true if --secrets-env lists the name of the environment entry "NAME=value". */
+bool agent_is_secret(const struct agent_options *o, const char *entry);

@@ -32,16 +32,17 @@ struct parent {
     const struct agent_options *options;
     struct agent_listeners listeners;
     struct agent_memory *memory;
-    sigset_t signals;    /* Blocked, and waited for. */
-    sigset_t first_mask; /* The original signal mask, for the application. */
-    int first_stdout;    /* The original stdout; -1 once the application has it. */
+    struct agent_secrets *secrets; /* NULL without --secrets-env. */
+    sigset_t signals;              /* Blocked, and waited for. */
+    sigset_t first_mask;           /* The original signal mask, for the application. */
+    int first_stdout;              /* The original stdout; -1 once the application has it. */
 
     pid_t agent;          /* 0: none runs. */
     uint64_t agent_at_ms; /* The actual or planned start time. */
     uint32_t pause_ms;
     pid_t application;
     uint64_t application_at_ms; /* Its latest start time, or NEVER. */
-    bool is_held;               /* The application is waiting for keys (--wait). */
+    bool is_held;               /* The application is waiting for keys or secrets. */
     bool is_over;
     int exit_code;
 };
@@ -83,24 +84,35 @@ static void start_agent(struct parent *p) {
     if (p->agent == 0) {
         drop_stdout(p);
         (void)close(p->listeners.lock_fd);
-        exit(agent_serve(p->options, &p->listeners, p->memory));
+        exit(agent_serve(p->options, &p->listeners, p->memory, p->secrets));
     }
     if (p->agent < 0) {
         plan_agent(p);
     }
 }
 
+static bool lacks_secrets(const struct parent *p) {
+    return p->secrets != NULL && !atomic_load(&p->secrets->is_complete);
+}
+
 static void start_application(struct parent *p) {
-    if (p->is_held) {
+    if (lacks_secrets(p)) {
+        LOG(ERROR, "agent.wait", "no secrets within --wait: %s is not started",
+            p->options->command[0]);
+        p->is_over = true;
+        p->exit_code = AGENT_EXIT_NOT_STARTED;
+        return;
+    }
+    if (p->is_held && p->secrets == NULL) {
         LOG(WARN, "agent.wait", "no keys within --wait: starting %s anyway",
             p->options->command[0]);
-        p->is_held = false;
     }
+    p->is_held = false;
     const pid_t child = fork_bound(SIGTERM);
     if (child == 0) {
         (void)dup2(p->first_stdout, STDOUT_FILENO);
         (void)pthread_sigmask(SIG_SETMASK, &p->first_mask, NULL);
-        agent_application_exec(p->options->command, p->listeners.path);
+        agent_application_exec(p->options, p->listeners.path, p->secrets);
     }
     if (child < 0) {
         p->application_at_ms = clock_mono_ms() + PAUSE_MS_MAX;
@@ -156,13 +168,20 @@ static bool asks_to_stop(int number) {
     return number == SIGTERM || number == SIGINT || number == SIGQUIT || is_hangup;
 }
 
+/* Keys are available. Lets the application start, unless it waits for secrets. */
+static void release(struct parent *p) {
+    if (p->is_held && !lacks_secrets(p)) {
+        p->application_at_ms = 0;
+        p->is_held = false;
+    }
+}
+
 static void take_signal(struct parent *p, const siginfo_t *info) {
     const int number = info->si_signo;
     if (number == SIGCHLD) {
         reap(p);
     } else if (number == AGENT_SIGNAL) {
-        p->application_at_ms = p->is_held ? 0 : p->application_at_ms;
-        p->is_held = false;
+        release(p);
     } else if (p->application != 0) {
         /* A signal from ourselves is a SIGPIPE from logging. */
         if (info->si_pid != getpid() && !has_reached(p->application, info)) {
@@ -208,9 +227,10 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
 }
 
 static void supervise(struct parent *p) {
-    p->is_held = p->options->command != NULL && p->options->wait_ms > 0;
-    p->application_at_ms =
-        p->options->command == NULL ? NEVER : clock_mono_ms() + p->options->wait_ms;
+    const struct agent_options *o = p->options;
+    p->is_held = o->command != NULL && (o->wait_ms > 0 || p->secrets != NULL);
+    const bool has_time_limit = o->command != NULL && (o->wait_ms > 0 || p->secrets == NULL);
+    p->application_at_ms = has_time_limit ? clock_mono_ms() + o->wait_ms : NEVER;
     while (!p->is_over) {
         watch_socket(p);
         if (p->agent == 0 && clock_mono_ms() >= p->agent_at_ms) {
@@ -245,7 +265,7 @@ static RC prepare(struct parent *p) {
     p->memory =
         mmap(NULL, sizeof(*p->memory), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ENSURE(p->memory != MAP_FAILED, NOMEM);
-    return OK;
+    return p->options->secret_names == NULL ? OK : agent_secrets_map(&p->secrets);
 }
 
 RC agent_parent_run(const struct agent_options *o, int *exit_code, struct status *why) {

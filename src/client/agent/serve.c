@@ -34,6 +34,7 @@ struct agent {
     int passed_fd; /* On its way to the platform's port. */
     /* The worker's. */
     struct agent_upstream upstream;
+    struct agent_fetch fetch;
     struct agent_relay relays[RELAY_COUNT];
     struct agent_platform_port platform;
     uv_prepare_t wiper;
@@ -88,6 +89,7 @@ static void start_upstream(void *ctx) {
     (void)uv_prepare_init(net_io_loop(a->platform.io), &a->wiper);
     (void)uv_prepare_start(&a->wiper, wipe_stack_cb);
     agent_upstream_start(&a->upstream, net_io_loop(a->platform.io));
+    agent_fetch_start(&a->fetch, net_io_loop(a->platform.io));
     tell_done(a);
 }
 
@@ -104,6 +106,7 @@ static void close_platform(void *ctx) {
 static void close_upstream(void *ctx) {
     struct agent *a = ctx;
     uv_close((uv_handle_t *)&a->wiper, NULL);
+    agent_fetch_close(&a->fetch);
     agent_upstream_close(&a->upstream, a, tell_done);
 }
 
@@ -180,7 +183,7 @@ static RC run(struct agent *a, const struct agent_listeners *listeners) {
 }
 
 int agent_serve(const struct agent_options *o, const struct agent_listeners *listeners,
-                struct agent_memory *memory) {
+                struct agent_memory *memory, struct agent_secrets *secrets) {
     LOG(INFO, "agent.start", "pid=%d version=%s", getpid(), novakms_version());
     /* A development node's secrets are in files anyway. */
     if (secret_harden_process().err != E_OK && o->where.dev_dir == NULL) {
@@ -188,6 +191,9 @@ int agent_serve(const struct agent_options *o, const struct agent_listeners *lis
             "keys in memory could be swapped to disk; raise the limit (ulimit -l unlimited)");
     }
     struct agent a = { .upstream = { .options = o, .memory = memory, .serving_cb = tell_parent } };
+    a.fetch = (struct agent_fetch){ .upstream = &a.upstream,
+                                    .secrets = secrets,
+                                    .complete_cb = tell_parent };
     struct rc rc = run(&a, listeners);
     if (rc.err != E_OK) {
         LOG(ERROR, "agent.fail", "err=%s at=%s:%d", err_name(rc.err), rc.file, rc.line);

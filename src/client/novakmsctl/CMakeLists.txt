@@ -1,9 +1,10 @@
 nova_module(ctl
   SOURCES backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c batch.c
     certificate.c commands.c condition.c fetch.c give.c input.c key.c named_key.c named_key_options.c
-    named_key_use.c nodes.c options.c output.c permit.c public_key.c recovery.c restore.c
-    salvage.c share_file.c witness.c
-  MODULES options libnovakms formats registry crypto base
+    named_key_use.c nodes.c options.c output.c owner.c owner_key.c permit.c
+    public_key.c recovery.c restore.c
+    salvage.c secret.c share_file.c signing.c witness.c
+  MODULES options libnovakms formats registry wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 
 nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)

@@ -52,7 +52,7 @@ static enum ctl_exit sign_pass(struct ctl_taker *t) {
         ctl_complain("backup needs the caller's key: --identity FILE.");
         return CTL_USAGE;
     }
-    if (t->o->permission != NULL && !ctl_read_permission(t->o->permission, &t->permission)) {
+    if (t->o->permission != NULL && !ctl_read_permission(t->o->permission, false, &t->permission)) {
         return CTL_USAGE;
     }
     enum ctl_exit code = ctl_claim_begin(t->client, &claim);

@@ -3,43 +3,19 @@
 #include "novakmsctl/backup_call.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "identity/keyfile.h"
 #include "libnovakms/raw.h"
 #include "novakms/v1/recovery.pb-c.h"
 #include "novakmsctl/output.h"
 
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u
-#define CONTRACT_RETRY_COUNT 40u
-#define CONTRACT_RETRY_MS 250
 
 /* ---- Calls ---- */
-
-static ProtobufCMessage *call(struct novakms *client, const struct client_raw *raw,
-                              struct novakms_result **result) {
-    enum novakms_code code = client_raw_call(client, raw, result);
-    /* If the owner is a contract, the node has to ask it first. */
-    for (unsigned i = 0; i < CONTRACT_RETRY_COUNT && code == NOVAKMS_UNAVAILABLE &&
-                         strstr((*result)->text, "being checked on chain") != NULL;
-         i++) {
-        (void)nanosleep(&(struct timespec){ .tv_nsec = CONTRACT_RETRY_MS * 1000000L }, NULL);
-        novakms_free(result);
-        code = client_raw_call(client, raw, result);
-    }
-    if (code != NOVAKMS_OK) {
-        return NULL;
-    }
-    const ProtobufCMethodDescriptor *method =
-        protobuf_c_service_descriptor_get_method_by_name(raw->service, raw->method);
-    const struct novakms_span bytes = (*result)->bytes;
-    return protobuf_c_message_unpack(method->output, NULL, bytes.len, bytes.ptr);
-}
 
 /* Sleeps REST_FACTOR times as long as the last call took, so that the node's other callers come
  * first. */
@@ -58,7 +34,7 @@ ProtobufCMessage *ctl_backup_call(struct novakms *client, const char *method,
                                     .request = request };
     rest(worked_us);
     uint64_t began_us = clock_mono_us();
-    ProtobufCMessage *answer = call(client, &raw, result);
+    ProtobufCMessage *answer = ctl_signed_call(client, &raw, result);
     worked_us = clock_mono_us() - began_us;
     return answer;
 }
@@ -70,7 +46,7 @@ ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakm
                                     .method = method,
                                     .request = request,
                                     .timeout_ms = ctl_transfer_timeout_ms(o) };
-    return call(client, &raw, result);
+    return ctl_signed_call(client, &raw, result);
 }
 
 bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
@@ -83,26 +59,13 @@ bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
 
 /* ---- Signatures ---- */
 
-void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s) {
-    novakms__v1__signed_until__init(&out->message);
-    out->message.until = until_unix_s;
-    out->message.signature = (ProtobufCBinaryData){ len, out->bytes };
-}
-
-bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out) {
-    struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
-    bool is_read = ctl_read_signature(o, &signature);
-    ctl_signed_set(out, signature.len, until_unix_s);
-    return is_read;
-}
-
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim) {
     const Novakms__V1__GetRecoveryRequest request = NOVAKMS__V1__GET_RECOVERY_REQUEST__INIT;
     const struct client_raw raw = { .service = &novakms__v1__recovery_service__descriptor,
                                     .method = "GetRecovery",
                                     .request = &request.base };
     struct novakms_result *result = NULL;
-    ProtobufCMessage *answer = call(client, &raw, &result);
+    ProtobufCMessage *answer = ctl_signed_call(client, &raw, &result);
     if (answer == NULL) {
         enum ctl_exit code = ctl_report(result);
         novakms_free(&result);
@@ -119,44 +82,16 @@ enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim
     return CTL_DONE;
 }
 
-bool ctl_can_sign(const struct ctl_options *o) {
-    return o->where.identity != NULL || o->where.dev_dir != NULL;
-}
-
 enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
                              struct ctl_signed *out) {
-    char path[PATH_MAX];
     char text[BACKUP_CLAIM_BYTES];
-    struct eth_signature signature = { 0 };
-    struct identity_keyfile keyfile = { 0 };
-    struct status why = { 0 };
-    int len = o->where.identity != NULL
-                  ? snprintf(path, sizeof(path), "%s", o->where.identity)
-                  : snprintf(path, sizeof(path), "%s/node.key", o->where.dev_dir);
-    if (len < 0 || (size_t)len >= sizeof(path)) {
-        ctl_complain("the path of the key file is too long.");
-        return CTL_USAGE;
-    }
-    struct rc rc = identity_keyfile_load_dev(&keyfile, path, o->where.dev_dir, &why);
-    if (rc.err == E_OK) {
-        const struct identity_signer signer = identity_keyfile_signer(&keyfile);
-        rc = signer.sign_text(signer.ctx, span_str(backup_claim_text(claim, text)), &signature);
-    }
-    identity_keyfile_close(&keyfile);
-    if (rc.err != E_OK) {
-        status_complete(&why, rc);
-        ctl_complain("%s.", why.text);
-        return CTL_OTHER;
-    }
-    memcpy(out->bytes, signature.bytes, sizeof(signature.bytes));
-    ctl_signed_set(out, sizeof(signature.bytes), claim->until_unix_s);
-    return CTL_DONE;
+    return ctl_sign_text(o, backup_claim_text(claim, text), claim->until_unix_s, out);
 }
 
 void ctl_claim_show(const struct backup_claim *claim) {
     char text[BACKUP_CLAIM_BYTES];
     (void)backup_claim_text(claim, text);
-    ctl_show_text_to_sign(text);
+    ctl_show_text_to_sign("KMSRegistry", text);
 }
 
 /* ---- Output ---- */

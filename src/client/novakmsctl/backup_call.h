@@ -4,29 +4,15 @@
 #pragma once
 
 #include "formats/backup_claim.h"
-#include "novakms/v1/backup.pb-c.h"
 #include "novakmsctl/backup.h"
-#include "registry/registry.h"
+#include "novakmsctl/signing.h"
 
-/* A signature in request form. It points into itself, so it must not move. */
-struct ctl_signed {
-    uint8_t bytes[REGISTRY_SIGNATURE_BYTES_MAX];
-    Novakms__V1__SignedUntil message;
-};
-/* Points the message at the first len bytes of out->bytes. */
-void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s);
-/* Reads --signature. Returns false after an error message. */
-bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out);
-/* Reads a file for --permission. Returns false after an error message. */
-bool ctl_read_permission(const char *path, struct ctl_signed *out);
 /* Initializes a claim with the chain id and with KMSRegistry's address, which it asks the node
  * for. */
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim);
-/* Signs a claim with the key of --identity or, with --dev-dir, the development node's key. */
+/* Signs a claim with ctl_sign_text. */
 enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
                              struct ctl_signed *out);
-/* Returns true if the options name such a key. */
-bool ctl_can_sign(const struct ctl_options *o);
 /* Prints a claim's text, for signing with another program. */
 void ctl_claim_show(const struct backup_claim *claim);
 
@@ -53,8 +39,3 @@ const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
                              char text[static CTL_SUMMARY_BYTES]);
 /* Shows progress on a terminal, rate-limited. The last call must have done == total. */
 void ctl_progress(const char *what, uint64_t done, uint64_t total);
-
-/* Returns a request field that borrows the bytes. Sending a request does not change them. */
-static inline ProtobufCBinaryData ctl_backup_bytes(struct span in) {
-    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
-}

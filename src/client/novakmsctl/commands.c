@@ -16,6 +16,7 @@
 #include "novakmsctl/input.h"
 #include "novakmsctl/named_key.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/owner.h"
 #include "novakmsctl/recovery.h"
 
 /* Exceeds any node's frame size, so that the node's own error message names its limit. */
@@ -448,6 +449,7 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_KEY_CREATE] = { ctl_key_create, IDENTITY_CALLS },
     [CTL_KEY_ROTATE] = { ctl_key_rotate, IDENTITY_CALLS },
     [CTL_KEY_DISABLE] = { ctl_key_disable, IDENTITY_CALLS },
+    [CTL_KEY_ENABLE] = { ctl_owner_key, IDENTITY_SIGNS },
     [CTL_KEY_SHOW] = { ctl_key_show, IDENTITY_CALLS },
     [CTL_KEY_LIST] = { ctl_key_list, IDENTITY_CALLS },
     [CTL_PUBLIC_KEY] = { ctl_public_key, IDENTITY_CALLS },
@@ -455,6 +457,9 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_ENCRYPT] = { ctl_encrypt, IDENTITY_CALLS },
     [CTL_DECRYPT] = { ctl_decrypt, IDENTITY_CALLS },
     [CTL_REWRAP] = { ctl_rewrap, IDENTITY_CALLS },
+    [CTL_SECRET_SET] = { ctl_secret_set, IDENTITY_SIGNS },
+    [CTL_SECRET_LIST] = { ctl_secret_list, IDENTITY_SIGNS },
+    [CTL_SECRET_DELETE] = { ctl_secret_delete, IDENTITY_SIGNS },
     [CTL_WHOAMI] = { run_whoami, IDENTITY_CALLS },
     [CTL_STATUS] = { run_status, IDENTITY_MAY_CALL },
     [CTL_NODES] = { run_nodes, IDENTITY_MAY_CALL },
@@ -468,6 +473,12 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
 static const struct remote *remote_of(const struct ctl_options *o) {
     /* Anonymous, because a node refuses the connection of an unregistered wallet. */
     static const struct remote published = { ctl_public_key, IDENTITY_SIGNS };
+    const bool manages_keys = o->command == CTL_KEY_CREATE || o->command == CTL_KEY_DISABLE ||
+                              o->command == CTL_KEY_SHOW || o->command == CTL_KEY_LIST;
+    if (manages_keys && (o->app_id != 0 || o->show_text || o->signature != NULL ||
+                         o->issued_unix_ms != 0 || o->permission != NULL)) {
+        return &remotes[CTL_KEY_ENABLE];
+    }
     return o->command == CTL_PUBLIC_KEY && o->app_id != 0 ? &published : &remotes[o->command];
 }
 

@@ -44,6 +44,9 @@ static const char *find_problem(const struct ctl_options *o) {
     if (o->command == CTL_KEY_DISABLE && o->key_version == 0) {
         return "key disable needs --version N, the newest version to disable.";
     }
+    if (o->command == CTL_KEY_ENABLE && o->key_version == 0) {
+        return "key enable needs --version N, the oldest version to enable.";
+    }
     if (o->command == CTL_VERIFY_STATEMENT &&
         (o->signer == NULL || o->app_id == 0 || o->name == NULL)) {
         return "verify-statement needs --signer 0x..., --app-id N and --name NAME. Never take them "

@@ -15,10 +15,10 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --without-text | --yes | --help | --) ;;
+        --json | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --without-text | --yes | --help | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
-        key | recovery) first="${COMP_WORDS[i]} " ;; # And its second word.
+        key | recovery | secret) first="${COMP_WORDS[i]} " ;; # And its second word.
         *)
             echo "$first${COMP_WORDS[i]}"
             return
@@ -55,7 +55,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "absent any" -- "$word")
         return
         ;;
-    --identity | --registry | --file | --out | --permission | --check | --unproven | backup | restore | \
+    --identity | --registry | --file | --env-file | --out | --permission | --check | --unproven | backup | restore | \
         --associated-data-file | verify-statement)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
@@ -74,9 +74,19 @@ _novakmsctl() {
         ;;
     key)
         if [ "$command" = "key " ]; then
-            mapfile -t COMPREPLY < <(compgen -W "create rotate disable show list" -- "$word")
+            mapfile -t COMPREPLY < <(compgen -W "create rotate disable enable show list" -- "$word")
             return
         fi
+        ;;
+    secret)
+        if [ "$command" = "secret " ]; then
+            mapfile -t COMPREPLY < <(compgen -W "set list delete" -- "$word")
+            return
+        fi
+        ;;
+    --scope)
+        mapfile -t COMPREPLY < <(compgen -W "secrets keys secrets,keys" -- "$word")
+        return
         ;;
     recovery)
         mapfile -t COMPREPLY < <(compgen -W "status fetch give resume" -- "$word")
@@ -84,7 +94,7 @@ _novakmsctl() {
         ;;
     --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
         --prefix | --limit | --lifetime | --app-id | --nonce | --until | --signature | --recipient | --chain-rpc | permit | \
-        --version | --from-version | --expected-public-key | --associated-data | --signer | --name)
+        --version | --from-version | --expected-public-key | --associated-data | --issued | --salt | --signer | --name)
         return
         ;;
     esac
@@ -93,7 +103,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
         local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit recovery"
-        commands+=" key public-key verify-statement sign encrypt decrypt rewrap"
+        commands+=" key public-key verify-statement sign encrypt decrypt rewrap secret"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

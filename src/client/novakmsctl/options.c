@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "crypto/named_key_id.h"
+#include "formats/permission.h"
 #include "novakmsctl/named_key_options.h"
 #include "novakmsctl/output.h"
 
@@ -22,11 +23,14 @@
     (BIT(KEY_CREATE) | BIT(KEY_ROTATE) | BIT(KEY_DISABLE) | BIT(KEY_SHOW) | BIT(KEY_LIST))
 #define CIPHERS (BIT(ENCRYPT) | BIT(DECRYPT) | BIT(REWRAP))
 #define KEY_USE (BIT(SIGN) | CIPHERS)
-#define NAMED (KEY_ADMIN | KEY_USE | BIT(PUBLIC_KEY))
-#define VERSIONED (BIT(KEY_DISABLE) | BIT(PUBLIC_KEY) | BIT(SIGN) | BIT(DECRYPT))
+#define SECRETS (BIT(SECRET_SET) | BIT(SECRET_LIST) | BIT(SECRET_DELETE))
+/* The commands that an application's owner can sign. */
+#define AS_OWNER ((KEY_ADMIN & ~BIT(KEY_ROTATE)) | BIT(KEY_ENABLE) | SECRETS)
+#define NAMED (KEY_ADMIN | BIT(KEY_ENABLE) | KEY_USE | BIT(PUBLIC_KEY))
+#define VERSIONED (BIT(KEY_DISABLE) | BIT(KEY_ENABLE) | BIT(PUBLIC_KEY) | BIT(SIGN) | BIT(DECRYPT))
 #define REMOTE                                                                                 \
     (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | \
-     BACKUPS)
+     BACKUPS | SECRETS)
 /* recovery give has its own rules for finding and verifying nodes. */
 #define ASKING (REMOTE | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
@@ -45,8 +49,10 @@ struct group {
 };
 
 static const struct group groups[] = {
-    { "key ", "create, rotate, disable, show or list",
+    { "key ", "create, rotate, disable, enable, show or list",
       "Commands for named keys, which are used inside the node and never leave it." },
+    { "secret ", "set, list or delete",
+      "Commands for an application's owner, who can store secrets but not read them." },
     { "recovery ", "status, fetch, give or resume",
       "Commands for custodians, whose shares together recover a lost master secret." },
 };
@@ -77,6 +83,8 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
     [CTL_KEY_ROTATE] = { "key rotate", "NAME", 1, 1, "Add a version to a named key." },
     [CTL_KEY_DISABLE] = { "key disable", "NAME --version N", 1, 1,
                           "Disable version N and all older ones. Only the owner can undo this." },
+    [CTL_KEY_ENABLE] = { "key enable", "NAME --version N", 1, 1,
+                         "As the owner, enable version N and all newer ones again." },
     [CTL_KEY_SHOW] = { "key show", "NAME", 1, 1, "Show a named key's type and versions." },
     [CTL_KEY_LIST] = { "key list", "", 0, 0, "List the named keys, one per line." },
     [CTL_PUBLIC_KEY] = { "public-key", "NAME", 1, 1,
@@ -90,6 +98,11 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
                       "Decrypt a ciphertext or an age file from standard input." },
     [CTL_REWRAP] = { "rewrap", "NAME", 1, 1,
                      "Re-encrypt a ciphertext from standard input with the newest version." },
+    [CTL_SECRET_SET] = { "secret set", "[NAME [VALUE | -]]", 0, 2,
+                         "As the owner, store VALUE, standard input (-), --file or --env-file." },
+    [CTL_SECRET_LIST] = { "secret list", "", 0, 0, "List the secrets, without their values." },
+    [CTL_SECRET_DELETE] = { "secret delete", "NAME...", 1, CTL_OPERAND_COUNT_MAX,
+                            "Delete secrets; a missing secret is not an error." },
     [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show the caller's identity as the node sees it." },
     [CTL_STATUS] = { "status", "", 0, 0, "Show the node's state. Needs no identity." },
     [CTL_NODES] = { "nodes", "", 0, 0, "List the cluster's members. Needs no identity." },
@@ -105,7 +118,8 @@ static const struct command commands[CTL_COMMAND_COUNT] = {
                       "Restore a whole backup after a recovery, or some or all KEYs of one "
                       "application." },
     [CTL_PERMIT] = { "permit", "WALLET", 1, 1,
-                     "As KMSRegistry's owner, let a wallet take backups, for 90 days at most." },
+                     "Let a wallet take backups, or act for an application's owner, for 90 days at "
+                     "most." },
     [CTL_RECOVERY_STATUS] = { "recovery status", "", 0, 0,
                               "Show the custodians and the progress of a recovery." },
     [CTL_RECOVERY_FETCH] = { "recovery fetch", "", 0, 0,
@@ -209,6 +223,10 @@ static bool parse_durability(const char *text, void *field) {
     return i < 3;
 }
 
+static bool parse_scope(const char *text, void *field) {
+    return permission_scope_read(text_setting(text), field).err == E_OK;
+}
+
 #define FIELD(name) offsetof(struct ctl_options, name)
 
 static const struct cli_option options[] = {
@@ -216,7 +234,7 @@ static const struct cli_option options[] = {
     CLI_IDENTITY_OPTION(REMOTE | OWNED,
                         "The caller's key file; for a custodian, the age identity."),
     { "format", "hex|base64|raw", NULL,
-      BIT(DERIVE) | BIT(PUT) | BIT(GET) | BIT(BATCH) | KEY_USE | BIT(PUBLIC_KEY) |
+      BIT(DERIVE) | BIT(PUT) | BIT(GET) | BIT(BATCH) | KEY_USE | BIT(PUBLIC_KEY) | BIT(SECRET_SET) |
           BIT(VERIFY_STATEMENT),
       parse_output_format, FIELD(format),
       "hex, base64 or raw; for a public key also pem, jwk or address",
@@ -236,8 +254,10 @@ static const struct cli_option options[] = {
     { "kdf", "nova-v1|nova-v2", "NOVAKMS_KDF", BIT(DERIVE) | BIT(BATCH), parse_kdf, FIELD(kdf),
       "nova-v1 or nova-v2",
       "The key derivation function. Default nova-v1; use nova-v2 for new keys." },
-    { "file", "FILE", NULL, BIT(PUT) | KEY_USE, cli_parse_text, FIELD(file), "a file",
-      "Take the value, or the input, from FILE." },
+    { "file", "FILE", NULL, BIT(PUT) | KEY_USE | BIT(SECRET_SET), cli_parse_text, FIELD(file),
+      "a file", "Take the value, or the input, from FILE." },
+    { "env-file", "FILE", NULL, BIT(SECRET_SET), cli_parse_text, FIELD(env_file), "a file",
+      "Store every entry of a .env file (- is standard input), with one signature." },
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT), parse_ttl, FIELD(ttl_ms),
       "a time with a unit of ms, s, m, h or d, at most 3650d",
       "When the value, or the permission, expires." },
@@ -292,16 +312,26 @@ static const struct cli_option options[] = {
       "Only keys that start with TEXT." },
     { "limit", "N", NULL, BIT(LIST), cli_parse_u64, FIELD(limit), "a number, 1 or more",
       "At most N keys. Default all." },
-    { "permission", "FILE", NULL, BIT(BACKUP), cli_parse_text, FIELD(permission), "a file",
-      "The file that permit wrote for --identity's wallet." },
+    { "permission", "FILE", NULL, BIT(BACKUP) | AS_OWNER, cli_parse_text, FIELD(permission),
+      "a file", "The file that permit wrote for --identity's wallet." },
     { "check", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(check), "",
       "Take no backup; have a node verify FILE." },
     { "unproven", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(unproven), "",
       "For a last survivor: write FILE.unproven, which may lack acknowledged writes." },
-    { "app-id", "N", NULL, BIT(RESTORE) | BIT(PUBLIC_KEY) | BIT(VERIFY_STATEMENT), cli_parse_u64,
-      FIELD(app_id), "a number from 1 to 18446744073709551615",
+    { "app-id", "N", NULL,
+      BIT(RESTORE) | BIT(PUBLIC_KEY) | BIT(VERIFY_STATEMENT) | BIT(PERMIT) | AS_OWNER,
+      cli_parse_u64, FIELD(app_id), "a number from 1 to 18446744073709551615",
       "The application. restore: only its keys, in a cluster that serves data. public-key: its "
-      "published key, without an identity." },
+      "published key, without an identity. key, secret, permit: act as its owner or a delegate." },
+    { "scope", "secrets,keys", NULL, BIT(PERMIT), parse_scope, FIELD(scope),
+      "secrets, keys or secrets,keys",
+      "What the wallet may manage for --app-id. Without it, the wallet may take backups." },
+    { "show-text", NULL, NULL, AS_OWNER, parse_flag, FIELD(show_text), "",
+      "Only show the text to sign with another program." },
+    { "issued", "N", NULL, AS_OWNER, cli_parse_u64, FIELD(issued_unix_ms),
+      "a time in Unix milliseconds", "With --signature: the time that --show-text printed." },
+    { "salt", "HEX", NULL, BIT(SECRET_SET), cli_parse_text, FIELD(salt), "32 hex digits",
+      "With --signature: the salt that --show-text printed." },
     { "recipient", "age1...", NULL, OWNED, cli_parse_text, FIELD(recipient), "an age recipient",
       "The custodian's public key, if the --identity file does not name it." },
     { "chain-rpc", "URL", NULL, BIT(RECOVERY_GIVE), parse_chain_rpc, FIELD(chain_rpc),
@@ -319,9 +349,9 @@ static const struct cli_option options[] = {
       "a number from 1 to 18446744073709551615", "Make a new text to sign for the same restore." },
     { "until", "N", NULL, BIT(PERMIT), cli_parse_u64, FIELD(until_unix_s), "a time in Unix seconds",
       "The expiry in the text that --signature signs." },
-    { "signature", "0x...", NULL, BIT(RESTORE) | BIT(PERMIT) | BIT(RECOVERY_RESUME), cli_parse_text,
-      FIELD(signature), "0x and hex digits",
-      "The signature of KMSRegistry's owner. Without it, the text to sign is shown." },
+    { "signature", "0x...", NULL, BIT(RESTORE) | BIT(PERMIT) | BIT(RECOVERY_RESUME) | AS_OWNER,
+      cli_parse_text, FIELD(signature), "0x and hex digits",
+      "The owner's signature of the text that the command has shown." },
 };
 #define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
 
@@ -361,7 +391,8 @@ static void print_help(void) {
     printf("  %-36s %s\n  %-36s %s\n", "--help", "Show this help, or a command's help.",
            "--version", "The version.");
     printf("\nexit status: 0 done, 2 usage, 3 not found, 4 permission, 5 unavailable, 1 other;\n"
-           "with --if-version, and when a named key is changed, also 6 condition failed, 7 outcome "
+           "with --if-version, and when a named key or a secret is changed, also 6 condition "
+           "failed, 7 outcome "
            "unknown.\n"
            "Times have a unit: ms, s, m, h, d. \"--\" ends the options.\n");
 }
@@ -429,11 +460,11 @@ struct walk {
     const struct group *group; /* The first of a command's two words, or NULL. */
 };
 
-/* Reports an unknown option. After put it may be a secret value, so it is not echoed. */
+/* Reports an unknown option. After put or secret set it may be a secret value, so it is not echoed. */
 static void refuse_option(const struct walk *w, const struct ctl_options *out) {
     const char *text = w->line.argv[w->line.at];
     size_t len = text[1] == '-' ? strcspn(text, "=") : 2;
-    if (w->has_command && out->command == CTL_PUT) {
+    if (w->has_command && (out->command == CTL_PUT || out->command == CTL_SECRET_SET)) {
         ctl_complain(
             "argument %d begins with - and is not an option; write -- before a value that does.",
             w->line.at);

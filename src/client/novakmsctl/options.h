@@ -33,6 +33,7 @@ enum ctl_command {
     CTL_KEY_CREATE,
     CTL_KEY_ROTATE,
     CTL_KEY_DISABLE,
+    CTL_KEY_ENABLE,
     CTL_KEY_SHOW,
     CTL_KEY_LIST,
     CTL_PUBLIC_KEY,
@@ -41,6 +42,9 @@ enum ctl_command {
     CTL_ENCRYPT,
     CTL_DECRYPT,
     CTL_REWRAP,
+    CTL_SECRET_SET,
+    CTL_SECRET_LIST,
+    CTL_SECRET_DELETE,
     CTL_WHOAMI,
     CTL_STATUS,
     CTL_NODES,
@@ -136,6 +140,13 @@ struct ctl_options {
     bool is_public;
     bool is_digest;
     bool der;
+
+    /* For an application's owner. */
+    const char *env_file;
+    unsigned scope; /* As in struct permission; 0: not given. */
+    bool show_text;
+    uint64_t issued_unix_ms;
+    const char *salt;
 };
 
 /* Parses argv and the environment. Returns true if the command in *out is to be run. Otherwise it

@@ -387,12 +387,12 @@ static enum ctl_exit exit_of(enum novakms_code code) {
     return CTL_OTHER;
 }
 
-void ctl_show_text_to_sign(const char *text) {
-    printf("The owner of KMSRegistry signs this text:\n\n    %s\n\n"
+void ctl_show_text_to_sign(const char *owned, const char *text) {
+    printf("The owner of %s signs this text:\n\n    %s\n\n"
            "    cast wallet sign --ledger '%s'\n"
            "    cast wallet sign --interactive '%s'    # asks for the private key\n\n"
            "A multisig or another contract signs it as a message (EIP-1271).\n\n",
-           text, text, text);
+           owned, text, text, text);
 }
 
 bool ctl_read_signature(const struct ctl_options *o, struct writer *signature) {

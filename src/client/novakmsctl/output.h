@@ -74,8 +74,8 @@ bool ctl_read_text(const char *what, struct novakms_span text, enum ctl_format f
  * leave a carriage return after their last word. */
 const char *ctl_path(const char *text, char path[static PATH_MAX]);
 
-/* Shows a text that KMSRegistry's owner signs with another program. */
-void ctl_show_text_to_sign(const char *text);
+/* Shows a text that the owner of `owned` signs with another program. */
+void ctl_show_text_to_sign(const char *owned, const char *text);
 /* Appends the bytes of --signature. Returns false after an error message. */
 bool ctl_read_signature(const struct ctl_options *o, struct writer *signature);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The permit command, and the format of its file: the expiry in Unix seconds, a space, and the
- * signature in hex. */
+/* The permit command, and the format of its file: the expiry in Unix seconds, for an application
+ * the scope, and the signature in hex, separated by spaces. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -11,8 +11,9 @@
 #include "base/text.h"
 #include "novakmsctl/backup_call.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/owner.h"
 
-#define LINE_BYTES (20 + 3 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
+#define LINE_BYTES (20 + 32 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
 /* Leaves room for wrapped lines. */
 #define FILE_BYTES_MAX (LINE_BYTES + 2048)
 
@@ -28,6 +29,13 @@ static RC parse_permission(struct writer *buffer, struct span text, struct ctl_s
     }
     ENSURE(text_next(&text, &number), MALFORMED);
     TRY(bytes_parse_decimal(number, UINT64_MAX, &until_unix_s));
+    struct span after_scope = text;
+    struct span scope = SPAN_EMPTY;
+    if (text_next(&after_scope, &scope) && permission_scope_read(scope, &out->scope).err == E_OK) {
+        text = after_scope;
+    } else {
+        out->scope = 0;
+    }
     const char *hex_why = NULL;
     TRY(text_read_hex(text_trim(text), &signature, &hex_why));
     ENSURE(signature.len > 0, MALFORMED);
@@ -35,7 +43,7 @@ static RC parse_permission(struct writer *buffer, struct span text, struct ctl_s
     return OK;
 }
 
-bool ctl_read_permission(const char *path, struct ctl_signed *out) {
+bool ctl_read_permission(const char *path, bool is_for_app, struct ctl_signed *out) {
     uint8_t bytes[FILE_BYTES_MAX];
     struct writer buffer = { bytes, 0, sizeof(bytes) };
     struct span text = SPAN_EMPTY;
@@ -50,6 +58,13 @@ bool ctl_read_permission(const char *path, struct ctl_signed *out) {
                      path);
         return false;
     }
+    if ((out->scope != 0) != is_for_app) {
+        ctl_complain("%s is a permission for %s; this command needs one that `novakmsctl permit` "
+                     "wrote %s --app-id.",
+                     path, is_for_app ? "backups" : "an application",
+                     is_for_app ? "with" : "without");
+        return false;
+    }
     return true;
 }
 
@@ -58,7 +73,8 @@ bool ctl_read_permission(const char *path, struct ctl_signed *out) {
 static enum ctl_exit print_permission(const struct ctl_options *o, const struct ctl_signed *given) {
     char text[LINE_BYTES];
     const struct span signature = { given->bytes, given->message.signature.len };
-    char *hex = text + snprintf(text, sizeof(text), "%" PRIu64 " 0x", given->message.until);
+    char *hex = text + snprintf(text, sizeof(text), "%" PRIu64 " %s%s0x", given->message.until,
+                                permission_scope_name(o->scope), o->scope == 0 ? "" : " ");
     hex_encode(signature, hex);
     hex[2 * signature.len] = '\n';
     const struct novakms_span line = { text, (size_t)(hex - text) + 2 * signature.len + 1 };
@@ -75,55 +91,77 @@ static enum ctl_exit print_permission(const struct ctl_options *o, const struct 
                                     ctl_json_u64(given->message.until)));
 }
 
-static enum ctl_exit show_text(const struct ctl_options *o, const struct backup_claim *claim) {
-    char text[BACKUP_CLAIM_BYTES];
+static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_app *app,
+                               const char *text, uint64_t until_unix_s) {
     if (o->json) {
-        return ctl_json_print(json_pack("{s:s,s:o}", "text", backup_claim_text(claim, text),
-                                        "until", ctl_json_u64(claim->until_unix_s)));
+        return ctl_json_print(
+            json_pack("{s:s,s:o}", "text", text, "until", ctl_json_u64(until_unix_s)));
     }
-    ctl_claim_show(claim);
+    if (app->id == 0) {
+        ctl_show_text_to_sign("KMSRegistry", text);
+    } else {
+        ctl_app_show_text(app, text);
+    }
     printf("Nothing is written yet. Repeat this command with --until %" PRIu64
            " --signature 0x... to write\nthe file for --permission. It holds the line \"%" PRIu64
-           " 0x...\".\n",
-           claim->until_unix_s, claim->until_unix_s);
+           " %s%s0x...\".\n",
+           until_unix_s, until_unix_s, permission_scope_name(o->scope), o->scope == 0 ? "" : " ");
     return CTL_DONE;
 }
 
-static bool read_claim(const struct ctl_options *o, struct backup_claim *claim) {
+static bool read_terms(const struct ctl_options *o, struct permission *out) {
     uint64_t now_unix_s = clock_unix_ms() / 1000;
-    uint64_t span_s = o->ttl_ms == 0 ? BACKUP_PERMISSION_S_MAX : o->ttl_ms / 1000;
-    claim->right = BACKUP_PERMIT;
-    claim->until_unix_s = o->until_unix_s != 0 ? o->until_unix_s : now_unix_s + span_s;
-    if (text_read_wallet(text_setting(o->operands[0]), &claim->wallet).err != E_OK ||
-        span_s > BACKUP_PERMISSION_S_MAX) {
+    uint64_t span_s = o->ttl_ms == 0 ? PERMISSION_S_MAX : o->ttl_ms / 1000;
+    out->until_unix_s = o->until_unix_s != 0 ? o->until_unix_s : now_unix_s + span_s;
+    if (text_read_wallet(text_setting(o->operands[0]), &out->delegate).err != E_OK ||
+        span_s > PERMISSION_S_MAX) {
         ctl_complain("permit needs a wallet, 0x and 40 hex digits, and a --ttl of at most 90d.");
     } else if (o->signature != NULL && o->until_unix_s == 0) {
         ctl_complain("--signature needs --until, the number at the end of the signed text.");
-    } else if (claim->until_unix_s < now_unix_s ||
-               claim->until_unix_s - now_unix_s > BACKUP_PERMISSION_S_MAX) {
+    } else if (out->until_unix_s < now_unix_s ||
+               out->until_unix_s - now_unix_s > PERMISSION_S_MAX) {
         ctl_complain("--until must be a time in Unix seconds within the next 90 days.");
+    } else if (o->app_id != 0 && o->scope == 0) {
+        ctl_complain("--app-id needs --scope secrets, keys or secrets,keys.");
     } else {
         return true;
     }
     return false;
 }
 
-enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
-    struct backup_claim claim;
-    struct ctl_signed given;
+/* Finds the application that the permission is for. For backups, it only sets kms_registry. */
+static enum ctl_exit find_subject(const struct ctl_options *o, struct novakms *client,
+                                  struct ctl_app *out) {
+    if (o->scope != 0) {
+        return ctl_app_find(o, client, out);
+    }
+    struct backup_claim claim = { 0 };
     enum ctl_exit code = ctl_claim_begin(client, &claim);
+    *out = (struct ctl_app){ .kms_registry = claim.kms_registry };
+    return code;
+}
+
+enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
+    struct permission permission = { .chain_id = client_chain_id(client), .scope = o->scope };
+    struct ctl_app app = { 0 };
+    struct ctl_signed given;
+    char text[PERMISSION_TEXT_BYTES];
+    enum ctl_exit code = find_subject(o, client, &app);
     if (code != CTL_DONE) {
         return code;
     }
-    if (!read_claim(o, &claim)) {
+    if (!read_terms(o, &permission)) {
         return CTL_USAGE;
     }
+    permission.kms_registry = app.kms_registry;
+    permission.app_id = app.id;
+    (void)permission_text(&permission, text);
     if (o->signature != NULL) {
-        code = ctl_signed_read(o, claim.until_unix_s, &given) ? CTL_DONE : CTL_USAGE;
+        code = ctl_signed_read(o, permission.until_unix_s, &given) ? CTL_DONE : CTL_USAGE;
     } else if (ctl_can_sign(o)) {
-        code = ctl_claim_sign(o, &claim, &given);
+        code = ctl_sign_text(o, text, permission.until_unix_s, &given);
     } else {
-        return show_text(o, &claim);
+        return show_text(o, &app, text, permission.until_unix_s);
     }
     return code == CTL_DONE ? print_permission(o, &given) : code;
 }

@@ -327,14 +327,14 @@ static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_nod
         printf("This accepts that the takeover loses data (");
         ctl_print_text(stdout, state->takeover_loss);
         printf("); /status lists it by application. ");
-        ctl_show_text_to_sign(text);
+        ctl_show_text_to_sign("KMSRegistry", text);
         printf(
             "and `novakmsctl recovery resume --signature 0x...` then lets the takeover finish.\n");
         return CTL_DONE;
     }
     print_data(find_most_data(nodes));
     printf("Resume only if there is no backup to restore. ");
-    ctl_show_text_to_sign(text);
+    ctl_show_text_to_sign("KMSRegistry", text);
     printf(
         "Then `novakmsctl recovery resume --signature 0x...` serves that data, and reports every "
         "other key as absent.\n");

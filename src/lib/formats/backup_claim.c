@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds the texts that are signed to take, permit and restore backups (backup_claim.h). */
+/* Builds the texts that are signed to take and restore backups (backup_claim.h). */
 #include "formats/backup_claim.h"
 
 #include <inttypes.h>
@@ -81,10 +81,6 @@ static void write_subject(const struct backup_claim *claim, char subject[static 
     case BACKUP_TAKE:
         subject[0] = '\0';
         break;
-    case BACKUP_PERMIT:
-        subject[0] = ':';
-        (void)wallet_format(&claim->wallet, subject + 1);
-        break;
     case BACKUP_RESTORE_1:
         hex_encode((struct span){ claim->terms.id, sizeof(claim->terms.id) }, id);
         (void)snprintf(subject, SUBJECT_BYTES, ":%s:%" PRIu64, id, claim->terms.app_id);
@@ -98,7 +94,6 @@ static void write_subject(const struct backup_claim *claim, char subject[static 
 const char *backup_claim_text(const struct backup_claim *claim,
                               char text[static BACKUP_CLAIM_BYTES]) {
     static const char *const names[] = { [BACKUP_TAKE] = "Backup:v1",
-                                         [BACKUP_PERMIT] = "BackupPermission:v1",
                                          [BACKUP_RESTORE_1] = "Restore:v1",
                                          [BACKUP_RESTORE] = "Restore:v2" };
     char registry[WALLET_TEXT_BYTES];

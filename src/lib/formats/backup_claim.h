@@ -1,19 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The texts that are signed to take a backup, to permit another wallet to take backups, and to restore
- * a backup. Each is a one-line personal message (EIP-191); docs/operators/backup.md lists them. novakmsctl
- * builds a text to sign it, and the node builds the same text to verify the signature. Pure, any thread. */
+/* The texts that are signed to take and to restore a backup. Each is a one-line personal message
+ * (EIP-191); docs/operators/backup.md lists them. novakmsctl builds a text to sign it, and the node builds
+ * the same text to verify the signature. Pure, any thread. */
 #pragma once
 
 #include "base/wallet.h"
 #include "formats/backup.h"
 
-#define BACKUP_PASS_S_MAX (2u * 86400)
-#define BACKUP_PERMISSION_S_MAX (90u * 86400)
 #define BACKUP_HOLD_BYTES 16
 
 enum backup_right {
     BACKUP_TAKE,
-    BACKUP_PERMIT,
     BACKUP_RESTORE_1, /* Deprecated: it names only the file's id and the application. */
     BACKUP_RESTORE,
 };
@@ -53,7 +50,6 @@ struct backup_claim {
     enum backup_right right;
     uint64_t chain_id;
     struct wallet kms_registry;
-    struct wallet wallet;      /* For BACKUP_PERMIT: the wallet that may take backups. */
     struct backup_terms terms; /* Of a restore. */
     uint64_t until_unix_s;
 };

@@ -411,6 +411,33 @@ static RC ops_check_signature(struct registry *registry, const struct registry_s
     return chain_check_signature(self_of(registry)->chain, what, why);
 }
 
+static RC read_app(struct chain *chain, uint64_t app_id, struct registry_app *out,
+                   struct status *why) {
+    const struct chain_want want = chain_want_app(app_id);
+    struct abi_app app;
+    struct span data = SPAN_EMPTY;
+    TRY(chain_refresh_head(chain, false, why));
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    TRY(read_one(chain, &reads, &want, &data, why));
+    struct rc rc = abi_decode_app(data, &app, why);
+    if (rc.err == E_OK && app.id != 0 && app.id != app_id) {
+        rc = FAIL(why, MALFORMED, "the app has a different id");
+    }
+    if (rc.err != E_OK) {
+        return chain_refuse(chain, rc, want.function, why);
+    }
+    *out = (struct registry_app){ .is_found = app.id != 0,
+                                  .is_revoked = app.status == AUTH_APP_REVOKED,
+                                  .owner.wallet = app.owner };
+    out->owner.may_be_contract = out->is_found && chain_may_be_contract(chain, &app.owner);
+    return OK;
+}
+
+static RC ops_read_app(struct registry *registry, uint64_t app_id, struct registry_app *out,
+                       struct status *why) {
+    return read_app(self_of(registry)->chain, app_id, out, why);
+}
+
 static void ops_close(struct registry *registry) {
     chain_close(&self_of(registry)->chain);
     free(self_of(registry));
@@ -443,7 +470,8 @@ RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
 
 RC registry_chain_init(struct registry **out, const struct registry_chain_cfg *cfg,
                        struct status *why) {
-    static const struct registry_ops ops = { ops_read, ops_close, ops_check_signature };
+    static const struct registry_ops ops = { ops_read, ops_close, ops_check_signature,
+                                             ops_read_app };
     *out = NULL;
     *why = (struct status){ 0 };
     struct chain_registry *self = calloc(1, sizeof(*self));

@@ -43,10 +43,12 @@ RC chain_check_signature(struct chain *chain, const struct registry_signed *what
     const json_t *value = NULL;
     TRY(encode(what, &data));
     TRY(chain_refresh_head(chain, false, why));
-    TRY(jsonrpc_batch_add(&batch, "eth_call",
-                          json_pack("[{s:s, s:o}, o]", "to", wallet_format(&what->contract, to),
-                                    "data", jsonrpc_data_json(writer_span(&data)),
-                                    jsonrpc_quantity_json(chain->head.number))));
+    TRY(jsonrpc_batch_add(
+        &batch, "eth_call",
+        json_pack("[{s:s, s:o, s:o*}, o]", "to", wallet_format(&what->contract, to), "data",
+                  jsonrpc_data_json(writer_span(&data)), "gas",
+                  what->gas_max == 0 ? NULL : jsonrpc_quantity_json(what->gas_max),
+                  jsonrpc_quantity_json(chain->head.number))));
     TRY(chain_send(chain, &batch, why));
     struct rc rc = jsonrpc_batch_result(&batch, 0, &value, why); /* DENIED for a revert. */
     if (rc.err != E_OK) {

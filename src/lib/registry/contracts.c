@@ -75,6 +75,7 @@ RC abi_decode_app(struct span data, struct abi_app *out, struct status *why) {
     *out = (struct abi_app){ .id = v[ID].number,
                              .latest_version_id = v[LATEST].number,
                              .status = (enum auth_app_status)v[STATUS].number };
+    take_wallet(v[OWNER].bytes, &out->owner);
     return s.value_rc;
 }
 

@@ -37,6 +37,7 @@ extern const char *const abi_contract_errors[];
 /* The fields of NovaAppRegistry's App and AppVersion that are used. */
 struct abi_app {
     uint64_t id;
+    struct wallet owner;
     uint64_t latest_version_id;
     enum auth_app_status status; /* AUTH_APP_STATUS_COUNT for an unknown status. */
 };

@@ -195,6 +195,14 @@ static RC file_read(struct registry *registry, const struct registry_reading *re
     return reading->listing == NULL ? OK : list_members(self, reading->listing);
 }
 
+static RC file_read_app(struct registry *registry, uint64_t app_id, struct registry_app *out,
+                        struct status *why) {
+    struct file_registry *self = self_of(registry);
+    TRY(refresh(self, why));
+    registry_file_find_app(&self->data, app_id, out);
+    return OK;
+}
+
 static void file_close(struct registry *registry) {
     struct file_registry *self = self_of(registry);
     registry_file_data_close(&self->data);
@@ -205,7 +213,9 @@ static void file_close(struct registry *registry) {
 
 RC registry_file_init(struct registry **out, const struct registry_file_cfg *cfg,
                       struct status *why) {
-    static const struct registry_ops ops = { .read = file_read, .close = file_close };
+    static const struct registry_ops ops = { .read = file_read,
+                                             .close = file_close,
+                                             .read_app = file_read_app };
     *out = NULL;
     *why = (struct status){ 0 };
     struct file_registry *self = calloc(1, sizeof(*self));

@@ -55,7 +55,7 @@ static const struct field app_fields[] = {
     { "id", KIND_ID, true, AT(instance.app_id) },
     { "status", KIND_STATUS, true, AT(status) },
     { "latestVersionId", KIND_U64, false, AT(latest_version_id) },
-    { "owner", KIND_ADDRESS, false, NOWHERE },
+    { "owner", KIND_ADDRESS, false, AT(owner) },
     { "teeArch", KIND_BYTES32, false, NOWHERE },
     { "dappContract", KIND_ADDRESS, false, NOWHERE },
     { "metadataUri", KIND_TEXT, false, NOWHERE },
@@ -567,6 +567,16 @@ void registry_file_find(const struct registry_file_data *data, const struct wall
     out->found = false;
     if (record != NULL) {
         fill_facts(data, record, out);
+    }
+}
+
+void registry_file_find_app(const struct registry_file_data *data, uint64_t app_id,
+                            struct registry_app *out) {
+    const struct registry_file_record *app = find_app(data, app_id);
+    *out = (struct registry_app){ .is_found = app != NULL };
+    if (app != NULL) {
+        out->is_revoked = app->status == AUTH_APP_REVOKED;
+        out->owner.wallet = app->owner;
     }
 }
 

@@ -18,6 +18,7 @@ struct registry_file_index {
  * instance.version_id. */
 struct registry_file_record {
     struct auth_instance instance;
+    struct wallet owner; /* Of an app. */
     uint64_t latest_version_id;
     uint32_t status; /* A value of the app, version or instance status enum. */
 };
@@ -48,6 +49,9 @@ void registry_file_data_close(struct registry_file_data *data);
 /* Looks up a wallet. out->found is false if it has no instance. Does not set as_of_mono_ms. */
 void registry_file_find(const struct registry_file_data *data, const struct wallet *wallet,
                         struct auth_facts *out);
+/* Looks up an app. out->is_found is false if there is none. */
+void registry_file_find_app(const struct registry_file_data *data, uint64_t app_id,
+                            struct registry_app *out);
 /* Writes the facts of instance idx, in order of id, except as_of_mono_ms. Returns the instance,
  * borrowed from data; its status is valid only in *out. */
 const struct auth_instance *registry_file_instance_at(const struct registry_file_data *data,

@@ -60,12 +60,21 @@ struct registry_signed {
     uint8_t hash[32];
     uint8_t signature[REGISTRY_SIGNATURE_BYTES_MAX];
     size_t signature_len;
+    uint64_t gas_max; /* 0: the server's limit. */
 };
 
 /* An account whose signatures are checked. */
 struct registry_signer {
     struct wallet wallet;
     bool may_be_contract; /* False: it is known to have no code. */
+    bool owns_app;        /* Anybody can create an app, so these checks have a separate budget. */
+};
+
+/* What the registry records about an app's owner. */
+struct registry_app {
+    bool is_found;
+    bool is_revoked;
+    struct registry_signer owner; /* The wallet is zero if a registry file names no owner. */
 };
 
 struct registry;
@@ -80,6 +89,9 @@ struct registry_ops {
      * contracts. */
     RC(*check_signature)
     (struct registry *registry, const struct registry_signed *what, struct status *why);
+    /* Looks up an app. An unknown app is OK, with is_found false. */
+    RC(*read_app)
+    (struct registry *registry, uint64_t app_id, struct registry_app *out, struct status *why);
 };
 
 /* The first member of a source's own struct. */

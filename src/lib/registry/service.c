@@ -12,7 +12,6 @@
 #include "base/clock.h"
 #include "base/default.h"
 #include "base/threads.h"
-#include "crypto/eth.h"
 #include "registry/service_state.h"
 
 #define CFG_MS_MAX 86400000u
@@ -361,21 +360,6 @@ static void locked_answer_failed(struct registry_service *service) {
     }
 }
 
-/* Returns false if no signature waits for its contract. */
-static bool locked_check_signature(struct registry_service *service) {
-    struct registry_check *check = registry_checks_next(&service->checks);
-    struct status why = { 0 };
-    if (check == NULL) {
-        return false;
-    }
-    (void)pthread_mutex_unlock(&service->lock);
-    struct rc rc = service->source->ops->check_signature(service->source, &check->what, &why);
-    status_complete(&why, rc);
-    (void)pthread_mutex_lock(&service->lock);
-    registry_check_finish(check, rc, &why, clock_mono_ms());
-    return true;
-}
-
 static void locked_step(struct registry_service *service) {
     uint64_t now_ms = clock_mono_ms();
     uint64_t ready_ms = locked_ready_ms(service);
@@ -387,7 +371,7 @@ static void locked_step(struct registry_service *service) {
         locked_answer_failed(service);
     } else if (ready_ms <= now_ms) {
         locked_read(service, false);
-    } else if (!locked_check_signature(service)) {
+    } else if (!registry_service_check_next(service)) {
         threads_wait_until(&service->wake, &service->lock,
                            ready_ms < service->round_ms ? ready_ms : service->round_ms);
     }
@@ -453,6 +437,8 @@ RC registry_service_init(struct registry_service **out, struct registry **source
     status_set(&service->members_failure, STATUS_UNAVAILABLE, "it has not been read yet");
     TRY(memory_init(service));
     registry_checks_init(&service->checks, clock_mono_ms());
+    registry_checks_init(&service->app_checks, clock_mono_ms());
+    service->app_checks.app_refresh_ms = service->cfg.refresh_ms;
     service->source = *source;
     struct rc rc = thread_init(service);
     if (rc.err != E_OK) {
@@ -615,32 +601,6 @@ void registry_service_silent(struct registry_service *service, struct registry_s
     (void)pthread_mutex_lock(&service->lock);
     *out = service->silent;
     (void)pthread_mutex_unlock(&service->lock);
-}
-
-static bool is_signed_by_key(const struct wallet *wallet, struct span text, struct span signature) {
-    struct eth_signature copy;
-    struct wallet signer;
-    return signature.len == sizeof(copy.bytes) &&
-           span_copy(signature, copy.bytes, sizeof(copy.bytes)).err == E_OK &&
-           eth_recover_message(text, &copy, &signer).err == E_OK && wallet_equal(&signer, wallet);
-}
-
-RC registry_service_verify(struct registry_service *service, const struct registry_signer *signer,
-                           struct span text, struct span signature, struct status *why) {
-    ENSURE(!wallet_is_zero(&signer->wallet), DENIED);
-    if (is_signed_by_key(&signer->wallet, text, signature)) {
-        return OK;
-    }
-    ENSURE(signer->may_be_contract && service->source->ops->check_signature != NULL, DENIED);
-    ENSURE(signature.len > 0 && signature.len <= REGISTRY_SIGNATURE_BYTES_MAX, DENIED);
-    struct registry_signed what = { .contract = signer->wallet, .signature_len = signature.len };
-    eth_hash_message(text, what.hash);
-    memcpy(what.signature, signature.ptr, signature.len);
-    (void)pthread_mutex_lock(&service->lock);
-    struct rc rc = registry_checks_ask(&service->checks, &what, clock_mono_ms(), why);
-    (void)pthread_cond_signal(&service->wake);
-    (void)pthread_mutex_unlock(&service->lock);
-    return rc;
 }
 
 void registry_service_stats(struct registry_service *service, struct registry_service_stats *out) {

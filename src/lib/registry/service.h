@@ -79,6 +79,11 @@ void registry_service_hear(struct registry_service *service, const struct wallet
 /* Copies the instances of the latest member list that have been silent for a long time. */
 void registry_service_silent(struct registry_service *service, struct registry_silent *out);
 
+/* Looks up an app, whose id must not be 0. The result was read within twice refresh_ms. Never blocks: while the
+ * app is being read, it returns UNAVAILABLE with *why, and the client retries. Safe for input from
+ * unauthenticated clients (registry/signatures.h). */
+RC registry_service_app(struct registry_service *service, uint64_t app_id, struct registry_app *out,
+                        struct status *why);
 /* Returns OK if the signer has signed the text as a personal message (EIP-191), with its key or, as a
  * contract, by EIP-1271; DENIED if not. Never blocks: while a contract is being asked, it returns UNAVAILABLE
  * with *why, and the client retries. Safe for input from unauthenticated clients (registry/signatures.h).

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The state of the registry service. Private to service.c. */
+/* The state of the registry service. Private to service.c and service_owner.c. */
 #pragma once
 
 #include <pthread.h>
@@ -65,6 +65,12 @@ struct registry_service {
     struct status members_failure; /* OK if the last read succeeded. */
     struct registry_living living;
     struct registry_silent silent;
-    struct registry_checks checks;
+    struct registry_checks checks;     /* For KMSRegistry's owner. */
+    struct registry_checks app_checks; /* For the owners of apps. */
+    uint64_t apps_paid_until_ms;       /* The time budget of app_checks. */
     struct registry_service_stats stats;
 };
+
+/* Makes one pending check. The registry thread calls it with the lock held, which it releases meanwhile.
+ * Returns false if no check is pending. */
+bool registry_service_check_next(struct registry_service *service);

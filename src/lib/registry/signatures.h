@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Signatures by contracts (EIP-1271): the checks that wait for the chain, and their recent results. Any
+/* What verifying an owner's signature needs from the chain: who owns an app, and whether a contract accepts a
+ * signature (EIP-1271). Holds the checks that wait for the chain, and their recent results. Any
  * unauthenticated client can ask for a check, so new checks have a budget. Pure. The registry service's lock
  * guards it. */
 #pragma once
@@ -19,7 +20,10 @@
 
 struct registry_check {
     struct registry_signed what;
-    bool is_pending;   /* It waits for the chain; `what` does not change meanwhile. */
+    uint64_t app_id;         /* Not 0: instead of checking `what`, look up this app. */
+    uint32_t refresh_ms;     /* Of an app. Its result expires after twice this time. */
+    struct registry_app app; /* With E_OK. */
+    bool is_pending;   /* It waits for the chain; `what` and app_id do not change meanwhile. */
     enum err result;   /* E_OK, E_DENIED or E_UNAVAILABLE; valid before until_ms. */
     uint64_t until_ms; /* Monotonic, like the next. */
     uint64_t refresh_at_ms;
@@ -31,6 +35,7 @@ struct registry_checks {
     struct auth_bucket budget;
     struct registry_check at[REGISTRY_CHECK_COUNT];
     size_t turn;
+    uint32_t app_refresh_ms; /* The owner sets it after init, if it looks up apps. */
 };
 
 void registry_checks_init(struct registry_checks *checks, uint64_t now_ms);
@@ -38,8 +43,12 @@ void registry_checks_init(struct registry_checks *checks, uint64_t now_ms);
  * UNAVAILABLE with *why. Copies *what. */
 RC registry_checks_ask(struct registry_checks *checks, const struct registry_signed *what,
                        uint64_t now_ms, struct status *why);
-/* Returns a pending check, or NULL. Its `what` may be read without the lock until registry_check_finish. */
+/* Like registry_checks_ask, for an app, whose id must not be 0. Returns OK with *out, or UNAVAILABLE. */
+RC registry_checks_ask_app(struct registry_checks *checks, uint64_t app_id, uint64_t now_ms,
+                           struct registry_app *out, struct status *why);
+/* Returns a pending check, or NULL. Its app_id and `what` may be read without the lock until registry_check_finish. */
 struct registry_check *registry_checks_next(struct registry_checks *checks);
-/* Stores the result of registry_ops.check_signature. */
+/* Stores the result of registry_ops.check_signature or read_app. For an app that was read, the caller sets
+ * check->app. */
 void registry_check_finish(struct registry_check *check, struct rc rc, const struct status *why,
                            uint64_t now_ms);

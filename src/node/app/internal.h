@@ -20,6 +20,7 @@
 #include "service/backup_service.h"
 #include "service/kms.h"
 #include "service/node_service.h"
+#include "service/owner_service.h"
 
 /* The services of one worker thread. */
 struct node_worker {
@@ -27,6 +28,7 @@ struct node_worker {
     struct service_kms *kms;
     struct peer_service *peer;
     struct authority *authority;
+    struct owner_service owner;
 };
 
 enum node_phase { NODE_STARTING, NODE_SERVING, NODE_DRAINING, NODE_STOPPED };
@@ -123,6 +125,11 @@ void node_tls_renew(struct node *node);
 void node_tls_redate(struct node *node);
 /* Schedules the credential's renewal at half of its lifetime. */
 void node_tls_watch(struct node *node, struct tls_config *in_use);
+
+/* Initializes node->backup_service. On chain it calls ask_members(node) when a call waits for the members. */
+void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx));
+/* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */
+struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_idx);
 
 /* Starts the periodic checks of the clock, the registry and the store's memory. */
 void node_watch_start(struct node *node);

@@ -184,45 +184,6 @@ static RC make_recovery(struct node *node) {
     return OK;
 }
 
-static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
-    const struct node *node = ctx;
-    return recovery_check_owner(node->recovery, text, signature, why);
-}
-
-static bool serve_data_cb(void *ctx, struct status *why) {
-    const struct node *node = ctx;
-    return recovery_restored(node->recovery, why);
-}
-
-static struct service_waits *waits_cb(void *ctx, const uv_loop_t *loop) {
-    const struct node *node = ctx;
-    uint32_t idx = 0;
-    while (node->workers[idx].loop != loop) {
-        idx++;
-        ASSERT(idx < node->worker_count);
-    }
-    return service_kms_waits(node->workers[idx].kms);
-}
-
-/* A development node has no KMSRegistry, so its own wallet acts as the owner. */
-static void make_backup_service(struct node *node) {
-    const struct backup_service_cfg cfg = {
-        .shared = &node->shared,
-        .status = node->status,
-        .check_owner = check_owner_cb,
-        .serve_data = serve_data_cb,
-        .waits = waits_cb,
-        .ask_members = node->cfg->is_on_chain ? heard_cb : NULL,
-        .ctx = node,
-    };
-    backup_service_init(&node->backup_service, &cfg);
-    if (!node->cfg->is_on_chain) {
-        const struct recovery_owner owner = { .signer.wallet = node->wallet,
-                                              .until_ms = UINT64_MAX };
-        recovery_set_owner(node->recovery, &owner);
-    }
-}
-
 /* Takes ownership of *source on success. */
 static RC make_registry(struct node *node, struct registry **source) {
     const struct node_config *config = node->cfg->config;
@@ -279,7 +240,7 @@ static RC make_parts(struct node *node, struct registry **source) {
     }
     TRY(make_status(node));
     TRY(make_recovery(node));
-    make_backup_service(node);
+    node_make_backup_service(node, heard_cb);
     TRY(node->cfg->is_on_chain ? node_on_chain_prepare(node) : be_alone(node));
     TRY(legacy_init(node));
     return make_registry(node, source);
@@ -382,7 +343,8 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     out->services[5] = (struct rpc_service){ .service = service_kms_key_service(worker->kms) };
     out->services[6] = (struct rpc_service){ .service = service_kms_public_service(worker->kms),
                                              .is_public = true };
-    out->service_count = 7;
+    out->services[7] = node_make_owner_service(node, worker_idx);
+    out->service_count = 8;
     out->authority = authority_ops(worker->authority);
     out->http = http_stream(&node->site);
     return OK;

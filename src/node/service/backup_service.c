@@ -29,18 +29,18 @@ void backup_call_fail(struct backup_call *c, struct rc rc) {
 
 /* ---- The caller ---- */
 
-static struct backup_judge judge_of(const struct backup_call *c) {
+static struct pass_judge judge_of(const struct backup_call *c) {
     const struct backup_service_cfg *cfg = &c->service->cfg;
     const struct service_status_cfg *node = service_status_cfg(cfg->status);
-    return (struct backup_judge){ .chain_id = node->chain_id,
-                                  .kms_registry = node->kms_registry,
-                                  .now_unix_s = c->now_unix_ms / 1000,
-                                  .check_owner = cfg->check_owner,
-                                  .ctx = cfg->ctx };
+    return (struct pass_judge){ .chain_id = node->chain_id,
+                                .kms_registry = node->kms_registry,
+                                .now_unix_s = c->now_unix_ms / 1000,
+                                .check_owner = cfg->check_owner,
+                                .ctx = cfg->ctx };
 }
 
-static struct backup_signed signed_of(const Novakms__V1__SignedUntil *in) {
-    struct backup_signed out = { 0 };
+struct pass_signed service_signed_of(const Novakms__V1__SignedUntil *in) {
+    struct pass_signed out = { 0 };
     if (in != NULL) {
         out.until_unix_s = in->until;
         out.signature = service_span(in->signature);
@@ -50,15 +50,16 @@ static struct backup_signed signed_of(const Novakms__V1__SignedUntil *in) {
 
 RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,
                              struct backup_claim *claim) {
-    const struct backup_signed given = signed_of(pass);
-    const struct backup_judge judge = judge_of(c);
+    const struct pass_signed given = service_signed_of(pass);
+    const struct pass_judge judge = judge_of(c);
     return backup_pass_restore(&given, &judge, claim, &c->why);
 }
 
 RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
                            const Novakms__V1__SignedUntil *permission) {
-    const struct backup_pass pass = { signed_of(own), signed_of(permission) };
-    const struct backup_judge judge = judge_of(c);
+    const struct pass pass = { .own = service_signed_of(own),
+                               .permission = service_signed_of(permission) };
+    const struct pass_judge judge = judge_of(c);
     return backup_pass_take(&pass, &judge, &c->why);
 }
 

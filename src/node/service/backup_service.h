@@ -21,7 +21,7 @@ struct restore_job; /* service/restore.h */
 struct backup_service_cfg {
     const struct service_shared *shared; /* This and `status` are borrowed while calls run. */
     struct service_status *status;
-    /* As in struct backup_judge. */
+    /* As in struct pass_judge. */
     RC (*check_owner)(void *ctx, struct span text, struct span signature, struct status *why);
     /* Ends the wait for a restore, so that data is served again. Returns false with *why if that is
      * not possible yet. */
@@ -55,6 +55,9 @@ struct backup_service {
     pthread_mutex_t mutex;                                      /* Guards `restore`. */
     struct restore_job *restore; /* The restore that is in progress or was the last; or NULL. */
 };
+
+/* Returns a request's signature, borrowed from it. Accepts NULL. */
+struct pass_signed service_signed_of(const Novakms__V1__SignedUntil *in);
 
 /* Copies cfg. */
 void backup_service_init(struct backup_service *service, const struct backup_service_cfg *cfg);

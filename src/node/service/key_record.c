@@ -41,6 +41,8 @@ RC key_record_read(struct span bytes, struct key_record *out) {
     TRY(read_u32(&r, &out->lowest_enabled_version));
     TRY(read_u64(&r, &out->created_unix_ms));
     TRY(read_u64(&r, &out->changed_unix_ms));
+    TRY(read_u64(&r, &out->disabled_unix_ms));
+    TRY(read_u64(&r, &out->enabled_unix_ms));
     TRY(read_runs(&r, out));
     ENSURE(r.len == 0 && out->newest_version <= KEY_RECORD_VERSION_MAX, MALFORMED);
     ENSURE(out->lowest_enabled_version - 1 <= out->newest_version, MALFORMED); /* 0 wraps. */
@@ -54,6 +56,8 @@ RC key_record_write(const struct key_record *record, struct writer *out) {
     TRY(write_u32(out, record->lowest_enabled_version));
     TRY(write_u64(out, record->created_unix_ms));
     TRY(write_u64(out, record->changed_unix_ms));
+    TRY(write_u64(out, record->disabled_unix_ms));
+    TRY(write_u64(out, record->enabled_unix_ms));
     TRY(write_u8(out, record->run_count));
     for (size_t i = 0; i < record->run_count; i++) {
         TRY(write_u32(out, record->runs[i].first_version));

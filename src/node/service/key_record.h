@@ -8,7 +8,7 @@
 
 #define KEY_RECORD_VERSION_MAX 65535u
 #define KEY_RECORD_RUN_COUNT_MAX 16u
-#define KEY_RECORD_BYTES_MAX (28u + 8u * KEY_RECORD_RUN_COUNT_MAX)
+#define KEY_RECORD_BYTES_MAX (44u + 8u * KEY_RECORD_RUN_COUNT_MAX)
 
 /* The versions from first_version up to the next run are derived from this generation. */
 struct key_record_run {
@@ -22,8 +22,11 @@ struct key_record {
     uint32_t newest_version;
     uint32_t lowest_enabled_version; /* newest_version + 1 if all versions are disabled. */
     uint64_t created_unix_ms;
-    uint64_t changed_unix_ms; /* Increases with every change. */
-    uint8_t run_count;        /* At least 1; the first run starts at version 1. */
+    uint64_t changed_unix_ms; /* Increases with every change of the versions. */
+    /* When the last disable and the last enable were issued. They order the owner's requests. */
+    uint64_t disabled_unix_ms;
+    uint64_t enabled_unix_ms;
+    uint8_t run_count; /* At least 1; the first run starts at version 1. */
     struct key_record_run runs[KEY_RECORD_RUN_COUNT_MAX];
 };
 

@@ -209,6 +209,9 @@ static RC list_step(struct service_kv *kv, const struct service_kv_range *range,
     ENSURE(service_shown_is_known(&range->shown, kv->store), AGAIN);
     TRY(store_list(kv->store, &step, records, &got));
     for (size_t i = 0; i < got.count; i++) {
+        if (range->skips_expiring && records[i].expires_unix_ms != 0) {
+            continue;
+        }
         struct service_kv_entry *entry = &page->entries[page->count];
         TRY(copy_bytes(arena, records[i].key, &entry->key));
         entry->key_len = records[i].key.len;
@@ -231,7 +234,9 @@ RC service_kv_list(struct service_kv *kv, const struct service_kv_range *range, 
     *out = (struct service_kv_page){ 0 };
     out->entries = arena_take(arena, range->limit * sizeof(*out->entries));
     ENSURE(out->entries != NULL, NOMEM);
-    for (unsigned i = 0; i < SERVICE_KV_LIST_STEPS_MAX; i++) {
+    /* The app's quota bounds the records that are skipped. */
+    for (unsigned i = 0;
+         i < SERVICE_KV_LIST_STEPS_MAX || (range->skips_expiring && out->count == 0); i++) {
         lock(kv);
         struct rc rc = list_step(kv, range, arena, out);
         unlock(kv);

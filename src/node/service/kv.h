@@ -89,6 +89,7 @@ struct service_kv_range {
     uint64_t now_unix_ms;
     uint32_t limit;
     struct service_shown shown;
+    bool skips_expiring; /* Leaves out records with an expiry. Only the last page is then empty. */
 };
 
 struct service_kv_entry {

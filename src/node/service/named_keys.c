@@ -129,9 +129,9 @@ enum service_outcome service_create_key(struct service_worker *worker, struct se
         SERVICE_TRY(check_same(&use, in));
     }
     if (!use.is_found) {
-        const struct service_record_change change = { { SERVICE_RECORD_KEY, use.name },
-                                                      create_cb,
-                                                      in };
+        const struct service_record_change change = { .id = { SERVICE_RECORD_KEY, use.name },
+                                                      .decide = create_cb,
+                                                      .ctx = in };
         struct service_record_changed changed = { 0 };
         SERVICE_TRY(service_record_change(worker, call, &change, &changed));
         if (!key_use_parse(changed.plain, &use.record, &call->why)) {
@@ -178,11 +178,15 @@ enum service_outcome service_list_keys(struct service_worker *worker, struct ser
 struct edit {
     const char *name;
     uint32_t version;
-    uint64_t changed_unix_ms;
+    uint64_t issued_unix_ms; /* Of a disable or an enable. */
     /* Changes *record and returns PUT, or returns KEEP, or sets *why and returns REFUSE. */
     enum service_record_action (*apply)(const struct edit *edit, struct key_record *record,
                                         struct status *why);
 };
+
+static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
+    return a_ms > b_ms ? a_ms : b_ms;
+}
 
 static enum service_record_action edit_cb(const void *ctx, struct service_call *call,
                                           const struct service_value *latest, struct span *next) {
@@ -195,17 +199,20 @@ static enum service_record_action edit_cb(const void *ctx, struct service_call *
     if (!key_use_parse(latest->plain, &record, &call->why)) {
         return SERVICE_RECORD_REFUSE;
     }
+    const struct key_record before = record;
     enum service_record_action action = edit->apply(edit, &record, &call->why);
-    uint64_t least_unix_ms = record.changed_unix_ms + 1;
-    record.changed_unix_ms = call->now_unix_ms > least_unix_ms ? call->now_unix_ms : least_unix_ms;
+    if (record.newest_version != before.newest_version ||
+        record.lowest_enabled_version != before.lowest_enabled_version) {
+        record.changed_unix_ms = later(call->now_unix_ms, record.changed_unix_ms + 1);
+    }
     return action == SERVICE_RECORD_PUT ? put(call, &record, next) : action;
 }
 
 static enum service_outcome edit_key(struct service_worker *worker, struct service_call *call,
                                      const struct edit *edit, Novakms__V1__KeyInfo **out) {
-    const struct service_record_change change = { { SERVICE_RECORD_KEY, span_str(edit->name) },
-                                                  edit_cb,
-                                                  edit };
+    const struct service_record_change change = {
+        .id = { SERVICE_RECORD_KEY, span_str(edit->name) }, .decide = edit_cb, .ctx = edit
+    };
     struct service_record_changed changed = { 0 };
     if (!service_check_name("name", change.id.name, &call->why)) {
         return SERVICE_FAILED;
@@ -254,36 +261,69 @@ static enum service_record_action disable(const struct edit *edit, struct key_re
         return SERVICE_RECORD_KEEP;
     }
     record->lowest_enabled_version = edit->version + 1;
+    /* It follows the last enable, even if that signer's clock was ahead. */
+    record->disabled_unix_ms =
+        later(later(edit->issued_unix_ms, record->enabled_unix_ms), record->disabled_unix_ms);
     return SERVICE_RECORD_PUT;
 }
 
 enum service_outcome service_disable_key(struct service_worker *worker, struct service_call *call,
                                          const Novakms__V1__DisableKeyRequest *in,
                                          Novakms__V1__DisableKeyResponse *out) {
-    const struct edit edit = { .name = in->name, .version = in->version, .apply = disable };
+    const struct edit edit = { .name = in->name,
+                               .version = in->version,
+                               .issued_unix_ms = call->now_unix_ms,
+                               .apply = disable };
     return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, &out->key);
 }
 
-static enum service_record_action enable(const struct edit *edit, struct key_record *record,
-                                         struct status *why) {
+/* The owner's requests record their time even if they change no version, so that an older request of the
+ * opposite kind cannot take effect afterwards. */
+static enum service_record_action note_issued(const struct edit *edit, bool changes_versions,
+                                              uint64_t *last_unix_ms) {
+    const bool is_repeated = !changes_versions && edit->issued_unix_ms <= *last_unix_ms;
+    *last_unix_ms = later(*last_unix_ms, edit->issued_unix_ms);
+    return is_repeated ? SERVICE_RECORD_KEEP : SERVICE_RECORD_PUT;
+}
+
+static enum service_record_action refuse_outdated(const char *change, struct status *why) {
+    status_set(why, STATUS_FAILED_PRECONDITION,
+               "the key was %s after this request was issued; sign a new request", change);
+    return SERVICE_RECORD_REFUSE;
+}
+
+static enum service_record_action owner_disable(const struct edit *edit, struct key_record *record,
+                                                struct status *why) {
+    const bool changes_versions = edit->version >= record->lowest_enabled_version;
     if (!key_use_check_exists(record, edit->version, why)) {
         return SERVICE_RECORD_REFUSE;
     }
-    if (edit->version >= record->lowest_enabled_version) {
-        return SERVICE_RECORD_KEEP;
+    if (changes_versions && edit->issued_unix_ms <= record->enabled_unix_ms) {
+        return refuse_outdated("enabled", why);
     }
-    if (edit->changed_unix_ms != record->changed_unix_ms) {
-        status_set(why, STATUS_FAILED_PRECONDITION,
-                   "the key has changed since the request was signed; sign a new request");
-        return SERVICE_RECORD_REFUSE;
-    }
-    record->lowest_enabled_version = edit->version;
-    return SERVICE_RECORD_PUT;
+    record->lowest_enabled_version =
+        changes_versions ? edit->version + 1 : record->lowest_enabled_version;
+    return note_issued(edit, changes_versions, &record->disabled_unix_ms);
 }
 
-enum service_outcome service_enable_key(struct service_worker *worker, struct service_call *call,
-                                        const struct service_enable *in,
+static enum service_record_action owner_enable(const struct edit *edit, struct key_record *record,
+                                               struct status *why) {
+    const bool changes_versions = edit->version < record->lowest_enabled_version;
+    if (!key_use_check_exists(record, edit->version, why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (changes_versions && edit->issued_unix_ms <= record->disabled_unix_ms) {
+        return refuse_outdated("disabled", why);
+    }
+    record->lowest_enabled_version =
+        changes_versions ? edit->version : record->lowest_enabled_version;
+    return note_issued(edit, changes_versions, &record->enabled_unix_ms);
+}
+
+enum service_outcome service_switch_key(struct service_worker *worker, struct service_call *call,
+                                        const struct service_key_switch *in,
                                         Novakms__V1__KeyInfo **out) {
-    const struct edit edit = { in->name, in->version, in->changed_unix_ms, enable };
+    const struct edit edit = { in->name, in->version, in->issued_unix_ms,
+                               in->is_enable ? owner_enable : owner_disable };
     return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, out);
 }

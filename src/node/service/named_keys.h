@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The one change of a named key that KeyService does not offer, because only the application's owner may make
- * it. The methods of KeyService are declared in kms_methods.h. Runs on the call's worker. */
+/* How an application's owner disables and enables versions of a named key. The methods of KeyService are
+ * declared in kms_methods.h. Runs on the call's worker. */
 #pragma once
 
 #include "service/kms_methods.h"
 
-struct service_enable {
+struct service_key_switch {
     const char *name;
-    uint32_t version;         /* The oldest version to enable; not 0. */
-    uint64_t changed_unix_ms; /* Of the KeyInfo that the owner has seen. */
+    uint32_t version; /* Enable this and all newer versions, or disable this and all older ones. */
+    bool is_enable;
+    uint64_t issued_unix_ms; /* From the signed text. */
 };
 
-/* Enables a version and all newer ones, for call->caller->app_id. *out lives in the arena. Writes nothing if
- * the version is enabled. Otherwise FAILED_PRECONDITION if the key has changed since changed_unix_ms, so that
- * an old request cannot undo a later disable. Waits and fails like service_disable_key. */
-enum service_outcome service_enable_key(struct service_worker *worker, struct service_call *call,
-                                        const struct service_enable *in,
+/* Changes a key of call->caller->app_id. *out lives in the arena. FAILED_PRECONDITION if that would undo a
+ * change that was issued later, so a request may be repeated safely. Otherwise as service_disable_key. */
+enum service_outcome service_switch_key(struct service_worker *worker, struct service_call *call,
+                                        const struct service_key_switch *in,
                                         Novakms__V1__KeyInfo **out);

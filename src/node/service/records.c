@@ -232,6 +232,7 @@ enum service_outcome service_record_list(struct service_worker *worker, struct s
         .after = key_of(after, bytes),
         .now_unix_ms = call->now_unix_ms,
         .limit = limit == 0 ? SERVICE_LIST_LIMIT_DEFAULT : limit,
+        .skips_expiring = true,
     };
     struct service_kv_page page;
     struct rc rc = service_kv_list(worker->shared->kv, &range, call->arena, &page);
@@ -306,6 +307,7 @@ decide(struct service_call *call, const struct service_record_change *change, st
         .condition = is_found ? CONSENSUS_IF_VERSION : CONSENSUS_IF_ABSENT,
         .key = at->key,
         .ciphertext = is_put ? next : SPAN_EMPTY,
+        .ttl_ms = is_put ? change->ttl_ms : 0,
         .version = is_found ? at->latest.version : STORE_STAMP_NONE,
     };
     at->phase = is_put || (action == SERVICE_RECORD_DELETE && is_found) ? PHASE_WRITE : PHASE_DONE;

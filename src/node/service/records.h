@@ -39,7 +39,8 @@ struct service_record_page {
     bool has_more; /* A page also ends early once its values exceed 1 MiB. It is then not empty. */
 };
 /* Lists the records of after->kind whose names sort after after->name, which may be empty. The list is
- * fresh. `limit` and the name come from the request: INVALID_ARGUMENT as ListKeysRequest describes. */
+ * fresh, and leaves out records that expire. `limit` and the name come from the request:
+ * INVALID_ARGUMENT as ListKeysRequest describes. */
 enum service_outcome service_record_list(struct service_worker *worker, struct service_call *call,
                                          const struct service_record_id *after, uint32_t limit,
                                          struct service_record_page *out);
@@ -56,6 +57,7 @@ struct service_record_change {
     enum service_record_action (*decide)(const void *ctx, struct service_call *call,
                                          const struct service_value *latest, struct span *next);
     const void *ctx;
+    uint64_t ttl_ms; /* For PUT. 0: the record does not expire. */
 };
 struct service_record_changed {
     bool existed;      /* The record held a value before. */

@@ -74,17 +74,6 @@ bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
     return true;
 }
 
-void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s) {
-    (void)len;
-    (void)until_unix_s;
-    novakms__v1__signed_until__init(&out->message);
-}
-
-bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out) {
-    ctl_signed_set(out, 0, until_unix_s);
-    return o != NULL;
-}
-
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim) {
     (void)client;
     *claim = (struct backup_claim){ 0 };
@@ -96,10 +85,6 @@ enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_cl
     (void)o;
     ctl_signed_set(out, 0, claim->until_unix_s);
     return CTL_DONE;
-}
-
-bool ctl_can_sign(const struct ctl_options *o) {
-    return o != NULL;
 }
 
 void ctl_claim_show(const struct backup_claim *claim) {
@@ -147,7 +132,7 @@ static int teardown(void **state) {
 }
 
 static enum ctl_exit run(void) {
-    const struct ctl_options o = { .operands = { path } };
+    const struct ctl_options o = { .where.identity = "backup.key", .operands = { path } };
     call_count = 0;
     return ctl_backup(&o, NULL);
 }

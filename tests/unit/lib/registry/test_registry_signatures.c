@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cache and the budget of signatures that a contract must check. */
+/* The cache and the budget of signatures that a contract must check, and of lookups of apps. */
 #include "registry/signatures.h"
 #include "test.h"
 
@@ -93,12 +93,46 @@ static void test_invalid_signatures_have_a_budget(void **state) {
     assert_int_equal(ask(0, START_MS + 60000), E_OK);
 }
 
+#define APP_REFRESH_MS 10000u
+
+static enum err ask_app(uint64_t app_id, uint64_t now_ms) {
+    struct registry_app app;
+    return registry_checks_ask_app(&checks, app_id, now_ms, &app, &why).err;
+}
+
+static void test_an_owner_expires_while_the_chain_is_unreadable(void **state) {
+    (void)state;
+    checks.app_refresh_ms = APP_REFRESH_MS;
+    assert_int_equal(ask_app(7, START_MS), E_UNAVAILABLE);
+    assert_int_equal(answer(OK, START_MS), 1);
+    assert_int_equal(ask_app(7, START_MS + APP_REFRESH_MS - 1), E_OK);
+    assert_int_equal(answer(OK, START_MS + APP_REFRESH_MS - 1), 0);
+    assert_int_equal(ask_app(7, START_MS + APP_REFRESH_MS), E_OK);
+    assert_int_equal(answer(ERR(TIMEOUT), START_MS + APP_REFRESH_MS), 1);
+    assert_int_equal(ask_app(7, START_MS + 2 * APP_REFRESH_MS - 1), E_OK);
+    assert_int_equal(ask_app(7, START_MS + 2 * APP_REFRESH_MS), E_UNAVAILABLE);
+}
+
+static void test_lookups_of_apps_have_a_budget(void **state) {
+    (void)state;
+    unsigned read_count = 0;
+    checks.app_refresh_ms = APP_REFRESH_MS;
+    for (uint64_t i = 1; i <= 6000; i++) { /* For a minute. */
+        assert_int_equal(ask_app(i, START_MS + 10 * i), E_UNAVAILABLE);
+        read_count += answer(OK, START_MS + 10 * i);
+    }
+    assert_in_range(read_count, REGISTRY_CHECKS_PER_MINUTE,
+                    REGISTRY_CHECKS_PER_MINUTE + REGISTRY_CHECK_BURST_COUNT);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_results_expire, setup),
         cmocka_unit_test_setup(test_a_refresh_can_revoke, setup),
         cmocka_unit_test_setup(test_a_result_is_for_one_contract_and_text, setup),
         cmocka_unit_test_setup(test_invalid_signatures_have_a_budget, setup),
+        cmocka_unit_test_setup(test_an_owner_expires_while_the_chain_is_unreadable, setup),
+        cmocka_unit_test_setup(test_lookups_of_apps_have_a_budget, setup),
     };
     return cmocka_run_group_tests_name("registry_signatures", tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who may take backups, and who may bring one back: by what was signed, and until when. */
 #include "backup/pass.h"
+#include "crypto/eth.h"
 #include "test.h"
 
 #define NOW UINT64_C(1760000000)
@@ -27,12 +28,12 @@ static RC check_owner(void *ctx, struct span text, struct span signature, struct
     return OK;
 }
 
-static struct backup_judge judge(void) {
-    return (struct backup_judge){ .chain_id = 7,
-                                  .kms_registry = { { 8 } },
-                                  .now_unix_s = NOW,
-                                  .check_owner = check_owner,
-                                  .ctx = &wallets[OWNER] };
+static struct pass_judge judge(void) {
+    return (struct pass_judge){ .chain_id = 7,
+                                .kms_registry = { { 8 } },
+                                .now_unix_s = NOW,
+                                .check_owner = check_owner,
+                                .ctx = &wallets[OWNER] };
 }
 
 /* One row: who calls, with whose permission for whom, and how long. */
@@ -74,21 +75,25 @@ static struct eth_signature sign(enum who who, const struct backup_claim *claim)
 
 static void test_taking(void **state) {
     const struct row *row = *state;
-    struct backup_claim claim = { .right = BACKUP_TAKE,
-                                  .chain_id = row->chain_id,
-                                  .kms_registry = { { 8 } },
-                                  .until_unix_s = row->until };
+    const struct backup_claim claim = { .right = BACKUP_TAKE,
+                                        .chain_id = row->chain_id,
+                                        .kms_registry = { { 8 } },
+                                        .until_unix_s = row->until };
     const struct eth_signature own = sign(row->caller, &claim);
-    claim.right = BACKUP_PERMIT;
-    claim.wallet = wallets[row->permitted];
-    claim.until_unix_s = row->permitted_until;
-    const struct eth_signature permission = sign(row->permits, &claim);
-    struct backup_pass pass = { .own = { row->until, { own.bytes, sizeof(own.bytes) } } };
+    const struct permission permitted = { .chain_id = row->chain_id,
+                                          .kms_registry = { { 8 } },
+                                          .delegate = wallets[row->permitted],
+                                          .until_unix_s = row->permitted_until };
+    char text[PERMISSION_TEXT_BYTES];
+    struct eth_signature permission;
+    assert_ok(eth_sign_message(&keys[row->permits], span_str(permission_text(&permitted, text)),
+                               &permission));
+    struct pass pass = { .own = { row->until, { own.bytes, sizeof(own.bytes) } } };
     if (row->permitted_until != 0) {
-        pass.permission = (struct backup_signed){ row->permitted_until,
-                                                  { permission.bytes, sizeof(permission.bytes) } };
+        pass.permission = (struct pass_signed){ row->permitted_until,
+                                                { permission.bytes, sizeof(permission.bytes) } };
     }
-    const struct backup_judge now = judge();
+    const struct pass_judge now = judge();
     struct status why = { 0 };
     check_count = 0;
     struct rc rc = backup_pass_take(&pass, &now, &why);
@@ -108,8 +113,8 @@ static struct backup_claim restore_claim(const struct backup_wanted *wanted) {
 }
 
 static enum err check_restore(const struct eth_signature *signature, struct backup_claim claim) {
-    const struct backup_signed given = { NOW + DAY, { signature->bytes, ETH_SIGNATURE_BYTES } };
-    const struct backup_judge now = judge();
+    const struct pass_signed given = { NOW + DAY, { signature->bytes, ETH_SIGNATURE_BYTES } };
+    const struct pass_judge now = judge();
     struct status why;
     return backup_pass_restore(&given, &now, &claim, &why).err;
 }
@@ -152,13 +157,11 @@ static void test_restoring(void **state) {
     is_owner_unknown = false;
     full.terms.hold[15] = 1;
     assert_int_equal(check_restore(&for_hold, full), E_DENIED);
-    const struct backup_pass pass = { .own = { NOW + DAY,
-                                               { by_owner.bytes, ETH_SIGNATURE_BYTES } } };
-    const struct backup_judge now = judge();
+    const struct pass pass = { .own = { NOW + DAY, { by_owner.bytes, ETH_SIGNATURE_BYTES } } };
+    const struct pass_judge now = judge();
     struct status why;
     assert_err(backup_pass_take(&pass, &now, &why), DENIED); /* Each text has one purpose. */
-    assert_err(backup_pass_take(&(struct backup_pass){ .own.until_unix_s = NOW }, &now, &why),
-               DENIED);
+    assert_err(backup_pass_take(&(struct pass){ .own.until_unix_s = NOW }, &now, &why), DENIED);
 }
 
 /* docs/operators/backup.md has them, for other programs. */
@@ -168,7 +171,6 @@ static void test_texts(void **state) {
     struct backup_claim claim = { .right = BACKUP_TAKE,
                                   .chain_id = UINT64_MAX,
                                   .kms_registry = { { 0xab } },
-                                  .wallet = { { 0xcd } },
                                   .terms = { .id = { 0xef },
                                              .file = { 0x12 },
                                              .taken_unix_s = NOW,
@@ -181,8 +183,11 @@ static void test_texts(void **state) {
 #define REGISTRY "18446744073709551615:0xab00000000000000000000000000000000000000:"
     assert_string_equal(backup_claim_text(&claim, text),
                         "NovaKMS:Backup:v1:" REGISTRY "18446744073709551615");
-    claim.right = BACKUP_PERMIT;
-    assert_string_equal(backup_claim_text(&claim, text),
+    const struct permission permission = { .chain_id = UINT64_MAX,
+                                           .kms_registry = { { 0xab } },
+                                           .delegate = { { 0xcd } },
+                                           .until_unix_s = UINT64_MAX };
+    assert_string_equal(permission_text(&permission, text),
                         "NovaKMS:BackupPermission:v1:" REGISTRY
                         "0xcd00000000000000000000000000000000000000:18446744073709551615");
     claim.right = BACKUP_RESTORE_1;

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The texts that an application's owner or a delegate signs for the calls of owner.proto;
+ * docs/reference/permissions.md lists them. novakmsctl builds a text to sign it, and the node builds
+ * the same text to verify the signature. Pure, any thread. */
+#pragma once
+
+#include "crypto/named_key_id.h"
+#include "crypto/sha256.h"
+#include "formats/permission.h"
+
+#define OWNER_NAME_COUNT_MAX 256u
+#define OWNER_NAMES_BYTES_MAX 8192u
+#define OWNER_VALUE_BYTES_MAX 65536u
+#define OWNER_SALT_BYTES 16u
+#define OWNER_CLAIM_BYTES (OWNER_NAMES_BYTES_MAX + 512u)
+
+enum owner_operation {
+    OWNER_SET_SECRETS,
+    OWNER_DELETE_SECRETS,
+    OWNER_LIST_SECRETS,
+    OWNER_CREATE_KEY,
+    OWNER_SHOW_KEY,
+    OWNER_LIST_KEYS,
+    OWNER_DISABLE_KEY,
+    OWNER_ENABLE_KEY,
+};
+
+/* What is signed. The spans are borrowed. */
+struct owner_claim {
+    enum owner_operation operation;
+    uint64_t chain_id;
+    struct wallet kms_registry;
+    uint64_t app_id;
+    uint64_t issued_unix_ms;
+    uint64_t until_unix_s;
+    struct span names;       /* A key's name, or the names of secrets, separated by commas. */
+    struct span values_hash; /* For OWNER_SET_SECRETS. */
+    uint32_t type;           /* This and the next two are for OWNER_CREATE_KEY. */
+    bool is_public;
+    struct span expected_public_key;
+    uint32_t version; /* For OWNER_DISABLE_KEY and OWNER_ENABLE_KEY. */
+};
+
+/* Writes the text and a NUL. INVALID with *why if a field of the operation is not allowed. Two
+ * different claims therefore never have the same text. */
+RC owner_claim_text(const struct owner_claim *claim, char text[static OWNER_CLAIM_BYTES],
+                    struct status *why);
+/* Returns the scope that lets a delegate sign the operation, or 0 if only the owner may. */
+unsigned owner_claim_scope(enum owner_operation operation);
+/* Returns the number of names in a list that owner_claim_text has accepted. Borrows the name with index
+ * idx into *out, which is empty if there is none. */
+size_t owner_claim_name(struct span names, size_t idx, struct span *out);
+/* Computes the salted digest of a secret's value. CRYPTO, TOO_BIG. scratch holds OWNER_SALT_BYTES +
+ * value.len bytes, and is wiped afterwards. */
+RC owner_claim_digest(const uint8_t salt[static OWNER_SALT_BYTES], struct span value,
+                      uint8_t *scratch, uint8_t out[static SHA256_BYTES]);
