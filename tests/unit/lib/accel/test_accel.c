@@ -343,9 +343,10 @@ static struct {
 } traced;
 
 static void *run_traced(void *arg) {
-    static const uint8_t hash[32];
+    static const uint8_t hash[32] = { 0 };
     /* Keeps the operation's frames below those that the thread's exit overwrites. */
-    volatile uint8_t gap[12000] = { 0 };
+    volatile uint8_t gap[12000] = { 1 };
+    gap[0] = 0;
     struct rc rc = traced.is_signing ? accel_p256_sign(traced.key, (struct span){ hash, 32 },
                                                        traced.der.bytes, &traced.der.len)
                                      : accel_p256_multiply(traced.key, traced.point, traced.point);
