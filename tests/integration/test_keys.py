@@ -218,7 +218,7 @@ def test_openssl_verifies(keys: Keys, tmp_path: pathlib.Path, kind: int, is_dige
     assert (signed.type, signed.version) == (kind, 1)
     signature = signed.signature
     if kind != ED25519:
-        signature = encode_dss_signature(int(signature[:32].hex(), 16), int(signature[32:].hex(), 16))
+        signature = encode_dss_signature(int(signature[:32].hex(), 16), int(signature[32:64].hex(), 16))
     (tmp_path / "signature").write_bytes(signature)
     (tmp_path / "input").write_bytes(text if kind == ED25519 else digest)
     keys.RotateKey("s")
@@ -273,6 +273,7 @@ def test_wrong_input_gets_a_clear_error(keys: Keys) -> None:
         ("CreateKey", "n", {"type": P256, "expected_public_key": DIGEST}, INVALID_ARGUMENT, "has 65"),
         *[(method, "n", {}, NOT_FOUND, "no such key")
           for method in ("DescribeKey", "RotateKey", "Encrypt", "Decrypt", "Sign", "GetPublicKey")],
+        ("Sign", "ed25519\0x", {}, INVALID_ARGUMENT, "name: must not contain a NUL"),
         ("RotateKey", "a" * 129, {}, INVALID_ARGUMENT, "name: must have"),
         ("ListKeys", None, {"limit": 1001}, INVALID_ARGUMENT, "limit: is 1001"),
         ("ListKeys", None, {"after": "a" * 129}, INVALID_ARGUMENT, "after: must have"),

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "rpc/shared.h"
+#include "wire/fields.h"
 
 /* ---- Memory ---- */
 
@@ -241,13 +242,34 @@ static void put_in_flight(struct rpc_worker *w, struct rpc_session *s, struct rp
     set_deadline(w);
 }
 
+/* protobuf-c would end a text at a NUL, so that "alice\0x" named the key "alice". Returns the first
+ * top-level text field that has one, or NULL. */
+static const char *field_with_nul(const ProtobufCMessageDescriptor *message, struct span payload) {
+    for (unsigned i = 0; i < message->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->fields[i];
+        struct span rest = field->type == PROTOBUF_C_TYPE_STRING ? payload : SPAN_EMPTY;
+        struct span text = SPAN_EMPTY;
+        while (rest.len > 0 && fields_next(&rest, field->id, &text)) {
+            if (text.len > 0 && memchr(text.ptr, '\0', text.len) != NULL) {
+                return field->name;
+            }
+        }
+    }
+    return NULL;
+}
+
 static const ProtobufCMessage *unpack(struct rpc_call *call, struct span payload) {
     ProtobufCMessage *input =
         protobuf_c_message_unpack(call->method->input, &call->allocator, payload.len, payload.ptr);
-    if (input != NULL) {
+    const char *field = input == NULL ? NULL : field_with_nul(call->method->input, payload);
+    if (input != NULL && field == NULL) {
         return input;
     }
-    if (call->is_over_budget) {
+    if (field != NULL) {
+        struct status *why = &call->session->worker->why;
+        status_set(why, STATUS_INVALID_ARGUMENT, "%s: must not contain a NUL character", field);
+        fail_call(call, why, 0);
+    } else if (call->is_over_budget) {
         fail_text(call, STATUS_RESOURCE_EXHAUSTED, "the request takes too much memory");
     } else {
         fail_text(call, STATUS_INVALID_ARGUMENT,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and writes individual protobuf fields in place. It serves the few messages of gRPC itself
+/* Reads and writes individual protobuf fields in place. It serves checks of requests, and the few messages of gRPC itself
  * (reflection, health, status), which are little more than nested strings. No I/O, no heap; any
  * thread. */
 #pragma once
