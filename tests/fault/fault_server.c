@@ -88,7 +88,7 @@ static void test_upgrade(void **state) {
     fixture_start(f, (struct rpc_server_cfg){ 0 });
     FAULT_EACH(nth) {
         uint8_t byte = 0;
-        struct rpc_stats stats = { 0 };
+        static struct rpc_stats stats; /* Too large for the stack. */
         int fd = plain_open(f);
         do { /* It was accepted. */
             rpc_server_stats(f->server, &stats);

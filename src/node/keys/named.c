@@ -27,8 +27,7 @@ struct locked {
 
 struct keys_named {
     struct keys_apps *apps;
-    struct secret memory;
-    struct locked *locked;
+    struct secret memory; /* A struct locked, once it is used. */
     uint32_t set_count;
     uint64_t use_count;
 };
@@ -36,15 +35,22 @@ struct keys_named {
 RC keys_named_init(struct keys_named **out, struct keys_apps *apps, uint32_t key_count) {
     *out = NULL;
     ENSURE(key_count >= 1 && key_count <= KEYS_APP_COUNT_MAX, BAD_CONFIG);
-    AUTO(keys_named_close) struct keys_named *keys = calloc(1, sizeof(*keys));
+    struct keys_named *keys = calloc(1, sizeof(*keys));
     ENSURE(keys != NULL, NOMEM);
     keys->apps = apps;
     keys->set_count = (key_count + WAY_COUNT - 1) / WAY_COUNT;
-    size_t entry_count = (size_t)keys->set_count * WAY_COUNT;
-    TRY(secret_init(&keys->memory, sizeof(struct locked) + entry_count * sizeof(struct entry)));
-    keys->locked = (struct locked *)(void *)keys->memory.ptr;
     *out = keys;
-    keys = NULL;
+    return OK;
+}
+
+/* Memory is locked on first use, so that a development node with many workers still starts under a
+ * limit of 64 KiB. */
+static RC use_memory(struct keys_named *keys, struct locked **out) {
+    if (keys->memory.ptr == NULL) {
+        size_t entry_count = (size_t)keys->set_count * WAY_COUNT;
+        TRY(secret_init(&keys->memory, sizeof(struct locked) + entry_count * sizeof(struct entry)));
+    }
+    *out = (struct locked *)(void *)keys->memory.ptr;
     return OK;
 }
 
@@ -58,7 +64,7 @@ void keys_named_close(struct keys_named **keys) {
 }
 
 void keys_named_forget(struct keys_named *keys) {
-    secret_wipe(keys->memory.ptr, keys->memory.len);
+    secret_close(&keys->memory);
 }
 
 static bool holds(const struct entry *entry, const struct named_key_id *id) {
@@ -80,9 +86,10 @@ static RC fill(struct keys_named *keys, struct entry *entry, const struct named_
 
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out) {
+    struct locked *locked = NULL;
+    TRY(use_memory(keys, &locked));
     const struct siphash_key seed = { id->app_id, id->version };
-    struct entry *set =
-        &keys->locked->entries[siphash(&seed, id->name) % keys->set_count * WAY_COUNT];
+    struct entry *set = &locked->entries[siphash(&seed, id->name) % keys->set_count * WAY_COUNT];
     struct entry *entry = &set[0];
     bool is_cached = false;
     for (size_t i = 0; i < WAY_COUNT && !is_cached; i++) {
@@ -98,7 +105,8 @@ RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
 }
 
 RC keys_named_signer(struct keys_named *keys, uint32_t generation, const struct named_key **out) {
-    struct locked *locked = keys->locked;
+    struct locked *locked = NULL;
+    TRY(use_memory(keys, &locked));
     ENSURE(generation == GENERATION, UNAVAILABLE);
     if (!locked->has_signer) {
         const struct keys_app *zero = NULL;

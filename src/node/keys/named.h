@@ -23,7 +23,7 @@ RC keys_named_init(struct keys_named **out, struct keys_apps *apps, uint32_t key
 /* Wipes and frees *keys, and sets it to NULL. Accepts NULL in *keys. */
 void keys_named_close(struct keys_named **keys);
 /* Returns a key, borrowed until the next keys_named_get. O(1); derives the key on first use. UNAVAILABLE: the
- * node has no master secret of that generation. Also the errors of keys_apps_get and named_key_derive. */
+ * node has no master secret of that generation. NOMEM. Also the errors of keys_apps_get and named_key_derive. */
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out);
 /* Returns the key that signs statements, borrowed until forget. Has the errors of keys_named_get. */

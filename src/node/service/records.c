@@ -34,7 +34,7 @@ struct progress {
 /* What a call keeps while it waits. In its arena. */
 struct service_record_call {
     struct service_proof proof;
-    bool has_paused;
+    uint64_t ask_at_ms; /* For an unauthenticated client: when it may request its proof. */
     uint64_t spread_until_ms;
     struct progress *changes;
 };
@@ -92,6 +92,24 @@ static bool has_members(const struct service_shared *shared) {
     return has_others;
 }
 
+/* Returns ANSWERED once an unauthenticated client may request a proof. */
+static enum service_outcome await_interval(const struct service_worker *worker,
+                                           struct service_call *call, uint64_t now_ms) {
+    struct service_record_call *state = call->records;
+    if (state->ask_at_ms == 0 && has_members(worker->shared)) {
+        state->ask_at_ms = now_ms + PROOF_INTERVAL_MS - now_ms % PROOF_INTERVAL_MS;
+        call->pause_until_ms = state->ask_at_ms;
+        return SERVICE_WAITS;
+    }
+    if (now_ms < state->ask_at_ms) {
+        status_set(
+            &call->why, STATUS_UNAVAILABLE,
+            "the call's timeout is too short, or too many calls wait on this node; try again");
+        return SERVICE_FAILED;
+    }
+    return SERVICE_ANSWERED;
+}
+
 /* Returns ANSWERED once the store has every write that was acknowledged before the call began. */
 static enum service_outcome confirm(struct service_worker *worker, struct service_call *call) {
     struct service_record_call *state = state_of(call);
@@ -100,11 +118,8 @@ static enum service_outcome confirm(struct service_worker *worker, struct servic
     }
     if (state->proof.moment == 0) {
         uint64_t now_ms = clock_mono_ms();
-        if (call->is_unauthenticated && !state->has_paused && has_members(worker->shared)) {
-            state->has_paused = true;
-            call->pause_until_ms = now_ms + PROOF_INTERVAL_MS - now_ms % PROOF_INTERVAL_MS;
-            return SERVICE_WAITS;
-        }
+        SERVICE_TRY(call->is_unauthenticated ? await_interval(worker, call, now_ms)
+                                             : SERVICE_ANSWERED);
         state->proof = service_lease_ask(worker, now_ms);
         call->absence_moment = state->proof.moment;
     }

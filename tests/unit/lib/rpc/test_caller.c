@@ -189,7 +189,7 @@ static void test_call(void **state) {
     assert_memory_equal(owner.key, "one", 3);
     on_plain_worker(f, derive_too_much); /* Packed, it has more than the 100 bytes asked for. */
     assert_int_equal(owner.why.code, STATUS_RESOURCE_EXHAUSTED);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(f->server, &stats);
     uint64_t counts[2] = { 0 };
     for (size_t i = 0; i < stats.method_count; i++) {

@@ -20,7 +20,7 @@ static void expect_echo(int fd) {
 }
 
 static uint64_t plain_conn_count(struct fixture *f) {
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(f->server, &stats);
     return stats.plain_conn_count;
 }
@@ -55,7 +55,7 @@ static void test_serves(void **state) {
     int fd = plain_open(f);
     expect_echo(fd);
     assert_int_equal(plain_conn_count(f), 1);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(f->server, &stats);
     assert_int_equal(stats.conn_count, 0);
     assert_int_equal(stats.read_bytes, strlen(HTTP_HELLO));

@@ -154,7 +154,7 @@ static void test_upgrade(void **state) {
     assert_int_equal(same.payload.len, frame.payload.len);
     assert_memory_equal(same.payload.ptr, frame.payload.ptr, frame.payload.len);
     novakms__v1__who_am_iresponse__free_unpacked(out, NULL);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(the_fixture.server, &stats);
     assert_int_equal(stats.conn_count, 2);
     assert_int_equal(stats.plain_conn_count, 0);
@@ -227,7 +227,7 @@ static void test_early_bytes(void **state) {
     (void)close(fd);
     expect_visitors(0);
     assert_int_equal(atomic_load(&closed_count), 3);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(the_fixture.server, &stats);
     for (size_t i = 0; i < RPC_HANDSHAKE_COUNT; i++) {
         assert_int_equal(stats.handshakes[i], 0); /* None came so far. */

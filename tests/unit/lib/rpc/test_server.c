@@ -151,7 +151,7 @@ static void test_malformed(void **state) {
     expect_dismissed(f, SPAN_LIT("\0\0\0\6\0\4\x12\2\x08\7")); /* A response. */
     expect_dismissed(f, SPAN_LIT("\0\0\0\6\0\4\x3a\2\x08\7")); /* No kind we know. */
     expect_dismissed(f, SPAN_LIT("\0\0\0\0"));
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(f->server, &stats);
     assert_int_equal(stats.bad_frame_count, 5);
     assert_int_equal(atomic_load(&f->ended_count), 5);
@@ -209,7 +209,7 @@ static void test_bad_binding(void **state) {
     assert_ok(c.rc);
     client_goaway(&c, STATUS_UNAUTHENTICATED);
     client_close(&c);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(f->server, &stats);
     assert_int_equal(stats.handshakes[RPC_HANDSHAKE_IDENTITY], 1);
 }
@@ -352,7 +352,7 @@ static void test_garbage_before_tls(void **state) {
     while (client_recv_raw(fd, buf, sizeof(buf)) > 0) {
     }
     (void)close(fd);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     do {
         rpc_server_stats(f->server, &stats);
     } while (stats.handshakes[RPC_HANDSHAKE_TLS] == 0);
@@ -486,7 +486,7 @@ static void test_stats(void **state) {
     client_response(&c, 1, STATUS_OK);
     client_get(&c, 2, "nothing", 0);
     client_response(&c, 2, STATUS_NOT_FOUND);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     rpc_server_stats(f->server, &stats);
     assert_int_equal(stats.conn_count, 1);
     assert_int_equal(stats.conn_total, 1);

@@ -123,7 +123,7 @@ static void test_back_pressure(void **state) {
     for (int i = 0; i < 20; i++) {
         assert_int_equal(held_count(&other, &id), RPC_CALLS_IN_FLIGHT_MAX);
     }
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     get_stats(&stats);
     assert_int_equal(stats.calls_in_flight, RPC_CALLS_IN_FLIGHT_MAX);
     client_get(&other, ++id, "release", 0);
@@ -152,7 +152,7 @@ static void test_slow_reader(void **state) {
     }
     client_derive(&other, 1, "x", 0);
     client_response(&other, 1, STATUS_OK);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     get_stats(&stats);
     assert_true(stats.buffered_bytes < (size_t)8 * 1024 * 1024);
     for (uint64_t i = 1; i <= 64; i++) {
@@ -175,7 +175,7 @@ static void test_handshake_timeout(void **state) {
     int fd = client_socket(rpc_server_port(the_fixture.server));
     expect_end(fd);
     (void)close(fd);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     get_stats(&stats);
     while (stats.handshakes[RPC_HANDSHAKE_TIMEOUT] == 0) {
         get_stats(&stats);
@@ -190,7 +190,7 @@ static void test_handshake_count(void **state) {
                                                          .handshake_count_max = 2 });
     int silent[2] = { client_socket(rpc_server_port(the_fixture.server)),
                       client_socket(rpc_server_port(the_fixture.server)) };
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     get_stats(&stats);
     while (stats.handshaking_count < 2) {
         get_stats(&stats);
@@ -214,7 +214,7 @@ static void test_conn_limit(void **state) {
     client_goaway(&third, STATUS_RESOURCE_EXHAUSTED);
     client_close(&third);
     client_close(&first);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     get_stats(&stats);
     while (stats.conn_count > 1) {
         get_stats(&stats);
@@ -235,7 +235,7 @@ static void test_wallet_limit(void **state) {
     struct client other = client_as(&the_fixture, 2);
     client_derive(&other, 1, "x", 0);
     client_response(&other, 1, STATUS_OK);
-    struct rpc_stats stats;
+    static struct rpc_stats stats; /* Too large for the stack. */
     get_stats(&stats);
     assert_int_equal(stats.handshakes[RPC_HANDSHAKE_LIMIT], 1);
     assert_int_equal(stats.conn_count, 2);
