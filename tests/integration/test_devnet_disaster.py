@@ -23,9 +23,10 @@ def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
     at = 0
     for step in ("everything is killed at once",
                  "Custodian 5 submits a share: the master secret is back",
-                 "data is not served: ", "all 2 nodes derive the same ",
-                 "all 2 nodes hold every one of the backup's ", "the disaster passed"):
+                 "data is not served: ", "Versions that were disabled later are enabled again",
+                 "all 2 nodes derive the same ", "all 2 nodes hold every one of the backup's ",
+                 "the wallet has the same address, and old ciphertexts decrypt", "the disaster passed"):
         assert step in done.stdout[at:], "%r is missing:\n%s" % (step, done.stdout)
         at += done.stdout[at:].index(step)
-    assert len(re.findall(r"^ +\d+\.\d s  \S", done.stdout, re.M)) == 12
+    assert len(re.findall(r"^ +\d+\.\d s  \S", done.stdout, re.M)) == 14
     assert not list(tmp_path.iterdir())

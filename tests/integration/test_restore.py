@@ -196,6 +196,19 @@ def test_a_selection_must_match(shared: App) -> None:
     assert shared.summary(*(key.decode() for key in long_keys))["records"] == 30
 
 
+def test_key_records_are_never_touched(own: App) -> None:
+    own.kms.call("KeyService/CreateKey", name="k", type="KEY_TYPE_P256")
+    own.put({b"kk": b"v"})
+    own.back_up()
+    disabled = own.kms.call("KeyService/DisableKey", name="k", version=1).key
+    done = own.restore("--json")
+    assert json.loads(done.stdout)["records"] == 1 and "1 app, 2 records" in done.stderr, done
+    own.id |= 6 << 61  # The namespace of the app's key records.
+    done = own.restore()
+    assert done.returncode != DONE and "reserved" in done.stderr, done
+    assert own.kms.call("KeyService/DescribeKey", name="k").key == disabled
+
+
 def test_a_live_wallet_is_never_replaced(shared: App) -> None:
     old, new = Wallet(), Wallet()
     pair = {KEY: old.key, ADDRESS: old.text.encode()}

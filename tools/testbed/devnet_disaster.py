@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/devnet disaster: every node of a cluster under load is killed at once. Custodians bring the
 master secret back to new instances, and the last backup the data: every key that was derived before must
-be derived again, and every record of the backup must be there."""
+be derived again, and every record of the backup must be there. A named wallet must keep its address,
+and old ciphertexts must decrypt, also with --no-backup."""
 from __future__ import annotations
 
 import argparse
@@ -17,18 +18,21 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from devnet_base import Failure, say, until
+from devnet_chain import ADMIN
 from devnet_custody import (COUNT, GIVERS, NEEDED, key_file, make_custodians, other_host, owner_key,
                             share_file)
 from devnet_demo import STEP_S, Client, Refused, note, value_of
 from devnet_lib import Devnet
 
 CALLS = 10          # Derivations, and as many writes, before the disaster.
+KEY_RECORDS = 2     # Of the named keys, which a backup counts too.
 SERVED_S = 60       # Keys must be served so soon after the third share.
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--nodes", type=int, choices=range(2, 10), default=3, metavar="N",
                         help="2 to 9 (3)")
+    parser.add_argument("--no-backup", action="store_true", help="resume without a backup")
     parser.add_argument("--keep", action="store_true", help="keep the directory with the logs")
 
 
@@ -186,17 +190,71 @@ class Backup:
 
     def restore(self) -> None:
         self.owner.call("restore", str(self.file), "--yes")
+        for line in self.owner.stderr.splitlines():
+            note(line)
 
 
-def bring_data_back(net: Devnet, backup: Backup) -> None:
+class NamedKeys:
+    """A wallet, and an encryption key with a ciphertext of each of its two versions."""
+
+    PLAINTEXT = b"4111 1111 1111 1111"
+
+    def __init__(self, net: Devnet) -> None:
+        self.net, self.client = net, Client(net)
+        self.create()
+        self.wallet = self.client.call("public-key", "wallet")
+        plain = net.dir / "card.txt"
+        plain.write_bytes(self.PLAINTEXT)
+        self.files = [str(net.dir / ("card-%d.enc" % version)) for version in (1, 2)]
+        self.client.call("encrypt", "cards", "--file", str(plain), "--out", self.files[0])
+        self.client.call("key", "rotate", "cards", "--from-version", "1")
+        self.client.call("encrypt", "cards", "--file", str(plain), "--out", self.files[1])
+        note("the wallet's address is %s" % self.wallet["address"])
+
+    def create(self, *wallet_options: str) -> None:
+        """As an application does at every start. It waits for conditional writes to be available."""
+        for words in (("wallet", "--type", "secp256k1", *wallet_options),
+                      ("cards", "--type", "xaes-256-gcm")):
+            await_done("no key was created", STEP_S,
+                       functools.partial(self.client.call, "key", "create", *words))
+
+    def check(self, has_records: bool) -> None:
+        await_done("no keys were listed", STEP_S, lambda: self.client.call("key", "list"))
+        newest = {key["name"]: key["newest_version"] for key in self.client.call("key", "list")["keys"]}
+        if newest != ({"cards": 2, "wallet": 1} if has_records else {}):
+            raise Failure("the named keys have these versions: %s" % newest)
+        self.create("--expected-public-key", self.wallet["public_key"])
+        for node in self.net.nodes:
+            if self.client.call("public-key", "wallet", server=node["url"]) != self.wallet:
+                raise Failure("%s has another wallet or statement than before" % node["name"])
+            for file in self.files:
+                opened = self.client.call("decrypt", "cards", "--file", file, server=node["url"])
+                if base64.b64decode(opened["plaintext"]) != self.PLAINTEXT:
+                    raise Failure("%s decrypts %s to another text" % (node["name"], file))
+        say("on all %d nodes the wallet has the same address, and old ciphertexts decrypt"
+            % len(self.net.nodes))
+
+
+def resume(net: Devnet) -> None:
+    """The chain's server holds the owner's key, and signs the text as a wallet would."""
+    client = Client(net, is_anonymous=True)
+    text = client.call("recovery", "resume")["text"]
+    signature = net.chain.rpc("personal_sign", "0x" + text.encode().hex(), ADMIN)
+    client.call("recovery", "resume", "--signature", signature)
+
+
+def bring_data_back(net: Devnet, backup: Backup | None) -> None:
     """Until then nobody may hear that a key holds nothing."""
     client = Client(net)
     try:
-        client.call("get", min(backup.written_before))
+        client.call("get", "drill/00001")
         raise Failure("data is served that nobody has")
     except Refused as refused:
         note("data is not served: %s" % refused)
-    backup.restore()
+    if backup is None:
+        resume(net)
+    else:
+        backup.restore()
     for node in net.nodes:  # The others have it from the one that it was given to.
         await_done("%s served no data" % node["name"], STEP_S,
                    functools.partial(client.call, "list", server=node["url"]))
@@ -223,11 +281,11 @@ def check_data(net: Devnet, backup: Backup, written: list[str]) -> None:
     """What was written after the backup is lost, and nothing else."""
     entries = Client(net).call("list")["entries"]
     held = {entry["key"] for entry in entries}
-    if len(held) != backup.records or not backup.written_before <= held:
+    if len(held) != backup.records - KEY_RECORDS or not backup.written_before <= held:
         raise Failure("%d of the backup's %d records are there" % (len(held), backup.records))
     check_everywhere(net, "get", "value", {
         name: base64.b64encode(value_of(name)).decode() for name in held})
-    say("all %d nodes hold every one of the backup's %d records, with its value"
+    say("all %d nodes hold every one of the backup's %d values"
         % (len(net.nodes), len(held)))
     note("%d that were written after it are lost" % len(set(written) - held))
 
@@ -244,14 +302,18 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
         custodians = [Custodian(net, number) for number in range(1, COUNT + 1)]
     with steps.step("a cluster of %d starts" % options.nodes):
         start_cluster(net, options, listed)
+    with steps.step("an application creates a wallet, and encrypts with a named key"):
+        named = NamedKeys(net)
+    backup = None
     load = Load(net)
     try:
         with steps.step("applications derive keys and write, while the custodians fetch their shares"):
             for custodian in custodians:
                 custodian.fetch()
             load.await_some()
-        with steps.step("a backup is taken, while they go on"):
-            backup = Backup(net, load.written)
+        if not options.no_backup:
+            with steps.step("a backup is taken, while they go on"):
+                backup = Backup(net, load.written)
         with steps.step("everything is killed at once"):
             kill_everything(net)
     finally:
@@ -267,11 +329,14 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
         await_done("no keys were served", SERVED_S, lambda: Client(net).call("derive", "drill"))
     with steps.step("all nodes serve"):
         net.await_ready(STEP_S)
-    with steps.step("the backup is restored"):
+    with steps.step("the backup is restored" if backup else "the owner resumes without a backup"):
         bring_data_back(net, backup)
     with steps.step("every key and every record is compared"):
         check_keys(net, load.keys)
-        check_data(net, backup, load.written)
+        if backup:
+            check_data(net, backup, load.written)
     with steps.step("writes with QUORUM succeed, though nobody has stopped the dead instances on chain"):
         check_quorum(net)
+    with steps.step("the application creates its named keys, as at every start"):
+        named.check(has_records=backup is not None)
     steps.show()

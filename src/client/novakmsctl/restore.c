@@ -226,6 +226,10 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
                                "is possible.");
         return CTL_OTHER;
     }
+    if (r->wanted.is_all) {
+        ctl_warn("warning: named keys and secrets return to their state in the backup. Versions "
+                 "that were disabled later are enabled again: tell the applications' owners.");
+    }
     return CTL_DONE;
 }
 

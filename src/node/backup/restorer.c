@@ -389,6 +389,12 @@ static RC check_capacity(const struct backup_restorer *restorer, const struct st
     struct store_stats app;
     store_stats(s, &all);
     store_app_stats(s, wanted->app_id, &app);
+    if (record_has_internal(wanted->app_id)) { /* Its keys and secrets share the quota. */
+        struct store_stats internal;
+        store_app_stats(s, record_internal_id(wanted->app_id), &internal);
+        app.bytes += internal.bytes;
+        app.tombstone_count += internal.tombstone_count;
+    }
     uint64_t total_max =
         wanted->is_all ? limits->hard_bytes_max : limits->total_bytes_max + limits->reserve_bytes;
     uint64_t app_max = limits->app_bytes_max +
