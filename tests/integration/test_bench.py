@@ -52,6 +52,14 @@ def test_bench_reports_newcomers_and_another_node(tmp_path):
     assert figures["comeback"]["newcomers"] == 40
 
 
+def test_bench_reports_named_keys(tmp_path):
+    figures = bench(tmp_path, "named signers")
+    assert list(figures["named"]) == ["xaes-256-gcm", "secp256k1", "ed25519", "p256"]
+    for row in figures["named"].values():
+        assert row["ratio"] == pytest.approx(row["server_cpu_us"] / row["base_cpu_us"])
+    assert figures["signers"]["newcomers"] > 0
+
+
 def test_bench_writes_each_key_once(node, tmp_path):
     port = str(node.rpc[1])
     figures = bench(tmp_path, "writes", "--port", port, "--port", port, "--connections", "3",

@@ -5,8 +5,8 @@ nova_program(novakms-bare SOURCES bare.c bulk.c echo.c)
 target_link_libraries(novakms-bare PRIVATE bench_tls)
 
 nova_program(novakms-bench OLD_FOLDER tools/bench
-  SOURCES main.c sections.c section_bulk.c section_calls.c section_memory.c section_remote.c
-  section_soak.c section_strangers.c
+  SOURCES main.c sections.c section_bulk.c section_calls.c section_memory.c section_named.c
+  section_remote.c section_soak.c section_strangers.c
   contest.c etcd.c histogram.c load.c process.c talk.c workload.c)
 target_link_libraries(novakms-bench PRIVATE bench_tls wire gen_protobuf_c Nghttp2::Nghttp2)
 nova_accelerate(novakms-bench)

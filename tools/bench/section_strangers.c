@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What handshakes cost, and what a storm of them does to those already connected. */
+/* What handshakes cost, and what a storm of them, or of signatures, does to those already connected. */
 #define _GNU_SOURCE /* SCHED_BATCH, CPU sets */
 #include <sched.h>
 #include <stdatomic.h>
@@ -14,6 +14,7 @@
 #define STORM_HANDSHAKES 16
 #define STORM_NICE 5
 #define STORM_MS_MAX 3700000
+#define SIGNER_CONNECTIONS 4 /* Of each process. */
 #define COMEBACK_WALLETS 10
 #define COMEBACK_SPARE_CONNECTIONS 128
 #define NODE_SPARE_FILES 512
@@ -195,6 +196,31 @@ static RC run_storm(struct bench *bench, const struct bench_node *node, json_t *
 
 RC section_storm(struct bench *bench, json_t *out) {
     return with_node_apart(bench, NULL, out, run_storm);
+}
+
+/* ---- A flood of P-256 signatures. Each counts as a newcomer. ---- */
+
+static RC flood_with_signatures(struct storm *storm) {
+    static struct load_result result;
+    struct workload work = { .kind = WORKLOAD_SIGN,
+                             .key_type = NAMED_KEY_P256,
+                             .value_bytes = BENCH_VALUE_BYTES };
+    struct load_cfg cfg = bench_load(storm->bench, storm->node);
+    cfg.connection_count = SIGNER_CONNECTIONS;
+    cfg.inflight = LOAD_INFLIGHT_MAX;
+    TRY(load_run(&cfg, &work, &result));
+    arrive(storm, result.requests);
+    return OK;
+}
+
+static RC run_signers(struct bench *bench, const struct bench_node *node, json_t *out) {
+    TRY(bench_create_key(bench_load(bench, node), NAMED_KEY_P256));
+    return run_rounds(
+        &(struct storm){ .bench = bench, .node = node, .rage = flood_with_signatures }, out);
+}
+
+RC section_signers(struct bench *bench, json_t *out) {
+    return with_node_apart(bench, NULL, out, run_signers);
 }
 
 /* ---- Clients come back all at once, as after a restart: each connects, gets a key, and stays ---- */

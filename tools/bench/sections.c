@@ -12,6 +12,7 @@ const struct bench_section bench_sections[BENCH_SECTION_COUNT] = {
     { "memory", true, section_memory },     { "keys", true, section_keys },
     { "soak", false, section_soak },        { "bulk", false, section_bulk },
     { "remote", false, section_remote },    { "writes", false, section_writes },
+    { "named", true, section_named },       { "signers", false, section_signers },
 };
 
 static const char *rpc_alpn[] = { "novakms/1", NULL };

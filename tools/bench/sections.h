@@ -52,7 +52,7 @@ struct bench_section {
     /* Prints its table and adds its figures to out, an object. */
     RC (*run)(struct bench *bench, json_t *out);
 };
-#define BENCH_SECTION_COUNT 14
+#define BENCH_SECTION_COUNT 16
 extern const struct bench_section bench_sections[BENCH_SECTION_COUNT];
 
 /* Runs the sections asked for and writes the JSON. */
@@ -68,6 +68,8 @@ RC section_handshakes(struct bench *bench, json_t *out);
 RC section_storm(struct bench *bench, json_t *out);
 RC section_memory(struct bench *bench, json_t *out);
 RC section_keys(struct bench *bench, json_t *out);
+RC section_named(struct bench *bench, json_t *out);
+RC section_signers(struct bench *bench, json_t *out);
 RC section_soak(struct bench *bench, json_t *out);
 RC section_bulk(struct bench *bench, json_t *out);
 RC section_remote(struct bench *bench, json_t *out);
@@ -97,6 +99,8 @@ struct load_cfg bench_load(const struct bench *bench, const struct bench_node *n
 struct load_cfg bench_load_on(const struct bench *bench, const struct server_process *server);
 /* Stores the keys from..to-1. */
 RC bench_fill(struct load_cfg cfg, enum workload_wire wire, uint64_t from, uint64_t to);
+/* Creates the named key that workloads of this key_type use. */
+RC bench_create_key(struct load_cfg cfg, enum named_key_type type);
 
 /* Server CPU of one request, in microseconds. */
 double bench_cpu_us(const struct load_result *result);

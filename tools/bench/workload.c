@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "etcd.h"
+#include "novakms/v1/keys.pb-c.h"
 #include "novakms/v1/kms.pb-c.h"
 #include "wire/method.h"
 
@@ -22,6 +23,9 @@ enum method_idx {
     WHO_AM_I,
     PUT_IF
 };
+
+/* And of KeyService's in keys.proto. */
+enum key_method_idx { CREATE_KEY = 0, ENCRYPT = 5, SIGN = 12 };
 
 /* What the requests of MIXED cycle through. */
 static const enum method_idx mix[] = { PUT, GET,          DERIVE,    PUT,       GET,   LIST,
@@ -53,6 +57,12 @@ const char *workload_name(enum workload_kind kind) {
         return "etcd-put";
     case WORKLOAD_ETCD_TXN:
         return "etcd-txn";
+    case WORKLOAD_CREATE_KEY:
+        return "CreateKey";
+    case WORKLOAD_ENCRYPT:
+        return "Encrypt";
+    case WORKLOAD_SIGN:
+        return "Sign";
     }
     return "?";
 }
@@ -84,14 +94,45 @@ static void fill_parts(const struct workload *w, struct parts *parts) {
     memset(parts->value, (int)(w->sequence & 0xff), parts->value_len);
 }
 
-static RC pack(enum method_idx idx, const void *message, struct workload_call *out) {
+static RC pack_for(const ProtobufCServiceDescriptor *service, unsigned idx, const void *message,
+                   struct workload_call *out) {
     static uint8_t bytes[WORKLOAD_REQUEST_BYTES_MAX];
     struct span name = SPAN_EMPTY;
     *out = (struct workload_call){ .path = "/" };
-    TRY(method_name(&novakms__v1__kms_service__descriptor, idx, out->path + 1, &name));
+    TRY(method_name(service, idx, out->path + 1, &name));
     ENSURE(protobuf_c_message_get_packed_size(message) <= sizeof(bytes), TOO_BIG);
     out->message = (struct span){ bytes, protobuf_c_message_pack(message, bytes) };
     return OK;
+}
+
+static RC pack(enum method_idx idx, const void *message, struct workload_call *out) {
+    return pack_for(&novakms__v1__kms_service__descriptor, idx, message, out);
+}
+
+/* A key is named after its type. */
+static RC request_named(const struct workload *w, struct parts *parts, struct workload_call *out) {
+    const ProtobufCServiceDescriptor *service = &novakms__v1__key_service__descriptor;
+    char *name = (char *)(uintptr_t)named_key_type_name(w->key_type);
+    if (w->kind == WORKLOAD_CREATE_KEY) {
+        Novakms__V1__CreateKeyRequest create;
+        novakms__v1__create_key_request__init(&create);
+        create.name = name;
+        create.type = (Novakms__V1__KeyType)w->key_type;
+        return pack_for(service, CREATE_KEY, &create, out);
+    }
+    memcpy(parts->value, &w->sequence, sizeof(w->sequence));
+    if (w->kind == WORKLOAD_ENCRYPT) {
+        Novakms__V1__EncryptRequest encrypt;
+        novakms__v1__encrypt_request__init(&encrypt);
+        encrypt.name = name;
+        encrypt.plaintext = (ProtobufCBinaryData){ parts->value_len, parts->value };
+        return pack_for(service, ENCRYPT, &encrypt, out);
+    }
+    Novakms__V1__SignRequest sign;
+    novakms__v1__sign_request__init(&sign);
+    sign.name = name;
+    sign.input = (ProtobufCBinaryData){ 32, parts->value };
+    return pack_for(service, SIGN, &sign, out);
 }
 
 static RC request_derive(struct parts *parts, struct workload_call *out) {
@@ -205,6 +246,9 @@ static enum method_idx method_of(const struct workload *w) {
     case WORKLOAD_MIXED:
         return mix[w->sequence % (sizeof(mix) / sizeof(mix[0]))];
     case WORKLOAD_DERIVE:
+    case WORKLOAD_CREATE_KEY:
+    case WORKLOAD_ENCRYPT:
+    case WORKLOAD_SIGN:
         break;
     }
     return DERIVE;
@@ -220,5 +264,6 @@ RC workload_next(struct workload *w, struct workload_call *out) {
         const struct span value = { parts.value, parts.value_len };
         return etcd_request(idx == PUT_IF, span_str(parts.name[0]), value, out);
     }
-    return requests[idx](&parts, out);
+    return named_key_is_type(w->key_type) ? request_named(w, &parts, out)
+                                          : requests[idx](&parts, out);
 }

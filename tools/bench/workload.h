@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "crypto/named_key_id.h"
 #include "wire/frame.h"
 
 /* MIXED takes turns among all methods. */
@@ -16,6 +17,9 @@ enum workload_kind {
     WORKLOAD_PUT_IF,   /* If the key is absent. */
     WORKLOAD_ETCD_PUT, /* The same two writes in etcd's API, for WORKLOAD_GRPC only. */
     WORKLOAD_ETCD_TXN,
+    WORKLOAD_CREATE_KEY, /* These three use the named key of key_type. */
+    WORKLOAD_ENCRYPT,
+    WORKLOAD_SIGN,
 };
 
 /* Redis has GET and PUT only; the echo gets bytes, whatever the kind. */
@@ -28,6 +32,7 @@ enum workload_wire { WORKLOAD_FRAMES, WORKLOAD_GRPC, WORKLOAD_REDIS, WORKLOAD_EC
 struct workload {
     enum workload_kind kind;
     enum workload_wire wire;
+    enum named_key_type key_type;
     size_t value_bytes; /* ECHO: the message; otherwise the stored value. */
     uint64_t key_count; /* Keys are chosen among this many. */
     bool in_order;      /* Keys 0, 1, 2, ... instead of random ones: fills a store. */

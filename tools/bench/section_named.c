@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The server CPU of calls with named keys, at 50 connections. Encrypt is compared with Get. A signature is
+ * compared with Derive plus the signing function alone, which this process runs. All take turns in each
+ * round. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "crypto/named_key.h"
+#include "crypto/random.h"
+#include "sections.h"
+
+#define KEY_COUNT 1000
+
+/* The figures of one key type, one for each round, in microseconds. */
+struct row {
+    double call_us[BENCH_ROUNDS_MAX];
+    double bare_us[BENCH_ROUNDS_MAX];
+    double base_us[BENCH_ROUNDS_MAX]; /* What the call is compared with. */
+};
+
+RC bench_create_key(struct load_cfg cfg, enum named_key_type type) {
+    static struct load_result result;
+    struct workload work = { .kind = WORKLOAD_CREATE_KEY, .key_type = type };
+    cfg.connection_count = 1;
+    cfg.warmup_ms = 0;
+    cfg.request_count = 1;
+    result.requests = 0;
+    return load_run(&cfg, &work, &result);
+}
+
+static RC measure_call(const struct load_cfg *load, struct workload work, double *out_us) {
+    static struct load_result result;
+    memset(&result, 0, sizeof(result));
+    work.value_bytes = BENCH_VALUE_BYTES;
+    work.key_count = KEY_COUNT;
+    TRY(load_run(load, &work, &result));
+    *out_us = bench_cpu_us(&result);
+    return OK;
+}
+
+static RC measure_bare(const struct bench *bench, enum named_key_type type, double *out_us) {
+    static const uint8_t master[KDF_MASTER_BYTES] = { 1 };
+    AUTO(kdf_app_close) struct kdf_app app = { 0 };
+    AUTO(named_key_close) struct named_key key = { 0 };
+    uint8_t signature[NAMED_KEY_SIGNATURE_BYTES_MAX] = { 0 };
+    uint8_t input[NAMED_KEY_DIGEST_BYTES] = { 0 };
+    uint64_t began_ns = 0;
+    uint64_t ended_ns = 0;
+    uint64_t count = 0;
+    TRY(kdf_app_init(&app, master, 1));
+    TRY(named_key_derive(&app, &(struct named_key_id){ 1, SPAN_LIT("bench"), type, 0, 1 }, &key));
+    TRY(process_cpu_ns(getpid(), &began_ns));
+    const uint64_t until_ms = clock_mono_ms() + bench->cfg->window_ms;
+    do {
+        size_t len = 0;
+        TRY(named_key_sign(&key, (struct span){ input, sizeof(input) }, false, signature, &len));
+        memcpy(input, signature, sizeof(input));
+        count++;
+    } while (clock_mono_ms() < until_ms);
+    TRY(process_cpu_ns(getpid(), &ended_ns));
+    *out_us = (double)(ended_ns - began_ns) / 1000 / (double)count;
+    return OK;
+}
+
+static RC measure(const struct bench *bench, const struct load_cfg *load, enum named_key_type type,
+                  struct row *row) {
+    const bool signs = type != NAMED_KEY_XAES_256_GCM;
+    const struct workload call = { .kind = signs ? WORKLOAD_SIGN : WORKLOAD_ENCRYPT,
+                                   .key_type = type };
+    const struct workload base = { .kind = signs ? WORKLOAD_DERIVE : WORKLOAD_GET };
+    TRY(bench_create_key(*load, type));
+    for (uint64_t round = 0; round < bench->cfg->rounds; round++) {
+        TRY(measure_call(load, base, &row->base_us[round]));
+        TRY(measure_call(load, call, &row->call_us[round]));
+        TRY(signs ? measure_bare(bench, type, &row->bare_us[round]) : OK);
+        row->base_us[round] += row->bare_us[round];
+    }
+    return OK;
+}
+
+static json_t *report(const struct row *row, const char *name, uint64_t rounds) {
+    const double call_us = bench_median(row->call_us, rounds);
+    const double bare_us = bench_median(row->bare_us, rounds);
+    const double base_us = bench_median(row->base_us, rounds);
+    json_t *out = json_pack("{s:f,s:f,s:f}", "server_cpu_us", call_us, "bare_cpu_us", bare_us,
+                            "base_cpu_us", base_us);
+    (void)printf("  %-14s %8.2f %8.2f %8.2f", name, call_us, bare_us, base_us);
+    bench_report_ratios(out, row->call_us, row->base_us, rounds);
+    (void)fputc('\n', stdout);
+    return out;
+}
+
+static RC run_named(struct bench *bench, const struct bench_node *node, json_t *out) {
+    static const enum named_key_type types[] = { NAMED_KEY_XAES_256_GCM, NAMED_KEY_SECP256K1,
+                                                 NAMED_KEY_ED25519, NAMED_KEY_P256 };
+    const struct load_cfg load = bench_load(bench, node);
+    TRY(random_mbedtls_init());
+    TRY(bench_fill(load, WORKLOAD_FRAMES, 0, KEY_COUNT));
+    (void)printf("CPU in us at 50x1. The base is Get for Encrypt, and Derive plus bare for Sign.\n"
+                 "%25s %8s %8s   call to base: median (rounds)\n",
+                 "call", "bare", "base");
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
+        const char *name = named_key_type_name(types[i]);
+        struct row row = { 0 };
+        TRY(measure(bench, &load, types[i], &row));
+        ENSURE(json_object_set_new(out, name, report(&row, name, bench->cfg->rounds)) == 0, NOMEM);
+    }
+    return OK;
+}
+
+RC section_named(struct bench *bench, json_t *out) {
+    return bench_with_node(bench, NULL, out, run_named);
+}
