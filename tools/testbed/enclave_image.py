@@ -44,17 +44,29 @@ class Image:
     @classmethod
     def read(cls, root: pathlib.Path) -> Image:
         image = cls(root)
-        stage = (ROOT / "Dockerfile").read_text().replace("\\\n", " ").rpartition("\nFROM ")[2]
-        for word, rest in re.findall(r"^(ENV|WORKDIR|ENTRYPOINT) +(.*)$", stage, re.M):
-            if "$" in rest:
-                raise Failure(f"Dockerfile: variables are not supported in {word} {rest}")
-            if word == "ENV":
-                image.env.update(item.partition("=")[::2] for item in shlex.split(rest))
-            elif word == "WORKDIR":
-                image.workdir = os.path.join(image.workdir, rest)
-            else:
-                image.entrypoint = json.loads(rest)
+        text = (ROOT / "Dockerfile").read_text().replace("\\\n", " ")
+        stage = re.split(r"^\s*FROM\s", text, flags=re.M | re.I)[-1]
+        for word, rest in re.findall(r"^\s*(ENV|WORKDIR|ENTRYPOINT)\s+(.*\S)", stage, re.M | re.I):
+            try:
+                image._apply(word.upper(), rest)
+            except ValueError as error:
+                raise Failure(f"Dockerfile: {word} {rest}: write literal values, in the forms "
+                              'ENV NAME=VALUE and ENTRYPOINT ["PROGRAM"]') from error
+        if not image.entrypoint:
+            raise Failure("Dockerfile: the last stage has no ENTRYPOINT")
         return image
+
+    def _apply(self, word: str, rest: str) -> None:
+        if "$" in rest:
+            raise ValueError("variables are not expanded")
+        if word == "ENV":
+            for item in shlex.split(rest):
+                name, value = item.split("=", 1)
+                self.env[name] = value
+        elif word == "WORKDIR":
+            self.workdir = os.path.join(self.workdir, rest)
+        else:
+            self.entrypoint = json.loads(rest)
 
     def settings(self) -> dict[str, str]:
         """Returns what the node's --check-config prints, which includes the trust roots."""
