@@ -46,15 +46,18 @@ export function connectError(path: string, why: string): KmsError {
 function checkFile(path: string, at: string): number {
   let why: string;
   try {
-    const file = lstatSync(at);
-    if (file.uid !== 0 && file.uid !== process.geteuid?.()) {
-      why = `belongs to user ${file.uid}, who is neither this user nor root`;
+    // Without bigint, the result stays in a buffer that Node's module loader reads. If it describes a
+    // socket, later imports do not resolve symbolic links, which breaks packages that pnpm installed.
+    const file = lstatSync(at, { bigint: true });
+    const [uid, mode] = [Number(file.uid), Number(file.mode)];
+    if (uid !== 0 && uid !== process.geteuid?.()) {
+      why = `belongs to user ${uid}, who is neither this user nor root`;
     } else if (file.isSymbolicLink()) {
       why = "is a symbolic link";
-    } else if (file.isDirectory() && file.mode & WRITABLE_BY_OTHERS && !(file.mode & STICKY)) {
+    } else if (file.isDirectory() && mode & WRITABLE_BY_OTHERS && !(mode & STICKY)) {
       why = "can be changed by other users";
     } else {
-      return file.uid;
+      return uid;
     }
   } catch (error) {
     throw connectError(path, `${(error as NodeJS.ErrnoException).code}`);
