@@ -74,4 +74,4 @@ class Reader:
 def recipes(offline: bool) -> list[str]:
     """The cookbook's examples in order, without the last one, which is a file for pytest."""
     return [source for source in blocks(COOKBOOK, "python")[:-1]
-            if not (offline and re.search(r"^from (eth_account|nacl|web3)\b", source, re.M))]
+            if not (offline and re.search(r"^from eth_account\b", source, re.M))]

@@ -14,7 +14,8 @@ these compound methods, whose arguments are beside "method":
     Renew, Release, Lease                      the same, for the latest lock; Lease only reports
     BecomeUser (uid)                           calls setuid: {"uid"}
 
-A failed item of BatchPut has a stamp if it is maybeExecuted.
+A failed item of BatchPut has a stamp if it is maybeExecuted. sdk_keys.py describes the orders for named
+keys.
 
 A stock client's driver also takes the methods Identity (use the certificates in "dir" from now on), Load
 (write without end, four at a time) and Count (how those went).
@@ -37,6 +38,8 @@ from harness import DEADLINE_S, ROOT, program
 SDK = ROOT / "src/sdk"
 DRIVERS = ROOT / "tests/sdk"
 PYTHON = ROOT / ".cache/sdk/venv/bin/python"
+# The Python drivers' path. Bytecode is written for it, because compiling web3.py takes seconds.
+PYTHON_ENV = {"PYTHONPATH": f"site:{ROOT}/.cache/sdk/ecosystems", "PYTHONDONTWRITEBYTECODE": ""}
 BUILD_SECONDS_MAX = 900  # Go compiles gRPC when its cache is empty.
 
 
@@ -126,7 +129,7 @@ class Workshop:
                  mkdir -p node_modules/novakms{,-testing}
                  tar -xf packages/testing/*.tgz -C node_modules/novakms-testing --strip-components=1
                  tar -xf packages/*.tgz -C node_modules/novakms --strip-components=1
-                 ln -s "$SDK"/typescript/node_modules/@* node_modules/
+                 ln -s "$SDK"/typescript/node_modules/{@*,ethers,viem} node_modules/
                  cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/driver" ./driver''', folder)
         self.commands: dict[str, list[Any]] = {
             "python": [PYTHON, DRIVERS / "python/sdk.py"],
@@ -140,17 +143,18 @@ class Workshop:
 
     @contextlib.contextmanager
     def start(self, name: str, *arguments: Any, **env: Any) -> Iterator[Driver]:
-        env = harness.plain_environment({"PYTHONPATH": "site", "PYTHONDONTWRITEBYTECODE": "1", **env})
+        env = harness.plain_environment({**PYTHON_ENV, **env})
         with running(*self.commands[name], *arguments, cwd=self.dir, env=env) as process:
             yield Driver(process)
 
     def run_example(self, language: str, source: str, **env: Any) -> str:
         """Compiles and runs a whole program; gives its output."""
         name, script = {
-            "python": ("app.py", 'PYTHONPATH=site "$VENV/bin/python" app.py'),
+            "python": ("app.py", 'PYTHONDONTWRITEBYTECODE= "$VENV/bin/python" app.py'),
+            "js": ("app.mjs", "node app.mjs"),
             "ts": ("app.mts", "tsc --strict --skipLibCheck --module node16 --target es2022 app.mts\n"
                               "node app.mjs"),
             "go": ("app.go", '(cd "$ROOT/tests/sdk/go"\n'
                              'go build -ldflags=-w -o "$OLDPWD/app" "$OLDPWD/app.go"); ./app')}[language]
         (self.dir / name).write_text(source)
-        return shell(script, self.dir, **env)
+        return shell(script, self.dir, **PYTHON_ENV, **env)

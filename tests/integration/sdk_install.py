@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tests of src/sdk/install-check. They fetch the SDKs' dependencies as a user would, unpinned, and
 so are not among those of tools/test."""
-import contextlib
 import re
 from pathlib import Path
 
 import pytest
 
-import chain as chains
 import manual
 from harness import ROOT, Node, Wallet
 from sdk_drivers import blocks, ctl, first_key, shell
@@ -61,31 +59,22 @@ def test_the_test_helper_in_other_runners(packages: Path, tmp_path: Path, runner
     assert re.search(r"Tests:? +1 passed", printed), printed
 
 
-def test_the_tutorial_and_the_whole_cookbook(node: Node, chain: chains.Chain, tmp_path: Path) -> None:
+def test_the_tutorial_and_the_whole_cookbook(node: Node, tmp_path: Path) -> None:
     reader = manual.Reader(tmp_path, node)
     reader.run("PATH=/usr/bin:$PATH\n" + manual.INSTALL + blocks(manual.COOKBOOK, "sh")[0])
     reader.follow_tutorial()
     reader.run('env/bin/pip install "$CLONE/src/sdk/python/testing"')
     reader.run_test_recipe()
-    check = """if True:
-        import sys
-        receive(ciphertext)
-        assert kms.get("secrets/api-token") == b"the API token"
-        assert Account.recover_transaction(signed.raw_transaction) == account.address
-        odyn, *registry = sys.argv[1:]
-        proof = prove(public_key, odyn)
-        print(verify(public_key, proof, 1001, *registry), verify(public_key, proof, 49, *registry),
-              verify(bytes(32), proof, 1001, *registry))
-    """
+    check = "assert Account.recover_transaction(signed.raw_transaction) == account.address"
     key = ctl(node, "derive", "wallets/ethereum", "--context", "treasury", "--kdf", "nova-v2")["key"]
-    with contextlib.closing(chains.Odyn()) as odyn:
-        def verdicts() -> list[str]:
-            printed = reader.run_recipes([*manual.recipes(offline=False), check], odyn.url, chain.apps,
-                                         chain.url).split()
-            assert printed[0].lower() == "0x" + Wallet(key).address.hex()
-            return printed[-3:]
+    printed = reader.run_recipes([*manual.recipes(offline=False), check])
+    assert printed.split()[0].lower() == "0x" + Wallet(key).address.hex()
 
-        chain.register(odyn.wallet, chains.SAMPLE_APP, "https://app.test", odyn.tee_pubkey())
-        assert verdicts() == ["True", "False", "False"]
-        chain.stop_instance(odyn.wallet)
-        assert verdicts() == ["False", "False", "False"]
+
+@pytest.mark.parametrize("extra", ["ethereum", "statement"])
+def test_an_extra_installs_what_its_module_needs(packages: Path, tmp_path: Path, extra: str) -> None:
+    use = {"ethereum": "", "statement": ".keccak(b'')"}[extra]  # Keccak loads its backend on first use.
+    shell(f"""/usr/bin/python3 -m venv env
+          env/bin/pip install "$(echo "$PACKAGES"/novakms-*.whl)[{extra}]"
+          env/bin/python -c "import novakms.{extra}; novakms.{extra}{use}" """,
+          tmp_path, PACKAGES=packages)

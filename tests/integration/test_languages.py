@@ -4,7 +4,9 @@ an application sees when things fail, and the examples of the pages."""
 import base64
 import contextlib
 import functools
+import itertools
 import json
+import operator
 import os
 import re
 import signal
@@ -19,9 +21,11 @@ from typing import Any
 
 import pytest
 
+import chain as chains
 import harness
 import sdk_cases
 import sdk_helpers
+import sdk_keys
 import sdk_scripts
 import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
@@ -312,6 +316,31 @@ def test_another_users_socket_gets_nothing(sdk: Driver, path: Path) -> None:
             assert connection.recv(1) == b""
 
 
+# --- named keys and secrets --------------------------------------------------------------------------
+
+@pytest.mark.parametrize("check", sdk_keys.CHECKS)
+@pytest.mark.parametrize("name", SDKS)
+def test_named_keys(callers: Any, node: Node, tmp_path: Path, name: str, check: Any) -> None:
+    check(sdk_keys.App(callers, name, node, tmp_path))
+
+
+@pytest.mark.parametrize("library", sdk_keys.LIBRARIES)
+def test_a_named_keys_transactions_are_mined(callers: Any, node: Node, chain: chains.Chain,
+                                             tmp_path: Path, library: str) -> None:
+    app = sdk_keys.App(callers, sdk_keys.LIBRARIES[library][0], node, tmp_path)
+    sdk_keys.check_transactions_are_mined(app, chain, library)
+
+
+@pytest.mark.parametrize("name", ["python", "typescript", "go"])
+def test_statements_are_verified_offline(shop: Workshop, path: Path, name: str) -> None:
+    with shop.start(name, NOVAKMS_SOCKET=path) as sdk:
+        sdk_keys.check_statements(sdk)
+
+
+def test_named_keys_after_failures(sdk: Driver, scripted: Driver) -> None:
+    sdk_keys.check_failures(sdk, scripted)
+
+
 # --- stock clients over time -------------------------------------------------------------------------
 
 def test_stock_clients_renew_under_load_and_outlive_a_node(shop: Workshop, make_node: Any,
@@ -400,6 +429,35 @@ def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) ->
     check = "print(counter.value.decode(), ledger.write.call_args.kwargs['fencing_token'] == lock.token)"
     source = "".join([setup, *blocks("docs/developers/sdk.md", "python"), check])
     assert shop.run_example("python", source, NOVAKMS_SOCKET=agent_socket) == "1 True\n"
+
+
+def test_the_cookbook_of_named_keys(shop: Workshop, node: Node, agent_socket: Path,
+                                    chain: chains.Chain) -> None:
+    page = "docs/developers/cookbook-keys.md"
+    env = {"NOVAKMS_SOCKET": agent_socket, "KMS_DIR": node.dir, "RPC_URL": chain.url,
+           "SIGNER": sdk_keys.statement_signer(), "no_proxy": "127.0.0.1"}
+    wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "wallet", 2, 1))
+    chain.fund(wallet)
+    (_, install), (_, start), *rest = re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / page).read_text(),
+                                                 re.M | re.S)
+    pins = (ROOT / "tests/sdk/python/ecosystems.txt").read_text().lower()
+    assert all(f"\n{package}==" in pins for package in install.split()[2:])
+    printed = ""
+    # Python's blocks are one program until another language interrupts them.
+    for language, group in itertools.groupby(rest, operator.itemgetter(0)):
+        sources = [source for _, source in group]
+        for source in [start + "".join(sources)] if language == "python" else sources:
+            if language == "solidity":  # Foundry tests the file.
+                assert (ROOT / "contracts/src/KeyVerifier.sol").read_text().endswith(source)
+            elif language == "sh":
+                shell(source, shop.dir, **env)
+            else:
+                output = shop.run_example(language, source, **env).lower()
+                for sent in re.findall(wallet + r" (0x\w{64})", output):
+                    assert chain.wait(sent)["from"] == wallet
+                printed += output
+    assert int(chain.rpc("eth_getTransactionCount", wallet, "latest"), 16) == 4
+    assert f"pay to {wallet}\n" in printed and f"was set by {node.wallet.lower()}\n" in printed
 
 
 def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:

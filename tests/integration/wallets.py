@@ -29,7 +29,10 @@ class Key:
 
     def sign(self, text: bytes) -> bytes:
         """EIP-191, 65 bytes."""
-        digest = keccak256(b"\x19Ethereum Signed Message:\n%d" % len(text) + text)
+        return self.sign_digest(keccak256(b"\x19Ethereum Signed Message:\n%d" % len(text) + text))
+
+    def sign_digest(self, digest: bytes) -> bytes:
+        """r, a low s, and a v of 27 or 28."""
         order, secret = ecdsa.SECP256k1.order, int.from_bytes(self.key, "big")
         k = rfc6979.generate_k(order, secret, hashlib.sha256, digest)
         point = ecdsa.SECP256k1.generator * k

@@ -22,7 +22,7 @@ type Item struct {
 	TTL   time.Duration // 0 means that the value does not expire.
 }
 
-// Result is the key or value of one batch item, or its error.
+// Result is the output of one batch item, or its error.
 type Result struct {
 	Bytes []byte
 	Err   error

@@ -66,6 +66,9 @@ func (s *agentSocket) awaitConnection(ctx context.Context, channel *grpc.ClientC
 // *Error.
 func (s *agentSocket) call(ctx context.Context, method string, request, response any,
 	channel *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	if err := checkName(request); err != nil {
+		return err
+	}
 	if size := proto.Size(request.(proto.Message)); size > messageBytesMax {
 		return errorf(codes.ResourceExhausted, "the request has %d bytes; at most 4 MiB are allowed", size)
 	}
@@ -127,13 +130,17 @@ func transportError(local *status.Status, isCancelled, maybeExecuted bool) *Erro
 }
 
 func comparesVersion(request any) bool {
+	if rotation, ok := request.(*pb.RotateKeyRequest); ok {
+		return rotation.FromVersion != 0
+	}
 	conditional, ok := request.(interface{ GetCondition() pb.Condition })
 	return ok && conditional.GetCondition() == pb.Condition_CONDITION_VERSION
 }
 
 func isWrite(request any) bool {
 	switch request.(type) {
-	case *pb.PutRequest, *pb.DeleteRequest, *pb.BatchPutRequest, *pb.PutIfRequest, *pb.DeleteIfRequest:
+	case *pb.PutRequest, *pb.DeleteRequest, *pb.BatchPutRequest, *pb.PutIfRequest, *pb.DeleteIfRequest,
+		*pb.CreateKeyRequest, *pb.RotateKeyRequest, *pb.DisableKeyRequest:
 		return true
 	}
 	return false

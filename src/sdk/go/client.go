@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package novakms is the Go client of Nova KMS. It derives keys and stores data for an enclave
-// application, through the local novakms-agent.
+// Package novakms is the Go client of Nova KMS. It derives keys, signs, encrypts and stores data for an
+// enclave application, through the local novakms-agent.
 //
 // Paths and keys are strings, which may hold any bytes. Options may be nil. A call whose context
 // has no deadline times out after 10 seconds.
@@ -78,6 +78,7 @@ type Identity struct {
 type Client struct {
 	channel    *grpc.ClientConn
 	stub       pb.KmsServiceClient
+	keys       pb.KeyServiceClient
 	durability Durability // For writes that name none.
 }
 
@@ -95,7 +96,7 @@ func NewAt(path string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{channel, pb.NewKmsServiceClient(channel), Local}, nil
+	return &Client{channel, pb.NewKmsServiceClient(channel), pb.NewKeyServiceClient(channel), Local}, nil
 }
 
 // Close closes the connection and cancels the calls in flight.

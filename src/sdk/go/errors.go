@@ -33,6 +33,7 @@ type errorKind int
 const (
 	conditionFailed errorKind = iota + 1
 	lockLost
+	keyChanged
 )
 
 // Sentinels for errors.Is, which also matches context.Canceled and context.DeadlineExceeded.
@@ -45,12 +46,15 @@ var (
 	// ErrLockLost means that another holder may have acquired the lock.
 	ErrLockLost error = &Error{Code: codes.FailedPrecondition, kind: lockLost,
 		Message: "the lock was lost: it expired, or another client deleted or replaced it"}
+	// ErrKeyChanged means that a signer's version of a named key has another public key than the pinned key.
+	ErrKeyChanged error = &Error{Code: codes.FailedPrecondition, kind: keyChanged,
+		Message: "the key does not have the expected public key"}
 )
 
 func (e *Error) Error() string { return "novakms: " + e.Message }
 
-// Is reports whether target has the same code or, for ErrConditionFailed and ErrLockLost, the same
-// cause.
+// Is reports whether target has the same code or, for ErrConditionFailed, ErrLockLost and
+// ErrKeyChanged, the same cause.
 func (e *Error) Is(target error) bool {
 	if other, ok := target.(*Error); ok {
 		switch target {
@@ -58,6 +62,8 @@ func (e *Error) Is(target error) bool {
 			return e.kind == conditionFailed || e.Code == codes.AlreadyExists
 		case ErrLockLost:
 			return e.kind == lockLost
+		case ErrKeyChanged:
+			return e.kind == keyChanged
 		}
 		return e.Code == other.Code
 	}

@@ -42,3 +42,26 @@ func (c *Client) List(ctx context.Context, prefix string) func(yield func(Entry,
 		}
 	}
 }
+
+// listByName iterates over pages of which each starts after the last name of the previous page.
+func listByName[M interface{ GetName() string }, T any](convert func(M) T,
+	fetch func(after string) (page []M, hasMore bool, err error)) func(yield func(T, error) bool) {
+	return func(yield func(T, error) bool) {
+		for after := ""; ; {
+			page, hasMore, err := fetch(after)
+			if err != nil {
+				yield(*new(T), err)
+				return
+			}
+			for _, message := range page {
+				if !yield(convert(message), nil) {
+					return
+				}
+				after = message.GetName()
+			}
+			if !hasMore || len(page) == 0 {
+				return
+			}
+		}
+	}
+}

@@ -2,12 +2,14 @@
 // Drives the TypeScript SDK.
 import { create, fromJson, toJson } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
-import { Client, ConditionFailedError, KmsError, LockLostError } from "novakms";
+import { Client, ConditionFailedError, KeyChangedError, KmsError, LockLostError } from "novakms";
 import { StampSchema } from "novakms/v1/frame_pb";
 import { KmsService } from "novakms/v1/kms_pb";
+import { keyOrders } from "./keys.mjs";
 import { serve } from "./lines.mjs";
 
 const kms = new Client();
+const keys = keyOrders(kms);
 const keyOptions = ({ context, length, kdf }) => ({
   context,
   length: length || undefined,
@@ -94,6 +96,7 @@ await serve(async ({ method, request, key, skewMs, ...rest }) => {
   controller = new AbortController();
   const options = { ...rest, maxClockSkewMs: skewMs, signal: controller.signal };
   try {
+    if (keys[method]) return await keys[method](request, options);
     return await (compound[method]?.(key, options) ?? single(method, request, options));
   } catch (error) {
     if (!(error instanceof KmsError)) throw error;
@@ -101,6 +104,7 @@ await serve(async ({ method, request, key, skewMs, ...rest }) => {
       ...failure(error),
       conditionFailed: error instanceof ConditionFailedError,
       lockLost: error instanceof LockLostError,
+      keyChanged: error instanceof KeyChangedError,
       version: error.version && toJson(StampSchema, create(StampSchema, error.version)),
     };
   }

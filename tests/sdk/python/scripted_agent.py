@@ -12,7 +12,7 @@ import grpc
 from google.protobuf.json_format import MessageToDict, ParseDict
 from google.rpc.status_pb2 import Status
 
-from novakms.v1 import frame_pb2, kms_pb2, kms_pb2_grpc
+from novakms.v1 import frame_pb2, keys_pb2, keys_pb2_grpc, kms_pb2, kms_pb2_grpc
 
 
 def answer(method: str, request: Any, context: Any) -> Any:
@@ -28,7 +28,10 @@ def answer(method: str, request: Any, context: Any) -> Any:
         status.details.add().Pack(ParseDict(script["details"], frame_pb2.ErrorDetails()))
         context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
         context.abort(next(c for c in grpc.StatusCode if c.value[0] == status.code), status.message)
-    return ParseDict(script.get("response", {}), getattr(kms_pb2, method + "Response")())
+    of_keys = keys_pb2.DESCRIPTOR.services_by_name["KeyService"].methods_by_name
+    kind = (getattr(keys_pb2, of_keys[method].output_type.name) if method in of_keys
+            else getattr(kms_pb2, method + "Response"))
+    return ParseDict(script.get("response", {}), kind())
 
 
 class Service:
@@ -38,6 +41,7 @@ class Service:
 
 server = grpc.server(ThreadPoolExecutor(1))
 kms_pb2_grpc.add_KmsServiceServicer_to_server(Service(), server)
+keys_pb2_grpc.add_KeyServiceServicer_to_server(Service(), server)
 server.add_insecure_port("unix:" + os.environ["NOVAKMS_SOCKET"])
 server.start()
 print("{}", flush=True)

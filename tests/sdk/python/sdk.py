@@ -5,11 +5,11 @@ import inspect
 import os
 import signal
 import sys
-from datetime import datetime
 from typing import Any
 
 import lines
 import novakms
+from keys import Keys, unix_ms
 from novakms.v1 import frame_pb2, kms_pb2
 
 KDFS: Any = ["nova-v1", "nova-v2"]
@@ -29,6 +29,9 @@ def wait_for(result: Any) -> Any:
     return asyncio.run(finish(result)) if isinstance(kms, novakms.AsyncClient) else result
 
 
+keys = Keys(kms, wait_for)
+
+
 def condition(r: Any) -> Any:
     return [None, "absent", novakms.Version(r.version.hlc, r.version.writer), "none"][r.condition]
 
@@ -39,10 +42,6 @@ def versioned(v: novakms.Versioned) -> dict[str, Any]:
 
 def spec(r: Any) -> novakms.KeySpec:
     return novakms.KeySpec(r.path, r.context, r.length or 32, KDFS[r.kdf])
-
-
-def unix_ms(moment: datetime | None) -> int:
-    return round(moment.timestamp() * 1000) if moment else 0
 
 
 def failed_item(error: novakms.Error) -> dict[str, Any]:
@@ -130,7 +129,7 @@ def compound(order: Any) -> Any:
 
 def obey(order: Any) -> Any:
     try:
-        if result := compound(order):
+        if result := keys.obey(order) or compound(order):
             return result
         answer = fields(order["method"], lines.request_of(order), order["timeoutMs"] / 1000)
         return {"response": getattr(kms_pb2, order["method"] + "Response")(**answer)}
@@ -140,6 +139,7 @@ def obey(order: Any) -> Any:
                     retryAfterMs=round(e.retry_after * 1000), mayMiss=e.may_miss,
                     conditionFailed=isinstance(e, novakms.ConditionFailed),
                     lockLost=isinstance(e, novakms.LockLost),
+                    keyChanged=isinstance(e, novakms.KeyChanged),
                     version=version and frame_pb2.Stamp(**vars(version)))
     except (asyncio.CancelledError, KeyboardInterrupt):
         return {"code": novakms.Code.CANCELLED}

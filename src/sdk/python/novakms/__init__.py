@@ -1,14 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python client of Nova KMS: derives keys and stores data through the local novakms-agent."""
+"""The Python client of Nova KMS: derives keys, signs, encrypts and stores data through the local
+novakms-agent. The modules novakms.ethereum and novakms.statement have optional dependencies."""
 from ._calls import Data, Durability, Entry, Identity, Item, Kdf, KeySpec, Value
 from ._client import AsyncClient, Client
 from ._conditions import Condition, Version, Versioned
 from ._errors import (AlreadyExists, Code, ConditionFailed, DeadlineExceeded, Error, InvalidArgument,
-                      LockLost, NotFound, PermissionDenied, ResourceExhausted, Unavailable)
+                      KeyChanged, LockLost, NotFound, PermissionDenied, ResourceExhausted, Unavailable)
+from ._keys import (CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey, Secret, SecretInfo,
+                    Signature, ciphertext_version)
 from ._lock import AsyncLock, Lock
+from ._signer import AsyncSigner, Signer
 from ._version import __version__
 
-__all__ = ["AlreadyExists", "AsyncClient", "AsyncLock", "Client", "Code", "Condition", "ConditionFailed",
-           "Data", "DeadlineExceeded", "Durability", "Entry", "Error", "Identity", "InvalidArgument",
-           "Item", "Kdf", "KeySpec", "Lock", "LockLost", "NotFound", "PermissionDenied",
-           "ResourceExhausted", "Unavailable", "Value", "Version", "Versioned", "__version__"]
+__all__ = ["AlreadyExists", "AsyncClient", "AsyncLock", "AsyncSigner", "CipherItem", "Client", "Code",
+           "Condition", "ConditionFailed", "CreatedKey", "Data", "DataKey", "DeadlineExceeded",
+           "Durability", "Entry", "Error", "Identity", "InvalidArgument", "Item", "Kdf", "KeyChanged",
+           "KeyInfo", "KeySpec", "KeyType", "Lock", "LockLost", "NotFound", "PermissionDenied",
+           "PublicKey", "ResourceExhausted", "Secret", "SecretInfo", "Signature", "Signer",
+           "Unavailable", "Value", "Version", "Versioned", "__version__", "ciphertext_version"]

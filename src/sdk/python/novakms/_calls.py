@@ -75,6 +75,10 @@ class Call(Generic[T]):
     timeout: float | None
 
     @property
+    def service(self) -> str:
+        return "KmsService"
+
+    @property
     def is_write(self) -> bool:
         return self.method in ("Put", "Delete", "BatchPut", "PutIf", "DeleteIf")
 
@@ -131,12 +135,12 @@ def _moment(unix_ms: int) -> datetime | None:
     return datetime.fromtimestamp(unix_ms / 1000, timezone.utc) if unix_ms else None
 
 
-def _failure(status: pb.ItemStatus) -> Error | None:
+def item_failure(status: pb.ItemStatus) -> Error | None:
     return error_of(status.code, status.message) if status.code else None
 
 
 def _write_failure(item: pb.BatchPutItem) -> Error | None:
-    if error := _failure(item.status):
+    if error := item_failure(item.status):
         error.maybe_executed = error.code in UNDECIDED or item.HasField("stamp")
     return error
 
@@ -240,7 +244,7 @@ def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[E
 def batch_derive(specs: Iterable[KeySpec], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
     """Derives 1 to 256 keys in one call. Returns the key or the error of each, in order."""
     return Call("BatchDerive", pb.BatchDeriveRequest(items=map(_derive_request, specs)),
-                lambda answer: [_failure(item.status) or item.key for item in answer.items], timeout)
+                lambda answer: [item_failure(item.status) or item.key for item in answer.items], timeout)
 
 
 def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
@@ -248,7 +252,8 @@ def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[lis
     if isinstance(keys, str):
         raise TypeError("keys: must be a list of keys, not one str")
     return Call("BatchGet", pb.BatchGetRequest(keys=[as_bytes("key", key) for key in keys]),
-                lambda answer: [_failure(item.status) or item.value for item in answer.items], timeout)
+                lambda answer: [item_failure(item.status) or item.value for item in answer.items],
+                timeout)
 
 
 def batch_put(items: Iterable[Item], *, durability: Durability | None = None,

@@ -149,7 +149,7 @@ class _Connection:
         self._flush()
         return rest
 
-    def exchange(self, method: str, request: bytes,
+    def exchange(self, path: str, request: bytes,
                  deadline: float) -> Generator[Wait, None, tuple[dict[str, str], bytes]]:
         """Returns the response's headers and trailers, and its body."""
         self.has_sent = False
@@ -159,7 +159,7 @@ class _Connection:
         stream = self._h2.get_next_available_stream_id()
         self._h2.send_headers(stream, [
             (":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
-            (":path", "/novakms.v1.KmsService/" + method), ("content-type", "application/grpc"),
+            (":path", path), ("content-type", "application/grpc"),
             ("te", "trailers"), ("grpc-timeout", f"{timeout_ms}m")])
         rest = memoryview(_PREFIX.pack(0, len(request)) + request)
         fields: dict[str, str] = {}
@@ -221,7 +221,8 @@ class Channel:
             raise ResourceExhausted(f"the request has {len(request)} bytes; at most 4 MiB are allowed")
         connection = self._take()
         try:
-            fields, body = yield from connection.exchange(call.method, request, deadline)
+            fields, body = yield from connection.exchange(f"/novakms.v1.{call.service}/{call.method}",
+                                                          request, deadline)
             if fields["grpc-status"] == "0":
                 if _PREFIX.unpack_from(body) != (0, len(body) - _PREFIX.size):
                     raise ValueError("the answer is not one message")

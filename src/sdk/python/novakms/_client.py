@@ -11,18 +11,22 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from contextlib import closing
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
-from . import _calls
+from . import _calls, _key_calls
 from ._calls import Call, Data, Defaults, Durability, Entry, Kdf
 from ._channel import Channel, Wait, seconds_left
 from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
+from ._keys import KeyInfo, SecretInfo
 from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
 from ._lock import AsyncLock, Lock
 from ._retry import Retry, Sleep, Steps
+from ._signer import AsyncSigner, Signer, pin
 from ._update import ATTEMPTS_DEFAULT, update
 
 P = ParamSpec("P")
 T = TypeVar("T")
+C = TypeVar("C")
+_Pages = Callable[[C], Call[tuple[list[T], C]]]  # From a cursor to a page and the next cursor.
 _CALLS_MAX = 16  # Concurrent calls, each on its own connection. Further calls wait.
 _TIMEOUT_S_MAX = 300.0  # The longest timeout that a node allows.
 _NO_TURN = f"the call timed out while it waited behind {_CALLS_MAX} others"
@@ -113,14 +117,41 @@ class Client(_Base):
     batch_put = _blocking(_calls.batch_put)
     whoami = _blocking(_calls.whoami)
 
+    create_key = _blocking(_key_calls.create_key)
+    describe_key = _blocking(_key_calls.describe_key)
+    rotate_key = _blocking(_key_calls.rotate_key)
+    disable_key = _blocking(_key_calls.disable_key)
+    encrypt = _blocking(_key_calls.encrypt)
+    decrypt = _blocking(_key_calls.decrypt)
+    rewrap = _blocking(_key_calls.rewrap)
+    generate_data_key = _blocking(_key_calls.generate_data_key)
+    batch_encrypt = _blocking(_key_calls.batch_encrypt)
+    batch_decrypt = _blocking(_key_calls.batch_decrypt)
+    batch_rewrap = _blocking(_key_calls.batch_rewrap)
+    sign = _blocking(_key_calls.sign)
+    get_public_key = _blocking(_key_calls.get_public_key)
+    get_published_key = _blocking(_key_calls.get_published_key)
+    get_secret = _blocking(_key_calls.get_secret)
+
     def list(self, prefix: Data = b"", *, timeout: float | None = None) -> Iterator[Entry]:
         """Yields the keys that start with `prefix`, in byte order. The timeout applies to each page."""
-        token = b""
-        while True:
-            entries, token = self._run(_calls.page(prefix, token, timeout))
-            yield from entries
-            if not token:
-                return
+        yield from self._pages(lambda token: _calls.page(prefix, token, timeout), b"")
+
+    def list_keys(self, *, timeout: float | None = None) -> Iterator[KeyInfo]:
+        """Yields the named keys in the order of their names. The timeout applies to each page."""
+        return self._pages(lambda after: _key_calls.page_of_keys(after, timeout), "")
+
+    def list_secrets(self, *, timeout: float | None = None) -> Iterator[SecretInfo]:
+        """Yields the secrets without their values, as list_keys does."""
+        return self._pages(lambda after: _key_calls.page_of_secrets(after, timeout), "")
+
+    def signer(self, name: str, *, version: int, expected_public_key: bytes | None = None,
+               timeout: float | None = None) -> Signer:
+        """Pins a version of a signing key, and its public key. Version 0 pins the version that is newest
+        now, so a wallet should name its version.
+
+        With `expected_public_key`, raises KeyChanged unless the version has that raw public key."""
+        return Signer(self._run(pin(name, version, expected_public_key, timeout)), self._run)
 
     def update(self, key: Data, function: Callable[[bytes | None], Data], *, ttl: float | None = None,
                attempts: int = ATTEMPTS_DEFAULT, timeout: float | None = None) -> Versioned:
@@ -157,6 +188,13 @@ class Client(_Base):
     def _enter_process(self) -> None:
         self._turns = threading.Semaphore(_CALLS_MAX)
         super()._enter_process()
+
+    def _pages(self, page: _Pages[C, T], cursor: C) -> Iterator[T]:
+        while True:
+            entries, cursor = self._run(page(cursor))
+            yield from entries
+            if not cursor:
+                return
 
     def _perform(self, steps: Steps[T]) -> T:
         try:
@@ -232,17 +270,41 @@ class AsyncClient(_Base):
     batch_put = _awaiting(_calls.batch_put)
     whoami = _awaiting(_calls.whoami)
 
+    create_key = _awaiting(_key_calls.create_key)
+    describe_key = _awaiting(_key_calls.describe_key)
+    rotate_key = _awaiting(_key_calls.rotate_key)
+    disable_key = _awaiting(_key_calls.disable_key)
+    encrypt = _awaiting(_key_calls.encrypt)
+    decrypt = _awaiting(_key_calls.decrypt)
+    rewrap = _awaiting(_key_calls.rewrap)
+    generate_data_key = _awaiting(_key_calls.generate_data_key)
+    batch_encrypt = _awaiting(_key_calls.batch_encrypt)
+    batch_decrypt = _awaiting(_key_calls.batch_decrypt)
+    batch_rewrap = _awaiting(_key_calls.batch_rewrap)
+    sign = _awaiting(_key_calls.sign)
+    get_public_key = _awaiting(_key_calls.get_public_key)
+    get_published_key = _awaiting(_key_calls.get_published_key)
+    get_secret = _awaiting(_key_calls.get_secret)
+
     _loop: asyncio.AbstractEventLoop | None = None
 
     async def list(self, prefix: Data = b"", *, timeout: float | None = None) -> AsyncIterator[Entry]:
         """As Client.list, for `async for`."""
-        token = b""
-        while True:
-            entries, token = await self._run(_calls.page(prefix, token, timeout))
-            for entry in entries:
-                yield entry
-            if not token:
-                return
+        async for entry in self._pages(lambda token: _calls.page(prefix, token, timeout), b""):
+            yield entry
+
+    def list_keys(self, *, timeout: float | None = None) -> AsyncIterator[KeyInfo]:
+        """As Client.list_keys, for `async for`."""
+        return self._pages(lambda after: _key_calls.page_of_keys(after, timeout), "")
+
+    def list_secrets(self, *, timeout: float | None = None) -> AsyncIterator[SecretInfo]:
+        """As Client.list_secrets, for `async for`."""
+        return self._pages(lambda after: _key_calls.page_of_secrets(after, timeout), "")
+
+    async def signer(self, name: str, *, version: int, expected_public_key: bytes | None = None,
+                     timeout: float | None = None) -> AsyncSigner:
+        """As Client.signer."""
+        return AsyncSigner(await self._run(pin(name, version, expected_public_key, timeout)), self._run)
 
     async def update(self, key: Data, function: Callable[[bytes | None], Data | Awaitable[Data]], *,
                      ttl: float | None = None, attempts: int = ATTEMPTS_DEFAULT,
@@ -270,6 +332,14 @@ class AsyncClient(_Base):
 
     async def __aexit__(self, *_: object) -> None:
         self.close()
+
+    async def _pages(self, page: _Pages[C, T], cursor: C) -> AsyncIterator[T]:
+        while True:
+            entries, cursor = await self._run(page(cursor))
+            for entry in entries:
+                yield entry
+            if not cursor:
+                return
 
     async def _perform(self, steps: Steps[T]) -> T:
         try:

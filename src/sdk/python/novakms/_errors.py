@@ -55,7 +55,7 @@ class DeadlineExceeded(Error):
 
 
 class NotFound(Error, LookupError):
-    """The key holds no value."""
+    """The key holds no value, or there is no such named key, version or secret."""
     code = Code.NOT_FOUND
 
 
@@ -67,12 +67,18 @@ class ConditionFailed(Error):
 
 
 class AlreadyExists(ConditionFailed):
-    """With only_new or the condition "absent": the key already has a value, which is unchanged."""
+    """With only_new or the condition "absent": the key already has a value, which is unchanged. From
+    create_key: the named key exists with other properties."""
     code = Code.ALREADY_EXISTS
 
 
 class LockLost(Error):
     """The lock expired, or was deleted or replaced. Another holder may have acquired it."""
+    code = Code.FAILED_PRECONDITION
+
+
+class KeyChanged(Error):
+    """A signer's version of a named key has another public key than the pinned key."""
     code = Code.FAILED_PRECONDITION
 
 

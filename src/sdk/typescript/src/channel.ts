@@ -14,6 +14,7 @@ import {
 import * as grpc from "@grpc/grpc-js";
 import { KmsError, errorOf } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
+import { Condition } from "./v1/kms_pb";
 
 export interface ChannelOptions {
   /** Defaults to $NOVAKMS_SOCKET, or else /tmp/novakms-UID/agent.sock. */
@@ -29,10 +30,23 @@ export interface CallOptions {
 }
 
 const State = grpc.connectivityState;
-const WRITES = ["Put", "Delete", "BatchPut", "PutIf", "DeleteIf"];
+const WRITES = [
+  "Put",
+  "Delete",
+  "BatchPut",
+  "PutIf",
+  "DeleteIf",
+  "CreateKey",
+  "RotateKey",
+  "DisableKey",
+];
 const TIMEOUT_MS_MAX = 300_000; // The longest timeout that a node allows.
 const MESSAGE_BYTES_MAX = 4 << 20;
 const CONNECT_ATTEMPTS_MAX = 3;
+
+function comparesVersion(fields: Record<string, unknown>): boolean {
+  return fields.condition === Condition.VERSION || Boolean(fields.fromVersion);
+}
 
 /** Resolves as the promise does, or to undefined at the deadline or the signal. */
 function within<T>(
@@ -90,7 +104,10 @@ export class Channel {
     const deadline = Date.now() + Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX);
     const client = await this.connect(deadline, signal);
     this.checkMaySend(deadline, signal);
-    const kind = { isWrite: WRITES.includes(method.name), comparesVersion: "version" in fields };
+    const kind = {
+      isWrite: WRITES.includes(method.name),
+      comparesVersion: comparesVersion(fields),
+    };
     return new Promise((succeed, fail) => {
       const cancel = () => call.cancel();
       const call = client.makeUnaryRequest(

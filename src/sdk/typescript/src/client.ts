@@ -3,15 +3,15 @@
 import { isUint8Array } from "node:util/types";
 import { type CallOptions, Channel, type ChannelOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
+import { type Data, bytes, choice, hex, own } from "./convert";
 import { type KmsError, itemError } from "./errors";
+import { KeyClient } from "./key_client";
 import { Lease, type Lock, type LockOptions } from "./lock";
 import { checkNames, checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
 import { type UpdateOptions, type Updater, update } from "./update";
 import * as pb from "./v1/kms_pb";
 
-/** A string is encoded as UTF-8. */
-export type Data = Uint8Array | string;
 export type Kdf = "nova-v1" | "nova-v2";
 export type Durability = "local" | "one-peer" | "quorum";
 
@@ -99,25 +99,6 @@ const DURABILITIES = {
   quorum: pb.Durability.QUORUM,
 };
 
-function bytes(name: string, data: Data): Uint8Array {
-  if (isUint8Array(data)) return data; // instanceof fails for those of another vm context.
-  // Encoding turns every lone surrogate into U+FFFD, so different paths would yield the same key.
-  if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
-    refuse(`${name}: must be a Uint8Array or a well-formed string`);
-  }
-  return new TextEncoder().encode(data);
-}
-
-/** Returns an unpooled copy. The .buffer of a pooled Buffer would expose other secrets. */
-function own(data: Uint8Array): Buffer {
-  return Buffer.from(new Uint8Array(data).buffer);
-}
-
-function choice<K extends string, T>(name: string, choices: Record<K, T>, word: K): T {
-  if (Object.hasOwn(choices, word)) return choices[word];
-  refuse(`${name}: must be one of ${Object.keys(choices).join(", ")}`);
-}
-
 function deriveRequest(path: Data, options: DeriveOptions, defaultKdf: Kdf) {
   const { context = "", length = 32, kdf = defaultKdf } = options;
   if (length === 0 || length >>> 0 !== length) refuse("length: must be 1 to 1024 bytes");
@@ -161,8 +142,7 @@ function versioned(value: Buffer, response: pb.PutIfResponse | pb.GetLatestRespo
 }
 
 /** Connects at the first call, and keeps no process alive between calls. Calls reject with KmsError. */
-export class Client {
-  private readonly channel: Channel;
+export class Client extends KeyClient {
   private readonly kdf: Kdf;
   private readonly durability: Durability;
 
@@ -171,9 +151,9 @@ export class Client {
     const { kdf = "nova-v1", durability = "local" } = options;
     choice("kdf", KDFS, kdf);
     choice("durability", DURABILITIES, durability);
+    super(new Channel(options));
     this.kdf = kdf;
     this.durability = durability;
-    this.channel = new Channel(options);
   }
 
   /** Derives a key. The same arguments always yield the same key; nothing is stored. */
@@ -346,7 +326,7 @@ export class Client {
       {},
       options,
     );
-    return { wallet: `0x${own(wallet).toString("hex")}`, appId, versionId, instanceId };
+    return { wallet: hex(wallet), appId, versionId, instanceId };
   }
 
   /** Closes the connection. Later calls are CANCELLED. */

@@ -63,6 +63,13 @@ export class LockLostError extends KmsError {
   }
 }
 
+/** A signer's version of a named key has another public key than the pinned key. */
+export class KeyChangedError extends KmsError {
+  constructor(message: string) {
+    super("FAILED_PRECONDITION", message);
+  }
+}
+
 function codeOf(number: number): Code {
   return (status[number] ?? "UNKNOWN") as Code;
 }

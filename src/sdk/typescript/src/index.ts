@@ -1,8 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Node.js client of Nova KMS: derives keys and stores data through the local novakms-agent.
+// The Node.js client of Nova KMS: derives keys, signs, encrypts and stores data through the local
+// novakms-agent.
 export type { CallOptions } from "./channel";
 export * from "./client";
 export type { Condition, Version } from "./conditions";
-export { type Code, ConditionFailedError, KmsError, LockLostError } from "./errors";
+export type { Data } from "./convert";
+export {
+  type Code,
+  ConditionFailedError,
+  KeyChangedError,
+  KmsError,
+  LockLostError,
+} from "./errors";
+export type {
+  CipherItem,
+  CipherOptions,
+  CreateKeyOptions,
+  DataKeyOptions,
+  DecryptOptions,
+  PublicKeyOptions,
+  RotateKeyOptions,
+  SignerOptions,
+} from "./key_client";
+export type {
+  CreatedKey,
+  DataKey,
+  Jwk,
+  KeyInfo,
+  KeyType,
+  PublicKey,
+  Secret,
+  SecretInfo,
+  Signature,
+} from "./keys";
+export { ciphertextVersion } from "./keys";
 export type { Lock, LockOptions } from "./lock";
+export type { SignOptions, Signer, SignerSignOptions } from "./signer";
 export type { UpdateOptions, Updater } from "./update";

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Atomic read-modify-write of one key.
 import type { CallOptions } from "./channel";
-import type { Client, Data, Versioned } from "./client";
+import type { Client, Versioned } from "./client";
+import type { Data } from "./convert";
 import { ConditionFailedError, KmsError } from "./errors";
 import type { Retry } from "./retry";
 

@@ -19,16 +19,18 @@ import (
 
 func sdk() func(context.Context, order) object {
 	kms := must(novakms.New())
-	state := &compound{kms: kms}
+	groups := []func(context.Context, order) (object, error){(&compound{kms: kms}).obey, (&keys{kms: kms}).obey}
 	return func(ctx context.Context, o order) object {
 		if o.Method == "BecomeUser" {
 			check(syscall.Setuid(o.UID))
 			return object{"uid": o.UID}
 		}
-		if result, err := state.obey(ctx, o); err != nil {
-			return failure(err.(*novakms.Error))
-		} else if result != nil {
-			return result
+		for _, obey := range groups {
+			if result, err := obey(ctx, o); err != nil {
+				return failure(err.(*novakms.Error))
+			} else if result != nil {
+				return result
+			}
 		}
 		answer, err := single(ctx, kms, o.request())
 		if err != nil {
@@ -41,7 +43,8 @@ func sdk() func(context.Context, order) object {
 func failure(e *novakms.Error) object {
 	fields := object{"code": e.Code, "message": e.Message, "retryable": e.Retryable(), "mayMiss": e.MayMiss,
 		"retryAfterMs": e.RetryAfter.Milliseconds(), "maybeExecuted": e.MaybeExecuted,
-		"conditionFailed": errors.Is(e, novakms.ErrConditionFailed), "lockLost": errors.Is(e, novakms.ErrLockLost)}
+		"conditionFailed": errors.Is(e, novakms.ErrConditionFailed), "lockLost": errors.Is(e, novakms.ErrLockLost),
+		"keyChanged": errors.Is(e, novakms.ErrKeyChanged)}
 	if !e.Version.IsZero() {
 		fields["version"] = json.RawMessage(must(protojson.Marshal(stamp(e.Version))))
 	}

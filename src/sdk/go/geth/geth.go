@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package geth signs go-ethereum's transactions with a key that stays in the KMS. It is a separate module, so
+// that novakms does not depend on go-ethereum.
+package geth
+
+import (
+	"context"
+	"math/big"
+
+	"github.com/ethereum/go-ethereum/accounts"
+	"github.com/ethereum/go-ethereum/accounts/abi/bind"
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/core/types"
+	"github.com/ethereum/go-ethereum/crypto"
+	"google.golang.org/grpc/codes"
+
+	"novakms"
+)
+
+// Account is an Ethereum account. It is safe for concurrent use.
+type Account struct {
+	signer  *novakms.Signer
+	address common.Address
+}
+
+// NewAccount returns the account of a Secp256k1 signer.
+func NewAccount(signer *novakms.Signer) (*Account, error) {
+	key := signer.PublicKey()
+	if key.Type != novakms.Secp256k1 {
+		return nil, invalid("signer: an Ethereum account needs a key of the type secp256k1")
+	}
+	return &Account{signer, common.BytesToAddress(crypto.Keccak256(key.Raw[1:]))}, nil
+}
+
+// Address returns the account's address.
+func (a *Account) Address() common.Address { return a.address }
+
+// Transactor returns the options for contract bindings. Signatures use ctx, which is also the options'
+// Context.
+func (a *Account) Transactor(ctx context.Context, chainID *big.Int) (*bind.TransactOpts, error) {
+	if err := checkChainID(chainID); err != nil {
+		return nil, err
+	}
+	chainID = new(big.Int).Set(chainID)
+	sign := func(from common.Address, tx *types.Transaction) (*types.Transaction, error) {
+		if from != a.address {
+			return nil, bind.ErrNotAuthorized
+		}
+		return a.SignTx(ctx, tx, chainID)
+	}
+	return &bind.TransactOpts{From: a.address, Signer: sign, Context: ctx}, nil
+}
+
+// SignTx signs a transaction of any type that the application's version of go-ethereum knows.
+func (a *Account) SignTx(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+	if err := checkChainID(chainID); err != nil {
+		return nil, err
+	}
+	scheme := types.LatestSignerForChainID(chainID)
+	signature, err := a.signer.SignDigest(ctx, scheme.Hash(tx).Bytes())
+	if err != nil {
+		return nil, err
+	}
+	return tx.WithSignature(scheme, signature)
+}
+
+// SignMessage signs as personal_sign does (EIP-191). The result is as for SignHash.
+func (a *Account) SignMessage(ctx context.Context, message []byte) ([]byte, error) {
+	return a.SignHash(ctx, common.BytesToHash(accounts.TextHash(message)))
+}
+
+// SignHash signs a digest, such as the EIP-712 digest from apitypes.TypedDataAndHash. It returns r, s and a v
+// of 27 or 28, as contracts expect.
+func (a *Account) SignHash(ctx context.Context, hash common.Hash) ([]byte, error) {
+	signature, err := a.signer.SignDigest(ctx, hash.Bytes())
+	if err != nil {
+		return nil, err
+	}
+	signature[crypto.RecoveryIDOffset] += 27
+	return signature, nil
+}
+
+// checkChainID prevents signatures without replay protection.
+func checkChainID(chainID *big.Int) error {
+	if chainID == nil || chainID.Sign() <= 0 {
+		return invalid("chainID: must be above 0")
+	}
+	return nil
+}
+
+func invalid(message string) error {
+	return &novakms.Error{Code: codes.InvalidArgument, Message: message}
+}

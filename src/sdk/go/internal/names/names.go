@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package names has the rule for the names of named keys and secrets.
+package names
+
+import "regexp"
+
+// Rule is the error message. It omits the name, which may be a plaintext in the wrong position.
+const Rule = "name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / and start with a letter, a digit or _"
+
+var pattern = regexp.MustCompile(`^\w[\w./-]*$`)
+
+// IsValid reports whether name follows the rule.
+func IsValid(name string) bool { return len(name) <= 128 && pattern.MatchString(name) }

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package novakms
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"novakms/internal/names"
+	pb "novakms/novakmsv1"
+)
+
+// KeyType is the type of a named key.
+type KeyType string
+
+const (
+	XAES256GCM KeyType = "xaes-256-gcm" // Authenticated encryption.
+	Secp256k1  KeyType = "secp256k1"    // ECDSA as in Ethereum.
+	Ed25519    KeyType = "ed25519"      // RFC 8032.
+	P256       KeyType = "p256"         // ECDSA with SHA-256, as in JWT's ES256 and X.509.
+	Age        KeyType = "age"          // An X25519 recipient of age files.
+)
+
+// Newest, as a version of a named key, selects the newest version.
+const Newest = 0
+
+var keyTypes = map[KeyType]pb.KeyType{
+	XAES256GCM: pb.KeyType_KEY_TYPE_XAES_256_GCM,
+	Secp256k1:  pb.KeyType_KEY_TYPE_SECP256K1,
+	Ed25519:    pb.KeyType_KEY_TYPE_ED25519,
+	P256:       pb.KeyType_KEY_TYPE_P256,
+	Age:        pb.KeyType_KEY_TYPE_AGE,
+}
+
+// KeyInfo describes a named key.
+type KeyInfo struct {
+	Name                 string
+	Type                 KeyType
+	Public               bool // Anybody may read the key's public keys.
+	NewestVersion        uint32
+	LowestEnabledVersion uint32 // Lower versions are disabled.
+	Generation           uint32
+	Created, Changed     time.Time
+}
+
+// CreatedKey is the result of CreateKey.
+type CreatedKey struct {
+	KeyInfo
+	IsNew bool // False if the key existed, or if the agent had to retry.
+}
+
+// CreateKeyOptions are the options of CreateKey.
+type CreateKeyOptions struct {
+	Public            bool   // Anybody may read the key's public keys.
+	ExpectedPublicKey []byte // Unless nil: fail unless version 1 has this raw public key.
+}
+
+// RotateKeyOptions are the options of RotateKey.
+type RotateKeyOptions struct {
+	// Unless 0: return ErrConditionFailed unless this is the newest version. Makes the call safe to retry.
+	FromVersion uint32
+}
+
+// PublicKey is the public key of one version of a named key, and the cluster's signature over these facts.
+type PublicKey struct {
+	ChainID     uint64
+	KMSRegistry string // 0x and 40 hex digits.
+	Generation  uint32
+	AppID       uint64
+	Name        string
+	Type        KeyType
+	Version     uint32
+	Raw         []byte // An uncompressed SEC 1 point for Secp256k1 and P256, otherwise 32 bytes.
+	Signature   []byte
+
+	PEM     string
+	JWK     json.RawMessage
+	Address string // The Ethereum address of a Secp256k1 key, the recipient of an Age key, otherwise empty.
+}
+
+// Statement returns the signed statement as JSON. Anybody can check it with the package novakms/statement.
+func (k PublicKey) Statement() []byte {
+	return fmt.Appendf(nil, `{"chain_id": %d, "kms_registry": %q, "generation": %d, "app_id": %d, `+
+		`"name": %q, "type": %q, "version": %d, "public_key": "0x%x", "signature": "0x%x"}`,
+		k.ChainID, k.KMSRegistry, k.Generation, k.AppID, k.Name, k.Type, k.Version, k.Raw, k.Signature)
+}
+
+// CreateKey creates a named key. It succeeds if the key exists with the same type and Public, so call it at
+// every start. Otherwise it returns ErrAlreadyExists.
+func (c *Client) CreateKey(ctx context.Context, name string, keyType KeyType,
+	options *CreateKeyOptions) (CreatedKey, error) {
+	o := orZero(options)
+	number, ok := keyTypes[keyType]
+	if !ok {
+		return CreatedKey{}, errorf(codes.InvalidArgument,
+			"type: must be one of xaes-256-gcm, secp256k1, ed25519, p256, age")
+	}
+	if err := checkExpectedKey(o.ExpectedPublicKey); err != nil {
+		return CreatedKey{}, err
+	}
+	r, err := c.keys.CreateKey(ctx, &pb.CreateKeyRequest{
+		Name: name, Type: number, IsPublic: o.Public, ExpectedPublicKey: o.ExpectedPublicKey})
+	return CreatedKey{keyInfoOf(r.GetKey()), r.GetCreated()}, err
+}
+
+// DescribeKey returns a named key's type and versions, or ErrNotFound.
+func (c *Client) DescribeKey(ctx context.Context, name string) (KeyInfo, error) {
+	r, err := c.keys.DescribeKey(ctx, &pb.DescribeKeyRequest{Name: name})
+	return keyInfoOf(r.GetKey()), err
+}
+
+// ListKeys iterates over the named keys in the order of their names, as List does.
+func (c *Client) ListKeys(ctx context.Context) func(yield func(KeyInfo, error) bool) {
+	return listByName(keyInfoOf, func(after string) ([]*pb.KeyInfo, bool, error) {
+		page, err := c.keys.ListKeys(ctx, &pb.ListKeysRequest{After: after, Limit: pageKeys})
+		return page.GetKeys(), page.GetHasMore(), err
+	})
+}
+
+// RotateKey adds a version. Without FromVersion, a retry after MaybeExecuted can rotate twice.
+func (c *Client) RotateKey(ctx context.Context, name string, options *RotateKeyOptions) (KeyInfo, error) {
+	r, err := c.keys.RotateKey(ctx, &pb.RotateKeyRequest{Name: name, FromVersion: orZero(options).FromVersion})
+	return keyInfoOf(r.GetKey()), err
+}
+
+// DisableKey disables a version and all older ones. Only the application's owner can enable them again.
+func (c *Client) DisableKey(ctx context.Context, name string, version uint32) (KeyInfo, error) {
+	r, err := c.keys.DisableKey(ctx, &pb.DisableKeyRequest{Name: name, Version: version})
+	return keyInfoOf(r.GetKey()), err
+}
+
+// GetPublicKey returns the public key of a version, which may be Newest, with the cluster's statement.
+func (c *Client) GetPublicKey(ctx context.Context, name string, version uint32) (PublicKey, error) {
+	return publicKeyOf(c.keys.GetPublicKey(ctx, &pb.GetPublicKeyRequest{Name: name, Version: version}))
+}
+
+// GetPublishedKey is GetPublicKey for any application. It returns ErrNotFound unless the key was created as
+// Public.
+func (c *Client) GetPublishedKey(ctx context.Context, appID uint64, name string,
+	version uint32) (PublicKey, error) {
+	request := &pb.GetPublishedKeyRequest{AppId: appID, Name: name, Version: version}
+	return publicKeyOf(pb.NewPublicKeyServiceClient(c.channel).GetPublishedKey(ctx, request))
+}
+
+// checkName checks the request's name, if it has one. The agent would cut a name at a NUL, and so use another
+// key.
+func checkName(request any) error {
+	if named, ok := request.(interface{ GetName() string }); ok && !names.IsValid(named.GetName()) {
+		return errorf(codes.InvalidArgument, names.Rule)
+	}
+	return nil
+}
+
+// checkExpectedKey rejects an empty slice: on the wire it would turn the check off.
+func checkExpectedKey(raw []byte) error {
+	if raw != nil && len(raw) == 0 {
+		return errorf(codes.InvalidArgument, "ExpectedPublicKey: must be nil, or the bytes of a raw public key")
+	}
+	return nil
+}
+
+func keyTypeOf(number pb.KeyType) KeyType {
+	for keyType, known := range keyTypes {
+		if known == number {
+			return keyType
+		}
+	}
+	return "unknown" // A later node may have more types.
+}
+
+func keyInfoOf(k *pb.KeyInfo) KeyInfo {
+	if k == nil {
+		return KeyInfo{}
+	}
+	return KeyInfo{k.Name, keyTypeOf(k.Type), k.IsPublic, k.NewestVersion, k.LowestEnabledVersion, k.Generation,
+		moment(k.CreatedUnixMs), moment(k.ChangedUnixMs)}
+}
+
+func publicKeyOf(r *pb.GetPublicKeyResponse, err error) (PublicKey, error) {
+	if err != nil {
+		return PublicKey{}, err
+	}
+	return PublicKey{r.ChainId, fmt.Sprintf("%#x", r.KmsRegistry), r.Generation, r.AppId, r.Name,
+		keyTypeOf(r.Type), r.Version, r.PublicKey, r.Signature, r.Pem, json.RawMessage(r.Jwk), r.Address}, nil
+}

@@ -1,0 +1,248 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The methods of both clients for named keys and secrets, in the manner of _calls."""
+import json
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from typing import Any, TypeVar, cast
+
+from ._calls import Call, Data, as_bytes, item_failure
+from ._errors import Error, InvalidArgument
+from ._keys import (CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey, Secret, SecretInfo,
+                    Signature)
+from .v1 import keys_pb2 as pb
+
+T = TypeVar("T")
+Page = tuple[list[T], str]  # The str is where the next page starts, or empty after the last page.
+
+_TYPES = {"xaes-256-gcm": pb.KEY_TYPE_XAES_256_GCM, "secp256k1": pb.KEY_TYPE_SECP256K1,
+          "ed25519": pb.KEY_TYPE_ED25519, "p256": pb.KEY_TYPE_P256, "age": pb.KEY_TYPE_AGE}
+_TYPE_NAMES = {number: name for name, number in _TYPES.items()}
+_METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values()
+            for method in service.methods}
+_PAGE_NAMES = 250
+
+
+@dataclass(frozen=True)
+class _KeyCall(Call[T]):
+    @property
+    def service(self) -> str:
+        return str(_METHODS[self.method].containing_service.name)
+
+    @property
+    def is_write(self) -> bool:
+        return self.method in ("CreateKey", "RotateKey", "DisableKey")
+
+    @property
+    def compares_version(self) -> bool:
+        return self.method == "RotateKey" and self.request.from_version != 0
+
+    def read(self, answer: bytes) -> T:
+        return self.result(getattr(pb, _METHODS[self.method].output_type.name).FromString(answer))
+
+
+def checked_name(name: str) -> str:
+    # The agent would cut a name at a NUL, and so use another key. The message omits the name, which
+    # may be a plaintext in the wrong position.
+    if not isinstance(name, str) or not re.fullmatch(r"\w[\w./-]{0,127}", name, re.ASCII):
+        raise InvalidArgument("name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / "
+                              "and start with a letter, a digit or _")
+    return name
+
+
+def unsigned(what: str, number: int, bits: int = 32) -> int:
+    if isinstance(number, bool) or not isinstance(number, int) or not 0 <= number < 2 ** bits:
+        raise InvalidArgument(f"{what}: must be an unsigned {bits}-bit integer")
+    return number
+
+
+def _optional(what: str, number: int | None) -> int:
+    return 0 if number is None else unsigned(what, number)
+
+
+def _type(number: int) -> KeyType:
+    return cast(KeyType, _TYPE_NAMES.get(cast(Any, number), "unknown"))  # A later node may have more.
+
+
+def _moment(unix_ms: int) -> datetime:
+    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+
+
+def _key_info(key: pb.KeyInfo) -> KeyInfo:
+    return KeyInfo(key.name, _type(key.type), key.is_public, key.newest_version,
+                   key.lowest_enabled_version, key.generation, _moment(key.created_unix_ms),
+                   _moment(key.changed_unix_ms))
+
+
+def _secret_info(secret: pb.SecretInfo) -> SecretInfo:
+    return SecretInfo(secret.name, secret.value_bytes, "0x" + secret.set_by.hex(),
+                      "0x" + secret.owner.hex(), _moment(secret.set_unix_ms))
+
+
+def _public_key(r: pb.GetPublicKeyResponse) -> PublicKey:
+    return PublicKey(r.chain_id, "0x" + r.kms_registry.hex(), r.generation, r.app_id, r.name,
+                     _type(r.type), r.version, r.public_key, r.signature, r.pem,
+                     json.loads(r.jwk or "{}"), r.address)
+
+
+def create_key(name: str, type: KeyType, *, public: bool = False,
+               expected_public_key: bytes | None = None,
+               timeout: float | None = None) -> Call[CreatedKey]:
+    """Creates a named key. Succeeds if it exists with the same `type` and `public`, so call it at every
+    start; otherwise raises AlreadyExists.
+
+    With `public`, anybody may read its public keys. With `expected_public_key`, fails unless version 1
+    has that raw public key."""
+    if type not in _TYPES:
+        raise InvalidArgument(f"type: must be one of {', '.join(_TYPES)}")
+    request = pb.CreateKeyRequest(name=checked_name(name), type=_TYPES[type], is_public=public,
+                                  expected_public_key=expected_key(expected_public_key))
+    return _KeyCall("CreateKey", request,
+                    lambda r: CreatedKey(**vars(_key_info(r.key)), is_new=r.created), timeout)
+
+
+def expected_key(raw: bytes | None) -> bytes:
+    """Empty bytes are rejected: on the wire they would turn the check off."""
+    if raw is not None and (not isinstance(raw, (bytes, bytearray, memoryview)) or not raw):
+        raise InvalidArgument("expected_public_key: must be the bytes of a raw public key")
+    return bytes(raw or b"")
+
+
+def describe_key(name: str, *, timeout: float | None = None) -> Call[KeyInfo]:
+    """Returns a named key's type and versions, or raises NotFound."""
+    return _KeyCall("DescribeKey", pb.DescribeKeyRequest(name=checked_name(name)),
+                    lambda r: _key_info(r.key), timeout)
+
+
+def rotate_key(name: str, *, from_version: int | None = None,
+               timeout: float | None = None) -> Call[KeyInfo]:
+    """Adds a version. With `from_version`, raises ConditionFailed unless that is the newest version,
+    which makes the call safe to retry. Without it, a retry after maybe_executed can rotate twice."""
+    request = pb.RotateKeyRequest(name=checked_name(name),
+                                  from_version=_optional("from_version", from_version))
+    return _KeyCall("RotateKey", request, lambda r: _key_info(r.key), timeout)
+
+
+def disable_key(name: str, version: int, *, timeout: float | None = None) -> Call[KeyInfo]:
+    """Disables a version and all older ones. Only the application's owner can enable them again."""
+    request = pb.DisableKeyRequest(name=checked_name(name), version=unsigned("version", version))
+    return _KeyCall("DisableKey", request, lambda r: _key_info(r.key), timeout)
+
+
+def encrypt(name: str, plaintext: Data, *, associated_data: Data = b"",
+            timeout: float | None = None) -> Call[bytes]:
+    """Encrypts up to 1 MiB with the newest version of an xaes-256-gcm key. Decryption needs the same
+    `associated_data`."""
+    request = pb.EncryptRequest(name=checked_name(name), plaintext=as_bytes("plaintext", plaintext),
+                                associated_data=as_bytes("associated_data", associated_data))
+    return _KeyCall("Encrypt", request, lambda r: bytes(r.ciphertext), timeout)
+
+
+def decrypt(name: str, ciphertext: Data, *, associated_data: Data = b"", version: int | None = None,
+            timeout: float | None = None) -> Call[bytes]:
+    """Decrypts a result of encrypt, or an age file. Raises InvalidArgument if it is not authentic.
+
+    `version` is only for an age key. Without it, the node tries the 8 newest enabled versions."""
+    request = pb.DecryptRequest(name=checked_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
+                                associated_data=as_bytes("associated_data", associated_data),
+                                version=_optional("version", version))
+    return _KeyCall("Decrypt", request, lambda r: bytes(r.plaintext), timeout)
+
+
+def rewrap(name: str, ciphertext: Data, *, associated_data: Data = b"",
+           timeout: float | None = None) -> Call[bytes]:
+    """Re-encrypts a ciphertext with the newest version. The plaintext stays in the node."""
+    request = pb.RewrapRequest(name=checked_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
+                               associated_data=as_bytes("associated_data", associated_data))
+    return _KeyCall("Rewrap", request, lambda r: bytes(r.ciphertext), timeout)
+
+
+def generate_data_key(name: str, *, length: int = 32, associated_data: Data = b"",
+                      timeout: float | None = None) -> Call[DataKey]:
+    """Returns a random key of 16 to 1024 bytes, and a ciphertext from which decrypt recovers it."""
+    if not unsigned("length", length):
+        raise InvalidArgument("length: must be 16 to 1024 bytes")
+    request = pb.GenerateDataKeyRequest(name=checked_name(name), length=length,
+                                        associated_data=as_bytes("associated_data", associated_data))
+    return _KeyCall("GenerateDataKey", request, lambda r: DataKey(r.plaintext, r.ciphertext, r.version),
+                    timeout)
+
+
+def _batch(method: str, name: str, items: Iterable[CipherItem | Data],
+           timeout: float | None) -> Call[list[bytes | Error]]:
+    if isinstance(items, (str, bytes, bytearray, memoryview)):
+        raise TypeError("items: must be a list of items, not one item")
+    request = pb.BatchCipherRequest(name=checked_name(name))
+    for given in items:
+        item = given if isinstance(given, CipherItem) else CipherItem(given)
+        request.entries.add(input=as_bytes("data", item.data),
+                            associated_data=as_bytes("associated_data", item.associated_data))
+    return _KeyCall(method, request, lambda r: [item_failure(i.status) or i.output for i in r.items],
+                    timeout)
+
+
+def batch_encrypt(name: str, items: Iterable[CipherItem | Data], *,
+                  timeout: float | None = None) -> Call[list[bytes | Error]]:
+    """Encrypts 1 to 256 items in one call. Returns the ciphertext or the error of each, in order."""
+    return _batch("BatchEncrypt", name, items, timeout)
+
+
+def batch_decrypt(name: str, items: Iterable[CipherItem | Data], *,
+                  timeout: float | None = None) -> Call[list[bytes | Error]]:
+    """Decrypts 1 to 256 items in one call. Returns the plaintext or the error of each, in order."""
+    return _batch("BatchDecrypt", name, items, timeout)
+
+
+def batch_rewrap(name: str, items: Iterable[CipherItem | Data], *,
+                 timeout: float | None = None) -> Call[list[bytes | Error]]:
+    """Rewraps 1 to 256 items in one call. Returns the ciphertext or the error of each, in order."""
+    return _batch("BatchRewrap", name, items, timeout)
+
+
+def sign(name: str, data: Data, *, version: int | None = None, is_digest: bool = False,
+         timeout: float | None = None) -> Call[Signature]:
+    """Signs with `version`, or with the newest version.
+
+    For secp256k1, `data` is a digest of 32 bytes. For ed25519 and p256 it is a message, or for p256 with
+    `is_digest` its SHA-256 digest."""
+    request = pb.SignRequest(name=checked_name(name), version=_optional("version", version),
+                             input=as_bytes("data", data), is_digest=is_digest)
+    return _KeyCall("Sign", request,
+                    lambda r: Signature(r.signature, r.version, _type(r.type), r.public_key), timeout)
+
+
+def get_public_key(name: str, *, version: int | None = None,
+                   timeout: float | None = None) -> Call[PublicKey]:
+    """Returns the public key of `version`, or of the newest version, with the cluster's statement."""
+    request = pb.GetPublicKeyRequest(name=checked_name(name), version=_optional("version", version))
+    return _KeyCall("GetPublicKey", request, _public_key, timeout)
+
+
+def get_published_key(app_id: int, name: str, *, version: int | None = None,
+                      timeout: float | None = None) -> Call[PublicKey]:
+    """As get_public_key, for any application. Raises NotFound unless the key was created as public."""
+    request = pb.GetPublishedKeyRequest(app_id=unsigned("app_id", app_id, 64), name=checked_name(name),
+                                        version=_optional("version", version))
+    return _KeyCall("GetPublishedKey", request, _public_key, timeout)
+
+
+def get_secret(name: str, *, timeout: float | None = None) -> Call[Secret]:
+    """Returns a secret that the application's owner or a delegate has stored, or raises NotFound."""
+    return _KeyCall("GetSecret", pb.GetSecretRequest(name=checked_name(name)),
+                    lambda r: Secret(**vars(_secret_info(r.secret)), value=r.value), timeout)
+
+
+def _next_page(entries: Any, has_more: bool) -> str:
+    return str(entries[-1].name) if has_more and entries else ""
+
+
+def page_of_keys(after: str, timeout: float | None) -> Call[Page[KeyInfo]]:
+    return _KeyCall("ListKeys", pb.ListKeysRequest(after=after, limit=_PAGE_NAMES),
+                    lambda r: (list(map(_key_info, r.keys)), _next_page(r.keys, r.has_more)), timeout)
+
+
+def page_of_secrets(after: str, timeout: float | None) -> Call[Page[SecretInfo]]:
+    return _KeyCall("ListSecrets", pb.ListSecretsRequest(after=after, limit=_PAGE_NAMES),
+                    lambda r: (list(map(_secret_info, r.secrets)), _next_page(r.secrets, r.has_more)),
+                    timeout)

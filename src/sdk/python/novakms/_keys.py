@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The arguments and results of calls with named keys and secrets."""
+import json
+import struct
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Literal
+
+from ._calls import Data
+from ._errors import InvalidArgument
+
+KeyType = Literal["xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"]
+_HEADER = struct.Struct(">BII")  # Of a ciphertext: format, generation, version.
+_CIPHERTEXT_BYTES_MIN = 49
+
+
+@dataclass(frozen=True)
+class KeyInfo:
+    """A named key. Versions below lowest_enabled_version are disabled."""
+    name: str
+    type: KeyType
+    public: bool
+    newest_version: int
+    lowest_enabled_version: int
+    generation: int
+    created: datetime
+    changed: datetime
+
+
+@dataclass(frozen=True)
+class CreatedKey(KeyInfo):
+    """The result of create_key. is_new is false if the key existed, or if the agent had to retry."""
+    is_new: bool
+
+
+@dataclass(frozen=True)
+class CipherItem:
+    """One plaintext of batch_encrypt, or one ciphertext of batch_decrypt or batch_rewrap."""
+    data: Data = field(repr=False)
+    associated_data: Data = field(default=b"", repr=False)
+
+
+@dataclass(frozen=True)
+class DataKey:
+    """A random key, and the same key encrypted with this version of the named key."""
+    plaintext: bytes = field(repr=False)
+    ciphertext: bytes
+    version: int
+
+
+@dataclass(frozen=True)
+class Signature:
+    """The result of sign, with the version that signed and its raw public key."""
+    signature: bytes
+    version: int
+    type: KeyType
+    public_key: bytes
+
+
+@dataclass(frozen=True)
+class PublicKey:
+    """The public key of one version of a named key, and the cluster's signature over these facts."""
+    chain_id: int
+    kms_registry: str
+    generation: int
+    app_id: int
+    name: str
+    type: KeyType
+    version: int
+    raw: bytes
+    """An uncompressed SEC 1 point for secp256k1 and p256, otherwise 32 bytes."""
+    signature: bytes
+    pem: str
+    jwk: dict[str, str] = field(hash=False)
+    address: str
+    """The Ethereum address of a secp256k1 key, the recipient of an age key, otherwise empty."""
+
+    @property
+    def statement(self) -> str:
+        """The signed statement as JSON. Anybody can check it with novakms.statement.verify."""
+        return json.dumps({
+            "chain_id": self.chain_id, "kms_registry": self.kms_registry, "generation": self.generation,
+            "app_id": self.app_id, "name": self.name, "type": self.type, "version": self.version,
+            "public_key": "0x" + self.raw.hex(), "signature": "0x" + self.signature.hex()})
+
+
+@dataclass(frozen=True)
+class SecretInfo:
+    """A secret without its value. set_by is the wallet that stored it: the owner or a delegate."""
+    name: str
+    size: int
+    set_by: str
+    owner: str
+    """The application's owner when the secret was stored."""
+    set_at: datetime
+
+
+@dataclass(frozen=True)
+class Secret(SecretInfo):
+    """The result of get_secret."""
+    value: bytes = field(repr=False)
+
+
+def ciphertext_version(ciphertext: bytes) -> int:
+    """Returns the key version that a ciphertext names, without a call. Only decryption proves it."""
+    if len(ciphertext) < _CIPHERTEXT_BYTES_MIN or ciphertext[0] != 1:
+        raise InvalidArgument("ciphertext: must be a result of encrypt, rewrap or generate_data_key")
+    return int(_HEADER.unpack_from(ciphertext)[2])

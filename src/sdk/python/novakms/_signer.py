@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Signers: one version of a named key, whose public key is checked with every signature."""
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+from . import _key_calls
+from ._calls import Call, Data
+from ._errors import Code, KeyChanged, error_of
+from ._keys import PublicKey, Signature
+
+_SIGNATURE_BYTES = {"secp256k1": 65, "ed25519": 64, "p256": 64}
+
+
+def _changed(key: PublicKey) -> KeyChanged:
+    return KeyChanged(f'version {key.version} of the key "{key.name}" does not have the expected public '
+                      "key: check the app id, and that the cluster has its original master secret")
+
+
+def pin(name: str, version: int, expected_public_key: bytes | None,
+        timeout: float | None) -> Call[PublicKey]:
+    """The call that fetches a signer's public key."""
+    expected = _key_calls.expected_key(expected_public_key)
+    call = _key_calls.get_public_key(name, version=_key_calls.unsigned("version", version),
+                                     timeout=timeout)
+
+    def result(response: object) -> PublicKey:
+        key = call.result(response)
+        if key.type not in _SIGNATURE_BYTES:
+            raise error_of(Code.FAILED_PRECONDITION,
+                           f'the key "{name}" has the type {key.type}, which cannot sign')
+        if expected and key.raw != expected:
+            raise _changed(key)
+        return key
+
+    return replace(call, result=result)
+
+
+class _Base:
+    def __init__(self, key: PublicKey) -> None:
+        self._key = key
+
+    @property
+    def public_key(self) -> PublicKey:
+        """The pinned version and public key."""
+        return self._key
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._key.name} version {self._key.version}>"
+
+    def _call(self, data: Data, is_digest: bool, timeout: float | None) -> Call[Signature]:
+        return _key_calls.sign(self._key.name, data, version=self._key.version, is_digest=is_digest,
+                               timeout=timeout)
+
+    def _checked(self, signed: Signature) -> bytes:
+        key = self._key
+        if (signed.public_key, signed.version, signed.type) != (key.raw, key.version, key.type):
+            raise _changed(key)
+        if len(signed.signature) != _SIGNATURE_BYTES[key.type]:
+            raise error_of(Code.INTERNAL, "the node's signature has the wrong length")
+        return signed.signature
+
+
+class Signer(_Base):
+    """The result of Client.signer. Thread-safe."""
+
+    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Signature]) -> None:
+        super().__init__(key)
+        self._run = run
+
+    def sign(self, data: Data, *, is_digest: bool = False, timeout: float | None = None) -> bytes:
+        """As Client.sign. Raises KeyChanged if the node signed with another key than the pinned key."""
+        return self._checked(self._run(self._call(data, is_digest, timeout)))
+
+
+class AsyncSigner(_Base):
+    """The result of AsyncClient.signer."""
+
+    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Awaitable[Signature]]) -> None:
+        super().__init__(key)
+        self._run = run
+
+    async def sign(self, data: Data, *, is_digest: bool = False, timeout: float | None = None) -> bytes:
+        """As Signer.sign."""
+        return self._checked(await self._run(self._call(data, is_digest, timeout)))

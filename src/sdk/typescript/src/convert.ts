@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+// Checks and converts the arguments and results of calls.
+import { isUint8Array } from "node:util/types";
+import { refuse } from "./options";
+
+/** A string is encoded as UTF-8. */
+export type Data = Uint8Array | string;
+
+export function bytes(name: string, data: Data): Uint8Array {
+  if (isUint8Array(data)) return data; // instanceof fails for those of another vm context.
+  // Encoding turns every lone surrogate into U+FFFD, so different paths would yield the same key.
+  if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
+    refuse(`${name}: must be a Uint8Array or a well-formed string`);
+  }
+  return new TextEncoder().encode(data);
+}
+
+/** Returns an unpooled copy. The .buffer of a pooled Buffer would expose other secrets. */
+export function own(data: Uint8Array): Buffer {
+  return Buffer.from(new Uint8Array(data).buffer);
+}
+
+export function choice<K extends string, T>(name: string, choices: Record<K, T>, word: K): T {
+  if (Object.hasOwn(choices, word)) return choices[word];
+  refuse(`${name}: must be one of ${Object.keys(choices).join(", ")}`);
+}
+
+export function hex(data: Uint8Array): `0x${string}` {
+  return `0x${own(data).toString("hex")}`;
+}
+
+export function uint32(name: string, value: unknown): number {
+  if (typeof value === "number" && value >>> 0 === value) return value;
+  refuse(`${name}: must be an unsigned 32-bit integer`);
+}
+
+export function uint64(name: string, value: unknown): bigint {
+  const wide = Number.isSafeInteger(value) ? BigInt(value as number) : value;
+  if (typeof wide === "bigint" && BigInt.asUintN(64, wide) === wide) return wide;
+  refuse(`${name}: must be an unsigned 64-bit integer`);
+}
+
+/** Checks the name of a named key or a secret. */
+export function checkedName(name: unknown): string {
+  // The agent would cut a name at a NUL, and so use another key. The message omits the name, which
+  // may be a plaintext in the wrong position.
+  if (typeof name === "string" && /^\w[\w./-]{0,127}$/.test(name)) return name;
+  refuse(
+    "name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / and start with a letter, a digit or _",
+  );
+}

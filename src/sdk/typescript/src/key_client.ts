@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Client's calls with named keys and secrets.
+import { isUint8Array } from "node:util/types";
+import type { CallOptions, Channel } from "./channel";
+import { type Data, bytes, checkedName, choice, own, uint32, uint64 } from "./convert";
+import { type KmsError, itemError } from "./errors";
+import * as keys from "./keys";
+import { checkNames, checkOptions, refuse } from "./options";
+import { type SignOptions, type Signer, pin } from "./signer";
+import { KeyService, PublicKeyService } from "./v1/keys_pb";
+
+export interface SignerOptions extends CallOptions {
+  /** Fail unless the version has this raw public key. */
+  expectedPublicKey?: Uint8Array;
+}
+
+export interface CreateKeyOptions extends CallOptions {
+  /** Anybody may read the key's public keys. */
+  public?: boolean;
+  /** Fail unless version 1 has this raw public key. */
+  expectedPublicKey?: Uint8Array;
+}
+
+export interface RotateKeyOptions extends CallOptions {
+  /** Throw ConditionFailedError unless this is the newest version. Makes the call safe to retry. */
+  fromVersion?: number;
+}
+
+export interface CipherOptions extends CallOptions {
+  /** Authenticated, but not part of the ciphertext: decryption needs the same bytes. */
+  associatedData?: Data;
+}
+
+export interface DecryptOptions extends CipherOptions {
+  /** Only for an age key. Without it, the node tries the 8 newest enabled versions. */
+  version?: number;
+}
+
+export interface DataKeyOptions extends CipherOptions {
+  /** 16 to 1024 bytes; 32 by default. */
+  length?: number;
+}
+
+export interface PublicKeyOptions extends CallOptions {
+  /** The newest by default. */
+  version?: number;
+}
+
+/** One plaintext of batchEncrypt, or one ciphertext of batchDecrypt or batchRewrap. */
+export type CipherItem = Data | { data: Data; associatedData?: Data };
+
+const METHOD = KeyService.method;
+const PAGE_NAMES = 250;
+
+function cipherFields(name: string, { associatedData = "" }: CipherOptions) {
+  return { name: checkedName(name), associatedData: bytes("associatedData", associatedData) };
+}
+
+function versionFields(name: string, { version = 0 }: PublicKeyOptions) {
+  return { name: checkedName(name), version: uint32("version", version) };
+}
+
+/** An empty array is rejected: on the wire it would turn the check off. */
+function expectedKey({ expectedPublicKey: raw }: SignerOptions): Uint8Array | undefined {
+  if (raw === undefined || (isUint8Array(raw) && raw.length > 0)) return raw;
+  refuse("expectedPublicKey: must be the bytes of a raw public key");
+}
+
+function flag(name: string, value: unknown = false): boolean {
+  if (typeof value === "boolean") return value;
+  refuse(`${name}: must be true or false`);
+}
+
+function cipherEntry(item: CipherItem) {
+  const entry = typeof item === "string" || isUint8Array(item) ? { data: item } : item;
+  checkNames("items", entry, ["data", "associatedData"]);
+  const { data, associatedData = "" } = entry;
+  return { input: bytes("data", data), associatedData: bytes("associatedData", associatedData) };
+}
+
+/** The base class of Client. */
+export class KeyClient {
+  protected constructor(protected readonly channel: Channel) {}
+
+  /**
+   * Creates a named key. Succeeds if it exists with the same type and `public`, so call it at every
+   * start. Otherwise throws ALREADY_EXISTS.
+   */
+  async createKey(
+    name: string,
+    type: keys.KeyType,
+    options: CreateKeyOptions = {},
+  ): Promise<keys.CreatedKey> {
+    checkOptions(options, "public", "expectedPublicKey");
+    const request = {
+      name: checkedName(name),
+      type: choice("type", keys.KEY_TYPES, type),
+      isPublic: flag("public", options.public),
+      expectedPublicKey: expectedKey(options),
+    };
+    const { key, created } = await this.channel.call(METHOD.createKey, request, options);
+    return { ...keys.keyInfoOf(key), isNew: created };
+  }
+
+  /** Returns a named key's type and versions, or throws NOT_FOUND. */
+  async describeKey(name: string, options: CallOptions = {}): Promise<keys.KeyInfo> {
+    checkOptions(options);
+    const request = { name: checkedName(name) };
+    return keys.keyInfoOf((await this.channel.call(METHOD.describeKey, request, options)).key);
+  }
+
+  /** Yields the named keys in the order of their names. The timeout applies to each page. */
+  async *listKeys(options: CallOptions = {}): AsyncIterableIterator<keys.KeyInfo> {
+    checkOptions(options);
+    let after: string | undefined;
+    do {
+      const request = { after, limit: PAGE_NAMES };
+      const page = await this.channel.call(METHOD.listKeys, request, options);
+      yield* page.keys.map(keys.keyInfoOf);
+      after = page.hasMore ? page.keys.at(-1)?.name : undefined;
+    } while (after);
+  }
+
+  /** Adds a version. Without fromVersion, a retry after maybeExecuted can rotate twice. */
+  async rotateKey(name: string, options: RotateKeyOptions = {}): Promise<keys.KeyInfo> {
+    checkOptions(options, "fromVersion");
+    const { fromVersion = 0 } = options;
+    const request = { name: checkedName(name), fromVersion: uint32("fromVersion", fromVersion) };
+    return keys.keyInfoOf((await this.channel.call(METHOD.rotateKey, request, options)).key);
+  }
+
+  /** Disables a version and all older ones. Only the application's owner can enable them again. */
+  async disableKey(
+    name: string,
+    version: number,
+    options: CallOptions = {},
+  ): Promise<keys.KeyInfo> {
+    checkOptions(options);
+    const request = { name: checkedName(name), version: uint32("version", version) };
+    return keys.keyInfoOf((await this.channel.call(METHOD.disableKey, request, options)).key);
+  }
+
+  /** Encrypts up to 1 MiB with the newest version of an xaes-256-gcm key. */
+  async encrypt(name: string, plaintext: Data, options: CipherOptions = {}): Promise<Buffer> {
+    checkOptions(options, "associatedData");
+    const request = { ...cipherFields(name, options), plaintext: bytes("plaintext", plaintext) };
+    return own((await this.channel.call(METHOD.encrypt, request, options)).ciphertext);
+  }
+
+  /** Decrypts a result of encrypt, or an age file. Throws INVALID_ARGUMENT if it is not authentic. */
+  async decrypt(name: string, ciphertext: Data, options: DecryptOptions = {}): Promise<Buffer> {
+    checkOptions(options, "associatedData", "version");
+    const request = {
+      ...cipherFields(name, options),
+      ...versionFields(name, options),
+      ciphertext: bytes("ciphertext", ciphertext),
+    };
+    return own((await this.channel.call(METHOD.decrypt, request, options)).plaintext);
+  }
+
+  /** Re-encrypts a ciphertext with the newest version. The plaintext stays in the node. */
+  async rewrap(name: string, ciphertext: Uint8Array, options: CipherOptions = {}): Promise<Buffer> {
+    checkOptions(options, "associatedData");
+    const request = { ...cipherFields(name, options), ciphertext: bytes("ciphertext", ciphertext) };
+    return own((await this.channel.call(METHOD.rewrap, request, options)).ciphertext);
+  }
+
+  /** Returns a random key, and a ciphertext from which decrypt recovers it. */
+  async generateDataKey(name: string, options: DataKeyOptions = {}): Promise<keys.DataKey> {
+    checkOptions(options, "associatedData", "length");
+    const { length = 32 } = options;
+    if (uint32("length", length) === 0) refuse("length: must be 16 to 1024 bytes");
+    const request = { ...cipherFields(name, options), length };
+    const made = await this.channel.call(METHOD.generateDataKey, request, options);
+    const visible = { ciphertext: own(made.ciphertext), version: made.version };
+    return keys.withHidden(visible, "plaintext", made.plaintext);
+  }
+
+  /** Encrypts 1 to 256 items in one call. Returns the ciphertext or the error of each, in order. */
+  batchEncrypt(name: string, items: readonly CipherItem[], options: CallOptions = {}) {
+    return this.batchCipher(METHOD.batchEncrypt, name, items, options);
+  }
+
+  /** Decrypts 1 to 256 items in one call. Returns the plaintext or the error of each, in order. */
+  batchDecrypt(name: string, items: readonly CipherItem[], options: CallOptions = {}) {
+    return this.batchCipher(METHOD.batchDecrypt, name, items, options);
+  }
+
+  /** Rewraps 1 to 256 items in one call. Returns the ciphertext or the error of each, in order. */
+  batchRewrap(name: string, items: readonly CipherItem[], options: CallOptions = {}) {
+    return this.batchCipher(METHOD.batchRewrap, name, items, options);
+  }
+
+  /** Signs a digest of 32 bytes with a secp256k1 key, or a message with an ed25519 or p256 key. */
+  async sign(name: string, data: Data, options: SignOptions = {}): Promise<keys.Signature> {
+    checkOptions(options, "version", "isDigest");
+    const isDigest = flag("isDigest", options.isDigest);
+    const request = { ...versionFields(name, options), input: bytes("data", data), isDigest };
+    const signed = await this.channel.call(METHOD.sign, request, options);
+    return {
+      signature: own(signed.signature),
+      version: signed.version,
+      type: keys.keyTypeOf(signed.type),
+      publicKey: own(signed.publicKey),
+    };
+  }
+
+  /**
+   * Pins a version of a signing key, and its public key. Version 0 pins the version that is newest
+   * now, so a wallet should name its version.
+   */
+  async signer(name: string, version: number, options: SignerOptions = {}): Promise<Signer> {
+    checkOptions(options, "expectedPublicKey");
+    const expected = expectedKey(options);
+    const { timeoutMs, signal } = options;
+    const wanted = { version: uint32("version", version), timeoutMs, signal };
+    const key = await this.getPublicKey(name, wanted);
+    return pin(key, expected, (data, call) => this.sign(name, data, call));
+  }
+
+  /** Returns a public key of this application, with the cluster's statement. */
+  async getPublicKey(name: string, options: PublicKeyOptions = {}): Promise<keys.PublicKey> {
+    checkOptions(options, "version");
+    const request = versionFields(name, options);
+    return keys.publicKeyOf(await this.channel.call(METHOD.getPublicKey, request, options));
+  }
+
+  /** As getPublicKey, for any application. Throws NOT_FOUND unless the key was created as public. */
+  async getPublishedKey(
+    appId: bigint | number,
+    name: string,
+    options: PublicKeyOptions = {},
+  ): Promise<keys.PublicKey> {
+    checkOptions(options, "version");
+    const request = { appId: uint64("appId", appId), ...versionFields(name, options) };
+    const method = PublicKeyService.method.getPublishedKey;
+    return keys.publicKeyOf(await this.channel.call(method, request, options));
+  }
+
+  /** Returns a secret that the application's owner or a delegate has stored, or throws NOT_FOUND. */
+  async getSecret(name: string, options: CallOptions = {}): Promise<keys.Secret> {
+    checkOptions(options);
+    const request = { name: checkedName(name) };
+    const { secret, value } = await this.channel.call(METHOD.getSecret, request, options);
+    return keys.withHidden(keys.secretInfoOf(secret), "value", value);
+  }
+
+  /** Yields the secrets without their values, as listKeys does. */
+  async *listSecrets(options: CallOptions = {}): AsyncIterableIterator<keys.SecretInfo> {
+    checkOptions(options);
+    let after: string | undefined;
+    do {
+      const request = { after, limit: PAGE_NAMES };
+      const page = await this.channel.call(METHOD.listSecrets, request, options);
+      yield* page.secrets.map(keys.secretInfoOf);
+      after = page.hasMore ? page.secrets.at(-1)?.name : undefined;
+    } while (after);
+  }
+
+  private async batchCipher(
+    method: typeof METHOD.batchEncrypt,
+    name: string,
+    items: readonly CipherItem[],
+    options: CallOptions,
+  ): Promise<(Buffer | KmsError)[]> {
+    checkOptions(options);
+    if (!Array.isArray(items)) refuse("items: must be an array");
+    const request = { name: checkedName(name), entries: items.map(cipherEntry) };
+    const response = await this.channel.call(method, request, options);
+    return response.items.map((item) => itemError(item) ?? own(item.output));
+  }
+}

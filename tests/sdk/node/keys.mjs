@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// The TypeScript driver's orders for named keys and secrets.
+import { inspect } from "node:util";
+import { create, fromJson, toJson } from "@bufbuild/protobuf";
+import { status } from "@grpc/grpc-js";
+import { KmsError, ciphertextVersion } from "novakms";
+import { GetPublicKeyResponseSchema, KeyService, PublicKeyService } from "novakms/v1/keys_pb";
+
+const TYPES = ["unknown", "xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"];
+const METHODS = [...KeyService.methods, ...PublicKeyService.methods];
+
+const fromHex = (text) => Buffer.from(text.slice(2), "hex");
+const fromBase64 = (text) => (text === undefined ? text : Buffer.from(text, "base64"));
+const typed = (r) => ({ ...r, type: TYPES.indexOf(r.type) });
+const keyInfo = (k) => ({
+  ...typed(k),
+  isPublic: k.public,
+  createdUnixMs: BigInt(k.created.getTime()),
+  changedUnixMs: BigInt(k.changed.getTime()),
+});
+const secretInfo = (s) => ({
+  name: s.name,
+  valueBytes: BigInt(s.size),
+  setBy: fromHex(s.setBy),
+  owner: fromHex(s.owner),
+  setUnixMs: BigInt(s.setAt.getTime()),
+});
+const publicKey = (k) => ({
+  ...typed(k),
+  kmsRegistry: fromHex(k.kmsRegistry),
+  publicKey: k.raw,
+  jwk: JSON.stringify(k.jwk),
+});
+const ciphertext = (data) => ({ ciphertext: data, version: ciphertextVersion(data) });
+const printed = (value) => inspect(value) + JSON.stringify(value);
+const reply = (schema, fields) => ({
+  response: toJson(schema, create(schema, fields)),
+  printed: fields.printed,
+  statement: fields.statement,
+});
+
+async function all(iterator, convert) {
+  const converted = [];
+  for await (const item of iterator) converted.push(convert(item));
+  return converted;
+}
+
+function singleCalls(kms) {
+  const aad = (r, o) => ({ associatedData: r.associatedData, ...o });
+  const version = (r, o) => ({ version: r.version, ...o });
+  const batch = (name) => async (r, o) => {
+    const items = r.entries.map(({ input: data, associatedData }) =>
+      associatedData.length ? { data, associatedData } : data,
+    );
+    const item = (x) =>
+      x instanceof KmsError ? { status: { code: status[x.code] } } : { output: x };
+    return { items: (await kms[name](r.name, items, o)).map(item) };
+  };
+  return {
+    async CreateKey(r, o) {
+      const expectedPublicKey = r.expectedPublicKey.length ? r.expectedPublicKey : undefined;
+      const options = { public: r.isPublic, expectedPublicKey, ...o };
+      const key = await kms.createKey(r.name, TYPES[r.type], options);
+      return { key: keyInfo(key), created: key.isNew };
+    },
+    DescribeKey: async (r, o) => ({ key: keyInfo(await kms.describeKey(r.name, o)) }),
+    ListKeys: async (_, o) => ({ keys: await all(kms.listKeys(o), keyInfo) }),
+    RotateKey: async (r, o) => ({
+      key: keyInfo(await kms.rotateKey(r.name, { fromVersion: r.fromVersion, ...o })),
+    }),
+    DisableKey: async (r, o) => ({ key: keyInfo(await kms.disableKey(r.name, r.version, o)) }),
+    Encrypt: (r, o) => kms.encrypt(r.name, r.plaintext, aad(r, o)).then(ciphertext),
+    Decrypt: async (r, o) => ({
+      plaintext: await kms.decrypt(r.name, r.ciphertext, aad(r, version(r, o))),
+    }),
+    Rewrap: (r, o) => kms.rewrap(r.name, r.ciphertext, aad(r, o)).then(ciphertext),
+    async GenerateDataKey(r, o) {
+      const key = await kms.generateDataKey(r.name, {
+        length: r.length || undefined,
+        ...aad(r, o),
+      });
+      return { ...key, plaintext: key.plaintext, printed: printed(key) };
+    },
+    BatchEncrypt: batch("batchEncrypt"),
+    BatchDecrypt: batch("batchDecrypt"),
+    BatchRewrap: batch("batchRewrap"),
+    Sign: (r, o) =>
+      kms.sign(r.name, r.input, { isDigest: r.isDigest, ...version(r, o) }).then(typed),
+    GetPublicKey: (r, o) => kms.getPublicKey(r.name, version(r, o)).then(publicKey),
+    GetPublishedKey: (r, o) => kms.getPublishedKey(r.appId, r.name, version(r, o)).then(publicKey),
+    async GetSecret(r, o) {
+      const secret = await kms.getSecret(r.name, o);
+      return { value: secret.value, secret: secretInfo(secret), printed: printed(secret) };
+    },
+    ListSecrets: async (_, o) => ({ secrets: await all(kms.listSecrets(o), secretInfo) }),
+  };
+}
+
+/** Returns a function of (request, options) for each method. */
+export function keyOrders(kms) {
+  let signer;
+  const orders = {
+    async Signer({ name, version, expected }, o) {
+      signer = await kms.signer(name, version, { expectedPublicKey: fromBase64(expected), ...o });
+      return reply(GetPublicKeyResponseSchema, publicKey(signer.publicKey));
+    },
+    SignerSign: async ({ data, isDigest }, o) => ({
+      signature: (await signer.sign(fromBase64(data), { isDigest, ...o })).toString("base64"),
+    }),
+    async VerifyStatement({ statement, appId, ...expected }) {
+      const { verifyStatement } = await import("novakms/statement");
+      const key = verifyStatement(statement, { ...expected, appId: BigInt(appId) });
+      return reply(GetPublicKeyResponseSchema, publicKey(key));
+    },
+    Ethereum: async (a) => (await import("./ethereum.mjs"))[a.library](signer, a),
+  };
+  const calls = singleCalls(kms);
+  for (const { name, input, output } of METHODS) {
+    orders[name] = async (request, o) =>
+      reply(output, await calls[name](fromJson(input, request), o));
+  }
+  return orders;
+}
