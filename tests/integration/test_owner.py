@@ -21,7 +21,7 @@ from agent_process import Agent
 from chain import B32, ETHER, KMS_APP, MEASUREMENT, SAMPLE_APP, ZERO_ADDRESS, Chain, Cluster, calldata
 from harness import (FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE,
                      CallError, Conn, Node, Wallet, eventually, fails)
-from test_backup import port_of
+from test_backup import FrayedWire, port_of
 
 DONE, OTHER, USAGE, MISSING, PERMISSION, _, CONDITION, UNKNOWN = range(8)
 Done = subprocess.CompletedProcess[str]
@@ -175,6 +175,13 @@ def test_a_failure_halfway_says_what_was_stored(make_node: Any) -> None:
     node.start()
     stored, = json.loads(run("--dev-dir", node.dir, "secret", "list", "--json").stdout)["secrets"]
     assert (stored["name"], stored["set_by"]) == ("A", node.wallet)
+
+
+def test_a_large_secret_survives_a_lost_connection(owned: App) -> None:
+    wire = FrayedWire(owned.node.rpc[1], 30000)
+    with wire.listener:
+        owned.ctl("secret", "set", "A", "a" * 60000, "--server", f"127.0.0.1:{wire.port}")
+    assert wire.has_cut and read(owned.conn, "A").value == b"a" * 60000
 
 
 def test_a_repeated_request_undoes_nothing(owned: App) -> None:
@@ -421,3 +428,10 @@ def test_a_multisig_owns_an_app_on_a_cluster(chain: Chain, tmp_path: pathlib.Pat
             assert (a.value, "0x" + a.secret.set_by.hex()) == (b"newer", multisig)
             assert (b.value, b.secret.set_by, b.secret.owner) == (b"delegated", delegate.address,
                                                                   a.secret.owner)
+
+        cluster.nodes[0].eventually("both nodes are voters", lambda: all(
+            node.page("/status")[1]["cluster"]["seats"] == 2 for node in cluster.nodes))
+        cluster.nodes[1].kill()
+        done = run(*first, "secret", "delete", "A", "B", "--identity", tmp_path / "delegate.key",
+                   "--permission", tmp_path / "permit", code=UNKNOWN)
+        assert done.stdout.split() == ["unknown", "A", "unchanged", "B"]
