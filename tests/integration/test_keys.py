@@ -265,7 +265,7 @@ def test_wrong_input_gets_a_clear_error(keys: Keys) -> None:
         keys.CreateKey(name, type=kind)
     keys.CreateKey("_" + "a./-" * 31 + "Z09", type=XAES)
     xaes = "xaes-256-gcm"
-    rows: list[tuple[str, str | None, dict[str, Any], int, str]] = [
+    rows: list[Any] = [
         *[("CreateKey", name, {"type": XAES}, INVALID_ARGUMENT, "name: must have 1 to 128")
           for name in ("", "a" * 129, "-a", "a b", "é")],
         *[("CreateKey", "n", {"type": kind}, INVALID_ARGUMENT, "type: is") for kind in (0, 6, -1)],
@@ -320,7 +320,7 @@ def test_a_list_has_pages_in_byte_order(keys: Keys) -> None:
 
 def test_more_keys_than_the_cache_holds(keys: Keys) -> None:
     keys.CreateKey("k", type=XAES)
-    made = []
+    made: list[dict[str, bytes]] = []
     for _ in range(300):
         made.append({"input": keys.Encrypt("k", plaintext=b"%d" % len(made)).ciphertext})
         keys.RotateKey("k")
