@@ -12,6 +12,9 @@ function(nova_test path)
     return()
   endif()
   add_executable(test_${name} ${folder}/test_${name}.c)
+  # Optimizing the tests' own code would take longer than running it. The modules keep their flags.
+  set_source_files_properties(${folder}/test_${name}.c PROPERTIES COMPILE_OPTIONS
+    "$<IF:$<BOOL:${NOVA_SANITIZE}>,-O0,-O1>;-g1")
   target_include_directories(test_${name} PRIVATE fixtures)
   target_link_libraries(test_${name}
     PRIVATE ${TEST_MODULES} ${TEST_LIBRARIES} Cmocka::Cmocka nova_warnings)
