@@ -6,7 +6,7 @@
 #include "app/config.h"
 #include "base/status.h"
 
-/* The user and group id of a node that root has started. Debian assigns it to nobody, it needs no
+/* The user and group id of a node that root has started. Debian reserves it for no account, it needs no
  * /etc/passwd, and it is among the 65,536 ids that a rootless container has. */
 #define PRIVILEGES_ID 65532
 
