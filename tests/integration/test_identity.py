@@ -2,7 +2,6 @@
 """Who a caller is: bindings that are wrong in every way, borrowed certificates, and TLS that tries
 what is not offered."""
 import datetime
-import pathlib
 import random
 import re
 import socket
@@ -255,8 +254,7 @@ def test_the_newest_version_of_the_library(node):
         conn.call("NodeService/GetStatus")
     with node.connect() as conn:
         newest = conn.tls.version()
-    # Version 3 has this file, and the node may be linked statically.
-    is_version_3 = pathlib.Path("/usr/include/mbedtls/build_info.h").exists()
+    is_version_3 = b"\nmbedtls 3." in subprocess.check_output([harness.program("nova-kms"), "--version"])
     assert newest == ("TLSv1.3" if is_version_3 else "TLSv1.2")
 
 
