@@ -78,3 +78,11 @@ def test_an_extra_installs_what_its_module_needs(packages: Path, tmp_path: Path,
           env/bin/pip install "$(echo "$PACKAGES"/novakms-*.whl)[{extra}]"
           env/bin/python -c "import novakms.{extra}; novakms.{extra}{use}" """,
           tmp_path, PACKAGES=packages)
+
+
+def test_the_go_ethereum_adapter_is_installed_as_the_readme_says(packages: Path, tmp_path: Path) -> None:
+    page = "src/sdk/go/README.md"
+    (tmp_path / "main.go").write_text(blocks("docs/developers/cookbook-keys.md", "go")[0])
+    for_go_1_19, = re.findall(r"With Go 1.19, .* `(.*)`", (ROOT / page).read_text())
+    shell("\n".join(["go mod init app", for_go_1_19, blocks(page, "sh")[-1], "go vet ."]), tmp_path,
+          PACKAGES=packages)

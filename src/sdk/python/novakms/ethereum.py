@@ -7,7 +7,7 @@ try:
     from eth_account.signers.local import LocalAccount
     from eth_keys.datatypes import PrivateKey, PublicKey, Signature
 except ImportError as missing:
-    raise ImportError('novakms.ethereum needs: pip install "eth-account>=0.13.6"') from missing
+    raise ImportError('novakms.ethereum needs: pip install "eth-account>=0.13.7"') from missing
 
 from ._errors import InvalidArgument
 from ._signer import Signer
