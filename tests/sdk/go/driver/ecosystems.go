@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"math/big"
+	"strings"
 	"time"
 
 	"github.com/ethereum/go-ethereum/accounts"
@@ -43,7 +44,8 @@ func ethereum(ctx context.Context, signer *novakms.Signer, a arguments) (object,
 	if _, err := account.Transactor(ctx, nil); err == nil {
 		panic("the transactor needs no chain id")
 	}
-	contract := bind.NewBoundContract(to, abi.ABI{}, client, client, client)
+	payable := must(abi.JSON(strings.NewReader(`[{"type": "receive", "stateMutability": "payable"}]`)))
+	contract := bind.NewBoundContract(to, payable, client, client, client)
 
 	options.Nonce, options.GasPrice = big.NewInt(0), gasPrice
 	legacy := must(contract.Transfer(options))
