@@ -110,7 +110,7 @@ static void test_ask(void **state) {
         assert_int_equal(w->members[i]->server.accept_count, 1);
         assert_int_equal(w->members[i]->server.request_count, 2);
     }
-    *w->list = (struct registry_members){ 0 };
+    memset(w->list, 0, sizeof(*w->list));
     world_beside(w, ask_beside);
     assert_ok(the_fetch.rc);
     assert_int_equal(the_fetch.peers.reached_count, 0);
@@ -345,7 +345,7 @@ static void test_all_in_turn(void **state) {
     for (size_t i = 0; i < 4; i++) {
         assert_int_equal(bad[i]->fetch_count, 1);
     }
-    *w->list = (struct registry_members){ 0 };
+    memset(w->list, 0, sizeof(*w->list));
     world_beside(w, fetch_beside);
     assert_got_none("there is no other member");
 }

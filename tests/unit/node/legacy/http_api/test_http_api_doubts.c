@@ -9,7 +9,7 @@ static struct http_api_doubts doubts;
 
 static int clear(void **state) {
     (void)state;
-    doubts = (struct http_api_doubts){ 0 };
+    memset(&doubts, 0, sizeof(doubts));
     return 0;
 }
 
