@@ -40,16 +40,27 @@ static char **make_environment(const struct agent_options *o, char *socket_entry
     return entries;
 }
 
+/* Moves the secrets out of the shared pages, which outlive the exec. Returns NULL without memory. */
+static char *take_secrets(struct agent_secrets *secrets, size_t len) {
+    char *copy = malloc(len + 1);
+    if (copy == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < len; i++) {
+        copy[i] = secrets->entries[i];
+    }
+    if (len > 0) {
+        secret_wipe(secrets->entries, len);
+    }
+    return copy;
+}
+
 _Noreturn void agent_application_exec(const struct agent_options *o, const char *socket_path,
                                       struct agent_secrets *secrets) {
     char entry[sizeof(AGENT_SOCKET_VARIABLE) + AGENT_PATH_BYTES];
     (void)snprintf(entry, sizeof(entry), AGENT_SOCKET_VARIABLE "=%s", socket_path);
     const size_t secrets_len = secrets == NULL ? 0 : secrets->len;
-    char *copy = malloc(secrets_len + 1);
-    if (copy != NULL && secrets_len > 0) { /* The shared pages outlive the exec. */
-        memcpy(copy, secrets->entries, secrets_len);
-        secret_wipe(secrets->entries, secrets_len);
-    }
+    char *copy = take_secrets(secrets, secrets_len);
     char **entries = copy == NULL ? NULL : make_environment(o, entry, copy, secrets_len);
     if (entries != NULL) {
         (void)execvpe(o->command[0], o->command, entries);

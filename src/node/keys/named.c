@@ -51,6 +51,7 @@ static RC use_memory(struct keys_named *keys, struct locked **out) {
         TRY(secret_init(&keys->memory, sizeof(struct locked) + entry_count * sizeof(struct entry)));
     }
     *out = (struct locked *)(void *)keys->memory.ptr;
+    ASSERT(*out != NULL);
     return OK;
 }
 
