@@ -44,15 +44,14 @@ RC keys_named_init(struct keys_named **out, struct keys_apps *apps, uint32_t key
 }
 
 /* Memory is locked on first use, so that a development node with many workers still starts under a
- * limit of 64 KiB. */
-static RC use_memory(struct keys_named *keys, struct locked **out) {
-    if (keys->memory.ptr == NULL) {
-        size_t entry_count = (size_t)keys->set_count * WAY_COUNT;
-        TRY(secret_init(&keys->memory, sizeof(struct locked) + entry_count * sizeof(struct entry)));
+ * limit of 64 KiB. Returns NULL if that fails. */
+static struct locked *use_memory(struct keys_named *keys) {
+    size_t bytes =
+        sizeof(struct locked) + (size_t)keys->set_count * WAY_COUNT * sizeof(struct entry);
+    if (keys->memory.ptr == NULL && secret_init(&keys->memory, bytes).err != E_OK) {
+        return NULL;
     }
-    *out = (struct locked *)(void *)keys->memory.ptr;
-    ASSERT(*out != NULL);
-    return OK;
+    return (struct locked *)(void *)keys->memory.ptr;
 }
 
 void keys_named_close(struct keys_named **keys) {
@@ -87,8 +86,8 @@ static RC fill(struct keys_named *keys, struct entry *entry, const struct named_
 
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out) {
-    struct locked *locked = NULL;
-    TRY(use_memory(keys, &locked));
+    struct locked *locked = use_memory(keys);
+    ENSURE(locked != NULL, NOMEM);
     const struct siphash_key seed = { id->app_id, id->version };
     struct entry *set = &locked->entries[siphash(&seed, id->name) % keys->set_count * WAY_COUNT];
     struct entry *entry = &set[0];
@@ -106,8 +105,8 @@ RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
 }
 
 RC keys_named_signer(struct keys_named *keys, uint32_t generation, const struct named_key **out) {
-    struct locked *locked = NULL;
-    TRY(use_memory(keys, &locked));
+    struct locked *locked = use_memory(keys);
+    ENSURE(locked != NULL, NOMEM);
     ENSURE(generation == GENERATION, UNAVAILABLE);
     if (!locked->has_signer) {
         const struct keys_app *zero = NULL;
