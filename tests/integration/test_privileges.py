@@ -8,11 +8,16 @@ import resource
 import signal
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
 
 import harness
 from harness import DEADLINE_S, Node, eventually, program
+
+Started = tuple[subprocess.Popen[bytes], Callable[[], str]]
+Start = Callable[..., Started]
 
 ID = 65532
 DAC_OVERRIDE, FOWNER, NET_BIND_SERVICE, IPC_LOCK, SYS_RESOURCE = (1 << n for n in (1, 3, 10, 14, 24))
@@ -25,14 +30,14 @@ OWN_NETWORK = ["unshare", "--net", sys.executable, "-c", """if True:
     os.execvp(sys.argv[1], sys.argv[1:])"""]
 
 
-def need(prefix):
+def need(prefix: list[str]) -> list[str]:
     done = subprocess.run([*prefix, "true"], capture_output=True, text=True, check=False)
     if done.returncode != 0:
         pytest.skip("this machine does not allow it: " + done.stderr)
     return prefix
 
 
-def fields(path):
+def fields(path: pathlib.Path | str) -> dict[str, Any]:
     return {name: value.split() for name, _, value in (
         line.partition(":") for line in pathlib.Path(path).read_text().splitlines())}
 
@@ -43,7 +48,8 @@ pytestmark = pytest.mark.skipif(
     reason="needs root with all its privileges, outside a user namespace")
 
 
-def check_threads(pid, user, capabilities, is_bounded=True):
+def check_threads(pid: int, user: int, capabilities: int,
+                  is_bounded: bool = True) -> list[dict[str, Any]]:
     """CAP_IPC_LOCK is expected in addition if the process locks its memory under a finite limit."""
     limits = pathlib.Path(f"/proc/{pid}/limits").read_text()
     is_unlimited = re.search(r"^Max locked memory +unlimited", limits, re.M)
@@ -64,11 +70,11 @@ def check_threads(pid, user, capabilities, is_bounded=True):
 
 
 @pytest.fixture
-def start(tmp_path):
+def start(tmp_path: pathlib.Path) -> Iterator[Start]:
     """Starts nodes without --dev. Their chain and Odyn are down, so they run but do not serve."""
-    started = []
+    started: list[subprocess.Popen[bytes]] = []
 
-    def start_one(prefix, **env):
+    def start_one(prefix: list[str], **env: str) -> Started:
         log = tmp_path / f"log-{len(started)}"
         env = {"HELIOS_RPC_URL": url, "ODYN_URL": url, "NODE_WORKERS": "2",
                "NODE_RPC_LISTEN": "127.0.0.1:0", "NODE_HTTP_LISTEN": "127.0.0.1:0", **env}
@@ -90,12 +96,12 @@ def start(tmp_path):
             process.wait()
 
 
-def stop(process, output):
+def stop(process: subprocess.Popen[bytes], output: Callable[[], str]) -> None:
     process.terminate()
     harness.check_end(process, output)
 
 
-def test_a_serving_node_is_unprivileged(make_live_node):
+def test_a_serving_node_is_unprivileged(make_live_node: Any) -> None:
     node = make_live_node()
     node.await_log(r"(node\.ready)")
     check_threads(node.process.pid, ID, IPC_LOCK)
@@ -105,14 +111,14 @@ def test_a_serving_node_is_unprivileged(make_live_node):
     assert min(own + 7, 19) in {os.getpriority(os.PRIO_PROCESS, int(task)) for task in tasks}
 
 
-def test_groups_and_inherited_capabilities_are_dropped(start):
+def test_groups_and_inherited_capabilities_are_dropped(start: Start) -> None:
     node, output = start(["setpriv", "--groups", "4,6",
                           "--inh-caps", "+chown", "--ambient-caps", "+chown"])
     assert all(thread["Groups"] == [] for thread in check_threads(node.pid, ID, IPC_LOCK))
     stop(node, output)
 
 
-def test_memory_stays_locked_under_a_limit_that_cannot_be_raised(start):
+def test_memory_stays_locked_under_a_limit_that_cannot_be_raised(start: Start) -> None:
     node, output = start(LIMITED)
     thread, *_ = check_threads(node.pid, ID, IPC_LOCK)
     # The files of a process that cannot be dumped belong to root.
@@ -123,7 +129,7 @@ def test_memory_stays_locked_under_a_limit_that_cannot_be_raised(start):
     stop(node, output)
 
 
-def test_the_descriptor_limit_is_raised_first(start):
+def test_the_descriptor_limit_is_raised_first(start: Start) -> None:
     hard = 1024 if HELD & SYS_RESOURCE else resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     node, output = start(["prlimit", f"--nofile=512:{hard}"], NODE_CONNECTIONS_MAX="1000")
     limits = pathlib.Path(f"/proc/{node.pid}/limits").read_text()
@@ -133,14 +139,14 @@ def test_the_descriptor_limit_is_raised_first(start):
 
 
 @pytest.mark.parametrize("setting", ["NODE_HTTP_LISTEN", "NODE_RPC_LISTEN"])
-def test_a_port_below_1024_keeps_its_capability(start, setting):
+def test_a_port_below_1024_keeps_its_capability(start: Start, setting: str) -> None:
     node, output = start(OWN_NETWORK, **{setting: "127.0.0.1:443"})
     check_threads(node.pid, ID, IPC_LOCK | NET_BIND_SERVICE)
     assert ("http=127.0.0.1:443" in output()) == (setting == "NODE_HTTP_LISTEN")
     stop(node, output)
 
 
-def test_another_user_stays_and_loses_needless_capabilities(start):
+def test_another_user_stays_and_loses_needless_capabilities(start: Start) -> None:
     granted = "+ipc_lock,+net_raw,+net_bind_service"
     node, output = start(["setpriv", "--reuid=10001", "--regid=10001", "--clear-groups",
                           "--inh-caps", granted, "--ambient-caps", granted])
@@ -149,7 +155,7 @@ def test_another_user_stays_and_loses_needless_capabilities(start):
     stop(node, output)
 
 
-def test_a_service_without_capabilities(start):
+def test_a_service_without_capabilities(start: Start) -> None:
     """As the systemd unit starts it."""
     node, output = start(["setpriv", "--reuid=10001", "--regid=10001", "--clear-groups",
                           "--bounding-set", "-all", "--no-new-privs"])
@@ -162,7 +168,8 @@ def test_a_service_without_capabilities(start):
     (["setpriv", "--bounding-set", "-kill"], IPC_LOCK, "or CAP_KILL"),
     (["setpriv", "--groups", "4", *ONE_ID], 0, "its user namespace does not map")],
     ids=["setuid", "kill", "one_id"])
-def test_a_node_that_must_remain_root_warns_and_drops_capabilities(start, prefix, kept, reason):
+def test_a_node_that_must_remain_root_warns_and_drops_capabilities(
+        start: Start, prefix: list[str], kept: int, reason: str) -> None:
     node, output = start(prefix)
     if harness.sanitized():
         kept = IPC_LOCK  # mlock does nothing there, so it seems to exceed the limit.
@@ -171,17 +178,17 @@ def test_a_node_that_must_remain_root_warns_and_drops_capabilities(start, prefix
     stop(node, output)
 
 
-def test_a_refused_step_stops_the_node(start):
+def test_a_refused_step_stops_the_node(start: Start) -> None:
     node, output = start(["setpriv", "--securebits", "+keep_caps_locked"])
     assert node.wait(DEADLINE_S) == 1
     assert "nova-kms: cannot drop privileges: prctl(PR_SET_KEEPCAPS) failed: " in output()
     assert "node.start" not in output()
 
 
-def test_the_parents_death_signal_survives_the_change_of_user(start):
+def test_the_parents_death_signal_survives_the_change_of_user(start: Start) -> None:
     parent, output = start(["sh", "-c", '"$@" & echo pid=$!; wait', "sh",
                             "setpriv", "--pdeathsig", "TERM"])
-    node = os.pidfd_open(int(re.search(r"pid=(\d+)", output())[1]))
+    node = os.pidfd_open(int(re.findall(r"pid=(\d+)", output())[0]))
     try:
         assert f"uid={ID}" in output()
         parent.kill()
@@ -194,10 +201,12 @@ def test_the_parents_death_signal_survives_the_change_of_user(start):
 
 @pytest.mark.parametrize("prefix, owner", [([], 0), ([], 10001), (ONE_ID, 0)],
                          ids=["root", "other_owner", "one_id"])
-def test_a_development_node_keeps_its_directory(tmp_path, prefix, owner):
+def test_a_development_node_keeps_its_directory(
+        tmp_path: pathlib.Path, prefix: list[str], owner: int) -> None:
     node = Node(tmp_path / "node", start=False, prefix=need(prefix))
     os.chown(node.dir, owner, owner)
     node.start()
+    assert node.process is not None
     can_lock = not prefix or harness.sanitized()
     check_threads(node.process.pid, 0, DAC_OVERRIDE | FOWNER | (IPC_LOCK if can_lock else 0))
     wallet = harness.Wallet()
