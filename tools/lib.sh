@@ -40,6 +40,7 @@ build_tree() {
     done
     [ $# -gt 0 ] && shift
     command -v ccache >/dev/null && launcher=(-DCMAKE_C_COMPILER_LAUNCHER=ccache)
+    export CCACHE_DEPEND=1 # Otherwise a cache miss preprocesses the file twice.
     mkdir -p "$dir"
     if ! cmake -S "$ROOT" -B "$dir" -G Ninja "${launcher[@]}" "${options[@]}" >"$dir/build.log" 2>&1; then
         tail -n 40 "$dir/build.log" >&2
