@@ -278,8 +278,8 @@ static enum ctl_exit send_all(struct batch *batch, send_fn send) {
     }
     for (size_t i = 0; i < batch->count; i++) {
         const char *word = "unchanged";
+        struct novakms_result *result = NULL;
         if (code == CTL_DONE || code == CTL_CONDITION_FAILED) {
-            struct novakms_result *result = NULL;
             word = send(batch, i, &result);
             if (word == NULL) {
                 code = ctl_report_conditional(result);

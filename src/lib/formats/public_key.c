@@ -128,7 +128,7 @@ static struct word word_of_wallet(const struct wallet *wallet) {
 }
 
 static struct word hash_of(struct span bytes) {
-    struct word word;
+    struct word word = { 0 };
     keccak256(bytes, word.bytes);
     return word;
 }

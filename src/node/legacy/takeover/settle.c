@@ -96,16 +96,17 @@ static bool is_replaced(const struct settling *s, const struct takeover_versions
 /* ---- Ordinary keys ---- */
 
 static RC settle_ordinary(const struct settling *s, const struct takeover_versions *versions) {
-    const struct takeover_record *best = NULL;
+    size_t best_idx = SIZE_MAX;
     struct value value = { 0 };
     for (size_t i = 0; i < versions->count; i++) {
         const struct takeover_record *record = &versions->at[i];
         if (!is_replaced(s, versions, record, false) &&
-            (best == NULL || takeover_record_is_later(record, best))) {
-            best = record;
+            (best_idx == SIZE_MAX || takeover_record_is_later(record, &versions->at[best_idx]))) {
+            best_idx = i;
         }
     }
-    ASSERT(best != NULL); /* "Replaces" has no cycles. */
+    ASSERT(best_idx < versions->count); /* "Replaces" has no cycles. */
+    const struct takeover_record *best = &versions->at[best_idx];
     struct rc rc = open_value(s, best, &value);
     return rc.err == E_OK ? put(s, best->key, &value) : rc.err == E_NOT_FOUND ? OK : rc;
 }
