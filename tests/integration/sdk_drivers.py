@@ -12,7 +12,7 @@ these compound methods, whose arguments are beside "method":
     Increment (key, ttlMs, attempts)           updates a decimal counter: {"value", "calls"}
     Acquire, TryAcquire (key, ttlMs, skewMs)   {"token", "remainingMs"}, or {"busy": true}
     Renew, Release, Lease                      the same, for the latest lock; Lease only reports
-    BecomeUser (uid)                           calls setuid: {"uid"}
+    BecomeUser (uid)                           calls setuid: {"uid"}, or {"disabled": why}
 
 A failed item of BatchPut has a stamp if it is maybeExecuted. sdk_keys.py describes the orders for named
 keys.

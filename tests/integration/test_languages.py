@@ -291,7 +291,9 @@ def test_an_impossible_socket_path_is_not_blamed_on_the_agent(shop: Workshop, pa
 def test_an_application_that_dropped_root_is_told_so(shop: Workshop, node: Node, name: str) -> None:
     with (tempfile.TemporaryDirectory(dir="/tmp") as folder, agent(node, Path(folder, "socket")) as path,
           shop.start(name, NOVAKMS_SOCKET=path) as sdk):
-        sdk.call("BecomeUser", uid=NOBODY)
+        became = sdk.call("BecomeUser", uid=NOBODY)
+        if "disabled" in became:
+            pytest.skip("no application can drop root in this runtime: " + became["disabled"])
         # The directory refuses the user, then the socket, then the agent.
         for folder_mode, socket_mode in (0o700, 0o600), (0o755, 0o600), (0o755, 0o666):
             path.parent.chmod(folder_mode)

@@ -76,7 +76,13 @@ const compound = {
   Release: (_, o) => lock.release(o).then(lease),
   Lease: lease,
   BecomeUser(_, { uid }) {
-    process.setuid(uid);
+    try {
+      process.setuid(uid);
+    } catch (error) {
+      // Node disables setuid if its libuv may use io_uring, as on Debian 13.
+      if (error.code === "ERR_INVALID_STATE") return { disabled: error.message };
+      throw error;
+    }
     return { uid };
   },
 };
