@@ -3,7 +3,7 @@ nova_module(ctl
     certificate.c commands.c condition.c fetch.c give.c input.c key.c named_key.c named_key_options.c
     named_key_use.c nodes.c options.c output.c owner.c owner_key.c permit.c
     public_key.c recovery.c restore.c
-    salvage.c secret.c share_file.c signing.c witness.c
+    salvage.c secret.c share_file.c signing.c tables.c witness.c
   MODULES options libnovakms formats registry wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 

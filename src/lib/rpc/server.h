@@ -27,7 +27,7 @@
 #define RPC_WORKER_COUNT_MAX 8u
 /* Includes the plain port's worker, which comes last. */
 #define RPC_WORKER_IDX_COUNT (RPC_WORKER_COUNT_MAX + 1u)
-#define RPC_SERVICE_COUNT_MAX 8u
+#define RPC_SERVICE_COUNT_MAX 12u
 #define RPC_CALLS_IN_FLIGHT_MAX 256u
 #define RPC_TIMEOUT_DEFAULT_MS 10000u
 #define RPC_TIMEOUT_MAX_MS 300000u
@@ -310,7 +310,7 @@ void rpc_caller_call(struct rpc_caller *caller, const struct rpc_caller_call *ca
 
 /* ---- Statistics ---- */
 
-#define RPC_METHOD_COUNT_MAX 56u
+#define RPC_METHOD_COUNT_MAX 72u
 #define RPC_STATUS_COUNT 17u
 /* Latency of a call in the server, from its frame's arrival to its answer. */
 extern const struct histogram_scale rpc_latency_scale;
@@ -338,6 +338,7 @@ struct rpc_method_stats {
     struct histogram latency;
 };
 
+/* About 20 KiB, so keep it off the stack. */
 struct rpc_stats {
     uint64_t conn_count;        /* Open now, admitted or not. */
     uint64_t conn_total;        /* Since the start. */

@@ -44,7 +44,7 @@ static void add_worker(const struct rpc_worker *w, struct rpc_stats *out) {
 }
 
 void rpc_server_stats(const struct rpc_server *server, struct rpc_stats *out) {
-    *out = (struct rpc_stats){ 0 };
+    memset(out, 0, sizeof(*out));
     out->conn_count = atomic_load_explicit(&server->conn_count, memory_order_relaxed);
     out->conn_total = count_get(&server->conn_total);
     out->plain_conn_count = count_get(&server->plain.shown_count);

@@ -35,7 +35,7 @@ else()
   list(APPEND build_sources legacy_none.c)
 endif()
 nova_module(app
-  SOURCES args.c authority.c config.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
+  SOURCES args.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
     watch.c ${build_sources}
   MODULES ${legacy_modules} pages platform http recovery cluster service rpc net registry odyn identity backup keys auth bootstrap consensus replica store
     crypto base

@@ -126,6 +126,8 @@ void node_tls_redate(struct node *node);
 /* Schedules the credential's renewal at half of its lifetime. */
 void node_tls_watch(struct node *node, struct tls_config *in_use);
 
+/* Creates node->kv, node->replica and node->consensus. BAD_CONFIG, NOMEM, IO. */
+RC node_make_data(struct node *node);
 /* Initializes node->backup_service. On chain it calls ask_members(node) when a call waits for the members. */
 void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx));
 /* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */

@@ -17,116 +17,14 @@
 #include "pages/published.h"
 #include "service/moment.h"
 
-#define WRITER_COUNT_MAX REPLICA_KNOWN_COUNT_MAX
-/* How many recent changes a digest can exclude: those written while a comparison with a member
- * is in progress. */
-#define RECENT_COUNT_MAX 8192u
-#define NAMESPACE_COUNT_MAX 65536u
 #define REGISTRY_QUEUE_COUNT_MAX 8192u
 #define REGISTRY_FAILURE_HOLD_MS 1000u
-#define POLL_MS_MAX 25000u
-#define PULL_MARGIN_MS 10000u
-#define PULL_BACKOFF_MIN_MS 100u
-#define PULL_BACKOFF_MAX_MS 3000u
-/* A node that is this many blocks behind most members does not serve. Members read the chain's
- * head every REGISTRY_REFRESH_SECONDS, and treat it as unreadable after HEAD_STALL_SECONDS. */
-#define HEAD_LAG_MAX 120u
-/* A member that is silent for this many sync intervals, and for at least VOTER_SILENCE_MS, does
- * not count for QUORUM. */
-#define VOTER_SILENCE_INTERVALS 3
-#define VOTER_SILENCE_MS 5000u
 /* How long a stopping node waits for the others to fetch its writes; at most half of
  * DRAIN_TIMEOUT_SECONDS. */
 #define HAND_OVER_MS_MAX 5000u
 #define HAND_OVER_LOOK_MS 20u
-/* Replication may exceed the quotas by this factor before the node leaves service: both sides of
- * a network partition may have been full. */
-#define HARD_BYTES_FACTOR 2u
-/* In addition to MAX_STORE_BYTES, an eighth of it is reserved for this many apps that store
- * little. */
-#define RESERVE_PART 8u
-#define SHARE_COUNT 1024u
-/* Conditional writes: see struct consensus_cfg. */
-#define BALLOT_MS_MAX 2500u
-#define PROPOSAL_CLEANUP_MS 2000u
-#define PROMISE_SLOT_COUNT 16384u
-#define PROPOSAL_HISTORY_COUNT 8192u
-#define CONDITIONAL_CALL_COUNT_MAX 4096u
-#define PROPOSAL_COUNT_MAX 8192u
-#define PROPOSAL_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /* ---- Creating the modules ---- */
-
-static RC make_store(struct node *node) {
-    const struct node_config *config = node->cfg->config;
-    struct store_cfg cfg = {
-        .app_bytes_max = config->app_bytes_max,
-        .dead_bytes_free = config->tombstones_per_app_max * STORE_RECORD_BYTES,
-        .total_bytes_max = config->store_bytes_max,
-        .share_bytes = config->store_bytes_max / RESERVE_PART / SHARE_COUNT,
-        .reserve_bytes = config->store_bytes_max / RESERVE_PART,
-        .hard_bytes_max = config->store_bytes_max * HARD_BYTES_FACTOR,
-        .ciphertext_bytes_max = config->value_bytes_max + SERVICE_SEAL_BYTES,
-        .tombstone_count_max = config->tombstones_per_app_max,
-        .tombstone_retention_ms = config->tombstone_retention_ms,
-        .clock_skew_ms = config->clock_skew_max_ms,
-        .namespace_count_max = NAMESPACE_COUNT_MAX,
-        .writer_count_max = WRITER_COUNT_MAX,
-        .recent_count_max = RECENT_COUNT_MAX,
-    };
-    TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
-    TRY(random_bytes(cfg.writer, sizeof(cfg.writer)));
-    store_writer_tag(cfg.writer);
-    struct rc rc = service_kv_init(&node->kv, &cfg);
-    secret_wipe(&cfg, sizeof(cfg));
-    return rc;
-}
-
-static uint32_t silence_ms(uint64_t interval_ms) {
-    uint64_t span_ms = VOTER_SILENCE_INTERVALS * interval_ms;
-    return span_ms < VOTER_SILENCE_MS ? VOTER_SILENCE_MS : (uint32_t)span_ms;
-}
-
-static RC make_replica(struct node *node) {
-    const struct node_config *config = node->cfg->config;
-    uint64_t interval_ms = config->data_sync_interval_s * 1000;
-    uint64_t wait_ms = interval_ms < POLL_MS_MAX ? interval_ms : POLL_MS_MAX;
-    const struct replica_cfg cfg = {
-        .interval_ms = (uint32_t)interval_ms,
-        .wait_ms = (uint32_t)wait_ms,
-        .page_bytes_max = PEER_PAGE_BYTES_MAX,
-        .backoff_min_ms = PULL_BACKOFF_MIN_MS,
-        .backoff_max_ms = PULL_BACKOFF_MAX_MS,
-        .settle_ms = (uint32_t)(config->registry_cache_ttl_s * 1000 + wait_ms + PULL_MARGIN_MS),
-        .start_wait_ms = (uint32_t)config->start_wait_s * 1000,
-        .clock_skew_ms = (uint32_t)config->clock_skew_max_ms,
-        .voter_silence_ms = node->cfg->is_on_chain ? silence_ms(interval_ms) : 0,
-        .leave_ms = (uint32_t)(config->registry_refresh_s * 1500),
-        .silent_keep_ms = config->tombstone_retention_ms,
-        .head_lag_max = HEAD_LAG_MAX,
-        .compact_after_ms = config->tombstone_retention_ms + config->clock_skew_max_ms,
-        .members_age_max_ms =
-            node->cfg->is_on_chain ? (uint32_t)config->registry_cache_ttl_s * 1000 : 0,
-    };
-    return replica_init(&node->replica, &cfg);
-}
-
-static RC make_consensus(struct node *node) {
-    uint32_t skew_ms = (uint32_t)node->cfg->config->clock_skew_max_ms;
-    struct consensus_cfg cfg = {
-        .clock_skew_ms = skew_ms,
-        .ballot_ms = skew_ms / 2 < BALLOT_MS_MAX ? skew_ms / 2 : BALLOT_MS_MAX,
-        .cleanup_ms = PROPOSAL_CLEANUP_MS,
-        .slot_count = PROMISE_SLOT_COUNT,
-        .history_count = PROPOSAL_HISTORY_COUNT,
-        .op_count_max = CONDITIONAL_CALL_COUNT_MAX,
-        .pending_count_max = PROPOSAL_COUNT_MAX,
-        .pending_bytes_max = PROPOSAL_BYTES_MAX,
-        .batch_count_max = CONSENSUS_BATCH_COUNT_MAX,
-    };
-    TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
-    return consensus_init(&node->consensus, &cfg);
-}
 
 /* A development node is the only member, so it has all data from the start. */
 static RC be_alone(struct node *node) {
@@ -215,9 +113,7 @@ static RC make_parts(struct node *node, struct registry **source) {
         node->wallet = node->cfg->signer.wallet;
     }
     service_clock_init(&node->clock, config->clock_skew_max_ms, clock_mono_ms(), clock_unix_ms());
-    TRY(make_store(node));
-    TRY(make_replica(node));
-    TRY(make_consensus(node));
+    TRY(node_make_data(node));
     node->shared = (struct service_shared){
         .kv = node->kv,
         .replica = node->replica,
@@ -332,19 +228,19 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     ASSERT(worker_idx < RPC_WORKER_IDX_COUNT);
     TRY(make_worker(node, worker_idx, loop));
     const struct node_worker *worker = &node->workers[worker_idx];
-    out->services[0] = (struct rpc_service){ .service = service_kms_service(worker->kms) };
-    out->services[1] =
-        (struct rpc_service){ .service = &node->node_service.service.base, .is_public = true };
-    out->services[2] = (struct rpc_service){ .service = peer_service_service(worker->peer) };
-    out->services[3] =
-        (struct rpc_service){ .service = &node->recovery_service.service.base, .is_public = true };
-    out->services[4] =
-        (struct rpc_service){ .service = &node->backup_service.service.base, .is_public = true };
-    out->services[5] = (struct rpc_service){ .service = service_kms_key_service(worker->kms) };
-    out->services[6] = (struct rpc_service){ .service = service_kms_public_service(worker->kms),
-                                             .is_public = true };
-    out->services[7] = node_make_owner_service(node, worker_idx);
-    out->service_count = 8;
+    const struct rpc_service services[] = {
+        { .service = service_kms_service(worker->kms) },
+        { .service = &node->node_service.service.base, .is_public = true },
+        { .service = peer_service_service(worker->peer) },
+        { .service = &node->recovery_service.service.base, .is_public = true },
+        { .service = &node->backup_service.service.base, .is_public = true },
+        { .service = service_kms_key_service(worker->kms) },
+        { .service = service_kms_public_service(worker->kms), .is_public = true },
+        node_make_owner_service(node, worker_idx),
+    };
+    _Static_assert(sizeof(services) <= sizeof(out->services), "raise RPC_SERVICE_COUNT_MAX");
+    memcpy(out->services, services, sizeof(services));
+    out->service_count = sizeof(services) / sizeof(services[0]);
     out->authority = authority_ops(worker->authority);
     out->http = http_stream(&node->site);
     return OK;

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/process.h"
 #include "base/status.h"
@@ -202,12 +203,15 @@ static void write_auth(const struct http_node *node, struct http_text *body) {
     write_revocations(&view, body);
 }
 
-/* Not inlined, because the statistics nearly fill a stack frame. */
-__attribute__((noinline)) static void write_server(const struct http_node *node,
-                                                   struct http_text *body) {
-    struct rpc_stats net = { 0 };
-    rpc_server_stats(node->server, &net);
-    write_net(&net, body);
+static void write_server(const struct http_node *node, struct http_text *body) {
+    struct rpc_stats *net = malloc(sizeof(*net));
+    if (net == NULL) {
+        body->failed = true;
+        return;
+    }
+    rpc_server_stats(node->server, net);
+    write_net(net, body);
+    free(net);
 }
 
 void http_write_metrics(struct http_node *node, const struct service_snapshot *now,
