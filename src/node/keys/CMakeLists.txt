@@ -4,6 +4,6 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/src/keys/custodians.txt)
 endif()
 nova_embed(custodians_build_text keys/custodians.h ${CMAKE_CURRENT_SOURCE_DIR}/custodians.txt)
 nova_module(keys
-  SOURCES apps.c backup.c custodians.c named.c ring.c shares.c wallets.c custodians_build_text.c
-  MODULES formats crypto base
+  SOURCES apps.c backup.c custodians.c generations.c named.c ring.c shares.c wallets.c custodians_build_text.c
+  MODULES rotation formats crypto base
   LIBRARIES Threads::Threads)

@@ -3,34 +3,24 @@
  * (ring.h). */
 #include "keys/ring.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 #include "crypto/keccak.h"
+#include "keys/ring_internal.h"
 
 _Static_assert(KEYS_HASH_BYTES == KECCAK256_BYTES, "a secret's hash is its keccak256");
-
-struct place {
-    uint8_t hash[KEYS_HASH_BYTES];
-    uint32_t count; /* References; 0 means that the slot is free. */
-};
-
-struct keys_ring {
-    pthread_mutex_t mutex; /* Guards the rest. */
-    struct place places[KEYS_RING_COUNT_MAX];
-    struct secret memory; /* One secret per slot. */
-};
 
 RC keys_ring_init(struct keys_ring **out) {
     *out = NULL;
     struct keys_ring *ring = calloc(1, sizeof(*ring));
     ENSURE(ring != NULL, NOMEM);
-    struct rc rc = secret_init(&ring->memory, (size_t)KEYS_RING_COUNT_MAX * KDF_MASTER_BYTES);
+    struct rc rc = secret_init(&ring->memory, (size_t)RING_SLOT_COUNT * KDF_MASTER_BYTES);
     if (rc.err != E_OK) {
         free(ring);
         return rc;
     }
     ASSERT(pthread_mutex_init(&ring->mutex, NULL) == 0);
+    ASSERT(pthread_mutex_init(&ring->rotation_mutex, NULL) == 0);
     *out = ring;
     return OK;
 }
@@ -40,7 +30,11 @@ void keys_ring_close(struct keys_ring **ring) {
     if (self == NULL) {
         return;
     }
+    for (size_t i = 0; i < atomic_load(&self->root_count); i++) {
+        free(self->roots[i].rotation);
+    }
     secret_close(&self->memory);
+    (void)pthread_mutex_destroy(&self->rotation_mutex);
     (void)pthread_mutex_destroy(&self->mutex);
     free(self);
     *ring = NULL;
@@ -48,29 +42,29 @@ void keys_ring_close(struct keys_ring **ring) {
 
 /* ---- Under the lock ---- */
 
-static uint8_t *secret_of(const struct keys_ring *ring, const struct place *place) {
-    return ring->memory.ptr + (size_t)(place - ring->places) * KDF_MASTER_BYTES;
+static uint8_t *secret_of(const struct keys_ring *ring, const struct ring_slot *slot) {
+    return ring->memory.ptr + (size_t)(slot - ring->slots) * KDF_MASTER_BYTES;
 }
 
 /* Returns NULL if the ring has no such secret. */
-static struct place *find(struct keys_ring *ring, const uint8_t *hash) {
-    for (size_t i = 0; i < KEYS_RING_COUNT_MAX; i++) {
-        struct place *place = &ring->places[i];
-        if (place->count > 0 && span_equal((struct span){ place->hash, KEYS_HASH_BYTES },
-                                           (struct span){ hash, KEYS_HASH_BYTES })) {
-            return place;
+static struct ring_slot *find(struct keys_ring *ring, const uint8_t *hash) {
+    for (size_t i = 0; i < RING_SLOT_COUNT; i++) {
+        struct ring_slot *slot = &ring->slots[i];
+        if (slot->count > 0 && span_equal((struct span){ slot->hash, KEYS_HASH_BYTES },
+                                          (struct span){ hash, KEYS_HASH_BYTES })) {
+            return slot;
         }
     }
     return NULL;
 }
 
-static struct place *find_free(struct keys_ring *ring) {
+static struct ring_slot *find_free(struct keys_ring *ring) {
     size_t at = 0;
-    while (at < KEYS_RING_COUNT_MAX && ring->places[at].count > 0) {
+    while (at < RING_SLOT_COUNT && ring->slots[at].count > 0) {
         at++;
     }
-    ASSERT(at < KEYS_RING_COUNT_MAX);
-    return &ring->places[at];
+    ASSERT(at < RING_SLOT_COUNT);
+    return &ring->slots[at];
 }
 
 /* ---- Public functions: any thread ---- */
@@ -79,23 +73,23 @@ void keys_ring_add(struct keys_ring *ring, const uint8_t secret[static KDF_MASTE
                    uint8_t hash[static KEYS_HASH_BYTES]) {
     keccak256((struct span){ secret, KDF_MASTER_BYTES }, hash);
     (void)pthread_mutex_lock(&ring->mutex);
-    struct place *place = find(ring, hash);
-    if (place == NULL) {
-        place = find_free(ring);
-        memcpy(place->hash, hash, KEYS_HASH_BYTES);
-        memcpy(secret_of(ring, place), secret, KDF_MASTER_BYTES);
+    struct ring_slot *slot = find(ring, hash);
+    if (slot == NULL) {
+        slot = find_free(ring);
+        memcpy(slot->hash, hash, KEYS_HASH_BYTES);
+        memcpy(secret_of(ring, slot), secret, KDF_MASTER_BYTES);
     }
-    place->count++;
+    slot->count++;
     (void)pthread_mutex_unlock(&ring->mutex);
 }
 
 void keys_ring_drop(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]) {
     (void)pthread_mutex_lock(&ring->mutex);
-    struct place *place = find(ring, hash);
-    ASSERT(place != NULL);
-    place->count--;
-    if (place->count == 0) {
-        secret_wipe(secret_of(ring, place), KDF_MASTER_BYTES);
+    struct ring_slot *slot = find(ring, hash);
+    ASSERT(slot != NULL);
+    slot->count--;
+    if (slot->count == 0) {
+        secret_wipe(secret_of(ring, slot), KDF_MASTER_BYTES);
     }
     (void)pthread_mutex_unlock(&ring->mutex);
 }
@@ -103,12 +97,12 @@ void keys_ring_drop(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_
 bool keys_ring_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
                     uint8_t out[static KDF_MASTER_BYTES]) {
     (void)pthread_mutex_lock(&ring->mutex);
-    const struct place *place = find(ring, hash);
-    if (place != NULL) {
-        memcpy(out, secret_of(ring, place), KDF_MASTER_BYTES);
+    const struct ring_slot *slot = find(ring, hash);
+    if (slot != NULL) {
+        memcpy(out, secret_of(ring, slot), KDF_MASTER_BYTES);
     }
     (void)pthread_mutex_unlock(&ring->mutex);
-    return place != NULL;
+    return slot != NULL;
 }
 
 /* Derives from a copy, so that the lock is not held during the derivation. */

@@ -2,7 +2,7 @@
 /* The key ring holds all master secrets of a node, each identified by its hash: the current one,
  * former ones, one whose hash is not on chain yet, and one that was just generated or fetched.
  * Other modules pass hashes and receive derived keys. Only code that encrypts a secret for another
- * member gets a copy. Any thread. */
+ * member gets a copy. The ring also holds their later generations (generations.h). Any thread. */
 #pragma once
 
 #include "crypto/kdf.h"
@@ -20,7 +20,7 @@ void keys_ring_close(struct keys_ring **ring);
 
 /* Adds a copy of the secret, or another reference if it is already present. The caller wipes its
  * own copy. Writes the secret's keccak256 hash, as recorded on chain. Adding more than
- * KEYS_RING_COUNT_MAX different secrets is a bug and aborts. */
+ * KEYS_RING_COUNT_MAX different secrets, besides generations, is a bug and may abort. */
 void keys_ring_add(struct keys_ring *ring, const uint8_t secret[static KDF_MASTER_BYTES],
                    uint8_t hash[static KEYS_HASH_BYTES]);
 /* Releases one reference to a secret that is in the ring. The last release wipes the secret. */

@@ -1,0 +1,3 @@
+nova_module(rotation
+  SOURCES held.c rotation.c take.c
+  MODULES crypto base)

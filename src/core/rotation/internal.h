@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Functions that this module's files share. Private to this module. */
+#pragma once
+
+#include "rotation/rotation.h"
+
+/* Returns the node's own generation with that hash, or NULL. */
+struct rotation_held *rotation_find(struct rotation *r,
+                                    const uint8_t hash[static GENERATION_HASH_BYTES]);
+/* Returns true if a generation that is not in use here may still come into use. */
+bool rotation_is_viable(const struct rotation *r, const struct rotation_held *held);
+/* Makes space for `count` more generations by dropping abandoned ones. Returns false if that is not
+ * enough. */
+bool rotation_reserve(struct rotation *r, size_t count);
+/* Inserts a generation whose secret is in the vault. Requires space. */
+void rotation_insert(struct rotation *r, const struct rotation_held *held);
+/* Removes a generation, and drops its secret from the vault. */
+void rotation_remove(struct rotation *r, size_t idx);
+/* Applies the rules after a change: uses, drops, and becomes complete. */
+void rotation_settle(struct rotation *r);

@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rules of rotation.h: when a generation is used or dropped, and when a node is complete. */
+#include "base/secret.h"
+#include "rotation/internal.h"
+
+void rotation_init(struct rotation *r, const struct rotation_vault *vault,
+                   const uint8_t root[static GENERATION_HASH_BYTES]) {
+    memset(r, 0, sizeof(*r));
+    r->vault = *vault;
+    memcpy(r->own.root, root, sizeof(r->own.root));
+}
+
+void rotation_close(struct rotation *r) {
+    while (r->own.held_count > 0) {
+        rotation_remove(r, r->own.held_count - 1);
+    }
+}
+
+/* ---- The rules ---- */
+
+static bool is_used(const struct rotation *r, const uint8_t *hash) {
+    const struct rotation_held *held = rotation_report_holds(&r->own, hash);
+    return held != NULL ? held->is_used : generation_hash_equal(hash, r->own.root);
+}
+
+/* A ready generation may be in use elsewhere, so it stays until its number is taken. One that is not ready
+ * must extend the newest generation: holding it is this node's vote for it. */
+bool rotation_is_viable(const struct rotation *r, const struct rotation_held *held) {
+    if (held->entry.number <= r->chain.count) {
+        return rotation_is_on_chain(r, &held->entry);
+    }
+    return held->is_ready ||
+           generation_hash_equal(held->entry.parent_hash, rotation_hash(r, rotation_newest(r)));
+}
+
+void rotation_settle(struct rotation *r) {
+    for (size_t i = 0; i < r->own.held_count; i++) {
+        struct rotation_held *held = &r->own.held[i];
+        if (!held->is_used && held->is_ready && rotation_is_on_chain(r, &held->entry) &&
+            is_used(r, held->entry.parent_hash) && rotation_hash(r, held->entry.number) == NULL) {
+            held->is_used = true;
+        }
+    }
+    for (size_t i = r->own.held_count; i > 0; i--) {
+        const struct rotation_held *held = &r->own.held[i - 1];
+        if (!held->is_used && !held->is_provisional && !rotation_is_viable(r, held)) {
+            rotation_remove(r, i - 1);
+        }
+    }
+    if (!r->own.is_complete && r->has_chain && rotation_first_missing(r) == 0) {
+        r->own.is_complete = true;
+        for (size_t i = 0; i < r->own.held_count; i++) {
+            r->own.is_complete = r->own.is_complete && !r->own.held[i].is_provisional;
+        }
+    }
+}
+
+/* Returns the number of generations that are neither in use nor on chain. */
+static size_t count_prepared(const struct rotation *r) {
+    size_t count = 0;
+    for (size_t i = 0; i < r->own.held_count; i++) {
+        const struct rotation_held *held = &r->own.held[i];
+        count += !held->is_used && !rotation_is_on_chain(r, &held->entry) ? 1 : 0;
+    }
+    return count;
+}
+
+/* Drops one abandoned generation, if possible one that never became ready. Returns false if there is none.
+ * The custodians have the shares of a ready one, should the owner still append it. */
+static bool evict(struct rotation *r) {
+    size_t victim = r->own.held_count;
+    for (size_t i = 0; i < r->own.held_count; i++) {
+        const struct rotation_held *held = &r->own.held[i];
+        if (held->is_abandoned && !held->is_used && !rotation_is_on_chain(r, &held->entry) &&
+            (victim == r->own.held_count || !held->is_ready)) {
+            victim = i;
+        }
+    }
+    if (victim == r->own.held_count) {
+        return false;
+    }
+    rotation_remove(r, victim);
+    return true;
+}
+
+bool rotation_reserve(struct rotation *r, size_t count) {
+    while (r->own.held_count + count > ROTATION_HELD_COUNT_MAX ||
+           count_prepared(r) >= ROTATION_PREPARED_COUNT_MAX) {
+        if (!evict(r)) {
+            break;
+        }
+    }
+    return r->own.held_count + count <= ROTATION_HELD_COUNT_MAX;
+}
+
+/* ---- Events ---- */
+
+void rotation_note_chain(struct rotation *r, const struct generation_list *confirmed) {
+    ASSERT(confirmed->count <= GENERATION_MAX);
+    r->has_chain = true;
+    r->chain.count = confirmed->count;
+    memcpy(r->chain.at, confirmed->at, confirmed->count * sizeof(confirmed->at[0]));
+    for (size_t i = r->own.held_count; i > 0; i--) {
+        struct rotation_held *held = &r->own.held[i - 1];
+        if (held->is_provisional && rotation_is_on_chain(r, &held->entry)) {
+            held->is_provisional = false;
+            held->is_ready = true; /* The shares have just proved that it can be recovered. */
+        } else if (held->is_provisional) {
+            rotation_remove(r, i - 1);
+        }
+    }
+    rotation_settle(r);
+}
+
+/* Returns true if the member has something that this node must hold before it is complete. */
+static bool is_required(const struct rotation *r, const struct rotation_held *theirs) {
+    return rotation_report_holds(&r->own, theirs->entry.hash) == NULL &&
+           (rotation_is_on_chain(r, &theirs->entry) ||
+            (theirs->is_used && theirs->entry.number > r->chain.count));
+}
+
+void rotation_hear(struct rotation *r, const struct rotation_report *member) {
+    if (!generation_hash_equal(member->root, r->own.root)) {
+        return;
+    }
+    bool has_all = true;
+    for (size_t i = 0; i < member->held_count; i++) {
+        const struct rotation_held *theirs = &member->held[i];
+        struct rotation_held *ours = rotation_find(r, theirs->entry.hash);
+        if (ours != NULL && generation_entry_equal(&ours->entry, &theirs->entry)) {
+            ours->is_provisional = false;
+            ours->is_ready = ours->is_ready || theirs->is_ready;
+            ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
+        }
+        has_all = has_all && !is_required(r, theirs);
+    }
+    for (size_t number = 1; number <= GENERATION_MAX; number++) {
+        r->own.is_skipped[number] = r->own.is_skipped[number] || member->is_skipped[number];
+    }
+    r->own.is_complete = r->own.is_complete || (member->is_complete && r->has_chain && has_all);
+    rotation_settle(r);
+}
+
+const struct rotation_held *rotation_wanted(const struct rotation *r,
+                                            const struct rotation_report *member) {
+    if (!r->has_chain || !generation_hash_equal(member->root, r->own.root)) {
+        return NULL;
+    }
+    for (size_t i = member->held_count; i > 0; i--) {
+        const struct rotation_held *theirs = &member->held[i - 1];
+        if (is_required(r, theirs) || (rotation_report_holds(&r->own, theirs->entry.hash) == NULL &&
+                                       !theirs->is_abandoned && rotation_is_viable(r, theirs))) {
+            return theirs;
+        }
+    }
+    return NULL;
+}
+
+void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                            const struct rotation_progress *progress) {
+    struct rotation_held *held = rotation_find(r, hash);
+    if (held != NULL && !held->is_provisional && progress->voter_count > 0 &&
+        progress->holder_count >= progress->voter_count &&
+        progress->fetched_count >= progress->threshold) {
+        held->is_ready = true;
+        rotation_settle(r);
+    }
+}
+
+/* ---- The owner's requests ---- */
+
+static RC check_next(const struct rotation *r, uint32_t number, struct status *why) {
+    const uint32_t missing = rotation_first_missing(r);
+    const uint32_t newest = rotation_newest(r);
+    if (!r->own.is_complete) {
+        return FAIL(why, UNAVAILABLE, "this node does not have all generations yet");
+    }
+    if (missing != 0) {
+        return FAIL(
+            why, INVALID,
+            "this node lacks the secret of entry %u on chain; submit its shares, or skip it",
+            missing);
+    }
+    if (newest != 0 && !rotation_is_on_chain(
+                           r, &rotation_report_holds(&r->own, rotation_hash(r, newest))->entry)) {
+        return FAIL(why, INVALID, "generation %u is in use but no longer on chain; append it again",
+                    newest);
+    }
+    if (r->chain.count == GENERATION_MAX) {
+        return FAIL(why, QUOTA, "the contract is full: it holds at most %u entries",
+                    GENERATION_MAX);
+    }
+    if (number != r->chain.count + 1) {
+        return FAIL(why, INVALID, "the next generation is %zu, not %u", r->chain.count + 1, number);
+    }
+    return OK;
+}
+
+RC rotation_prepare(struct rotation *r, uint32_t number,
+                    const uint8_t secret[static GENERATION_SECRET_BYTES], struct status *why) {
+    const struct rotation_held *pending = rotation_pending(r);
+    if (pending != NULL && pending->entry.number == number) {
+        return OK;
+    }
+    TRY(check_next(r, number, why));
+    if (pending != NULL) {
+        return FAIL(why, INVALID, "generation %u is still pending; finish that rotation first",
+                    pending->entry.number);
+    }
+    struct rotation_held held = { 0 };
+    uint8_t parent[GENERATION_SECRET_BYTES];
+    if (!r->vault.copy(r->vault.ctx, rotation_hash(r, rotation_newest(r)), parent)) {
+        return FAIL(why, UNAVAILABLE, "this node does not hold the master secret");
+    }
+    struct rc rc = generation_wrap(number, secret, parent, &held.entry);
+    secret_wipe(parent, sizeof(parent));
+    if (rc.err != E_OK || rotation_find(r, held.entry.hash) != NULL ||
+        generation_hash_equal(held.entry.hash, r->own.root)) {
+        return FAIL(why, CRYPTO, "the new secret is not usable; try again");
+    }
+    if (!rotation_reserve(r, 1) || !r->vault.add(r->vault.ctx, secret)) {
+        return FAIL(why, QUOTA, "this node has no space for another secret");
+    }
+    rotation_insert(r, &held);
+    return OK;
+}
+
+RC rotation_abandon(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                    struct status *why) {
+    struct rotation_held *held = rotation_find(r, hash);
+    if (held == NULL) {
+        return FAIL(why, NOT_FOUND, "this node has no prepared generation with that hash");
+    }
+    if (held->is_used || rotation_is_on_chain(r, &held->entry)) {
+        return FAIL(why, INVALID, "generation %u has been appended, and cannot be abandoned",
+                    held->entry.number);
+    }
+    held->is_abandoned = true;
+    return OK;
+}
+
+RC rotation_skip(struct rotation *r, uint32_t number,
+                 const uint8_t hash[static GENERATION_HASH_BYTES], struct status *why) {
+    if (number < 1 || number > r->chain.count ||
+        !generation_hash_equal(r->chain.at[number - 1].hash, hash)) {
+        return FAIL(why, NOT_FOUND, "the confirmed chain has no entry %u with that hash", number);
+    }
+    r->own.is_skipped[number] = true;
+    rotation_settle(r);
+    return OK;
+}

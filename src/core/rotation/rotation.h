@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which generations of one master secret a node holds and uses
+ * (docs/reference/generations.md). Pure: the driver reads the chain, polls the other members and
+ * fetches secrets, in any order and with any delays, and passes the results to this module.
+ *
+ * The *root* is generation 0, on which core/bootstrap has agreed. These rules apply to the others:
+ *  - A node holds a generation only if its secret unwraps down to the root.
+ *  - A prepared generation becomes *ready* when all voters hold it and a threshold of custodians has
+ *    fetched its shares. Members learn this from each other, and it is never withdrawn.
+ *  - A node *uses* a generation once it is ready and the confirmed chain has exactly its entry. An entry
+ *    that the owner appends too early therefore waits, and nothing is derived from a secret that one
+ *    crash could lose.
+ *  - A generation in use is never dropped, whatever the chain says later.
+ *  - Abandoning only marks a prepared generation. Its secret stays until another entry takes its number.
+ *  - An entry is *missing* if it descends from the root, is newer than the newest generation in use, and
+ *    the node does not hold it. A node cannot tell a wrong entry from a lost secret, so it reports it.
+ *  - A node may serve only when it is *complete*: at some time nothing was missing, or it held everything
+ *    that a complete member used. Old shares alone therefore never start a cluster that has rotated. Only
+ *    the owner can declare an entry skipped.
+ *
+ * The caller serializes all calls. The state uses no heap and contains no secret. It has about 27 KiB,
+ * and a report 14 KiB, so keep both off the stack. */
+#pragma once
+
+#include "base/status.h"
+#include "crypto/generation.h"
+
+/* The most generations that can be prepared but not on chain, including abandoned ones. */
+#define ROTATION_PREPARED_COUNT_MAX 8u
+#define ROTATION_HELD_COUNT_MAX (GENERATION_MAX + ROTATION_PREPARED_COUNT_MAX)
+
+/* Where the secrets are kept, by hash. It must have the root whenever a rotation is prepared. */
+struct rotation_vault {
+    /* Stores a copy. Returns false if there is no space. */
+    bool (*add)(void *ctx, const uint8_t secret[static GENERATION_SECRET_BYTES]);
+    /* Undoes one add. */
+    void (*drop)(void *ctx, const uint8_t hash[static GENERATION_HASH_BYTES]);
+    /* Returns false if the secret is absent. */
+    bool (*copy)(void *ctx, const uint8_t hash[static GENERATION_HASH_BYTES],
+                 uint8_t out[static GENERATION_SECRET_BYTES]);
+    void *ctx;
+};
+
+/* A generation whose secret a node holds. */
+struct rotation_held {
+    struct generation_entry entry;
+    bool is_used; /* Implies is_ready. */
+    bool is_ready;
+    bool is_abandoned;
+    /* It came from custodians' shares, and the chain has not been read since. Reports omit it. */
+    bool is_provisional;
+};
+
+/* What a node tells the other members. It contains no secret. */
+struct rotation_report {
+    uint8_t root[GENERATION_HASH_BYTES];
+    bool is_complete;
+    bool is_skipped[GENERATION_MAX + 1]; /* By number. */
+    size_t held_count;
+    struct rotation_held held[ROTATION_HELD_COUNT_MAX]; /* Ascending by number, then by hash. */
+};
+
+/* Others may read the fields, but only this module writes them. */
+struct rotation {
+    struct rotation_vault vault;
+    struct rotation_report own;
+    bool has_chain;
+    struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
+};
+
+/* Starts with the root alone, and not complete. Copies both arguments. */
+void rotation_init(struct rotation *r, const struct rotation_vault *vault,
+                   const uint8_t root[static GENERATION_HASH_BYTES]);
+/* Drops all secrets from the vault. */
+void rotation_close(struct rotation *r);
+
+/* ---- Events ---- */
+
+/* Copies the contract's confirmed entries, numbered from 1 without gaps. The read must have begun after
+ * rotation_init. A cluster without the contract passes an empty list. */
+void rotation_note_chain(struct rotation *r, const struct generation_list *confirmed);
+
+/* Merges a member's report. Ignores a report about another root. Call it again after each rotation_take. */
+void rotation_hear(struct rotation *r, const struct rotation_report *member);
+/* Returns the newest generation in the member's report that this node should fetch, or NULL. Borrowed
+ * from the report. */
+const struct rotation_held *rotation_wanted(const struct rotation *r,
+                                            const struct rotation_report *member);
+/* Adds a secret that the member has sent, and its ancestors. The caller wipes the secret. BAD_AUTH: it does
+ * not unwrap down to the root through the report's entries. QUOTA, CRYPTO. On error nothing is added. */
+RC rotation_take(struct rotation *r, const struct rotation_report *member,
+                 const uint8_t secret[static GENERATION_SECRET_BYTES]);
+/* Like rotation_take, for a secret that custodians have recovered, with the entries from the chain or from
+ * a share's text. Whoever knows an old secret can invent a successor, so the next rotation_note_chain uses
+ * the generations that are on chain and drops the others. */
+RC rotation_recover(struct rotation *r, const struct generation_list *entries,
+                    const uint8_t secret[static GENERATION_SECRET_BYTES]);
+
+/* How far the pending generation has spread. Both counts of voters include this node if it is one. */
+struct rotation_progress {
+    uint32_t voter_count;  /* 0: the voter set is not known. */
+    uint32_t holder_count; /* Voters whose latest report passes rotation_report_holds. */
+    uint32_t threshold;    /* 0: the build has no custodians. */
+    uint32_t fetched_count;
+};
+/* Marks the generation with that hash ready, if it has spread far enough. */
+void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                            const struct rotation_progress *progress);
+
+/* ---- The owner's requests. The caller has checked the signature. Errors set *why. ---- */
+
+/* Prepares generation `number` from fresh random bytes, which the caller wipes. Succeeds without a change
+ * if that generation is already pending. INVALID: number is not the contract's next, or an entry is missing
+ * or awaits readiness. UNAVAILABLE: the node is not complete. QUOTA: the contract or the vault is full.
+ * CRYPTO. */
+RC rotation_prepare(struct rotation *r, uint32_t number,
+                    const uint8_t secret[static GENERATION_SECRET_BYTES], struct status *why);
+/* Abandons a prepared generation. NOT_FOUND. INVALID: it is on chain or in use. */
+RC rotation_abandon(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                    struct status *why);
+/* Stops waiting for the entry with that number and hash. A node that gets its secret later still uses it.
+ * NOT_FOUND: the confirmed chain has no such entry. */
+RC rotation_skip(struct rotation *r, uint32_t number,
+                 const uint8_t hash[static GENERATION_HASH_BYTES], struct status *why);
+
+/* ---- Queries. Results are borrowed until the next change. ---- */
+
+/* Returns the newest generation in use; 0 is the root. */
+uint32_t rotation_newest(const struct rotation *r);
+/* Returns the hash of a generation in use, or NULL. */
+const uint8_t *rotation_hash(const struct rotation *r, uint32_t number);
+/* Returns the generation that would become the newest, or NULL. Of several, it prefers one that is on
+ * chain, then one that is ready, then the lowest hash, so that all nodes name the same. */
+const struct rotation_held *rotation_pending(const struct rotation *r);
+/* Returns true if the confirmed chain has exactly this entry. */
+bool rotation_is_on_chain(const struct rotation *r, const struct generation_entry *entry);
+/* Returns true if the entry with that number is missing and not skipped. */
+bool rotation_is_missing(const struct rotation *r, uint32_t number);
+/* Returns the lowest number for which rotation_is_missing holds, or 0. */
+uint32_t rotation_first_missing(const struct rotation *r);
+/* Returns a generation in use that the newest secret and the chain would not bring back, or 0. That happens
+ * after a reorganization of confirmed blocks, or if the owner skipped a generation that a node still had. */
+uint32_t rotation_first_detached(const struct rotation *r);
+/* Writes the entries from the root's child up to the held generation with that hash; none for the root.
+ * Returns false if the node does not hold it. */
+bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
+                      struct generation_list *out);
+/* Writes the node's report. */
+void rotation_report(const struct rotation *r, struct rotation_report *out);
+/* Returns the report's generation with that hash, or NULL. */
+const struct rotation_held *rotation_report_holds(const struct rotation_report *report,
+                                                  const uint8_t hash[static GENERATION_HASH_BYTES]);

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps one core/rotation state for each root, with the key ring as its vault (generations.h). */
+#include "keys/generations.h"
+
+#include <stdlib.h>
+
+#include "keys/ring_internal.h"
+
+_Static_assert(KEYS_HASH_BYTES == GENERATION_HASH_BYTES, "both are keccak256");
+_Static_assert(KDF_MASTER_BYTES == GENERATION_SECRET_BYTES, "a generation is a master secret");
+
+/* ---- The vault. These run under rotation_mutex. ---- */
+
+static bool add_cb(void *ctx, const uint8_t secret[static GENERATION_SECRET_BYTES]) {
+    struct keys_ring *ring = ctx;
+    uint8_t hash[KEYS_HASH_BYTES];
+    if (ring->generation_count == RING_GENERATION_COUNT_MAX) {
+        return false;
+    }
+    ring->generation_count++;
+    keys_ring_add(ring, secret, hash);
+    return true;
+}
+
+static void drop_cb(void *ctx, const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    struct keys_ring *ring = ctx;
+    ring->generation_count--;
+    keys_ring_drop(ring, hash);
+}
+
+static bool copy_cb(void *ctx, const uint8_t hash[static GENERATION_HASH_BYTES],
+                    uint8_t out[static GENERATION_SECRET_BYTES]) {
+    return keys_ring_copy(ctx, hash, out);
+}
+
+/* ---- Roots ---- */
+
+/* Returns the root's index, or KEYS_RING_COUNT_MAX. */
+static size_t find_root(const struct keys_ring *ring, const uint8_t *root) {
+    const size_t count = atomic_load_explicit(&ring->root_count, memory_order_acquire);
+    for (size_t i = 0; i < count; i++) {
+        if (generation_hash_equal(ring->roots[i].hash, root)) {
+            return i;
+        }
+    }
+    return KEYS_RING_COUNT_MAX;
+}
+
+/* Under rotation_mutex. */
+static struct rotation *add_root(struct keys_ring *ring, const uint8_t *root) {
+    const size_t count = atomic_load(&ring->root_count);
+    struct rotation *rotation = count == KEYS_RING_COUNT_MAX ? NULL : malloc(sizeof(*rotation));
+    if (rotation != NULL) {
+        const struct rotation_vault vault = { add_cb, drop_cb, copy_cb, ring };
+        rotation_init(rotation, &vault, root);
+        memcpy(ring->roots[count].hash, root, KEYS_HASH_BYTES);
+        ring->roots[count].rotation = rotation;
+        atomic_store_explicit(&ring->root_count, count + 1, memory_order_release);
+    }
+    return rotation;
+}
+
+struct rotation *keys_rotation_lock(struct keys_ring *ring,
+                                    const uint8_t root[static KEYS_HASH_BYTES]) {
+    (void)pthread_mutex_lock(&ring->rotation_mutex);
+    const size_t idx = find_root(ring, root);
+    struct rotation *rotation =
+        idx < KEYS_RING_COUNT_MAX ? ring->roots[idx].rotation : add_root(ring, root);
+    if (rotation == NULL) {
+        (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    }
+    return rotation;
+}
+
+void keys_rotation_unlock(struct keys_ring *ring, const struct rotation *rotation) {
+    const size_t idx = find_root(ring, rotation->own.root);
+    ASSERT(idx < KEYS_RING_COUNT_MAX);
+    atomic_store(&ring->roots[idx].newest, rotation_newest(rotation));
+    (void)pthread_mutex_unlock(&ring->rotation_mutex);
+}
+
+/* ---- Lookups ---- */
+
+uint32_t keys_generation_newest(const struct keys_ring *ring,
+                                const uint8_t root[static KEYS_HASH_BYTES]) {
+    const size_t idx = find_root(ring, root);
+    return idx < KEYS_RING_COUNT_MAX ? atomic_load(&ring->roots[idx].newest) : 0;
+}
+
+bool keys_generation_hash(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                          uint32_t number, uint8_t out[static KEYS_HASH_BYTES]) {
+    const size_t idx = find_root(ring, root);
+    if (number == 0 || idx == KEYS_RING_COUNT_MAX) {
+        memmove(out, root, KEYS_HASH_BYTES);
+        return number == 0;
+    }
+    (void)pthread_mutex_lock(&ring->rotation_mutex);
+    const uint8_t *hash = rotation_hash(ring->roots[idx].rotation, number);
+    if (hash != NULL) {
+        memcpy(out, hash, KEYS_HASH_BYTES);
+    }
+    (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    return hash != NULL;
+}
+
+bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                          const uint8_t hash[static KEYS_HASH_BYTES], uint32_t *number) {
+    const size_t idx = find_root(ring, root);
+    *number = 0;
+    if (idx < KEYS_RING_COUNT_MAX) {
+        (void)pthread_mutex_lock(&ring->rotation_mutex);
+        const struct rotation_held *held =
+            rotation_report_holds(&ring->roots[idx].rotation->own, hash);
+        *number = held != NULL && held->is_used ? held->entry.number : 0;
+        (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    }
+    return *number != 0 || generation_hash_equal(hash, root);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The generations of each master secret in the key ring. The rest of the node identifies a master secret
+ * by the hash of generation 0, the *root*. These functions map a generation to the hash under which the
+ * ring has its secret. A generation in use stays in the ring until it is closed, also while the node uses
+ * another root. Any thread. */
+#pragma once
+
+#include "keys/ring.h"
+#include "rotation/rotation.h"
+
+/* Returns the newest generation in use; 0 if the secret was never rotated. Takes no lock. */
+uint32_t keys_generation_newest(const struct keys_ring *ring,
+                                const uint8_t root[static KEYS_HASH_BYTES]);
+/* Writes the hash of a generation in use. Generation 0 gives the root. Returns false for any other number. */
+bool keys_generation_hash(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                          uint32_t number, uint8_t out[static KEYS_HASH_BYTES]);
+/* Writes the number of the generation in use that has this hash, or returns false. */
+bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                          const uint8_t hash[static KEYS_HASH_BYTES], uint32_t *number);
+
+/* Locks the state of that root's generations, and returns it, borrowed until keys_rotation_unlock. The first
+ * call for a root creates the state, so pass only a hash that has been confirmed on chain. Returns NULL,
+ * without the lock, if there is no memory for it. Do not block while holding the lock. The functions of
+ * ring.h may be called meanwhile, but not those above. */
+struct rotation *keys_rotation_lock(struct keys_ring *ring,
+                                    const uint8_t root[static KEYS_HASH_BYTES]);
+/* Publishes the newest generation, and releases the lock. */
+void keys_rotation_unlock(struct keys_ring *ring, const struct rotation *rotation);
