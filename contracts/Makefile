@@ -3,6 +3,9 @@
 #   make deploy              NOVA_APP_REGISTRY_PROXY, PRIVATE_KEY
 #   make set-app-id          CONTRACT_ADDRESS, KMS_APP_ID, PRIVATE_KEY
 #   make reset-secret-hash   CONTRACT_ADDRESS, PRIVATE_KEY
+#   make deploy-generations  CONTRACT_ADDRESS, PRIVATE_KEY; KMSGenerations, for rotating the master secret
+#   make append-generation   GENERATIONS_ADDRESS, ENTRY, PRIVATE_KEY; `novakmsctl rotate` prints the entry
+#   make show-generations    GENERATIONS_ADDRESS
 #   make deploy-dev          PRIVATE_KEY; NovaAppRegistry's stand-in and its verifier, on a local chain
 #   make test                FORGE_TEST_FLAGS
 #   make format-check        make format fixes what it finds
@@ -16,6 +19,7 @@ CAST := $(BIN)/cast
 SEND := $(CAST) send --rpc-url $(RPC_URL) --private-key $$PRIVATE_KEY
 
 .PHONY: deploy deploy-dev set-app-id reset-secret-hash build test format format-check
+.PHONY: deploy-generations append-generation show-generations
 
 # The key stays in the environment: make would print it with the command.
 require = @test -n "$$$(1)" || { echo "make $@: set $(1) ($(2))" >&2; exit 2; }
@@ -66,3 +70,24 @@ reset-secret-hash: $(FORGE)
 	$(call require,CONTRACT_ADDRESS,the address of KMSRegistry)
 	$(call require,PRIVATE_KEY,the owner's private key)
 	@$(SEND) $$CONTRACT_ADDRESS "resetMasterSecretHash()"
+
+deploy-generations: $(FORGE)
+	$(call require,CONTRACT_ADDRESS,the address of KMSRegistry)
+	$(call require,PRIVATE_KEY,the deployer's private key; the deployer gets no rights)
+	@$(CREATE) src/KMSGenerations.sol:KMSGenerations --constructor-args $$CONTRACT_ADDRESS
+
+append-generation: $(FORGE)
+	$(call require,GENERATIONS_ADDRESS,the address of KMSGenerations)
+	$(call require,ENTRY,the four arguments of append that novakmsctl rotate prints)
+	$(call require,PRIVATE_KEY,the private key of KMSRegistry's owner)
+	@$(SEND) $$GENERATIONS_ADDRESS "append(uint32,bytes32,bytes32,bytes32)" $$ENTRY
+
+VIEW = $(CAST) call --rpc-url $(RPC_URL) $$GENERATIONS_ADDRESS
+
+show-generations: $(FORGE)
+	$(call require,GENERATIONS_ADDRESS,the address of KMSGenerations)
+	@registry=$$($(VIEW) "kmsRegistry()(address)") && echo "KMSRegistry: $$registry"
+	@list=$$($(VIEW) "entries(uint256)((bytes32,bytes32,bytes32)[])" 0) && echo "$$list" | \
+	  tr -cs '0-9a-fx' '\n' | awk '/^0x/ { word[n++] = $$0 } END { print "entries: " n / 3; \
+	    for (i = 0; i < n; i += 3) printf "generation %d\n  hash:             %s\n  parent hash:      %s\n" \
+	      "  encrypted parent: %s\n", i / 3 + 1, word[i], word[i + 1], word[i + 2] }'

@@ -112,6 +112,7 @@ class Chain:
             self.helios = Helios(self.url)
             self.owner = self.rpc("eth_accounts")[0]
             self.nonce = 0
+            self.generations = None
             self.rpc("anvil_setCode", MULTICALL, artifact("Multicall")["deployedBytecode"]["object"])
             self.deploy()
         except BaseException:
@@ -175,6 +176,17 @@ class Chain:
         self.begin(self.kms, "setKmsAppId(uint256)", KMS_APP)
         self.add_app(KMS_APP, self.kms)
         self.wait(self.add_app(SAMPLE_APP))
+
+    def deploy_generations(self):
+        """Deploys KMSGenerations, and returns its address. Nodes that are created afterwards use it."""
+        self.generations = self.create("KMSGenerations", self.kms)
+        self.wait(self.last)
+        return self.generations
+
+    def append_generation(self, generation, secret_hash, parent_hash, encrypted_parent):
+        """Appends an entry as the owner, and returns the receipt. The last three are 32 bytes each."""
+        return self.run(self.generations, "append(uint32,bytes32,bytes32,bytes32)", generation,
+                        B32(secret_hash), B32(parent_hash), B32(encrypted_parent))
 
     def add_app(self, app, contract=ZERO_ADDRESS):
         """With version 1; gives the last transaction."""
@@ -449,7 +461,8 @@ class LiveNode:
             "KMS_APP_ID": str(KMS_APP), "NODE_URL": self.URL, "NODE_RPC_LISTEN": "127.0.0.1:0",
             "NODE_HTTP_LISTEN": "127.0.0.1:0", "NODE_WORKERS": "2", "HASH_CONFIRMATIONS": "1",
             "KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1",
-            "REGISTRY_CACHE_TTL_SECONDS": "60", "HEAD_STALL_SECONDS": "30"}
+            "REGISTRY_CACHE_TTL_SECONDS": "60", "HEAD_STALL_SECONDS": "30",
+            "KMS_GENERATIONS_ADDRESS": chain.generations}
         self.env.update(env or {})
         self.env = {name: value for name, value in self.env.items() if value is not None}
         self.process = None

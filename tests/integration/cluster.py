@@ -40,9 +40,10 @@ DRAIN_S = 40  # How long a node may take to end.
 class Cluster:
     """Nodes are numbered from 1, and run as on the platform, unless they are direct: then they can be
     stopped with a signal, and start again as who they were. `program` is the path of another
-    nova-kms than the one in the build directory."""
+    nova-kms than the one in the build directory. With `generations`, KMSGenerations is deployed."""
 
-    def __init__(self, count, settings=None, skewed=False, wires=True, direct=False, program=None):
+    def __init__(self, count, settings=None, skewed=False, wires=True, direct=False, program=None,
+                 generations=False):
         self.directory = tempfile.TemporaryDirectory(prefix="nova-cluster-")
         self.net = devnet_lib.Devnet(pathlib.Path(self.directory.name) / "devnet")
         self.net.dir.mkdir(mode=0o700)
@@ -50,7 +51,7 @@ class Cluster:
         try:
             self.net.up(types.SimpleNamespace(
                 nodes=0, build=str(BUILD), start=False, wires=wires, together=False, direct=direct,
-                call_ms=CALL_MS, register_after=0,
+                call_ms=CALL_MS, register_after=0, generations=generations,
                 set=list({**SETTINGS, **(settings or {})}.items())))
             if program:
                 self.use_program(program)

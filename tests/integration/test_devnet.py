@@ -175,6 +175,7 @@ def test_how_to_start_the_node_is_printed(net):
         "HELIOS_RPC_URL": net.state["rpc_url"], "CHAIN_ID": "84532", "KMS_APP_ID": "49",
         "NOVA_APP_REGISTRY_ADDRESS": net.state["nova_app_registry"],
         "KMS_REGISTRY_ADDRESS": net.state["kms_registry"],
+        "KMS_GENERATIONS_ADDRESS": net.state["kms_generations"],
         "RECOVERY_CUSTODIANS": str(net.dir / "devnet-custodians.txt")}
     assert "http://%s/health" % line.group(3) in net.up_output
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import functools
 import json
+import os
+import pathlib
 from typing import Any
 
 from devnet_base import ROOT, Failure, http, run, until
 
-CONTRACTS = ROOT / "contracts"
+CONTRACTS = pathlib.Path(os.environ.get("NOVA_CONTRACTS_DIR", ROOT / "contracts"))
 PROGRAMS = CONTRACTS / "node_modules/.bin"
 CHAIN_ID = 84532
 KMS_APP_ID = 49
@@ -78,7 +80,7 @@ class Chain:
 
 def revert_reason(data: str) -> str:
     """The contracts' error with its arguments, as `InstanceNotActive(0x...)`."""
-    for name in ("NovaAppRegistry", "KMSRegistry"):
+    for name in ("NovaAppRegistry", "KMSRegistry", "KMSGenerations"):
         for entry in artifact(name)["abi"]:
             if entry["type"] == "error":
                 types = ",".join(part["type"] for part in entry["inputs"])

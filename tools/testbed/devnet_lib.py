@@ -141,7 +141,7 @@ class Devnet:
             self.state["drill_backup"] = str(self.dir / time.strftime("kms-%Y%m%d-%H%M%S.backup"))
         self.start_chain()
         self.way.prepare()
-        self.deploy()
+        self.deploy(getattr(options, "generations", False))
         self.register_apps()
         count = options.nodes
         if options.start and not options.together:
@@ -156,7 +156,7 @@ class Devnet:
             "anvil", [str(PROGRAMS / "anvil"), "--port", "0", "--chain-id", str(CHAIN_ID)],
             "Listening on ")
 
-    def deploy(self) -> None:
+    def deploy(self, has_generations: bool) -> None:
         say("deploying the contracts")
         self.chain.rpc("anvil_setCode", MULTICALL, artifact("Multicall")["deployedBytecode"]["object"])
         make = ("make", "--no-print-directory", "-C", str(CONTRACTS),
@@ -168,6 +168,9 @@ class Devnet:
         self.state["kms_registry"] = deployed[0]
         run(*make, "set-app-id", PRIVATE_KEY=ADMIN_KEY, CONTRACT_ADDRESS=deployed[0],
             KMS_APP_ID=str(KMS_APP_ID))
+        if has_generations:
+            self.state["kms_generations"], = deployed_addresses(run(
+                *make, "deploy-generations", PRIVATE_KEY=ADMIN_KEY, CONTRACT_ADDRESS=deployed[0]))
         # Until here a block for each transaction: forge looks for receipts only every 7 seconds.
         self.chain.rpc("evm_setIntervalMining", 1)
 
@@ -364,6 +367,11 @@ class Devnet:
 
     def set_app_status(self, app_id: int, status: str) -> None:
         self.platform("setAppStatus(uint256,uint8)", app_id, APP_STATUS.index(status.upper()))
+
+    def append_generation(self, generation: int, *entry: str) -> None:
+        """Appends as the owner. entry: the hash, the parent's hash and the encrypted parent, in hex."""
+        self.chain.transact(self.state["kms_generations"], "append(uint32,bytes32,bytes32,bytes32)",
+                            generation, *entry)
 
     def reset_hash(self) -> None:
         run("make", "-C", str(CONTRACTS), "RPC_URL=" + self.state["rpc_url"], "reset-secret-hash",

@@ -139,6 +139,8 @@ def add_starting(parser: argparse.ArgumentParser) -> None:
                         help="with --direct: a network link for each node (with more than one node)")
     parser.add_argument("--custodians", action=argparse.BooleanOptionalAction, default=True,
                         help="make five custodians, three of whom can recover the cluster")
+    parser.add_argument("--generations", action=argparse.BooleanOptionalAction, default=True,
+                        help="deploy KMSGenerations, so that the master secret can be rotated")
     add_settings(parser)
     add_ready(parser)
 

@@ -125,7 +125,10 @@ def show(net: Devnet) -> None:
         (p["name"], where[p["name"]], str(p["pid"]) if is_running(p) else "stopped", shown(p["log"]))
         for p in state["processes"]])
     rows = [("NovaAppRegistry (stand-in)", state["nova_app_registry"]),
-            ("KMSRegistry", state["kms_registry"]), ("the administrator", ADMIN)]
+            ("KMSRegistry", state["kms_registry"])]
+    if "kms_generations" in state:
+        rows.append(("KMSGenerations", state["kms_generations"]))
+    rows.append(("the administrator", ADMIN))
     rows += [("%s, wallet" % n["name"], n["wallet"]) for n in [*net.nodes, *state["past"]]]
     rows.append(("sample app, wallet", state["sample_app"]["wallet"]))
     table(("on the chain", "address"), rows)

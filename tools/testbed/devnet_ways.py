@@ -27,9 +27,12 @@ START_S = 120     # How long Caddy, or a node, may take until it listens.
 
 def trust_roots(net: Devnet) -> dict[str, str]:
     """What a production build has built in."""
-    return {"CHAIN_ID": str(CHAIN_ID), "KMS_APP_ID": str(KMS_APP_ID),
-            "NOVA_APP_REGISTRY_ADDRESS": net.state["nova_app_registry"],
-            "KMS_REGISTRY_ADDRESS": net.state["kms_registry"]}
+    roots = {"CHAIN_ID": str(CHAIN_ID), "KMS_APP_ID": str(KMS_APP_ID),
+             "NOVA_APP_REGISTRY_ADDRESS": net.state["nova_app_registry"],
+             "KMS_REGISTRY_ADDRESS": net.state["kms_registry"]}
+    if "kms_generations" in net.state:
+        roots["KMS_GENERATIONS_ADDRESS"] = net.state["kms_generations"]
+    return roots
 
 
 def program_of(net: Devnet, node: Node) -> str:
