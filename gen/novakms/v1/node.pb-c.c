@@ -295,7 +295,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[16] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[17] =
 {
   {
     "serving",
@@ -489,6 +489,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generations_contract",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetStatusResponse, generations_contract),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   5,   /* field[5] = chain_id */
@@ -496,6 +508,7 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   13,   /* field[13] = collecting */
   9,   /* field[9] = data_store */
   11,   /* field[11] = former_secret_hashes */
+  16,   /* field[16] = generations_contract */
   6,   /* field[6] = kms_app_id */
   7,   /* field[7] = master_secret_hash */
   12,   /* field[12] = next_secret_hash */
@@ -508,10 +521,11 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 20, 16 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -521,10 +535,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  16,
+  17,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  1,  novakms__v1__get_status_response__number_ranges,
+  2,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

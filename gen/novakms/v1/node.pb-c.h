@@ -90,10 +90,14 @@ struct  Novakms__V1__GetStatusResponse
    * holds no master secret, or is of an older release.
    */
   ProtobufCBinaryData statement_signer;
+  /*
+   * The KMSGenerations contract, 20 bytes. Empty if the node's build has none.
+   */
+  ProtobufCBinaryData generations_contract;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL} }
 
 
 struct  Novakms__V1__DataStoreStatus

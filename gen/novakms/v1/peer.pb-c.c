@@ -772,7 +772,7 @@ void   novakms__v1__vote_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[10] =
+static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[11] =
 {
   {
     "incarnation",
@@ -894,10 +894,23 @@ static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generations_contract",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, generations_contract),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   5,   /* field[5] = clock_step_ms */
   6,   /* field[6] = council */
+  10,   /* field[10] = generations_contract */
   2,   /* field[2] = head_block */
   8,   /* field[8] = hold */
   4,   /* field[4] = in_service */
@@ -907,10 +920,11 @@ static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   7,   /* field[7] = start_wait_ms */
   3,   /* field[3] = unix_ms */
 };
-static const ProtobufCIntRange novakms__v1__peer_state__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__peer_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 20, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
 {
@@ -920,10 +934,10 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   "Novakms__V1__PeerState",
   "novakms.v1",
   sizeof(Novakms__V1__PeerState),
-  10,
+  11,
   novakms__v1__peer_state__field_descriptors,
   novakms__v1__peer_state__field_indices_by_name,
-  1,  novakms__v1__peer_state__number_ranges,
+  2,  novakms__v1__peer_state__number_ranges,
   (ProtobufCMessageInit) novakms__v1__peer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

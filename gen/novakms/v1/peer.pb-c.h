@@ -124,10 +124,15 @@ struct  Novakms__V1__PeerState
    * further than this. 0: not reported.
    */
   uint64_t pulled_unix_ms;
+  /*
+   * The sender's KMSGenerations contract, 20 bytes; empty if its build has none. Once a cluster has
+   * rotated its master secret, its nodes exchange nothing with a member that names another or none.
+   */
+  ProtobufCBinaryData generations_contract;
 };
 #define NOVAKMS__V1__PEER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__peer_state__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL} }
 
 
 /*
@@ -398,7 +403,7 @@ struct  Novakms__V1__FetchMasterSecretRequest
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * keccak256 of the requested secret, as recorded on chain; 32 bytes.
+   * keccak256 of the requested secret or of one of its generations; 32 bytes.
    */
   ProtobufCBinaryData wanted_hash;
   /*

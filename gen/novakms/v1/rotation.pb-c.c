@@ -752,9 +752,29 @@ const ProtobufCMessageDescriptor novakms__v1__pending_rotation__descriptor =
   (ProtobufCMessageInit) novakms__v1__pending_rotation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define novakms__v1__get_rotation_request__field_descriptors NULL
-#define novakms__v1__get_rotation_request__field_indices_by_name NULL
-#define novakms__v1__get_rotation_request__number_ranges NULL
+static const ProtobufCFieldDescriptor novakms__v1__get_rotation_request__field_descriptors[1] =
+{
+  {
+    "is_brief",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRotationRequest, is_brief),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_rotation_request__field_indices_by_name[] = {
+  0,   /* field[0] = is_brief */
+};
+static const ProtobufCIntRange novakms__v1__get_rotation_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor novakms__v1__get_rotation_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -763,10 +783,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_rotation_request__descriptor =
   "Novakms__V1__GetRotationRequest",
   "novakms.v1",
   sizeof(Novakms__V1__GetRotationRequest),
-  0,
+  1,
   novakms__v1__get_rotation_request__field_descriptors,
   novakms__v1__get_rotation_request__field_indices_by_name,
-  0,  novakms__v1__get_rotation_request__number_ranges,
+  1,  novakms__v1__get_rotation_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_rotation_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -118,10 +118,14 @@ struct  Novakms__V1__PendingRotation
 struct  Novakms__V1__GetRotationRequest
 {
   ProtobufCMessage base;
+  /*
+   * Omits `pending`, `missing` and `obstacle`. Members poll each other with it.
+   */
+  protobuf_c_boolean is_brief;
 };
 #define NOVAKMS__V1__GET_ROTATION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_rotation_request__descriptor) \
-     }
+    , 0 }
 
 
 struct  Novakms__V1__GetRotationResponse

@@ -72,6 +72,7 @@ struct replica_cfg {
     /* Nothing is collected while the list of members is older than this, because a member may have
      * returned meanwhile (R3). 0: no limit, for members that never change. */
     uint32_t members_age_max_ms;
+    struct wallet kms_generations; /* Only copied into struct replica_state. */
 };
 
 /* Creates a replica that the caller owns; *out is NULL on error. Copies cfg. The replica starts out
@@ -183,6 +184,7 @@ struct replica_state {
     struct voter_set voter_set;
     bool tells_hold;                  /* In a message: the sender's release has holds. */
     uint8_t hold[REPLICA_HOLD_BYTES]; /* All zero: the sender serves data. */
+    struct wallet kms_generations;    /* The sender's KMSGenerations contract; zero: none. */
 };
 
 /* Fills *out with this node's state, which every request and response carries. */

@@ -58,6 +58,7 @@ struct registry_chain_cfg {
     uint64_t chain_id;   /* Not 0. */
     struct wallet nova_app_registry;
     struct wallet kms_registry;
+    struct wallet kms_generations; /* Zero: none. */
     bool members_only;   /* No kms_registry is given: only lookups and member lists work. */
     uint64_t kms_app_id; /* Not 0. */
     uint32_t connect_timeout_ms;

@@ -5,6 +5,7 @@ set(NOVA_KMS_APP_REGISTRY 0x0f68E6e699f2E972998a1EcC000c7ce103E64cc8 CACHE STRIN
   "NovaAppRegistry of a production build")
 set(NOVA_KMS_REGISTRY 0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7 CACHE STRING
   "KMSRegistry of a production build")
+set(NOVA_KMS_GENERATIONS "" CACHE STRING "KMSGenerations of a production build; empty for none")
 set(NOVA_KMS_ODYN_URL http://127.0.0.1:18000 CACHE STRING "The enclave's Odyn, on loopback")
 
 # Checks an option now. An invalid value would otherwise show only when the node starts.
@@ -20,6 +21,10 @@ endforeach()
 string(REPEAT "[0-9a-fA-F]" 40 address)
 nova_require(NOVA_KMS_APP_REGISTRY "0x${address}" "0x and 40 hex digits")
 nova_require(NOVA_KMS_REGISTRY "0x${address}" "0x and 40 hex digits")
+if("${NOVA_KMS_GENERATIONS}" STREQUAL "")
+  set(NOVA_KMS_GENERATIONS 0x0000000000000000000000000000000000000000)
+endif()
+nova_require(NOVA_KMS_GENERATIONS "0x${address}" "0x and 40 hex digits, or empty")
 nova_require(NOVA_KMS_ODYN_URL "http://(127\\.0\\.0\\.1|\\[::1\\]|localhost):[0-9]+"
   "http:// and 127.0.0.1, [::1] or localhost, with a port")
 
@@ -44,7 +49,7 @@ if(NOVA_KMS_PRODUCTION)
   target_compile_definitions(app PUBLIC
     NOVA_KMS_CHAIN_ID=${NOVA_KMS_CHAIN_ID} NOVA_KMS_APP_ID=${NOVA_KMS_APP_ID}
     NOVA_KMS_APP_REGISTRY="${NOVA_KMS_APP_REGISTRY}" NOVA_KMS_REGISTRY="${NOVA_KMS_REGISTRY}"
-    NOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}")
+    NOVA_KMS_GENERATIONS="${NOVA_KMS_GENERATIONS}" NOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}")
 endif()
 
 nova_program(nova-kms SOURCES main.c OLD_FOLDER src)

@@ -536,6 +536,7 @@ struct registry_chain_cfg config_chain(const struct node_config *config, const a
         .chain_id = config->chain_id,
         .nova_app_registry = config->nova_app_registry,
         .kms_registry = config->kms_registry,
+        .kms_generations = config->kms_generations,
         .kms_app_id = config->kms_app_id,
         .timeout_ms = (uint32_t)config->helios_rpc_timeout_ms,
         .head_stall_ms = (uint32_t)config->head_stall_s * 1000,

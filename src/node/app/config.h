@@ -69,6 +69,7 @@ struct node_config {
     uint64_t kms_app_id;
     struct wallet nova_app_registry;
     struct wallet kms_registry;
+    struct wallet kms_generations; /* Zero: none, and the master secret cannot be rotated. */
 
     char custodians_path[CONFIG_PATH_BYTES]; /* Empty when not set. */
     struct custodians custodians;            /* By config_read_custodians. */

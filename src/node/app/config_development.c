@@ -20,6 +20,10 @@ static const struct config_row rows[] = {
     { "KMS_REGISTRY_ADDRESS", CONFIG_WALLET, FIELD(kms_registry),
       "0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7", 0, 0,
       "The contract that holds the master secret's hash." },
+    { "KMS_GENERATIONS_ADDRESS", CONFIG_WALLET, FIELD(kms_generations),
+      "0x0000000000000000000000000000000000000000", 0, 0,
+      "The contract that lists the generations of the master secret. With the zero address, the "
+      "secret cannot be rotated." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), "http://127.0.0.1:18000", 0, 0,
       "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "MASTER_SECRET_HEX", CONFIG_SECRET, FIELD(master_secret), "", 0, 0,

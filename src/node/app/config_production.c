@@ -23,6 +23,9 @@ static const struct config_row fixed[] = {
       0, 0, "The contract that lists apps." },
     { "KMS_REGISTRY_ADDRESS", CONFIG_WALLET, FIELD(kms_registry), NOVA_KMS_REGISTRY, 0, 0,
       "The contract that holds the master secret's hash." },
+    { "KMS_GENERATIONS_ADDRESS", CONFIG_WALLET, FIELD(kms_generations), NOVA_KMS_GENERATIONS, 0, 0,
+      "The contract that lists the generations of the master secret. With the zero address, the "
+      "secret cannot be rotated." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), NOVA_KMS_ODYN_URL, 0, 0,
       "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,

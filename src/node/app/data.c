@@ -82,6 +82,7 @@ static RC make_replica(struct node *node) {
         .leave_ms = (uint32_t)(config->registry_refresh_s * 1500),
         .silent_keep_ms = config->tombstone_retention_ms,
         .head_lag_max = HEAD_LAG_MAX,
+        .kms_generations = config->kms_generations,
         .compact_after_ms = config->tombstone_retention_ms + config->clock_skew_max_ms,
         .members_age_max_ms =
             node->cfg->is_on_chain ? (uint32_t)config->registry_cache_ttl_s * 1000 : 0,

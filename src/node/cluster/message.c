@@ -66,6 +66,12 @@ bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
     if (out->tells_hold) {
         memcpy(out->hold, in->hold.data, sizeof(out->hold));
     }
+    if (in->generations_contract.len == WALLET_BYTES) {
+        memcpy(out->kms_generations.bytes, in->generations_contract.data, WALLET_BYTES);
+    } else if (in->generations_contract.len != 0) {
+        return refuse_size("state.generations_contract", in->generations_contract.len, "0 or 20",
+                           why);
+    }
     return peer_voter_set_in(in->council, &out->voter_set, why);
 }
 
@@ -317,6 +323,10 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
     made->message.pulled_unix_ms = state->pulled_unix_ms;
     if (state->tells_hold) {
         made->message.hold = bytes_of(made->copy.hold, REPLICA_HOLD_BYTES);
+    }
+    if (!wallet_is_zero(&state->kms_generations)) {
+        made->message.generations_contract =
+            bytes_of(made->copy.kms_generations.bytes, WALLET_BYTES);
     }
     if (state->voter_set.is_told) {
         peer_voter_set_out(&made->copy.voter_set, &made->voter_set);

@@ -52,6 +52,9 @@ struct service_shared {
     uint64_t kms_app_id;
     uint64_t chain_id; /* This and the next are the domain of statements. */
     struct wallet kms_registry;
+    struct wallet kms_generations; /* The contract. Zero: none. */
+    /* Members must have the same contract, because the cluster has or may have rotated. NULL: never. */
+    atomic_bool *requires_generations;
     uint64_t value_bytes_max;
     uint64_t read_wait_ms;
     struct service_durability_stats *durability_stats;

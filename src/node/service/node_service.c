@@ -74,6 +74,10 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     if (!span_is_zero(wallet_span(&now.statement_signer))) {
         out.statement_signer = (ProtobufCBinaryData){ WALLET_BYTES, now.statement_signer.bytes };
     }
+    struct wallet contract = cfg->kms_generations;
+    if (!wallet_is_zero(&contract)) {
+        out.generations_contract = (ProtobufCBinaryData){ WALLET_BYTES, contract.bytes };
+    }
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL) {

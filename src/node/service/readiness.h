@@ -12,15 +12,17 @@
 
 /* The readiness checks. The names are the labels of a metric. STOPPING lets calls in flight
  * continue; any other failing check stops all calls. BOOTSTRAP: a node on chain is a member and has
- * the master secret. REPLICA: the node has the other members' data, and is not far behind. */
-#define READINESS_CHECK_MAP(X) \
-    X(STOPPING, "stopping")    \
-    X(STARTING, "starting")    \
-    X(CLOCK, "clock")          \
-    X(BOOTSTRAP, "bootstrap")  \
-    X(REPLICA, "replica")      \
-    X(IDENTITY, "identity")    \
-    X(REGISTRY, "registry")    \
+ * the master secret. REPLICA: the node has the other members' data, and is not far behind.
+ * GENERATIONS: it has every generation of the master secret. */
+#define READINESS_CHECK_MAP(X)    \
+    X(STOPPING, "stopping")       \
+    X(STARTING, "starting")       \
+    X(CLOCK, "clock")             \
+    X(BOOTSTRAP, "bootstrap")     \
+    X(REPLICA, "replica")         \
+    X(GENERATIONS, "generations") \
+    X(IDENTITY, "identity")       \
+    X(REGISTRY, "registry")       \
     X(MEMORY, "memory")
 #define READINESS_CHECK_ENUM(name, text) READINESS_CHECK_##name,
 enum readiness_check { READINESS_CHECK_MAP(READINESS_CHECK_ENUM) READINESS_CHECK_COUNT };

@@ -54,7 +54,8 @@ struct service_status_cfg {
     uint64_t kms_app_id;
     struct wallet
         kms_registry; /* The contract. A development node only names it in signed texts. */
-    struct wallet app_registry; /* The platform's contract; used in the same way. */
+    struct wallet app_registry;    /* The platform's contract; used in the same way. */
+    struct wallet kms_generations; /* Zero: none. */
     uint8_t master_hash[SERVICE_HASH_BYTES];
     uint64_t started_at_ms; /* Monotonic. */
     const struct service_clock *clock;

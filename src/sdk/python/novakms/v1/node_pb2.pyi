@@ -22,12 +22,13 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "former_secret_hashes", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "former_secret_hashes", "generations_contract", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "total_instances", "uptime_ms", "version", "wallet", "writers"]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
     COLLECTED_FROM_FIELD_NUMBER: _ClassVar[int]
     COLLECTING_FIELD_NUMBER: _ClassVar[int]
     DATA_STORE_FIELD_NUMBER: _ClassVar[int]
     FORMER_SECRET_HASHES_FIELD_NUMBER: _ClassVar[int]
+    GENERATIONS_CONTRACT_FIELD_NUMBER: _ClassVar[int]
     KMS_APP_ID_FIELD_NUMBER: _ClassVar[int]
     MASTER_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     NEXT_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
@@ -44,6 +45,7 @@ class GetStatusResponse(_message.Message):
     collecting: int
     data_store: DataStoreStatus
     former_secret_hashes: _containers.RepeatedScalarFieldContainer[bytes]
+    generations_contract: bytes
     kms_app_id: int
     master_secret_hash: bytes
     next_secret_hash: bytes
@@ -55,7 +57,7 @@ class GetStatusResponse(_message.Message):
     version: str
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []
