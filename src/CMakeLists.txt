@@ -2,6 +2,7 @@
 add_subdirectory(lib/base)
 add_subdirectory(lib/crypto)
 add_subdirectory(lib/accel)
+add_subdirectory(lib/attestation)
 add_subdirectory(lib/wire)
 add_subdirectory(lib/formats)
 add_subdirectory(core/store)

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bad=0
-pure=(src/core src/lib/wire src/lib/base/auth_*)
+pure=(src/core src/lib/attestation src/lib/wire src/lib/base/auth_*)
 
 # ban REGEX WHY PATH...: code lines only; comment lines may name what is banned.
 ban() {

@@ -277,6 +277,96 @@ void   novakms__v1__list_nodes_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__list_nodes_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__get_attestation_request__init
+                     (Novakms__V1__GetAttestationRequest         *message)
+{
+  static const Novakms__V1__GetAttestationRequest init_value = NOVAKMS__V1__GET_ATTESTATION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_attestation_request__get_packed_size
+                     (const Novakms__V1__GetAttestationRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_attestation_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_attestation_request__pack
+                     (const Novakms__V1__GetAttestationRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_attestation_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_attestation_request__pack_to_buffer
+                     (const Novakms__V1__GetAttestationRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_attestation_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetAttestationRequest *
+       novakms__v1__get_attestation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetAttestationRequest *)
+     protobuf_c_message_unpack (&novakms__v1__get_attestation_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_attestation_request__free_unpacked
+                     (Novakms__V1__GetAttestationRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_attestation_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_attestation_response__init
+                     (Novakms__V1__GetAttestationResponse         *message)
+{
+  static const Novakms__V1__GetAttestationResponse init_value = NOVAKMS__V1__GET_ATTESTATION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_attestation_response__get_packed_size
+                     (const Novakms__V1__GetAttestationResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_attestation_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_attestation_response__pack
+                     (const Novakms__V1__GetAttestationResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_attestation_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_attestation_response__pack_to_buffer
+                     (const Novakms__V1__GetAttestationResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_attestation_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetAttestationResponse *
+       novakms__v1__get_attestation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetAttestationResponse *)
+     protobuf_c_message_unpack (&novakms__v1__get_attestation_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_attestation_response__free_unpacked
+                     (Novakms__V1__GetAttestationResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_attestation_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 #define novakms__v1__get_status_request__field_descriptors NULL
 #define novakms__v1__get_status_request__field_indices_by_name NULL
 #define novakms__v1__get_status_request__number_ranges NULL
@@ -765,12 +855,90 @@ const ProtobufCMessageDescriptor novakms__v1__list_nodes_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__list_nodes_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__node_service__method_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__get_attestation_request__field_descriptors[1] =
+{
+  {
+    "nonce",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetAttestationRequest, nonce),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_attestation_request__field_indices_by_name[] = {
+  0,   /* field[0] = nonce */
+};
+static const ProtobufCIntRange novakms__v1__get_attestation_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_attestation_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetAttestationRequest",
+  "GetAttestationRequest",
+  "Novakms__V1__GetAttestationRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetAttestationRequest),
+  1,
+  novakms__v1__get_attestation_request__field_descriptors,
+  novakms__v1__get_attestation_request__field_indices_by_name,
+  1,  novakms__v1__get_attestation_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_attestation_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_attestation_response__field_descriptors[1] =
+{
+  {
+    "document",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetAttestationResponse, document),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_attestation_response__field_indices_by_name[] = {
+  0,   /* field[0] = document */
+};
+static const ProtobufCIntRange novakms__v1__get_attestation_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_attestation_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetAttestationResponse",
+  "GetAttestationResponse",
+  "Novakms__V1__GetAttestationResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetAttestationResponse),
+  1,
+  novakms__v1__get_attestation_response__field_descriptors,
+  novakms__v1__get_attestation_response__field_indices_by_name,
+  1,  novakms__v1__get_attestation_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_attestation_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor novakms__v1__node_service__method_descriptors[3] =
 {
   { "GetStatus", &novakms__v1__get_status_request__descriptor, &novakms__v1__get_status_response__descriptor },
   { "ListNodes", &novakms__v1__list_nodes_request__descriptor, &novakms__v1__list_nodes_response__descriptor },
+  { "GetAttestation", &novakms__v1__get_attestation_request__descriptor, &novakms__v1__get_attestation_response__descriptor },
 };
 const unsigned novakms__v1__node_service__method_indices_by_name[] = {
+  2,        /* GetAttestation */
   0,        /* GetStatus */
   1         /* ListNodes */
 };
@@ -781,7 +949,7 @@ const ProtobufCServiceDescriptor novakms__v1__node_service__descriptor =
   "NodeService",
   "Novakms__V1__NodeService",
   "novakms.v1",
-  2,
+  3,
   novakms__v1__node_service__method_descriptors,
   novakms__v1__node_service__method_indices_by_name
 };
@@ -800,6 +968,14 @@ void novakms__v1__node_service__list_nodes(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__node_service__descriptor);
   service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__node_service__get_attestation(ProtobufCService *service,
+                                                const Novakms__V1__GetAttestationRequest *input,
+                                                Novakms__V1__GetAttestationResponse_Closure closure,
+                                                void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__node_service__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__node_service__init (Novakms__V1__NodeService_Service *service,
                                       Novakms__V1__NodeService_ServiceDestroy destroy)

@@ -21,6 +21,8 @@ typedef struct Novakms__V1__DataStoreStatus Novakms__V1__DataStoreStatus;
 typedef struct Novakms__V1__ListNodesRequest Novakms__V1__ListNodesRequest;
 typedef struct Novakms__V1__Node Novakms__V1__Node;
 typedef struct Novakms__V1__ListNodesResponse Novakms__V1__ListNodesResponse;
+typedef struct Novakms__V1__GetAttestationRequest Novakms__V1__GetAttestationRequest;
+typedef struct Novakms__V1__GetAttestationResponse Novakms__V1__GetAttestationResponse;
 
 
 /* --- enums --- */
@@ -156,6 +158,33 @@ struct  Novakms__V1__ListNodesResponse
     , 0,NULL }
 
 
+struct  Novakms__V1__GetAttestationRequest
+{
+  ProtobufCMessage base;
+  /*
+   * Up to 512 random bytes, which the document will contain. Without a nonce the node returns a cached
+   * document that is at most ten minutes old.
+   */
+  ProtobufCBinaryData nonce;
+};
+#define NOVAKMS__V1__GET_ATTESTATION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_attestation_request__descriptor) \
+    , {0,NULL} }
+
+
+struct  Novakms__V1__GetAttestationResponse
+{
+  ProtobufCMessage base;
+  /*
+   * A COSE_Sign1 structure, exactly as the Nitro hypervisor has signed it.
+   */
+  ProtobufCBinaryData document;
+};
+#define NOVAKMS__V1__GET_ATTESTATION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_attestation_response__descriptor) \
+    , {0,NULL} }
+
+
 /* Novakms__V1__GetStatusRequest methods */
 void   novakms__v1__get_status_request__init
                      (Novakms__V1__GetStatusRequest         *message);
@@ -270,6 +299,44 @@ Novakms__V1__ListNodesResponse *
 void   novakms__v1__list_nodes_response__free_unpacked
                      (Novakms__V1__ListNodesResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__GetAttestationRequest methods */
+void   novakms__v1__get_attestation_request__init
+                     (Novakms__V1__GetAttestationRequest         *message);
+size_t novakms__v1__get_attestation_request__get_packed_size
+                     (const Novakms__V1__GetAttestationRequest   *message);
+size_t novakms__v1__get_attestation_request__pack
+                     (const Novakms__V1__GetAttestationRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_attestation_request__pack_to_buffer
+                     (const Novakms__V1__GetAttestationRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetAttestationRequest *
+       novakms__v1__get_attestation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_attestation_request__free_unpacked
+                     (Novakms__V1__GetAttestationRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetAttestationResponse methods */
+void   novakms__v1__get_attestation_response__init
+                     (Novakms__V1__GetAttestationResponse         *message);
+size_t novakms__v1__get_attestation_response__get_packed_size
+                     (const Novakms__V1__GetAttestationResponse   *message);
+size_t novakms__v1__get_attestation_response__pack
+                     (const Novakms__V1__GetAttestationResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_attestation_response__pack_to_buffer
+                     (const Novakms__V1__GetAttestationResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetAttestationResponse *
+       novakms__v1__get_attestation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_attestation_response__free_unpacked
+                     (Novakms__V1__GetAttestationResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Novakms__V1__GetStatusRequest_Closure)
@@ -290,6 +357,12 @@ typedef void (*Novakms__V1__Node_Closure)
 typedef void (*Novakms__V1__ListNodesResponse_Closure)
                  (const Novakms__V1__ListNodesResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__GetAttestationRequest_Closure)
+                 (const Novakms__V1__GetAttestationRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetAttestationResponse_Closure)
+                 (const Novakms__V1__GetAttestationResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -305,6 +378,10 @@ struct Novakms__V1__NodeService_Service
                      const Novakms__V1__ListNodesRequest *input,
                      Novakms__V1__ListNodesResponse_Closure closure,
                      void *closure_data);
+  void (*get_attestation)(Novakms__V1__NodeService_Service *service,
+                          const Novakms__V1__GetAttestationRequest *input,
+                          Novakms__V1__GetAttestationResponse_Closure closure,
+                          void *closure_data);
 };
 typedef void (*Novakms__V1__NodeService_ServiceDestroy)(Novakms__V1__NodeService_Service *);
 void novakms__v1__node_service__init (Novakms__V1__NodeService_Service *service,
@@ -314,7 +391,8 @@ void novakms__v1__node_service__init (Novakms__V1__NodeService_Service *service,
 #define NOVAKMS__V1__NODE_SERVICE__INIT(function_prefix__) \
     { NOVAKMS__V1__NODE_SERVICE__BASE_INIT,\
       function_prefix__ ## get_status,\
-      function_prefix__ ## list_nodes  }
+      function_prefix__ ## list_nodes,\
+      function_prefix__ ## get_attestation  }
 void novakms__v1__node_service__get_status(ProtobufCService *service,
                                            const Novakms__V1__GetStatusRequest *input,
                                            Novakms__V1__GetStatusResponse_Closure closure,
@@ -323,6 +401,10 @@ void novakms__v1__node_service__list_nodes(ProtobufCService *service,
                                            const Novakms__V1__ListNodesRequest *input,
                                            Novakms__V1__ListNodesResponse_Closure closure,
                                            void *closure_data);
+void novakms__v1__node_service__get_attestation(ProtobufCService *service,
+                                                const Novakms__V1__GetAttestationRequest *input,
+                                                Novakms__V1__GetAttestationResponse_Closure closure,
+                                                void *closure_data);
 
 /* --- descriptors --- */
 
@@ -332,6 +414,8 @@ extern const ProtobufCMessageDescriptor novakms__v1__data_store_status__descript
 extern const ProtobufCMessageDescriptor novakms__v1__list_nodes_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__node__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_nodes_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_attestation_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_attestation_response__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__node_service__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -140,11 +140,24 @@ static void list_nodes(Novakms__V1__NodeService_Service *service,
     closure(&out, closure_data);
 }
 
+static void get_attestation(Novakms__V1__NodeService_Service *service,
+                            const Novakms__V1__GetAttestationRequest *in,
+                            Novakms__V1__GetAttestationResponse_Closure closure,
+                            void *closure_data) {
+    (void)service;
+    (void)in;
+    (void)closure;
+    struct status why = { 0 };
+    status_set(&why, STATUS_FAILED_PRECONDITION, "this node has no attestation document");
+    rpc_call_fail(rpc_call_from(closure_data), &why, NULL);
+}
+
 void service_node_init(struct service_node *node, struct service_status *status) {
     node->service = (Novakms__V1__NodeService_Service){
         .base = NOVAKMS__V1__NODE_SERVICE__BASE_INIT,
         .get_status = get_status,
         .list_nodes = list_nodes,
+        .get_attestation = get_attestation,
     };
     node->status = status;
 }

@@ -21,8 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	NodeService_GetStatus_FullMethodName = "/novakms.v1.NodeService/GetStatus"
-	NodeService_ListNodes_FullMethodName = "/novakms.v1.NodeService/ListNodes"
+	NodeService_GetStatus_FullMethodName      = "/novakms.v1.NodeService/GetStatus"
+	NodeService_ListNodes_FullMethodName      = "/novakms.v1.NodeService/ListNodes"
+	NodeService_GetAttestation_FullMethodName = "/novakms.v1.NodeService/GetAttestation"
 )
 
 // NodeServiceClient is the client API for NodeService service.
@@ -32,6 +33,12 @@ type NodeServiceClient interface {
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (*GetStatusResponse, error)
 	// Lists the cluster's members according to this node's view of the registry.
 	ListNodes(ctx context.Context, in *ListNodesRequest, opts ...grpc.CallOption) (*ListNodesResponse, error)
+	// Returns an attestation document of the node's enclave. It names the node's wallet, so compare that
+	// with the wallet of the TLS connection. A node that is not serving responds too.
+	//
+	// Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
+	// older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+	GetAttestation(ctx context.Context, in *GetAttestationRequest, opts ...grpc.CallOption) (*GetAttestationResponse, error)
 }
 
 type nodeServiceClient struct {
@@ -60,6 +67,15 @@ func (c *nodeServiceClient) ListNodes(ctx context.Context, in *ListNodesRequest,
 	return out, nil
 }
 
+func (c *nodeServiceClient) GetAttestation(ctx context.Context, in *GetAttestationRequest, opts ...grpc.CallOption) (*GetAttestationResponse, error) {
+	out := new(GetAttestationResponse)
+	err := c.cc.Invoke(ctx, NodeService_GetAttestation_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeServiceServer is the server API for NodeService service.
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility
@@ -67,6 +83,12 @@ type NodeServiceServer interface {
 	GetStatus(context.Context, *GetStatusRequest) (*GetStatusResponse, error)
 	// Lists the cluster's members according to this node's view of the registry.
 	ListNodes(context.Context, *ListNodesRequest) (*ListNodesResponse, error)
+	// Returns an attestation document of the node's enclave. It names the node's wallet, so compare that
+	// with the wallet of the TLS connection. A node that is not serving responds too.
+	//
+	// Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
+	// older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+	GetAttestation(context.Context, *GetAttestationRequest) (*GetAttestationResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }
 
@@ -79,6 +101,9 @@ func (UnimplementedNodeServiceServer) GetStatus(context.Context, *GetStatusReque
 }
 func (UnimplementedNodeServiceServer) ListNodes(context.Context, *ListNodesRequest) (*ListNodesResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ListNodes not implemented")
+}
+func (UnimplementedNodeServiceServer) GetAttestation(context.Context, *GetAttestationRequest) (*GetAttestationResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetAttestation not implemented")
 }
 func (UnimplementedNodeServiceServer) mustEmbedUnimplementedNodeServiceServer() {}
 
@@ -129,6 +154,24 @@ func _NodeService_ListNodes_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeService_GetAttestation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetAttestationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeServiceServer).GetAttestation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeService_GetAttestation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeServiceServer).GetAttestation(ctx, req.(*GetAttestationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeService_ServiceDesc is the grpc.ServiceDesc for NodeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -143,6 +186,10 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListNodes",
 			Handler:    _NodeService_ListNodes_Handler,
+		},
+		{
+			MethodName: "GetAttestation",
+			Handler:    _NodeService_GetAttestation_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -17,6 +17,18 @@ class DataStoreStatus(_message.Message):
     total_keys: int
     def __init__(self, namespaces: _Optional[int] = ..., total_keys: _Optional[int] = ..., total_bytes: _Optional[int] = ..., tombstones: _Optional[int] = ...) -> None: ...
 
+class GetAttestationRequest(_message.Message):
+    __slots__ = ["nonce"]
+    NONCE_FIELD_NUMBER: _ClassVar[int]
+    nonce: bytes
+    def __init__(self, nonce: _Optional[bytes] = ...) -> None: ...
+
+class GetAttestationResponse(_message.Message):
+    __slots__ = ["document"]
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    def __init__(self, document: _Optional[bytes] = ...) -> None: ...
+
 class GetStatusRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...

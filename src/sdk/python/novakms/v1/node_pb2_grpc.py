@@ -24,6 +24,11 @@ class NodeServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_node__pb2.ListNodesRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_node__pb2.ListNodesResponse.FromString,
                 )
+        self.GetAttestation = channel.unary_unary(
+                '/novakms.v1.NodeService/GetAttestation',
+                request_serializer=novakms_dot_v1_dot_node__pb2.GetAttestationRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_node__pb2.GetAttestationResponse.FromString,
+                )
 
 
 class NodeServiceServicer(object):
@@ -42,6 +47,17 @@ class NodeServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetAttestation(self, request, context):
+        """Returns an attestation document of the node's enclave. It names the node's wallet, so compare that
+        with the wallet of the TLS connection. A node that is not serving responds too.
+
+        Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
+        older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_NodeServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -54,6 +70,11 @@ def add_NodeServiceServicer_to_server(servicer, server):
                     servicer.ListNodes,
                     request_deserializer=novakms_dot_v1_dot_node__pb2.ListNodesRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_node__pb2.ListNodesResponse.SerializeToString,
+            ),
+            'GetAttestation': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetAttestation,
+                    request_deserializer=novakms_dot_v1_dot_node__pb2.GetAttestationRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_node__pb2.GetAttestationResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -96,5 +117,22 @@ class NodeService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.NodeService/ListNodes',
             novakms_dot_v1_dot_node__pb2.ListNodesRequest.SerializeToString,
             novakms_dot_v1_dot_node__pb2.ListNodesResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def GetAttestation(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.NodeService/GetAttestation',
+            novakms_dot_v1_dot_node__pb2.GetAttestationRequest.SerializeToString,
+            novakms_dot_v1_dot_node__pb2.GetAttestationResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/node.proto.
  */
 export const file_novakms_v1_node: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKhAwoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDCJiCg9EYXRhU3RvcmVTdGF0dXMSEgoKbmFtZXNwYWNlcxgBIAEoBBISCgp0b3RhbF9rZXlzGAIgASgEEhMKC3RvdGFsX2J5dGVzGAMgASgEEhIKCnRvbWJzdG9uZXMYBCABKAQiEgoQTGlzdE5vZGVzUmVxdWVzdCJdCgROb2RlEg4KBndhbGxldBgBIAEoDBITCgtpbnN0YW5jZV9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEgsKA3VybBgEIAEoCRIPCgdpc19zZWxmGAUgASgIIjQKEUxpc3ROb2Rlc1Jlc3BvbnNlEh8KBW5vZGVzGAEgAygLMhAubm92YWttcy52MS5Ob2RlMqEBCgtOb2RlU2VydmljZRJICglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlEkgKCUxpc3ROb2RlcxIcLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVxdWVzdBodLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKhAwoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDCJiCg9EYXRhU3RvcmVTdGF0dXMSEgoKbmFtZXNwYWNlcxgBIAEoBBISCgp0b3RhbF9rZXlzGAIgASgEEhMKC3RvdGFsX2J5dGVzGAMgASgEEhIKCnRvbWJzdG9uZXMYBCABKAQiEgoQTGlzdE5vZGVzUmVxdWVzdCJdCgROb2RlEg4KBndhbGxldBgBIAEoDBITCgtpbnN0YW5jZV9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEgsKA3VybBgEIAEoCRIPCgdpc19zZWxmGAUgASgIIjQKEUxpc3ROb2Rlc1Jlc3BvbnNlEh8KBW5vZGVzGAEgAygLMhAubm92YWttcy52MS5Ob2RlIiYKFUdldEF0dGVzdGF0aW9uUmVxdWVzdBINCgVub25jZRgBIAEoDCIqChZHZXRBdHRlc3RhdGlvblJlc3BvbnNlEhAKCGRvY3VtZW50GAEgASgMMvoBCgtOb2RlU2VydmljZRJICglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlEkgKCUxpc3ROb2RlcxIcLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVxdWVzdBodLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVzcG9uc2USVwoOR2V0QXR0ZXN0YXRpb24SIS5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVxdWVzdBoiLm5vdmFrbXMudjEuR2V0QXR0ZXN0YXRpb25SZXNwb25zZWIGcHJvdG8z");
 
 /**
  * @generated from message novakms.v1.GetStatusRequest
@@ -254,6 +254,45 @@ export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE_
   messageDesc(file_novakms_v1_node, 5);
 
 /**
+ * @generated from message novakms.v1.GetAttestationRequest
+ */
+export type GetAttestationRequest = Message<"novakms.v1.GetAttestationRequest"> & {
+  /**
+   * Up to 512 random bytes, which the document will contain. Without a nonce the node returns a cached
+   * document that is at most ten minutes old.
+   *
+   * @generated from field: bytes nonce = 1;
+   */
+  nonce: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.GetAttestationRequest.
+ * Use `create(GetAttestationRequestSchema)` to create a new message.
+ */
+export const GetAttestationRequestSchema: GenMessage<GetAttestationRequest> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 6);
+
+/**
+ * @generated from message novakms.v1.GetAttestationResponse
+ */
+export type GetAttestationResponse = Message<"novakms.v1.GetAttestationResponse"> & {
+  /**
+   * A COSE_Sign1 structure, exactly as the Nitro hypervisor has signed it.
+   *
+   * @generated from field: bytes document = 1;
+   */
+  document: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.GetAttestationResponse.
+ * Use `create(GetAttestationResponseSchema)` to create a new message.
+ */
+export const GetAttestationResponseSchema: GenMessage<GetAttestationResponse> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 7);
+
+/**
  * @generated from service novakms.v1.NodeService
  */
 export const NodeService: GenService<{
@@ -274,6 +313,20 @@ export const NodeService: GenService<{
     methodKind: "unary";
     input: typeof ListNodesRequestSchema;
     output: typeof ListNodesResponseSchema;
+  },
+  /**
+   * Returns an attestation document of the node's enclave. It names the node's wallet, so compare that
+   * with the wallet of the TLS connection. A node that is not serving responds too.
+   *
+   * Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
+   * older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+   *
+   * @generated from rpc novakms.v1.NodeService.GetAttestation
+   */
+  getAttestation: {
+    methodKind: "unary";
+    input: typeof GetAttestationRequestSchema;
+    output: typeof GetAttestationResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_novakms_v1_node, 0);
