@@ -1,13 +1,14 @@
 # The simulator: the pure modules of a whole cluster in one process.
 set(sources chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
-  node.c peer.c queue.c reading.c restore.c survivor.c tally.c vote.c world.c)
+  node.c peer.c queue.c reading.c restore.c rotate.c rotate_check.c rotate_node.c rotate_people.c survivor.c
+  tally.c vote.c world.c)
 
 # Two pieces of later modules that nodes' decisions need; they are as pure.
 add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/node/service/clock.c
   ${CMAKE_SOURCE_DIR}/src/node/recovery/choose.c)
 target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
   ${CMAKE_BINARY_DIR}/modules/service ${CMAKE_BINARY_DIR}/modules/recovery)
-target_link_libraries(sim_parts PUBLIC consensus auth backup bootstrap replica store base PRIVATE nova_warnings)
+target_link_libraries(sim_parts PUBLIC rotation crypto consensus auth backup bootstrap replica store base PRIVATE nova_warnings)
 # vote.c observes every commit of a conditional write.
 target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
 if(NOVA_SIMULATE)
@@ -29,6 +30,10 @@ elseif(NOT NOVA_SANITIZE STREQUAL "" OR NOVA_COVERAGE)
   set(seeds 400)
 endif()
 add_test(NAME sim/seeds COMMAND sim --seeds ${seeds} --jobs 2 --quiet)
+if(NOT NOVA_SANITIZE STREQUAL "thread")
+  math(EXPR rotation_seeds "${seeds} / 4")
+  add_test(NAME sim/rotation COMMAND sim --rotation --seeds ${rotation_seeds} --jobs 1 --quiet)
+endif()
 set_tests_properties(sim/seeds PROPERTIES TIMEOUT 600)
 
 # Each bugs/*.patch plants one bug in one file of the production code (or of what stands for the node

@@ -9,9 +9,21 @@ static const struct {
     unsigned floor;
 } rows[] = {
 #define TALLY_ROW(name, text, floor) { text, floor },
-    TALLY_MAP(TALLY_ROW)
+    TALLY_MAP(TALLY_ROW) TALLY_ROTATION_MAP(TALLY_ROW)
 #undef TALLY_ROW
 };
+
+const char *tally_text(enum tally what) {
+    return rows[what].text;
+}
+
+static size_t first_row(bool is_rotation) {
+    return is_rotation ? TALLY_ROTATE_PREPARED : 0;
+}
+
+static size_t end_row(bool is_rotation) {
+    return is_rotation ? TALLY_COUNT : TALLY_ROTATE_PREPARED;
+}
 
 void tally_add(struct tallies *sum, const struct tallies *part) {
     for (size_t i = 0; i < TALLY_COUNT; i++) {
@@ -27,25 +39,36 @@ void tally_add(struct tallies *sum, const struct tallies *part) {
     sum->trace_hash += part->trace_hash;
 }
 
-void tally_print(const struct tallies *t, FILE *to) {
-    (void)fprintf(to, "%12s %12s\n", "times", "in seeds");
+void tally_add_seed(struct tallies *sum, struct tallies *seed, uint64_t trace_hash) {
     for (size_t i = 0; i < TALLY_COUNT; i++) {
+        seed->seeds[i] = seed->times[i] > 0 ? 1 : 0;
+    }
+    seed->seed_count = 1;
+    seed->trace_hash = trace_hash;
+    tally_add(sum, seed);
+}
+
+void tally_print(const struct tallies *t, bool is_rotation, FILE *to) {
+    (void)fprintf(to, "%12s %12s\n", "times", "in seeds");
+    for (size_t i = first_row(is_rotation); i < end_row(is_rotation); i++) {
         (void)fprintf(to, "%12" PRIu64 " %12" PRIu64 "  %s\n", t->times[i], t->seeds[i],
                       rows[i].text);
     }
     uint64_t seed_count = t->seed_count == 0 ? 1 : t->seed_count;
-    (void)fprintf(to,
-                  "%" PRIu64 " seeds, %" PRIu64
-                  " events in each on average; converged after %" PRIu64 " ms on average, %" PRIu64
-                  " ms at most\nhistories' checksum %016" PRIx64 "\n",
-                  t->seed_count, t->event_count / seed_count, t->converge_ms_sum / seed_count,
-                  t->converge_ms_max, t->trace_hash);
+    (void)fprintf(to, "%" PRIu64 " seeds, %" PRIu64 " events in each on average", t->seed_count,
+                  t->event_count / seed_count);
+    if (!is_rotation) {
+        (void)fprintf(to, "; converged after %" PRIu64 " ms on average, %" PRIu64 " ms at most",
+                      t->converge_ms_sum / seed_count, t->converge_ms_max);
+    }
+    (void)fprintf(to, "\nhistories' checksum %016" PRIx64 "\n", t->trace_hash);
 }
 
 /* A third of what is expected, so that no change of the histories alone misses one. */
-unsigned tally_missing(const struct tallies *t, FILE *to) {
+unsigned tally_missing(const struct tallies *t, bool is_rotation, FILE *to) {
     unsigned missing = 0;
-    for (size_t i = 0; i < TALLY_COUNT && t->seed_count >= 1000; i++) {
+    for (size_t i = first_row(is_rotation); i < end_row(is_rotation) && t->seed_count >= 1000;
+         i++) {
         if (3 * 1000 * t->seeds[i] < rows[i].floor * t->seed_count ||
             (rows[i].floor > 0 && t->seeds[i] == 0)) {
             (void)fprintf(to, "happened in %" PRIu64 " seeds only: %s\n", t->seeds[i],

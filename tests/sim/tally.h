@@ -3,6 +3,7 @@
  * them never occurred has not tested what it claims. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -146,8 +147,38 @@
     X(CONVERGED, "seed: converged", 1000)                                          \
     X(COLLECTED_ALL, "seed: nothing dead left in the end", 10)
 
+/* The events of the rotation scenario. The three crashes are consecutive, and so are the partitions. */
+#define TALLY_ROTATION_MAP(X)                                       \
+    X(ROTATE_PREPARED, "prepared", 900)                             \
+    X(ROTATE_TWO_AT_ONCE, "two rotations at once", 300)             \
+    X(ROTATE_FETCHED, "secret fetched", 900)                        \
+    X(ROTATE_READY, "ready", 900)                                   \
+    X(ROTATE_ABANDONED, "abandoned", 300)                           \
+    X(ROTATE_APPENDED, "appended", 900)                             \
+    X(ROTATE_APPENDED_EARLY, "appended before it was ready", 300)   \
+    X(ROTATE_APPENDED_ABANDONED, "appended although abandoned", 50) \
+    X(ROTATE_UNKNOWN_HASH, "entry with an unknown hash", 200)       \
+    X(ROTATE_WRONG_CIPHERTEXT, "right hash, wrong ciphertext", 200) \
+    X(ROTATE_SKIPPED, "entry skipped", 300)                         \
+    X(ROTATE_REORG, "unconfirmed entry undone", 200)                \
+    X(ROTATE_DEEP_REORG, "confirmed entry undone", 200)             \
+    X(ROTATE_FIRST_USE, "first use", 900)                           \
+    X(ROTATE_SWITCHED, "another node switched", 900)                \
+    X(ROTATE_CRASH_PREPARED, "crash while prepared", 300)           \
+    X(ROTATE_CRASH_READY, "crash while ready", 200)                 \
+    X(ROTATE_CRASH_APPENDED, "crash after the append", 200)         \
+    X(ROTATE_CUT_PREPARED, "partition while prepared", 300)         \
+    X(ROTATE_CUT_READY, "partition while ready", 100)               \
+    X(ROTATE_CUT_APPENDED, "partition after the append", 100)       \
+    X(ROTATE_ALL_STOPPED, "all nodes stopped", 500)                 \
+    X(ROTATE_SHARES_GIVEN, "shares submitted", 500)                 \
+    X(ROTATE_OLD_SHARES, "recovery with outdated shares", 100)      \
+    X(ROTATE_FORGED, "forged generation submitted", 300)            \
+    X(ROTATE_WRONG_SECRET, "member sent a wrong secret", 200)       \
+    X(ROTATE_VAULT_FULL, "no space for a secret", 200)
+
 #define TALLY_ENUM(name, text, floor) TALLY_##name,
-enum tally { TALLY_MAP(TALLY_ENUM) TALLY_COUNT };
+enum tally { TALLY_MAP(TALLY_ENUM) TALLY_ROTATION_MAP(TALLY_ENUM) TALLY_COUNT };
 #undef TALLY_ENUM
 
 struct tallies {
@@ -160,9 +191,13 @@ struct tallies {
     uint64_t trace_hash; /* Sum over the seeds: equal wherever the same seeds run. */
 };
 
-/* Adds one seed's, or another process's. */
+const char *tally_text(enum tally what);
+/* Adds another process's counts. */
 void tally_add(struct tallies *sum, const struct tallies *part);
-void tally_print(const struct tallies *t, FILE *to);
+/* Completes the counts of one seed, and adds them. */
+void tally_add_seed(struct tallies *sum, struct tallies *seed, uint64_t trace_hash);
+/* This and the next function cover only the events of one scenario. */
+void tally_print(const struct tallies *t, bool is_rotation, FILE *to);
 /* Names what has happened too seldom. Returns how many there are; 0 for less than a thousand
  * seeds. */
-unsigned tally_missing(const struct tallies *t, FILE *to);
+unsigned tally_missing(const struct tallies *t, bool is_rotation, FILE *to);

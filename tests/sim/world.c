@@ -253,17 +253,6 @@ static void close_world(struct world *w) {
     queue_close(&w->queue);
 }
 
-static void settle_tallies(struct world *w, uint64_t trace_hash, struct tallies *sum) {
-    struct tallies *t = &w->tallies;
-    for (size_t i = 0; i < TALLY_COUNT; i++) {
-        t->seeds[i] = t->times[i] > 0 ? 1 : 0;
-    }
-    t->seed_count = 1;
-    t->event_count = w->event_count;
-    t->trace_hash = trace_hash;
-    tally_add(sum, t);
-}
-
 void world_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     struct world *w = calloc(1, sizeof(*w));
     ASSERT(w != NULL);
@@ -291,6 +280,7 @@ void world_run(uint64_t seed, FILE *trace, struct tallies *sum) {
         }
     }
     close_world(w);
-    settle_tallies(w, hash, sum);
+    w->tallies.event_count = w->event_count;
+    tally_add_seed(sum, &w->tallies, hash);
     free(w);
 }

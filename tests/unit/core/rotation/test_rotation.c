@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The format of a generation's entry, and each rule and limit of core/rotation. The simulator covers their
+ * interleavings. */
+#include "base/hex.h"
+#include "crypto/keccak.h"
+#include "rotation/rotation.h"
+#include "test.h"
+
+#define SECRET_COUNT 256
+
+/* Secret i consists of the byte i. Secret 0 is the root. */
+static uint8_t secrets[SECRET_COUNT][GENERATION_SECRET_BYTES];
+static uint8_t hashes[SECRET_COUNT][GENERATION_HASH_BYTES];
+
+struct node {
+    struct rotation r;
+    bool has[SECRET_COUNT];
+    int space; /* In the vault. */
+};
+static struct node a;
+static struct node b;
+static struct generation_list chain;
+static struct generation_list lineage;
+static struct rotation_report report;
+static struct status why;
+
+static size_t index_of(const uint8_t *hash) {
+    size_t i = 0;
+    while (i + 1 < SECRET_COUNT && !generation_hash_equal(hashes[i], hash)) {
+        i++;
+    }
+    return i;
+}
+
+static bool add_cb(void *ctx, const uint8_t secret[static GENERATION_SECRET_BYTES]) {
+    struct node *node = ctx;
+    assert_false(node->has[secret[0]]);
+    node->has[secret[0]] = node->space > 0;
+    node->space -= node->space > 0 ? 1 : 0;
+    return node->has[secret[0]];
+}
+
+static void drop_cb(void *ctx, const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    struct node *node = ctx;
+    assert_true(node->has[index_of(hash)]);
+    node->has[index_of(hash)] = false;
+    node->space++;
+}
+
+static bool copy_cb(void *ctx, const uint8_t hash[static GENERATION_HASH_BYTES],
+                    uint8_t out[static GENERATION_SECRET_BYTES]) {
+    const struct node *node = ctx;
+    memcpy(out, secrets[index_of(hash)], GENERATION_SECRET_BYTES);
+    return node->has[index_of(hash)];
+}
+
+static void start(struct node *node) {
+    const struct rotation_vault vault = { add_cb, drop_cb, copy_cb, node };
+    memset(node->has, 0, sizeof(node->has));
+    node->has[0] = true;
+    node->space = SECRET_COUNT;
+    rotation_init(&node->r, &vault, hashes[0]);
+}
+
+/* Node a is complete; node b has not read the chain. */
+static int setup(void **state) {
+    (void)state;
+    for (size_t i = 0; i < SECRET_COUNT; i++) {
+        memset(secrets[i], (int)i, sizeof(secrets[i]));
+        keccak256((struct span){ secrets[i], sizeof(secrets[i]) }, hashes[i]);
+    }
+    chain.count = 0;
+    start(&a);
+    start(&b);
+    rotation_note_chain(&a.r, &chain);
+    return 0;
+}
+
+static void make_ready(struct node *node, size_t secret) {
+    const struct rotation_progress all = { .voter_count = 1, .holder_count = 1 };
+    rotation_note_progress(&node->r, hashes[secret], &all);
+}
+
+static void append(const struct node *node, size_t secret) {
+    const struct rotation_held *held = rotation_report_holds(&node->r.own, hashes[secret]);
+    assert_non_null(held);
+    chain.at[chain.count++] = held->entry;
+}
+
+static void rotate(struct node *node, size_t secret) {
+    assert_ok(rotation_prepare(&node->r, (uint32_t)chain.count + 1, secrets[secret], &why));
+    make_ready(node, secret);
+    append(node, secret);
+    rotation_note_chain(&node->r, &chain);
+    assert_int_equal(rotation_newest(&node->r), chain.count);
+}
+
+/* One poll of `from`, with one fetch. */
+static void ask(struct node *node, const struct node *from) {
+    rotation_report(&from->r, &report);
+    rotation_hear(&node->r, &report);
+    const struct rotation_held *wanted = rotation_wanted(&node->r, &report);
+    if (wanted != NULL) {
+        assert_ok(rotation_take(&node->r, &report, secrets[index_of(wanted->entry.hash)]));
+        rotation_hear(&node->r, &report);
+    }
+}
+
+/* The vector of docs/reference/generations.md, computed with Python's hmac module. */
+static void test_entry(void **state) {
+    (void)state;
+    uint8_t bytes[2 * GENERATION_SECRET_BYTES];
+    for (size_t i = 0; i < sizeof(bytes); i++) {
+        bytes[i] = (uint8_t)i;
+    }
+    const uint8_t *secret = bytes + GENERATION_SECRET_BYTES;
+    struct generation_entry entry;
+    char text[HEX_TEXT_BYTES(GENERATION_SECRET_BYTES)];
+    uint8_t parent[GENERATION_SECRET_BYTES];
+    assert_ok(generation_wrap(3, secret, bytes, &entry));
+    hex_encode((struct span){ entry.encrypted_parent, sizeof(entry.encrypted_parent) }, text);
+    assert_string_equal(text, "899df263f35682db28fb5a5f8a49a28d5b9aabe90272f2d98aee92132e417e5d");
+    assert_ok(generation_unwrap(&entry, secret, parent));
+    assert_memory_equal(parent, bytes, sizeof(parent));
+
+    assert_err(generation_unwrap(&entry, bytes, parent), BAD_AUTH);
+    entry.number = 4;
+    assert_err(generation_unwrap(&entry, secret, parent), BAD_AUTH);
+    assert_memory_equal(parent, secrets[0], sizeof(parent));
+    assert_err(generation_wrap(0, secret, bytes, &entry), INVALID);
+    assert_err(generation_wrap(GENERATION_MAX + 1, secret, bytes, &entry), INVALID);
+    assert_err(generation_wrap(1, secret, secret, &entry), INVALID);
+}
+
+static void test_use_needs_voters_custodians_and_chain(void **state) {
+    (void)state;
+    static const struct rotation_progress too_little[] = { { 0, 0, 0, 0 },
+                                                           { 3, 2, 2, 2 },
+                                                           { 3, 3, 2, 1 } };
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    assert_ok(rotation_prepare(&a.r, 1, secrets[2], &why));
+    assert_false(a.has[2]);
+    append(&a, 1);
+    rotation_note_chain(&a.r, &chain);
+    for (size_t i = 0; i < TEST_ROWS(too_little); i++) {
+        rotation_note_progress(&a.r, hashes[1], &too_little[i]);
+        assert_null(rotation_hash(&a.r, 1));
+    }
+    assert_err(rotation_prepare(&a.r, 2, secrets[2], &why), INVALID);
+    assert_err(rotation_abandon(&a.r, hashes[1], &why), INVALID);
+    rotation_note_progress(&a.r, hashes[1], &(struct rotation_progress){ 3, 3, 2, 2 });
+    assert_memory_equal(rotation_hash(&a.r, 1), hashes[1], GENERATION_HASH_BYTES);
+    assert_null(rotation_pending(&a.r));
+}
+
+static void test_prepare_is_refused(void **state) {
+    (void)state;
+    assert_err(rotation_prepare(&b.r, 1, secrets[1], &why), UNAVAILABLE);
+    assert_err(rotation_prepare(&a.r, 2, secrets[1], &why), INVALID);
+    assert_string_equal(why.text, "the next generation is 1, not 2");
+    assert_err(rotation_prepare(&a.r, 1, secrets[0], &why), CRYPTO);
+    a.space = 0;
+    assert_err(rotation_prepare(&a.r, 1, secrets[1], &why), QUOTA);
+    a.has[0] = false;
+    assert_err(rotation_prepare(&a.r, 1, secrets[1], &why), UNAVAILABLE);
+    assert_null(rotation_pending(&a.r));
+    assert_err(rotation_abandon(&a.r, hashes[1], &why), NOT_FOUND);
+}
+
+static void test_wrong_entries_leave_a_gap(void **state) {
+    (void)state;
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    make_ready(&a, 1);
+    append(&a, 1);
+    chain.at[0].encrypted_parent[0] ^= 1;
+    chain.at[chain.count++] = (struct generation_entry){ 2, { 1 }, { 2 }, { 3 } };
+    rotation_note_chain(&a.r, &chain);
+    assert_false(a.has[1]);
+    assert_int_equal(rotation_first_missing(&a.r), 1);
+    assert_false(rotation_is_missing(&a.r, 2)); /* It does not descend from the root. */
+    assert_err(rotation_prepare(&a.r, 3, secrets[3], &why), INVALID);
+
+    rotation_note_chain(&b.r, &chain);
+    assert_false(b.r.own.is_complete);
+    ask(&b, &a);
+    assert_true(b.r.own.is_complete);
+    assert_err(rotation_skip(&b.r, 1, hashes[2], &why), NOT_FOUND);
+    assert_err(rotation_skip(&b.r, 3, hashes[1], &why), NOT_FOUND);
+    assert_ok(rotation_skip(&b.r, 1, hashes[1], &why));
+    ask(&a, &b);
+    rotate(&a, 3);
+    assert_null(rotation_hash(&a.r, 1));
+    assert_int_equal(rotation_first_detached(&a.r), 0);
+}
+
+static void test_abandoned_secrets_are_bounded(void **state) {
+    (void)state;
+    const size_t last = 2 * ROTATION_PREPARED_COUNT_MAX;
+    for (size_t i = 1; i <= last; i++) {
+        assert_ok(rotation_prepare(&a.r, 1, secrets[i], &why));
+        make_ready(&a, 1);
+        assert_ok(rotation_abandon(&a.r, hashes[i], &why));
+        assert_null(rotation_pending(&a.r));
+    }
+    assert_int_equal(a.r.own.held_count, ROTATION_PREPARED_COUNT_MAX);
+    rotation_note_chain(&b.r, &chain);
+    ask(&b, &a);
+    assert_int_equal(b.r.own.held_count, 0);
+
+    /* The owner appends the one that was ready, after all. */
+    append(&a, 1);
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_newest(&a.r), 1);
+    assert_int_equal(a.space, SECRET_COUNT - 1);
+}
+
+static void test_the_last_generation(void **state) {
+    (void)state;
+    for (size_t i = 1; i <= GENERATION_MAX; i++) {
+        rotate(&a, i);
+    }
+    assert_err(rotation_prepare(&a.r, GENERATION_MAX + 1, secrets[200], &why), QUOTA);
+    assert_true(rotation_lineage(&a.r, hashes[GENERATION_MAX], &lineage));
+    assert_int_equal(lineage.count, GENERATION_MAX);
+    assert_memory_equal(lineage.at, chain.at, sizeof(chain.at));
+    assert_false(rotation_lineage(&a.r, hashes[200], &lineage));
+
+    /* One fetch brings all generations, or none. */
+    rotation_note_chain(&b.r, &chain);
+    rotation_report(&a.r, &report);
+    b.space = GENERATION_MAX - 1;
+    assert_err(rotation_take(&b.r, &report, secrets[GENERATION_MAX]), QUOTA);
+    assert_int_equal(b.r.own.held_count, 0);
+    b.space++;
+    report.held[0].entry.encrypted_parent[0] ^= 1;
+    assert_err(rotation_take(&b.r, &report, secrets[GENERATION_MAX]), BAD_AUTH);
+    assert_false(b.r.own.is_complete);
+    ask(&b, &a);
+    assert_int_equal(rotation_newest(&b.r), GENERATION_MAX);
+    assert_true(b.r.own.is_complete);
+    rotation_close(&b.r);
+    assert_int_equal(b.space, GENERATION_MAX);
+}
+
+static void test_recovery(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    rotate(&a, 2);
+    assert_ok(rotation_recover(&b.r, &chain, secrets[1]));
+    rotation_note_chain(&b.r, &chain);
+    assert_int_equal(rotation_newest(&b.r), 1);
+    assert_false(b.r.own.is_complete);
+
+    /* Shares of a generation that was never appended bring back only its ancestors. */
+    assert_ok(rotation_prepare(&a.r, 3, secrets[3], &why));
+    assert_true(rotation_lineage(&a.r, hashes[3], &lineage));
+    assert_err(rotation_recover(&b.r, &chain, secrets[3]), BAD_AUTH);
+    assert_ok(rotation_recover(&b.r, &lineage, secrets[3]));
+    rotation_report(&b.r, &report);
+    assert_int_equal(report.held_count, 1);
+    rotation_note_chain(&b.r, &chain);
+    assert_int_equal(rotation_newest(&b.r), 2);
+    assert_true(b.r.own.is_complete);
+    assert_false(b.has[3]);
+}
+
+static void test_reorganization_drops_nothing(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    chain.count = 0;
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_newest(&a.r), 1);
+    assert_int_equal(rotation_first_detached(&a.r), 1);
+    assert_err(rotation_prepare(&a.r, 1, secrets[2], &why), INVALID);
+    rotation_note_chain(&b.r, &chain);
+    ask(&b, &a);
+    assert_true(b.has[1]);
+    assert_int_equal(rotation_newest(&b.r), 0);
+}
+
+static void test_skipped_generation_returns(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    rotation_note_chain(&b.r, &chain);
+    assert_ok(rotation_skip(&b.r, 1, hashes[1], &why));
+    rotate(&b, 2);
+    ask(&b, &a);
+    assert_non_null(rotation_hash(&b.r, 1));
+    assert_int_equal(rotation_newest(&b.r), 2);
+    assert_int_equal(rotation_first_detached(&b.r), 1);
+}
+
+static void test_another_root_is_ignored(void **state) {
+    (void)state;
+    rotate(&a, 1);
+    rotation_note_chain(&b.r, &chain);
+    rotation_report(&a.r, &report);
+    report.root[0] ^= 1;
+    report.held_count = 0;
+    rotation_hear(&b.r, &report);
+    assert_false(b.r.own.is_complete);
+    report.held_count = 1;
+    assert_null(rotation_wanted(&b.r, &report));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_entry, setup),
+        cmocka_unit_test_setup(test_use_needs_voters_custodians_and_chain, setup),
+        cmocka_unit_test_setup(test_prepare_is_refused, setup),
+        cmocka_unit_test_setup(test_wrong_entries_leave_a_gap, setup),
+        cmocka_unit_test_setup(test_abandoned_secrets_are_bounded, setup),
+        cmocka_unit_test_setup(test_the_last_generation, setup),
+        cmocka_unit_test_setup(test_recovery, setup),
+        cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
+        cmocka_unit_test_setup(test_skipped_generation_returns, setup),
+        cmocka_unit_test_setup(test_another_root_is_ignored, setup),
+    };
+    return cmocka_run_group_tests_name("rotation", tests, NULL, NULL);
+}
