@@ -23,6 +23,15 @@ static bool is_used(const struct rotation *r, const uint8_t *hash) {
     return held != NULL ? held->is_used : generation_hash_equal(hash, r->own.root);
 }
 
+static bool has_provisional(const struct rotation *r) {
+    for (size_t i = 0; i < r->own.held_count; i++) {
+        if (r->own.held[i].is_provisional) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A ready generation may be in use elsewhere, so it stays until its number is taken. One that is not ready
  * must extend the newest generation: holding it is this node's vote for it. */
 bool rotation_is_viable(const struct rotation *r, const struct rotation_held *held) {
@@ -48,10 +57,7 @@ void rotation_settle(struct rotation *r) {
         }
     }
     if (!r->own.is_complete && r->has_chain && rotation_first_missing(r) == 0) {
-        r->own.is_complete = true;
-        for (size_t i = 0; i < r->own.held_count; i++) {
-            r->own.is_complete = r->own.is_complete && !r->own.held[i].is_provisional;
-        }
+        r->own.is_complete = !has_provisional(r);
     }
 }
 
@@ -172,7 +178,8 @@ void rotation_note_progress(struct rotation *r, const uint8_t hash[static GENERA
 static RC check_next(const struct rotation *r, uint32_t number, struct status *why) {
     const uint32_t missing = rotation_first_missing(r);
     const uint32_t newest = rotation_newest(r);
-    if (!r->own.is_complete) {
+    /* A provisional generation may be about to become the parent. */
+    if (!r->own.is_complete || has_provisional(r)) {
         return FAIL(why, UNAVAILABLE, "this node does not have all generations yet");
     }
     if (missing != 0) {
