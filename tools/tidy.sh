@@ -28,7 +28,7 @@ ban "${word}(strncpy|strtod|strtof|scanf|sscanf|fscanf|system|popen|mktemp|tmpna
 ban "$word(localtime|gmtime|asctime|ctime|inet_ntoa|gethostbyname|getservbyname|getpw(nam|uid)|ttyname|setenv|putenv)\(" \
     'not safe with threads' src tools
 ban "$word(memcmp|bcmp)\(" 'secret_equal for secrets, span_equal for public bytes' \
-    src/core src/lib/base/auth_* src/node/{app,cluster,keys,pages,recovery,service} src/client/{agent,libnovakms,options} \
+    src/core src/lib/base/auth_* src/node/{app,audit,cluster,keys,pages,recovery,service} src/client/{agent,libnovakms,options} \
     src/lib/{crypto,ethereum,http,identity,net,odyn,platform,registry,rpc,wire}
 ban '^ {16,}(if|for|while|switch|do) ' 'nesting: at most 3 levels in a function' src tools
 ban 'goto ' 'AUTO and early returns replace goto' src

@@ -85,7 +85,7 @@ _novakmsctl() {
         fi
         ;;
     --scope)
-        mapfile -t COMPREPLY < <(compgen -W "secrets keys secrets,keys" -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W "secrets keys secrets,keys audit rotation" -- "$word")
         return
         ;;
     recovery)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The permit command, and the format of its file: the expiry in Unix seconds, for an application
+/* The permit command, and the format of its file: the expiry in Unix seconds, except for backups
  * the scope, and the signature in hex, separated by spaces. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -43,7 +43,7 @@ static RC parse_permission(struct writer *buffer, struct span text, struct ctl_s
     return OK;
 }
 
-bool ctl_read_permission(const char *path, bool is_for_app, struct ctl_signed *out) {
+bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out) {
     uint8_t bytes[FILE_BYTES_MAX];
     struct writer buffer = { bytes, 0, sizeof(bytes) };
     struct span text = SPAN_EMPTY;
@@ -58,11 +58,11 @@ bool ctl_read_permission(const char *path, bool is_for_app, struct ctl_signed *o
                      path);
         return false;
     }
-    if ((out->scope != 0) != is_for_app) {
+    if ((out->scope != 0) != has_scope) {
         ctl_complain("%s is a permission for %s; this command needs one that `novakmsctl permit` "
-                     "wrote %s --app-id.",
-                     path, is_for_app ? "backups" : "an application",
-                     is_for_app ? "with" : "without");
+                     "wrote %s --scope.",
+                     path, has_scope ? "backups" : permission_scope_name(out->scope),
+                     has_scope ? "with" : "without");
         return false;
     }
     return true;
@@ -122,17 +122,19 @@ static bool read_terms(const struct ctl_options *o, struct permission *out) {
                out->until_unix_s - now_unix_s > PERMISSION_S_MAX) {
         ctl_complain("--until must be a time in Unix seconds within the next 90 days.");
     } else if (o->app_id != 0 && o->scope == 0) {
-        ctl_complain("--app-id needs --scope secrets, keys or secrets,keys.");
+        ctl_complain("--app-id needs --scope with one or more of secrets, keys and audit.");
+    } else if (o->app_id != 0 && (o->scope & ~PERMISSION_OF_APP) != 0) {
+        ctl_complain("--scope rotation is for the whole cluster; leave out --app-id.");
     } else {
         return true;
     }
     return false;
 }
 
-/* Finds the application that the permission is for. For backups, it only sets kms_registry. */
+/* Finds the application that the permission is for. For the cluster, it only sets kms_registry. */
 static enum ctl_exit find_subject(const struct ctl_options *o, struct novakms *client,
                                   struct ctl_app *out) {
-    if (o->scope != 0) {
+    if (o->app_id != 0 || (o->scope & ~PERMISSION_OF_CLUSTER) != 0) {
         return ctl_app_find(o, client, out);
     }
     struct backup_claim claim = { 0 };

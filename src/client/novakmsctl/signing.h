@@ -12,15 +12,15 @@
 struct ctl_signed {
     uint8_t bytes[REGISTRY_SIGNATURE_BYTES_MAX];
     Novakms__V1__SignedUntil message;
-    unsigned scope; /* Of a permission for an application; 0 for backups. */
+    unsigned scope; /* Of a permission; 0 for backups. */
 };
 /* Points the message at the first len bytes of out->bytes. */
 void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s);
 /* Reads --signature. Returns false after an error message. */
 bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out);
-/* Reads a file for --permission, which must be for an application if is_for_app, and otherwise for backups.
+/* Reads a file for --permission, which must have a scope if has_scope, and otherwise be for backups.
  * Returns false after an error message. */
-bool ctl_read_permission(const char *path, bool is_for_app, struct ctl_signed *out);
+bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out);
 /* Signs a text with the key of --identity or, with --dev-dir, the development node's key. */
 enum ctl_exit ctl_sign_text(const struct ctl_options *o, const char *text, uint64_t until_unix_s,
                             struct ctl_signed *out);

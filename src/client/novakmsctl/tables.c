@@ -70,8 +70,7 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
                       "Restore a whole backup after a recovery, or some or all KEYs of one "
                       "application." },
     [CTL_PERMIT] = { "permit", "WALLET", 1, 1,
-                     "Let a wallet take backups, or act for an application's owner, for 90 days at "
-                     "most." },
+                     "Let a wallet take backups, or act for an owner, for 90 days at most." },
     [CTL_RECOVERY_STATUS] = { "recovery status", "", 0, 0,
                               "Show the custodians and the progress of a recovery." },
     [CTL_RECOVERY_FETCH] = { "recovery fetch", "", 0, 0,
@@ -275,9 +274,10 @@ const struct cli_option ctl_option_rows[] = {
       cli_parse_u64, FIELD(app_id), "a number from 1 to 18446744073709551615",
       "The application. restore: only its keys, in a cluster that serves data. public-key: its "
       "published key, without an identity. key, secret, permit: act as its owner or a delegate." },
-    { "scope", "secrets,keys", NULL, BIT(PERMIT), parse_scope, FIELD(scope),
-      "secrets, keys or secrets,keys",
-      "What the wallet may manage for --app-id. Without it, the wallet may take backups." },
+    { "scope", "SCOPE,...", NULL, BIT(PERMIT), parse_scope, FIELD(scope),
+      "some of secrets, keys and audit, or some of audit and rotation",
+      "What the wallet may do: secrets, keys or audit for --app-id; audit or rotation for the "
+      "cluster. Without it, the wallet may take backups." },
     { "show-text", NULL, NULL, AS_OWNER, parse_flag, FIELD(show_text), "",
       "Only show the text to sign with another program." },
     { "issued", "N", NULL, AS_OWNER, cli_parse_u64, FIELD(issued_unix_ms),

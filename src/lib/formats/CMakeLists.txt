@@ -1,4 +1,5 @@
 nova_module(formats
-  SOURCES backup.c backup_claim.c backup_file.c env_file.c owner_claim.c permission.c public_key.c
+  SOURCES audit_kind.c
+    backup.c backup_claim.c backup_file.c env_file.c owner_claim.c permission.c public_key.c
     public_key_json.c public_key_sign.c rotation_claim.c share_text.c
   MODULES crypto base)

@@ -13,25 +13,45 @@
 /* ---- Permissions ---- */
 
 const char *permission_scope_name(unsigned scope) {
-    static const char *const names[] = { "", "secrets", "keys", "secrets+keys" };
-    ASSERT(scope < sizeof(names) / sizeof(names[0]));
+    static const char *const names[] = { "",
+                                         "secrets",
+                                         "keys",
+                                         "secrets+keys",
+                                         "audit",
+                                         "secrets+audit",
+                                         "keys+audit",
+                                         "secrets+keys+audit",
+                                         [PERMISSION_ROTATION] = "rotation",
+                                         [PERMISSION_OF_CLUSTER] = "audit+rotation" };
+    ASSERT(scope < sizeof(names) / sizeof(names[0]) && names[scope] != NULL);
     return names[scope];
+}
+
+/* Returns 0 for an unknown word. */
+static unsigned scope_bit(struct span word) {
+    unsigned bit = PERMISSION_ROTATION;
+    while (bit != 0 && !text_is(word, permission_scope_name(bit))) {
+        bit >>= 1;
+    }
+    return bit;
 }
 
 RC permission_scope_read(struct span text, unsigned *out) {
     size_t start = 0;
+    unsigned scope = 0;
     *out = 0;
     ENSURE(text.len > 0, MALFORMED);
     for (size_t i = 0; i <= text.len; i++) {
         if (i < text.len && text.ptr[i] != '+' && text.ptr[i] != ',') {
             continue;
         }
-        const struct span word = text_trim((struct span){ text.ptr + start, i - start });
-        const bool is_secrets = text_is(word, permission_scope_name(PERMISSION_SECRETS));
-        ENSURE(is_secrets || text_is(word, permission_scope_name(PERMISSION_KEYS)), MALFORMED);
-        *out |= is_secrets ? PERMISSION_SECRETS : PERMISSION_KEYS;
+        const unsigned bit = scope_bit(text_trim((struct span){ text.ptr + start, i - start }));
+        ENSURE(bit != 0, MALFORMED);
+        scope |= bit;
         start = i + 1;
     }
+    ENSURE((scope & ~PERMISSION_OF_APP) == 0 || (scope & ~PERMISSION_OF_CLUSTER) == 0, MALFORMED);
+    *out = scope;
     return OK;
 }
 
@@ -40,14 +60,18 @@ const char *permission_text(const struct permission *permission,
     char registry[WALLET_TEXT_BYTES];
     char delegate[WALLET_TEXT_BYTES];
     char scope[SCOPE_BYTES] = "";
+    const char *subject = "Backup";
     if (permission->app_id != 0) {
+        subject = "App";
         (void)snprintf(scope, sizeof(scope), ":app=%" PRIu64 ":scope=%s", permission->app_id,
                        permission_scope_name(permission->scope));
+    } else if (permission->scope != 0) {
+        subject = "Cluster";
+        (void)snprintf(scope, sizeof(scope), ":scope=%s", permission_scope_name(permission->scope));
     }
     int len = snprintf(
         text, PERMISSION_TEXT_BYTES, "NovaKMS:%sPermission:v1:%" PRIu64 ":%s:%s%s:%" PRIu64,
-        permission->app_id == 0 ? "Backup" : "App", permission->chain_id,
-        wallet_format(&permission->kms_registry, registry),
+        subject, permission->chain_id, wallet_format(&permission->kms_registry, registry),
         wallet_format(&permission->delegate, delegate), scope, permission->until_unix_s);
     ASSERT(len > 0 && len < PERMISSION_TEXT_BYTES);
     return text;
@@ -74,6 +98,24 @@ static RC check_date(const char *what, uint64_t until_unix_s, uint64_t span_s_ma
     if (until_unix_s - judge->now_unix_s > span_s_max) {
         return FAIL(why, DENIED, "%s: must expire within %" PRIu64 " days", what,
                     span_s_max / 86400);
+    }
+    return OK;
+}
+
+RC pass_read_scope(struct pass *pass, struct span scope, struct status *why) {
+    if (pass->permission.signature.len > 0 &&
+        permission_scope_read(scope, &pass->scope).err != E_OK) {
+        return FAIL(why, INVALID,
+                    "scope: must be that of the permission, such as keys or secrets+keys");
+    }
+    return OK;
+}
+
+RC pass_check_scope(const struct pass *pass, const struct wallet *delegate, unsigned needed,
+                    struct status *why) {
+    if (!wallet_is_zero(delegate) && (pass->scope & needed) == 0) {
+        return FAIL(why, DENIED, "permission: its scope is %s, and this call needs %s",
+                    permission_scope_name(pass->scope), permission_scope_name(needed));
     }
     return OK;
 }

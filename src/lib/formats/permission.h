@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Authorizes what people, rather than enclaves, may do. A request carries a signature of a one-line
  * personal message (EIP-191). The signer is an owner, or a delegate to whom that owner has given a
- * permission. The owner is KMSRegistry's for backups, and an application's for its secrets and keys.
- * docs/reference/permissions.md lists the texts. No program signs such a text on behalf of an
+ * permission. The owner is KMSRegistry's for backups, rotations and the cluster's audit log, and an
+ * application's for its secrets, keys and audit log. docs/reference/permissions.md lists the texts. No program signs such a text on behalf of an
  * unauthenticated client (identity/signer.h). Pure, any thread. */
 #pragma once
 
@@ -14,26 +14,31 @@
 
 /* ---- Permissions ---- */
 
-/* The bits of an application's scope. */
+/* The bits of a scope. */
 #define PERMISSION_SECRETS 1u
 #define PERMISSION_KEYS 2u
+#define PERMISSION_AUDIT 4u
+#define PERMISSION_ROTATION 8u
+/* What an application's owner can delegate, and what KMSRegistry's owner can. */
+#define PERMISSION_OF_APP (PERMISSION_SECRETS | PERMISSION_KEYS | PERMISSION_AUDIT)
+#define PERMISSION_OF_CLUSTER (PERMISSION_AUDIT | PERMISSION_ROTATION)
 
 struct permission {
     uint64_t chain_id;
     struct wallet kms_registry;
     struct wallet delegate;
-    uint64_t app_id; /* 0: the permission to take backups, which has no scope. */
-    unsigned scope;
+    uint64_t app_id; /* 0: KMSRegistry's owner signs. */
+    unsigned scope;  /* 0, with an app_id of 0: the permission to take backups, and nothing else. */
     uint64_t until_unix_s;
 };
 #define PERMISSION_TEXT_BYTES 256
 /* Writes the text that the owner signs, and a NUL. Returns text. */
 const char *permission_text(const struct permission *permission,
                             char text[static PERMISSION_TEXT_BYTES]);
-/* Returns a static string: "secrets", "keys", "secrets+keys", or "" for no scope. */
+/* Returns a static string, such as "keys" or "secrets+keys+audit", or "" for no scope. */
 const char *permission_scope_name(unsigned scope);
 /* Parses such a name. Its words may have any order and letter case, and commas may separate them.
- * MALFORMED, also for an empty text. */
+ * MALFORMED, also for an empty text and for a scope that no one owner can delegate. */
 RC permission_scope_read(struct span text, unsigned *out);
 
 /* ---- Checking a request ---- */
@@ -59,6 +64,12 @@ struct pass_judge {
     RC (*check_owner)(void *ctx, struct span text, struct span signature, struct status *why);
     void *ctx;
 };
+/* Sets pass->scope from a request's field, if the pass has a permission. INVALID with *why. */
+RC pass_read_scope(struct pass *pass, struct span scope, struct status *why);
+/* After pass_check: checks that the signer is the owner, or a delegate with the scope `needed`. DENIED with
+ * *why. */
+RC pass_check_scope(const struct pass *pass, const struct wallet *delegate, unsigned needed,
+                    struct status *why);
 /* Checks that a signature has not expired, and expires within PASS_S_MAX. DENIED with *why. */
 RC pass_check_expiry(const struct pass_signed *given, const struct pass_judge *judge,
                      struct status *why);

@@ -42,7 +42,7 @@ endif()
 nova_module(app
   SOURCES args.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
     watch.c ${build_sources}
-  MODULES ${legacy_modules} pages platform http recovery cluster service rpc net registry odyn identity backup keys auth bootstrap consensus replica store
+  MODULES ${legacy_modules} pages platform http recovery cluster service rpc net registry odyn identity backup keys audit auth bootstrap consensus replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 if(NOVA_KMS_PRODUCTION)

@@ -6,5 +6,5 @@ nova_module(service
     key_cipher.c key_record.c key_sign.c key_use.c lease.c named_keys.c owner_service.c
     records.c secrets.c turns.c
     status.c token.c waits.c wallet.c
-  MODULES rpc net registry backup keys auth consensus replica store formats crypto base
+  MODULES rpc net registry backup keys audit auth consensus replica store formats crypto base
   LIBRARIES gen_protobuf_c Uv::Uv Threads::Threads)

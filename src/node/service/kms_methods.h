@@ -37,6 +37,9 @@
 /* The total length of a batch's keys. That much occupies a worker for a few milliseconds. */
 #define SERVICE_BATCH_KEY_BYTES_MAX 32768u
 
+struct audit;         /* audit/audit.h */
+struct audit_counter; /* audit/counter.h */
+
 /* Set up before the workers start, unchanged while they run. */
 struct service_shared {
     struct service_kv *kv;
@@ -58,6 +61,7 @@ struct service_shared {
     uint64_t value_bytes_max;
     uint64_t read_wait_ms;
     struct service_durability_stats *durability_stats;
+    struct audit *audit; /* NULL: auditing is off. */
 };
 
 /* One worker's view. */
@@ -70,6 +74,7 @@ struct service_worker {
     struct keys_named *named;    /* NULL if the worker does not serve KeyService. */
     struct service_turns *turns; /* NULL: slow work runs at once. */
     struct service_lease lease;
+    struct audit_counter *counter;  /* NULL: calls are not audited. */
     void (*ask_members)(void *ctx); /* See struct service_kms_cfg. */
     void *ctx;
 };
@@ -104,6 +109,7 @@ struct service_record_call; /* service/records.c */
 struct service_call {
     const struct service_caller *caller; /* Borrowed. */
     struct arena *arena;                 /* Borrowed; lives until the response is sent. */
+    const char *method;                  /* Static; for the audit log. May be NULL. */
     uint64_t now_unix_ms;
     uint64_t deadline_at_ms; /* Monotonic. */
     size_t answer_bytes_max; /* Of the packed response. */

@@ -92,10 +92,7 @@ static RC check_signatures(struct owner_call *c, const Novakms__V1__OwnerAuthori
                            const struct pass_judge *judge, struct span text, unsigned scope) {
     struct pass pass = { .own = service_signed_of(in->pass),
                          .permission = service_signed_of(in->permission) };
-    if (pass.permission.signature.len > 0 &&
-        permission_scope_read(span_str(in->scope), &pass.scope).err != E_OK) {
-        return FAIL(&c->why, INVALID, "scope: must be secrets, keys or secrets+keys");
-    }
+    TRY(pass_read_scope(&pass, span_str(in->scope), &c->why));
     TRY(pass_check(&pass, text, judge, &c->signer, &c->why));
     if (wallet_is_zero(&c->signer) || wallet_equal(&c->signer, &c->app.owner.wallet)) {
         c->signer = c->app.owner.wallet;
@@ -104,11 +101,7 @@ static RC check_signatures(struct owner_call *c, const Novakms__V1__OwnerAuthori
     if (scope == 0) {
         return FAIL(&c->why, DENIED, "only the app's owner can enable a key, never a delegate");
     }
-    if ((pass.scope & scope) == 0) {
-        return FAIL(&c->why, DENIED, "permission: its scope is %s, and this call needs %s",
-                    permission_scope_name(pass.scope), permission_scope_name(scope));
-    }
-    return OK;
+    return pass_check_scope(&pass, &c->signer, scope, &c->why);
 }
 
 /* Completes the claim. The checks that need no read of the chain come first. */

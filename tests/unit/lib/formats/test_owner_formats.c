@@ -165,6 +165,14 @@ static void test_scopes(void **state) {
     assert_string_equal(permission_scope_name(scope), "secrets+keys");
     assert_ok(permission_scope_read(SPAN_LIT("keys"), &scope));
     assert_int_equal(scope, PERMISSION_KEYS);
+    assert_ok(permission_scope_read(SPAN_LIT("audit,secrets"), &scope));
+    assert_string_equal(permission_scope_name(scope), "secrets+audit");
+    assert_ok(permission_scope_read(SPAN_LIT("rotation,audit"), &scope));
+    const struct permission permission = { .chain_id = 1, .scope = scope, .until_unix_s = 2 };
+    assert_string_equal(permission_text(&permission, text),
+                        "NovaKMS:ClusterPermission:v1:1:0x0000000000000000000000000000000000000000:"
+                        "0x0000000000000000000000000000000000000000:scope=audit+rotation:2");
+    assert_err(permission_scope_read(SPAN_LIT("keys+rotation"), &scope), MALFORMED);
     assert_err(permission_scope_read(SPAN_LIT("keys+"), &scope), MALFORMED);
     assert_err(permission_scope_read(SPAN_LIT("all"), &scope), MALFORMED);
     assert_err(permission_scope_read(SPAN_EMPTY, &scope), MALFORMED);
