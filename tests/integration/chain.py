@@ -25,6 +25,7 @@ from harness import (CHAIN_ID, DEADLINE_S, ROOT, CallError, Closed, Conn, Wallet
 
 sys.path.append(str(ROOT / "tools/testbed"))
 import devnet_caddy  # noqa: E402
+from attestation_lib import NODE_ENVIRONMENT, image_of, measured_pcrs  # noqa: E402
 
 CONTRACTS = pathlib.Path(os.environ.get("NOVA_CONTRACTS_DIR", ROOT / "contracts"))
 ANVIL = CONTRACTS / "node_modules/.bin/anvil"
@@ -34,7 +35,14 @@ ETHER = 10 ** 18
 ZERO_ADDRESS = "0x" + "0" * 40
 ZERO_HASH = "0x" + "0" * 64
 MULTICALL = "0xcA11bde05977b3631167028862bE2a173976CA11"  # Of Multicall3, on every real chain.
-MEASUREMENT = b"\x07" * 32
+
+
+def measurement_of(image):
+    """The codeMeasurement of an odyn-sim with that image."""
+    return keccak256(measured_pcrs(image))
+
+
+MEASUREMENT = measurement_of(image_of(1))
 
 
 def check_built():
@@ -170,6 +178,7 @@ class Chain:
         return "0x" + keccak256(b"\xd6\x94" + bytes.fromhex(self.owner[2:]) + nonce)[12:].hex()
 
     def deploy(self):
+        self.measurements = {}  # Of the KMS app's versions after the first.
         self.apps = self.create("NovaAppRegistry")
         self.verifier = self.create("DevVerifier")
         self.kms = self.create("KMSRegistry", self.apps)
@@ -196,8 +205,15 @@ class Chain:
         return self.begin(self.apps, "enrollVersion(uint256,string,bytes32,string)", app, "v1",
                           B32(MEASUREMENT), "image")
 
+    def begin_enroll(self, version, image=None):
+        """Enrolls the KMS app's next version, whose number the caller knows."""
+        self.measurements[version] = measurement_of(image or image_of(version))
+        return self.begin(self.apps, "enrollVersion(uint256,string,bytes32,string)", KMS_APP,
+                          "v%d" % version, B32(self.measurements[version]), "image")
+
     def begin_register(self, wallet, app, url="", tee_pubkey=b"\x01", version=1):
-        proof = keccak256(MEASUREMENT + word(wallet) + keccak256(tee_pubkey))
+        measurement = self.measurements.get(version, MEASUREMENT) if app == KMS_APP else MEASUREMENT
+        proof = keccak256(measurement + word(wallet) + keccak256(tee_pubkey))
         return self.begin(self.apps,
                           "registerInstance(uint256,uint256,address,string,bytes,bytes)", app,
                           version, wallet, url, tee_pubkey, proof)
@@ -403,9 +419,10 @@ class WallClock:
 
 
 class Odyn:
-    """odyn-sim on a port that it keeps over a restart."""
+    """odyn-sim on a port that it keeps over a restart. Its PCRs are those of a version, or of an image."""
 
-    def __init__(self):
+    def __init__(self, version=1, image=None):
+        self.image = image or image_of(version)
         self.dir = tempfile.TemporaryDirectory(prefix="nova-odyn-")
         self.port = 0
         self.process = None
@@ -414,9 +431,9 @@ class Odyn:
     def start(self):
         with open(self.dir.name + "/log", "ab") as log:
             self.process = subprocess.Popen(
-                [program("odyn-sim"), "--key-file", self.dir.name + "/keys", "--port",
-                 str(self.port)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
-                env=plain_environment())
+                [program("odyn-sim"), "--key-file", self.dir.name + "/keys", "--port", str(self.port),
+                 "--image", self.image],
+                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=plain_environment())
         line = self.process.stdout.readline().decode()
         self.url = re.search(r"url=(\S+)", line).group(1)
         self.port = parse_address(self.url)[1]
@@ -463,7 +480,7 @@ class LiveNode:
             "KMS_NODE_TICK_SECONDS": "1", "REGISTRY_REFRESH_SECONDS": "1",
             "REGISTRY_CACHE_TTL_SECONDS": "60", "HEAD_STALL_SECONDS": "30",
             "KMS_GENERATIONS_ADDRESS": chain.generations}
-        self.env.update(env or {})
+        self.env.update({**NODE_ENVIRONMENT, **(env or {})})
         self.env = {name: value for name, value in self.env.items() if value is not None}
         self.process = None
         self.start()
@@ -644,12 +661,12 @@ class Cluster:
             self.close()
             raise
 
-    def admit(self, odyn):
+    def admit(self, odyn, version=1):
         """Funds and registers a member to be; gives what its node needs."""
         port = free_port()
         odyn.node_url = self.host.publish(port)
         self.chain.fund(odyn.wallet)
-        self.chain.begin_register(odyn.wallet, KMS_APP, odyn.node_url, odyn.tee_pubkey())
+        self.chain.begin_register(odyn.wallet, KMS_APP, odyn.node_url, odyn.tee_pubkey(), version)
         return {"NODE_URL": None, "NODE_HTTP_LISTEN": "127.0.0.1:%d" % port, **self.host.env}
 
     def close(self):

@@ -36,6 +36,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from wallets import Key, keccak256  # noqa: F401: others take it from here.
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tools/testbed"))
+from attestation_lib import CLIENT_ENVIRONMENT  # noqa: E402
+
 BUILD = pathlib.Path(os.environ.get("NOVA_BUILD_DIR", ROOT / "build")).resolve()
 DEADLINE_S = float(os.environ.get("NOVA_TEST_DEADLINE_SECONDS", "120"))
 CHAIN_ID = 84532
@@ -486,12 +489,11 @@ def fails(code, text=None):
 # --- nodes -------------------------------------------------------------------------------------------
 
 def plain_environment(extra=None):
-    """Ours, without what would configure a node or route its connections."""
+    """Ours, without what would configure a node or route its connections. Clients trust odyn-sim."""
     names = ("PATH", "HOME", "LANG", "LC_ALL", "TMPDIR", "ASAN_OPTIONS", "UBSAN_OPTIONS",
              "TSAN_OPTIONS", "LSAN_OPTIONS", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE")
     env = {n: os.environ[n] for n in names if n in os.environ}
-    env.update(extra or {})
-    return env
+    return {**env, **CLIENT_ENVIRONMENT, **(extra or {})}
 
 
 def without_locking(limit_bytes):

@@ -94,8 +94,7 @@ def test_the_nodes_own_proof_and_version(chain, make_live_node):
         reason = node.await_reason("version is REVOKED")
         with fails(UNAVAILABLE, reason):
             derive(kms)
-        chain.begin(chain.apps, "enrollVersion(uint256,string,bytes32,string)", KMS_APP, "v2",
-                    chains.B32(chains.MEASUREMENT), "image")
+        chain.begin_enroll(2, node.odyn.image)  # The running enclave is registered again.
         chain.begin(chain.apps, "stopInstance(address)", node.odyn.wallet)
         node.register(version=2)
         node.await_ready()

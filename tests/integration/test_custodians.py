@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from chain import (B32, KMS_APP, MEASUREMENT, SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, calldata,
+from chain import (B32, KMS_APP, SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, calldata,
                    derive, free_port)
 from harness import DEADLINE_S, ROOT, Wallet, plain_environment, program
 from test_recovery import Custodian, ctl, recovery_of, status_page
@@ -91,9 +91,8 @@ def cluster(chain: Chain) -> Iterator[Cluster]:
     assert "KMSRegistry: " + chain.kms in text
     secret_hash = bytes.fromhex(re.findall("secret-keccak256: (.*)", text)[0])
     founder = Wallet().text
-    for name in ("v2", "v3"):
-        chain.begin(chain.apps, "enrollVersion(uint256,string,bytes32,string)", KMS_APP, name,
-                    B32(MEASUREMENT), "image")
+    for version in (2, 3):
+        chain.begin_enroll(version)
     chain.begin_register(founder, KMS_APP)
     cluster = Cluster(chain, 0)
     chain.fund(founder)
@@ -107,7 +106,7 @@ def cluster(chain: Chain) -> Iterator[Cluster]:
 
 
 def register(cluster: Cluster, version: int) -> tuple[Odyn, dict[str, Any]]:
-    odyn, port = Odyn(), free_port()
+    odyn, port = Odyn(version), free_port()
     cluster.chain.begin_register(odyn.wallet, KMS_APP, cluster.host.publish(port), odyn.tee_pubkey(),
                                  version)
     return odyn, {"NODE_URL": None, "NODE_HTTP_LISTEN": "127.0.0.1:%d" % port, **cluster.host.env,

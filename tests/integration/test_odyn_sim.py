@@ -16,12 +16,14 @@ import time
 
 import ecdsa
 import pytest
+from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, utils
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from harness import DEADLINE_S, ROOT, eventually, keccak256, program, spki_der
+from attestation_lib import TEST_ROOT, measured_pcrs
 
 MIB = 1024 * 1024
 
@@ -334,18 +336,61 @@ def cbor(data, at=0):
     return (dict(zip(items[::2], items[1::2])) if major == 5 else items), at
 
 
+def certificates(doc):
+    return [x509.load_der_x509_certificate(der) for der in (*doc["cabundle"], doc["certificate"])]
+
+
 def document(data):
+    """Checks the signatures with OpenSSL, and returns the payload."""
     (protected, unprotected, body, signature), end = cbor(data)
     assert end == len(data)
     assert cbor(protected)[0] == {1: -35} and unprotected == {}
-    assert signature == bytes(96)  # Unsigned, and says so.
-    payload_, end = cbor(body)
-    assert end == len(body)
-    assert set(payload_) == {"module_id", "digest", "timestamp", "pcrs", "certificate", "cabundle",
-                             "public_key", "user_data", "nonce"}
+    is_indefinite = (body[0], body[-1]) == (0xbf, 0xff)
+    fields = b"\xa9" + body[1:-1] if is_indefinite else body
+    payload_, end = cbor(fields)
+    assert end == len(fields)
+    assert list(payload_) == ["module_id", "digest", "timestamp", "pcrs", "certificate", "cabundle",
+                              "public_key", "user_data", "nonce"]
     assert "development" in payload_["module_id"]
-    assert payload_["pcrs"] == {i: bytes(48) for i in range(16)}
+    assert hashlib.sha256(payload_["cabundle"][0]).hexdigest() == TEST_ROOT
+    chain, es384 = certificates(payload_), ec.ECDSA(hashes.SHA384())
+    for issuer, subject in zip([chain[0], *chain], chain):
+        assert subject.issuer == issuer.subject
+        issuer.public_key().verify(subject.signature, subject.tbs_certificate_bytes, es384)
+    signed = b"\x84\x6aSignature1\x44" + protected + b"\x40\x59" + len(body).to_bytes(2, "big") + body
+    r, s = int.from_bytes(signature[:48], "big"), int.from_bytes(signature[48:], "big")
+    chain[-1].public_key().verify(utils.encode_dss_signature(r, s), signed, es384)
     return payload_
+
+
+def attest(sim, path="/v1/attestation", **fields):
+    return sim.request("POST", path, json.dumps(fields))[2]
+
+
+def test_the_chain_has_the_shape_of_a_real_one(sim):
+    chain = certificates(document(attest(sim)))
+    assert [(c.not_valid_after - c.not_valid_before).total_seconds() for c in chain[1:]] == [
+        20 * 86400, 6 * 86400, 86400, 3 * 3600 + 3]
+    limits = [c.extensions.get_extension_for_class(x509.BasicConstraints).value for c in chain]
+    assert [(limit.ca, limit.path_length) for limit in limits] == [
+        (True, None), (True, 2), (True, 1), (True, 0), (False, None)]
+    name = chain[0].subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)[0].value
+    private = ec.derive_private_key(int(hashlib.sha384(name.encode()).hexdigest(), 16), ec.SECP384R1())
+    assert spki_der(private.public_key()) == spki_der(chain[0].public_key())
+    assert {attest(sim, nonce="%04d" % i)[-48] >= 0x80 for i in range(40)} == {False, True}  # High s.
+
+
+def test_attestation_options():
+    with Sim("--image", "other", "--pcr", "8=" + "ab" * 48, "--indefinite-map") as own:
+        data = attest(own)
+        pcrs = document(data)["pcrs"]
+        assert cbor(data)[0][2][0] == 0xbf
+        assert pcrs[0] + pcrs[1] + pcrs[2] == measured_pcrs("other") and pcrs[8] == b"\xab" * 48
+        own.post("/_sim/attestation", {"debug_mode": True})
+        assert document(attest(own))["pcrs"] == {**pcrs, 0: bytes(48), 1: bytes(48), 2: bytes(48)}
+        own.post("/_sim/attestation", {"replay": base64.b64encode(data).decode()})
+        assert attest(own, nonce="AAAA") == data
+        assert "fault must be" in own.refused("/_sim/attestation", {"fault": "other"})
 
 
 def test_attestation(sim):
@@ -365,7 +410,12 @@ def test_attestation_with_public_key(sim):
                            serialization.PublicFormat.SubjectPublicKeyInfo).decode()
     _, _, data = sim.request("POST", "/v1/attestation", json.dumps({"public_key": pem}))
     doc = document(data)
-    assert doc["public_key"] == spki_der(key)
+    assert doc["public_key"] == spki_der(key)[-65:]  # Only the point.
+    public = document(attest(sim, "/.well-known/attestation", public_key=pem,
+                             user_data={"z": 1, "eth_addr": "0x1", "a": {"eth_addr": "0x2"}}))
+    assert public["public_key"] == spki_der(public_key(sim))
+    assert public["user_data"].decode() == '{"a":{"eth_addr":"0x2"},"eth_addr":"%s","z":1}' % sim.wallet
+    assert sim.request("GET", "/.well-known/attestation")[0] == 405
     assert doc["nonce"] is None
     assert json.loads(doc["user_data"]) == {"eth_addr": sim.wallet}
 
@@ -374,8 +424,11 @@ def test_attestation_in_answers(sim):
     answer = sim.post("/v1/eth/sign", {"message": "x", "include_attestation": True})
     doc = document(base64.b64decode(answer["attestation"]))
     assert json.loads(doc["user_data"]) == {"eth_addr": sim.wallet}
+    assert doc["nonce"] == keccak256(b"\x19Ethereum Signed Message:\n1x")
+    assert serialization.load_der_public_key(doc["public_key"]).curve.name == "secp256k1"
     answer = sim.post("/v1/eth/sign-tx", {"include_attestation": True, "payload": BASE_TX})
-    document(base64.b64decode(answer["attestation"]))
+    assert "0x" + document(base64.b64decode(answer["attestation"]))["nonce"].hex() == answer[
+        "transaction_hash"]
 
 
 def test_attestation_refuses(sim):

@@ -193,7 +193,7 @@ class World:
             "from": wallet, "to": self.chain.kms, "data": data, "gas": hex(1_000_000)}))
 
     def start_node(self, version: int = 1, **env: str) -> Any:
-        odyn, port = chains.Odyn(), chains.free_port()
+        odyn, port = chains.Odyn(version), chains.free_port()
         self.chain.fund(odyn.wallet)
         self.enrol(odyn.wallet, odyn.tee_pubkey().hex(), port, version)
         self.nodes.append(chains.LiveNode(self.chain, odyn, {
@@ -441,8 +441,7 @@ def test_nothing_is_lost_unless_the_owner_accepts_it(world: World, tmp_path: pat
 
     # The old nodes have the secret, so the new one neither makes its own nor waits for custodians.
     (tmp_path / "custodians.txt").write_text(CUSTODIANS)
-    chain.run(chain.apps, "enrollVersion(uint256,string,bytes32,string)", chains.KMS_APP, "v2",
-              chains.B32(chains.MEASUREMENT), "image")
+    chain.wait(chain.begin_enroll(2))
     node = world.start_node(version=2, RECOVERY_CUSTODIANS=str(tmp_path / "custodians.txt"),
                             NODE_REQUIRE_TEE_KEY="false")
     node.await_reason("waiting for the member that holds a master secret")

@@ -107,7 +107,7 @@ class ProductionNode(LiveNode):
         return NODE
 
     def start(self):
-        for name in TRUST_ROOTS:
+        for name in (*TRUST_ROOTS, "ATTESTATION_ROOT_SHA256"):
             self.env.pop(name, None)
         super().start()
 

@@ -1,4 +1,10 @@
+if(NOT TARGET Nettle::Hogweed)
+  nova_pkg(Nettle::Hogweed hogweed)
+  nova_pkg(Gmp::Gmp gmp)
+endif()
 nova_program(odyn-sim
-  SOURCES api.c api_encryption.c api_eth.c api_sim.c attestation.c cbor.c main.c options.c server.c sim.c)
+  SOURCES api.c api_attestation.c api_encryption.c api_eth.c api_sim.c cbor.c main.c nsm.c options.c pki.c
+    server.c sim.c)
 target_link_libraries(odyn-sim
-  PRIVATE crypto base nova_warnings Jansson::Jansson Llhttp::Llhttp Uv::Uv)
+  PRIVATE crypto base nova_warnings Jansson::Jansson Llhttp::Llhttp Uv::Uv Nettle::Hogweed Nettle::Nettle
+    Gmp::Gmp)

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "attestation.h"
 #include "base/hex.h"
 #include "base/json.h"
 
@@ -21,6 +20,7 @@ static const struct route {
     { "/v1/eth/sign-tx", true, api_sign_tx },
     { "/v1/random", false, api_random },
     { "/v1/attestation", true, api_attestation },
+    { "/.well-known/attestation", true, api_public_attestation },
     { "/v1/encryption/public_key", false, api_public_key },
     { "/v1/encryption/encrypt", true, api_encrypt },
     { "/v1/encryption/decrypt", true, api_decrypt },
@@ -29,6 +29,7 @@ static const struct route {
     { "/_sim/clear", true, api_clear },
     { "/_sim/wallet", true, api_set_wallet },
     { "/_sim/encryption_key", true, api_set_key },
+    { "/_sim/attestation", true, api_set_attestation },
 };
 
 void api_reply_close(struct api_reply *reply) {
@@ -84,19 +85,6 @@ json_t *api_hex(struct span bytes) {
     json_t *value = json_string(text);
     free(text);
     return value;
-}
-
-json_t *api_attest(const struct sim *sim, bool wanted) {
-    if (!wanted) {
-        return json_null();
-    }
-    uint8_t bytes[ATTESTATION_BYTES_MAX];
-    struct writer w = { bytes, 0, sizeof(bytes) };
-    struct rc rc = attestation_write(sim, &(struct attestation_request){ .user_data = NULL }, &w);
-    ASSERT(rc.err == E_OK); /* Nothing of it is the caller's. */
-    char text[BASE64_TEXT_BYTES(ATTESTATION_BYTES_MAX)];
-    base64_encode(writer_span(&w), text);
-    return json_string(text);
 }
 
 bool api_take_text(const json_t *body, const char *name, struct span *out,

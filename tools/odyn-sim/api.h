@@ -17,6 +17,7 @@ struct api_reply {
     const char *content_type;
     uint8_t *body; /* api_reply_close(). */
     size_t body_len;
+    bool allows_any_origin; /* CORS. */
 };
 
 /* Answers a call of Odyn's, or one of odyn-sim's own under /_sim/. */
@@ -35,7 +36,8 @@ void api_json(struct api_reply *reply, json_t *value);
 /* A handler. body is NULL for a GET. */
 typedef void api_fn(struct sim *sim, const json_t *body, struct api_reply *reply);
 api_fn api_address, api_sign, api_sign_tx, api_random, api_attestation, api_public_key, api_encrypt,
-    api_decrypt, api_state, api_set_fault, api_clear, api_set_wallet, api_set_key;
+    api_decrypt, api_state, api_set_fault, api_clear, api_set_wallet, api_set_key,
+    api_public_attestation, api_set_attestation;
 
 /* Fields of a request. False when one is not as it must be: then reply says so, with 400. */
 bool api_take_text(const json_t *body, const char *name, struct span *out, struct api_reply *reply);
@@ -45,7 +47,8 @@ bool api_take_hex(const json_t *body, const char *name, size_t bytes_max, struct
 /* A flag that may be missing. */
 bool api_take_flag(const json_t *body, const char *name, bool *out, struct api_reply *reply);
 
-/* Base64 of an attestation that names the wallet, or JSON's null when it was not asked for. */
-json_t *api_attest(const struct sim *sim, bool wanted);
+/* Returns the base64 of a document whose nonce is the signed hash and whose key is the wallet's, or JSON's
+ * null unless it is wanted. NULL on error. */
+json_t *api_attest(struct sim *sim, bool wanted, const uint8_t hash[static KECCAK256_BYTES]);
 /* "0x" and hex, as a JSON string. */
 json_t *api_hex(struct span bytes);

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The P-384 key: its public half, the envelope, and attestation documents. */
+/* The P-384 key: its public half and the envelope. */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <mbedtls/base64.h>
-#include <mbedtls/pk.h>
-
 #include "api.h"
-#include "attestation.h"
 #include "base/hex.h"
 #include "crypto/random.h"
 
@@ -158,84 +154,4 @@ void api_decrypt(struct sim *sim, const json_t *body, struct api_reply *reply) {
     } else {
         open_sealed(sim, &in, reply);
     }
-}
-
-/* ---- Attestation ---- */
-
-static bool take_nonce(const json_t *body, struct writer *out, struct api_reply *reply) {
-    struct span text = SPAN_EMPTY;
-    const json_t *value = json_object_get(body, "nonce");
-    if (value == NULL || json_is_null(value)) {
-        return true;
-    }
-    if (!api_take_text(body, "nonce", &text, reply)) {
-        return false;
-    }
-    if (mbedtls_base64_decode(out->ptr, out->bytes, &out->len, text.ptr, text.len) != 0) {
-        api_text(reply, 400, "nonce must be base64 of at most %zu bytes", out->bytes);
-        return false;
-    }
-    return true;
-}
-
-/* PEM to the DER that goes into the document. */
-static bool pem_to_der(const char *pem, struct writer *out) {
-    AUTO(mbedtls_pk_free) mbedtls_pk_context pk;
-    mbedtls_pk_init(&pk);
-    if (mbedtls_pk_parse_public_key(&pk, (const unsigned char *)pem, strlen(pem) + 1) != 0) {
-        return false;
-    }
-    int len = mbedtls_pk_write_pubkey_der(&pk, out->ptr, out->bytes);
-    if (len <= 0) {
-        return false;
-    }
-    /* It is written at the end of the room. */
-    memmove(out->ptr, out->ptr + out->bytes - (size_t)len, (size_t)len);
-    out->len = (size_t)len;
-    return true;
-}
-
-static bool take_public_key(const json_t *body, struct writer *out, struct api_reply *reply) {
-    const json_t *value = json_object_get(body, "public_key");
-    if (value == NULL || json_is_null(value)) {
-        return true;
-    }
-    if (!json_is_string(value) || !pem_to_der(json_string_value(value), out)) {
-        api_text(reply, 400, "public_key must be a public key in PEM");
-        return false;
-    }
-    return true;
-}
-
-static bool take_user_data(const json_t *body, const json_t **out, struct api_reply *reply) {
-    *out = json_object_get(body, "user_data");
-    *out = json_is_null(*out) ? NULL : *out;
-    if (*out != NULL && !json_is_object(*out)) {
-        api_text(reply, 400, "user_data must be an object");
-        return false;
-    }
-    return true;
-}
-
-void api_attestation(struct sim *sim, const json_t *body, struct api_reply *reply) {
-    uint8_t nonce_bytes[ATTESTATION_NONCE_BYTES_MAX];
-    uint8_t key_bytes[ATTESTATION_KEY_BYTES_MAX];
-    struct writer nonce = { nonce_bytes, 0, sizeof(nonce_bytes) };
-    struct writer key = { key_bytes, 0, sizeof(key_bytes) };
-    struct attestation_request request = { .user_data = NULL };
-    if (!take_nonce(body, &nonce, reply) || !take_public_key(body, &key, reply) ||
-        !take_user_data(body, &request.user_data, reply)) {
-        return;
-    }
-    request.nonce = writer_span(&nonce);
-    request.public_key = writer_span(&key);
-    uint8_t bytes[ATTESTATION_BYTES_MAX];
-    struct writer w = { bytes, 0, sizeof(bytes) };
-    struct rc rc = attestation_write(sim, &request, &w);
-    if (rc.err != E_OK) {
-        api_text(reply, 400, "user_data must have at most %d bytes with eth_addr in it",
-                 ATTESTATION_USER_DATA_BYTES_MAX);
-        return;
-    }
-    api_bytes(reply, "application/cbor", writer_span(&w));
 }

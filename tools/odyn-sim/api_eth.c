@@ -62,8 +62,10 @@ void api_sign(struct sim *sim, const json_t *body, struct api_reply *reply) {
         api_text(reply, 503, "cannot sign: %s", err_text(rc.err));
         return;
     }
+    uint8_t hash[KECCAK256_BYTES];
+    eth_hash_message(message, hash);
     api_json(reply, json_pack("{so, so, so}", "signature", signature_hex(sim, &made), "address",
-                              address_of(sim), "attestation", api_attest(sim, attest)));
+                              address_of(sim), "attestation", api_attest(sim, attest, hash)));
 }
 
 /* A quantity: hex of at most out_len bytes, big-endian; an odd number of digits is one too. */
@@ -168,7 +170,7 @@ static void reply_tx(struct sim *sim, const struct eip1559_tx *tx, bool attest,
                  json_pack("{so, so, so, so, so}", "raw_transaction", api_hex(writer_span(&w)),
                            "transaction_hash", api_hex((struct span){ hash, sizeof(hash) }),
                            "signature", signature_hex(sim, &made), "address", address_of(sim),
-                           "attestation", api_attest(sim, attest)));
+                           "attestation", api_attest(sim, attest, hash)));
     }
     free(w.ptr);
 }

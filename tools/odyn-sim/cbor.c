@@ -31,10 +31,6 @@ RC cbor_write_uint(struct writer *w, uint64_t value) {
     return write_head(w, UINT, value);
 }
 
-RC cbor_write_negative(struct writer *w, uint64_t value) {
-    return write_head(w, NEGATIVE, value);
-}
-
 RC cbor_write_bytes(struct writer *w, struct span bytes) {
     TRY(write_head(w, BYTES, bytes.len));
     return write_span(w, bytes);

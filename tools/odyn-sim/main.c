@@ -46,6 +46,7 @@ static RC load_keys(struct program *program, const struct options *options) {
         }
     }
     program->sim.v_base = options->v_base;
+    program->sim.nsm.cfg = options->nsm;
     for (size_t i = 0; i < options->fault_count; i++) {
         TRY(sim_set_fault(&program->sim, &options->faults[i]));
     }

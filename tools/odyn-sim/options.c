@@ -4,10 +4,13 @@
 #include <getopt.h>
 #include <stdio.h>
 
+#include "base/hex.h"
+
 #define PORT 18000
 
 enum { KEY_FILE = 'k', ADDRESS = 'a', PORT_NUMBER = 'p', LATENCY = 'l', FAULT = 'f' };
 enum { VERBOSE = 'v', HELP = 'h', ALLOW_REMOTE = 1000, SIGNATURE_V = 1001 };
+enum { IMAGE = 1002, PCR, DEBUG_MODE, INDEFINITE_MAP, ATTESTATION_FAULT };
 
 static const struct option long_options[] = {
     { "key-file", required_argument, NULL, KEY_FILE },
@@ -17,6 +20,11 @@ static const struct option long_options[] = {
     { "latency-ms", required_argument, NULL, LATENCY },
     { "fault", required_argument, NULL, FAULT },
     { "signature-v", required_argument, NULL, SIGNATURE_V },
+    { "image", required_argument, NULL, IMAGE },
+    { "pcr", required_argument, NULL, PCR },
+    { "debug-mode", no_argument, NULL, DEBUG_MODE },
+    { "indefinite-map", no_argument, NULL, INDEFINITE_MAP },
+    { "attestation-fault", required_argument, NULL, ATTESTATION_FAULT },
     { "verbose", no_argument, NULL, VERBOSE },
     { "help", no_argument, NULL, HELP },
     { NULL, 0, NULL, 0 },
@@ -28,7 +36,7 @@ const char *options_help(void) {
            "A local stand-in for Odyn, the API of a Nova enclave: wallet, randomness, encryption\n"
            "key and attestation over HTTP. For development only: its keys are in this process, "
            "and\n"
-           "its attestation documents are unsigned.\n"
+           "its attestation documents are signed under a test root whose private key is public.\n"
            "\n"
            "  -k, --key-file PATH     keys to use; made, with new keys, when it is not there.\n"
            "                          Without it every start has new keys\n"
@@ -42,6 +50,14 @@ const char *options_help(void) {
            "to\n"
            "                          599, 'hang', or 'drop'. May be given several times\n"
            "      --signature-v N     27 (v is 27 or 28) or 0 (v is 0 or 1)\n"
+           "      --image NAME        PCRn is the SHA-384 of 'PCRn:NAME', for n up to 4.\n"
+           "                          Default: " NSM_DEFAULT_IMAGE "\n"
+           "      --pcr N=HEX         sets one of PCR0 to PCR15; give it after --image\n"
+           "      --debug-mode        documents have zeros in PCR0 to PCR2\n"
+           "      --indefinite-map    documents have a CBOR map of indefinite length\n"
+           "      --attestation-fault WHAT\n"
+           "                          what is wrong with each document:\n"
+           "                          " NSM_FAULT_NAMES "\n"
            "  -v, --verbose           a line on stderr for each call\n"
            "  -h, --help              this text\n"
            "\n"
@@ -58,7 +74,14 @@ const char *options_help(void) {
            "                             count 0: until it is cleared; a path has one fault\n"
            "  POST /_sim/clear           {}: no faults any more\n"
            "  POST /_sim/wallet          {\"private_key\":\"0x...\"}, or {} for a new one\n"
-           "  POST /_sim/encryption_key  the same; forgets the nonces too\n";
+           "  POST /_sim/encryption_key  the same; forgets the nonces too\n"
+           "  POST /_sim/attestation     "
+           "{\"image\":\"NAME\",\"fault\":\"WHAT\",\"debug_mode\":false,\n"
+           "                              \"indefinite_map\":false,\"replay\":\"BASE64\"}\n"
+           "                             replay: a document to return instead. An absent\n"
+           "                             field is reset, except image\n"
+           "\n"
+           "POST /.well-known/attestation behaves as the platform's public endpoint.\n";
 }
 
 static RC parse_number(const char *text, uint64_t max, const char *name, uint64_t *out,
@@ -117,6 +140,17 @@ static RC parse_port(struct options *out, const char *text, struct status *why) 
     return OK;
 }
 
+static RC parse_pcr(struct options *out, const char *text, struct status *why) {
+    const char *equals = strchr(text, '=');
+    const struct span number = { (const uint8_t *)text, strcspn(text, "=") };
+    uint64_t idx = 0;
+    if (equals == NULL || bytes_parse_decimal(number, NSM_PCR_COUNT - 1, &idx).err != E_OK ||
+        hex_decode(span_str(equals + 1), out->nsm.pcrs[idx], NSM_PCR_BYTES).err != E_OK) {
+        return FAIL(why, BAD_CONFIG, "--pcr takes N=HEX: a number up to 15, and 96 hex digits");
+    }
+    return OK;
+}
+
 static RC parse_one(struct options *out, int option, const char *value, struct status *why) {
     switch (option) {
     case KEY_FILE:
@@ -142,6 +176,21 @@ static RC parse_one(struct options *out, int option, const char *value, struct s
         return parse_fault(out, value, why);
     case SIGNATURE_V:
         return parse_v(out, value, why);
+    case IMAGE:
+        nsm_set_image(&out->nsm, value);
+        return OK;
+    case PCR:
+        return parse_pcr(out, value, why);
+    case DEBUG_MODE:
+        out->nsm.is_debug_mode = true;
+        return OK;
+    case INDEFINITE_MAP:
+        out->nsm.is_indefinite = true;
+        return OK;
+    case ATTESTATION_FAULT:
+        return nsm_set_fault(&out->nsm, value)
+                   ? OK
+                   : FAIL(why, BAD_CONFIG, "--attestation-fault must be " NSM_FAULT_NAMES);
     default:
         return FAIL(why, BAD_CONFIG, "unknown option, or one without its value");
     }
@@ -154,6 +203,7 @@ static bool is_loopback(const char *address) {
 RC options_parse(struct options *out, int argc, char *const *argv, struct status *why) {
     *out = (struct options){ .address = "127.0.0.1", .port = PORT, .v_base = 27 };
     *why = (struct status){ 0 };
+    nsm_set_image(&out->nsm, NSM_DEFAULT_IMAGE);
     opterr = 0;
     int option = 0;
     while ((option = getopt_long(argc, argv, "k:a:p:l:f:vh", long_options, NULL)) != -1) {

@@ -13,6 +13,7 @@ struct options {
     uint8_t v_base;
     bool verbose;
     bool help;
+    struct nsm_cfg nsm;
     struct sim_fault faults[SIM_FAULT_COUNT_MAX];
     size_t fault_count;
 };

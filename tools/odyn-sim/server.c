@@ -165,11 +165,13 @@ static const char *reason_of(unsigned status) {
 
 static void send_reply(struct conn *conn) {
     struct api_reply *reply = &conn->reply;
-    int len = snprintf(conn->head, sizeof(conn->head),
-                       "HTTP/1.1 %u %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n"
-                       "Connection: %s\r\n\r\n",
-                       reply->status, reason_of(reply->status), reply->content_type,
-                       reply->body_len, conn->keep_alive ? "keep-alive" : "close");
+    int len =
+        snprintf(conn->head, sizeof(conn->head),
+                 "HTTP/1.1 %u %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n"
+                 "%sConnection: %s\r\n\r\n",
+                 reply->status, reason_of(reply->status), reply->content_type, reply->body_len,
+                 reply->allows_any_origin ? "Access-Control-Allow-Origin: *\r\n" : "",
+                 conn->keep_alive ? "keep-alive" : "close");
     ASSERT(len > 0 && (size_t)len < sizeof(conn->head));
     if (conn->server->cfg.verbose) {
         (void)fprintf(stderr, "odyn-sim: %.*s %u\n", (int)conn->path_len, conn->path,

@@ -8,6 +8,7 @@
 #include "base/wallet.h"
 #include "crypto/envelope.h"
 #include "crypto/eth.h"
+#include "nsm.h"
 
 #define SIM_BODY_BYTES_MAX (10 * 1024 * 1024)
 #define SIM_NONCE_COUNT_MAX 4096
@@ -44,6 +45,10 @@ struct sim {
     struct sim_nonce *nonces; /* The last SIM_NONCE_COUNT_MAX: the oldest gives way. */
     size_t nonce_count;       /* Ever, under this key. */
     uint64_t call_count;
+    struct nsm nsm;
+    uint8_t
+        replayed[NSM_DOCUMENT_BYTES_MAX]; /* If not empty, returned instead of every document. */
+    size_t replayed_len;
 };
 
 /* New random keys. IO, CRYPTO, NOMEM. */

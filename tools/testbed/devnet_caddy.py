@@ -34,7 +34,7 @@ def configure(directory: pathlib.Path, listen: str, reloads: int) -> None:
         "tls_connection_policies": [{}],
         "routes": [
             {"match": [{"path": ["/.well-known/attestation*"]}], "terminal": True,
-             "handle": [{"handler": "rewrite", "uri": "/v1/attestation"}, pass_to("aux")]},
+             "handle": [{"handler": "rewrite", "uri": "/.well-known/attestation"}, pass_to("aux")]},
             {"handle": [pass_to("http")]}]}
     key = {"certificate": "caddy.pem", "key": "caddy.key"}
     config = {"admin": {"disabled": True, "config": {"persist": False}},

@@ -20,6 +20,7 @@ from collections.abc import Callable
 from typing import Any
 
 from devnet_app import Application
+from attestation_lib import CLIENT_ENVIRONMENT
 from devnet_base import Failure, say, until
 from devnet_chain import KMS_APP_ID
 from devnet_lib import Devnet
@@ -57,7 +58,7 @@ class Client:
                      "--registry", net.state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID)]
         if not is_anonymous:
             self.base += ["--identity", str(key_file or net.state["sample_app"]["key_file"])]
-        self.environment = {**os.environ, "NOVAKMS_RPC_URL": net.state["rpc_url"],
+        self.environment = {**os.environ, **CLIENT_ENVIRONMENT, "NOVAKMS_RPC_URL": net.state["rpc_url"],
                             "https_proxy": "http://" + net.state["proxy"]}
         self.stderr = ""  # Of the latest call.
 

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import devnet_custody
+from attestation_lib import image_of, measured_pcrs
 from devnet_base import (Failure, Process, http, is_running, last_line, program, reap, run, say,
                          started_at, stop, until)
 from devnet_chain import (ADMIN, ADMIN_KEY, APP_STATUS, CHAIN_ID, CONTRACTS, KMS_APP_ID, MULTICALL,
@@ -24,6 +25,10 @@ from devnet_ways import Direct, Node, Platform
 FUNDS_WEI = 10**18
 START_S = 120
 ORDER_S = 10  # How long a wire may take to obey.
+
+
+def kms_measurement(version_id: int) -> str:
+    return cast("keccak", "0x" + measured_pcrs(image_of(version_id)).hex())
 
 
 class Devnet:
@@ -185,13 +190,12 @@ class Devnet:
 
     def register_apps(self) -> None:
         say("registering the apps")
-        kms_code = hashlib.sha256(pathlib.Path(self.state["programs"]["nova-kms"]).read_bytes())
         sample_code = hashlib.sha256(b"a sample application")
         key_file = self.dir / "sample.key"
         ctl = self.state["programs"]["novakmsctl"]
         verb = "show" if key_file.exists() else "new"
         wallet = run(ctl, "identity", verb, str(key_file)).split()[0]
-        self.state["measurements"] = {str(KMS_APP_ID): "0x" + kms_code.hexdigest(),
+        self.state["measurements"] = {str(KMS_APP_ID): kms_measurement(1),
                                       str(SAMPLE_APP_ID): "0x" + sample_code.hexdigest()}
         # It runs in no enclave, so that it has no key of one.
         sample = {"name": "sample", "app_id": SAMPLE_APP_ID, "wallet": wallet,
@@ -200,6 +204,12 @@ class Devnet:
                 + self.create_app(SAMPLE_APP_ID, NOBODY))
         self.chain.confirm([*sent, self.chain.send(*self.registration(sample, 1))])
         self.state["sample_app"] = sample
+
+    def measurement(self, app_id: int, version_id: int) -> str:
+        """A version's codeMeasurement. For the KMS app it matches the PCRs of its odyn-sim."""
+        if app_id == KMS_APP_ID and version_id > 1:
+            return kms_measurement(version_id)
+        return str(self.state["measurements"][str(app_id)])
 
     def create_app(self, app_id: int, contract: str) -> list[str]:
         platform, send = self.state["nova_app_registry"], self.chain.send
@@ -222,7 +232,7 @@ class Devnet:
     def registration(self, instance: dict[str, Any], version_id: int) -> tuple[Any, ...]:
         """The call that registers an instance, with the proof that the verifier wants."""
         key_hash = cast("keccak", instance["tee_pubkey"])
-        measurement = self.state["measurements"][str(instance["app_id"])]
+        measurement = self.measurement(instance["app_id"], version_id)
         proof = cast("keccak", cast("abi-encode", "f(bytes32,address,bytes32)", measurement,
                                     instance["wallet"], key_hash))
         return (self.state["nova_app_registry"],
@@ -359,11 +369,11 @@ class Devnet:
         self.chain.transact(self.state["nova_app_registry"], signature, *args)
 
     def enroll_version(self, app_id: int) -> None:
-        measurement = self.state["measurements"][str(app_id)]
-        self.platform("enrollVersion(uint256,string,bytes32,string)", app_id, "next", measurement,
-                      "devnet")
         app = self.chain.call(self.state["nova_app_registry"], "getApp(uint256)", app_id)[1:]
-        say("version %d is enrolled" % int(app[5], 16))
+        version_id = int(app[5], 16) + 1
+        self.platform("enrollVersion(uint256,string,bytes32,string)", app_id, "next",
+                      self.measurement(app_id, version_id), "devnet")
+        say("version %d is enrolled" % version_id)
 
     def set_app_status(self, app_id: int, status: str) -> None:
         self.platform("setAppStatus(uint256,uint8)", app_id, APP_STATUS.index(status.upper()))

@@ -10,6 +10,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 import devnet_caddy
+from attestation_lib import NODE_ENVIRONMENT, image_of
 from devnet_base import (ROOT, Failure, free_ports, http, is_running, last_line, listens, say, stop,
                          until)
 from devnet_caddy import DOMAIN
@@ -29,7 +30,7 @@ def trust_roots(net: Devnet) -> dict[str, str]:
     """What a production build has built in."""
     roots = {"CHAIN_ID": str(CHAIN_ID), "KMS_APP_ID": str(KMS_APP_ID),
              "NOVA_APP_REGISTRY_ADDRESS": net.state["nova_app_registry"],
-             "KMS_REGISTRY_ADDRESS": net.state["kms_registry"]}
+             "KMS_REGISTRY_ADDRESS": net.state["kms_registry"], **NODE_ENVIRONMENT}
     if "kms_generations" in net.state:
         roots["KMS_GENERATIONS_ADDRESS"] = net.state["kms_generations"]
     return roots
@@ -40,13 +41,16 @@ def program_of(net: Devnet, node: Node) -> str:
 
 
 def start_odyn(net: Devnet, node: Node, is_new: bool) -> None:
-    """It decides about the wallet and the enclave's key."""
+    """It decides about the wallet and the enclave's key. Its PCRs are those of the node's version,
+    unless the node names another image."""
     name = "odyn-%d" % node["number"]
     keys = net.dir / (name + ".keys")
     if is_new:
         keys.unlink(missing_ok=True)
+    image = node.get("image", image_of(node.get("version", 1)))
+    options = [] if image == image_of(1) else ["--image", image]
     words = net.start_server(name, [net.state["programs"]["odyn-sim"], "--port", "0", "--key-file",
-                                    str(keys)], "odyn-sim ready ")
+                                    str(keys), *options], "odyn-sim ready ")
     odyn = dict(word.split("=", 1) for word in words.split())
     key = json.loads(http(odyn["url"] + "/v1/encryption/public_key")[1])["public_key_der"]
     node.update(odyn_url=odyn["url"], wallet=odyn["wallet"], tee_pubkey=key)
