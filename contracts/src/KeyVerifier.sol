@@ -4,7 +4,9 @@ pragma solidity ^0.8.28;
 import {ECDSA} from "@openzeppelin/contracts/utils/cryptography/ECDSA.sol";
 
 /// @title Verifies a cluster's statements that a public key belongs to an application
-/// @notice For applications' own contracts. The KMS does not need it deployed.
+/// @notice For applications' own contracts. The KMS does not need it deployed. Each generation
+/// of the master secret has its own signer. To accept several, deploy one verifier for each, and
+/// select it by the statement's generation.
 contract KeyVerifier {
     struct Statement {
         uint32 generation;

@@ -193,6 +193,21 @@ def test_every_form_is_computed_from_the_signed_key() -> None:
         assert json.loads(verify(forged, "--json").stdout)["pem"] == vector["pem"]
 
 
+def test_a_signer_is_pinned_for_its_generation_only() -> None:
+    vectors = json.loads((ROOT / "tests/vectors/generations.json").read_text())
+    zero, one, _ = (row["signer"] for row in vectors["generations"])
+    statements = {row["statement"]["generation"]: row["statement"] for row in vectors["keys"]}
+    for generation, pins, says in [(0, f"0={zero},1={one}", ""), (1, f"1={one}, 0={zero}", ""), (1, one, ""),
+                                   (2, f"0={zero},1={one}", "no signer is pinned"),
+                                   (1, f"0={one},1={zero}", "not signed by"), (1, zero, "not signed by"),
+                                   (1, f"1={one},1={zero}", "one address for each"),
+                                   (1, f"{zero},{one}", "one address for each"),
+                                   (1, f"1={one},129={zero}", "one address for each")]:
+        done = verify(statements[generation], "--signer", pins)
+        assert (done.returncode, bool(done.stdout)) == ((USAGE, False) if says else (DONE, True)), pins
+        assert says.encode() in done.stderr
+
+
 def test_a_wrong_statement_shows_no_key() -> None:
     statement = VECTORS["keys"][0]["statement"]
     other_key = VECTORS["keys"][1]["statement"]["public_key"]

@@ -1621,7 +1621,7 @@ const ProtobufCMessageDescriptor novakms__v1__key_info__descriptor =
   (ProtobufCMessageInit) novakms__v1__key_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__create_key_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__create_key_request__field_descriptors[5] =
 {
   {
     "name",
@@ -1671,9 +1671,22 @@ static const ProtobufCFieldDescriptor novakms__v1__create_key_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Novakms__V1__CreateKeyRequest, optional_generation_case),
+    offsetof(Novakms__V1__CreateKeyRequest, generation),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__create_key_request__field_indices_by_name[] = {
   3,   /* field[3] = expected_public_key */
+  4,   /* field[4] = generation */
   2,   /* field[2] = is_public */
   0,   /* field[0] = name */
   1,   /* field[1] = type */
@@ -1681,7 +1694,7 @@ static const unsigned novakms__v1__create_key_request__field_indices_by_name[] =
 static const ProtobufCIntRange novakms__v1__create_key_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__create_key_request__descriptor =
 {
@@ -1691,7 +1704,7 @@ const ProtobufCMessageDescriptor novakms__v1__create_key_request__descriptor =
   "Novakms__V1__CreateKeyRequest",
   "novakms.v1",
   sizeof(Novakms__V1__CreateKeyRequest),
-  4,
+  5,
   novakms__v1__create_key_request__field_descriptors,
   novakms__v1__create_key_request__field_indices_by_name,
   1,  novakms__v1__create_key_request__number_ranges,
@@ -1927,7 +1940,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_keys_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__list_keys_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__rotate_key_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__rotate_key_request__field_descriptors[3] =
 {
   {
     "name",
@@ -1953,15 +1966,28 @@ static const ProtobufCFieldDescriptor novakms__v1__rotate_key_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Novakms__V1__RotateKeyRequest, optional_generation_case),
+    offsetof(Novakms__V1__RotateKeyRequest, generation),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__rotate_key_request__field_indices_by_name[] = {
   1,   /* field[1] = from_version */
+  2,   /* field[2] = generation */
   0,   /* field[0] = name */
 };
 static const ProtobufCIntRange novakms__v1__rotate_key_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__rotate_key_request__descriptor =
 {
@@ -1971,7 +1997,7 @@ const ProtobufCMessageDescriptor novakms__v1__rotate_key_request__descriptor =
   "Novakms__V1__RotateKeyRequest",
   "novakms.v1",
   sizeof(Novakms__V1__RotateKeyRequest),
-  2,
+  3,
   novakms__v1__rotate_key_request__field_descriptors,
   novakms__v1__rotate_key_request__field_indices_by_name,
   1,  novakms__v1__rotate_key_request__number_ranges,

@@ -112,6 +112,12 @@ struct  Novakms__V1__KeyInfo
     , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, 0, 0, 0, 0, 0 }
 
 
+typedef enum {
+  NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION__NOT_SET = 0,
+  NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION = 5
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION__CASE)
+} Novakms__V1__CreateKeyRequest__OptionalGenerationCase;
+
 struct  Novakms__V1__CreateKeyRequest
 {
   ProtobufCMessage base;
@@ -123,13 +129,21 @@ struct  Novakms__V1__CreateKeyRequest
   protobuf_c_boolean is_public;
   /*
    * Optional, as GetPublicKeyResponse.public_key. FAILED_PRECONDITION, and nothing is created, if
-   * version 1 has another public key.
+   * version 1 has another public key. Without `generation`, the node finds the generation that yields
+   * this public key.
    */
   ProtobufCBinaryData expected_public_key;
+  Novakms__V1__CreateKeyRequest__OptionalGenerationCase optional_generation_case;
+  union {
+    /*
+     * The generation of version 1. ALREADY_EXISTS if the key exists with another.
+     */
+    uint32_t generation;
+  };
 };
 #define NOVAKMS__V1__CREATE_KEY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__create_key_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, NOVAKMS__V1__KEY_TYPE__KEY_TYPE_UNSPECIFIED, 0, {0,NULL}, NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION__NOT_SET, {0} }
 
 
 struct  Novakms__V1__CreateKeyResponse
@@ -195,6 +209,12 @@ struct  Novakms__V1__ListKeysResponse
     , 0,NULL, 0 }
 
 
+typedef enum {
+  NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION__NOT_SET = 0,
+  NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION__CASE)
+} Novakms__V1__RotateKeyRequest__OptionalGenerationCase;
+
 struct  Novakms__V1__RotateKeyRequest
 {
   ProtobufCMessage base;
@@ -204,10 +224,17 @@ struct  Novakms__V1__RotateKeyRequest
    * from the same version, only one then succeeds, and a retry cannot rotate twice.
    */
   uint32_t from_version;
+  Novakms__V1__RotateKeyRequest__OptionalGenerationCase optional_generation_case;
+  union {
+    /*
+     * The new version's generation. FAILED_PRECONDITION if it is older than the previous version's.
+     */
+    uint32_t generation;
+  };
 };
 #define NOVAKMS__V1__ROTATE_KEY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__rotate_key_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION__NOT_SET, {0} }
 
 
 struct  Novakms__V1__RotateKeyResponse

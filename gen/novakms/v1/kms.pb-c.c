@@ -1357,7 +1357,7 @@ void   novakms__v1__who_am_iresponse__free_unpacked
   assert(message->base.descriptor == &novakms__v1__who_am_iresponse__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__derive_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__derive_request__field_descriptors[5] =
 {
   {
     "path",
@@ -1407,9 +1407,22 @@ static const ProtobufCFieldDescriptor novakms__v1__derive_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeriveRequest, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__derive_request__field_indices_by_name[] = {
   1,   /* field[1] = context */
+  4,   /* field[4] = generation */
   3,   /* field[3] = kdf */
   2,   /* field[2] = length */
   0,   /* field[0] = path */
@@ -1417,7 +1430,7 @@ static const unsigned novakms__v1__derive_request__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__derive_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__derive_request__descriptor =
 {
@@ -1427,14 +1440,14 @@ const ProtobufCMessageDescriptor novakms__v1__derive_request__descriptor =
   "Novakms__V1__DeriveRequest",
   "novakms.v1",
   sizeof(Novakms__V1__DeriveRequest),
-  4,
+  5,
   novakms__v1__derive_request__field_descriptors,
   novakms__v1__derive_request__field_indices_by_name,
   1,  novakms__v1__derive_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__derive_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__derive_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor novakms__v1__derive_response__field_descriptors[3] =
 {
   {
     "key",
@@ -1448,14 +1461,40 @@ static const ProtobufCFieldDescriptor novakms__v1__derive_response__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeriveResponse, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "newest_generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__DeriveResponse, newest_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__derive_response__field_indices_by_name[] = {
+  1,   /* field[1] = generation */
   0,   /* field[0] = key */
+  2,   /* field[2] = newest_generation */
 };
 static const ProtobufCIntRange novakms__v1__derive_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__derive_response__descriptor =
 {
@@ -1465,7 +1504,7 @@ const ProtobufCMessageDescriptor novakms__v1__derive_response__descriptor =
   "Novakms__V1__DeriveResponse",
   "novakms.v1",
   sizeof(Novakms__V1__DeriveResponse),
-  1,
+  3,
   novakms__v1__derive_response__field_descriptors,
   novakms__v1__derive_response__field_indices_by_name,
   1,  novakms__v1__derive_response__number_ranges,
@@ -2807,7 +2846,7 @@ const ProtobufCMessageDescriptor novakms__v1__batch_derive_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__batch_derive_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__batch_derive_item__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__batch_derive_item__field_descriptors[3] =
 {
   {
     "status",
@@ -2833,15 +2872,28 @@ static const ProtobufCFieldDescriptor novakms__v1__batch_derive_item__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__BatchDeriveItem, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__batch_derive_item__field_indices_by_name[] = {
+  2,   /* field[2] = generation */
   1,   /* field[1] = key */
   0,   /* field[0] = status */
 };
 static const ProtobufCIntRange novakms__v1__batch_derive_item__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__batch_derive_item__descriptor =
 {
@@ -2851,14 +2903,14 @@ const ProtobufCMessageDescriptor novakms__v1__batch_derive_item__descriptor =
   "Novakms__V1__BatchDeriveItem",
   "novakms.v1",
   sizeof(Novakms__V1__BatchDeriveItem),
-  2,
+  3,
   novakms__v1__batch_derive_item__field_descriptors,
   novakms__v1__batch_derive_item__field_indices_by_name,
   1,  novakms__v1__batch_derive_item__number_ranges,
   (ProtobufCMessageInit) novakms__v1__batch_derive_item__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__batch_derive_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor novakms__v1__batch_derive_response__field_descriptors[2] =
 {
   {
     "items",
@@ -2872,14 +2924,27 @@ static const ProtobufCFieldDescriptor novakms__v1__batch_derive_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "newest_generation",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__BatchDeriveResponse, newest_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__batch_derive_response__field_indices_by_name[] = {
   0,   /* field[0] = items */
+  1,   /* field[1] = newest_generation */
 };
 static const ProtobufCIntRange novakms__v1__batch_derive_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor novakms__v1__batch_derive_response__descriptor =
 {
@@ -2889,7 +2954,7 @@ const ProtobufCMessageDescriptor novakms__v1__batch_derive_response__descriptor 
   "Novakms__V1__BatchDeriveResponse",
   "novakms.v1",
   sizeof(Novakms__V1__BatchDeriveResponse),
-  1,
+  2,
   novakms__v1__batch_derive_response__field_descriptors,
   novakms__v1__batch_derive_response__field_indices_by_name,
   1,  novakms__v1__batch_derive_response__number_ranges,

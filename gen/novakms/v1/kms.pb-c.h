@@ -124,20 +124,34 @@ struct  Novakms__V1__DeriveRequest
    */
   uint32_t length;
   Novakms__V1__Kdf kdf;
+  /*
+   * The generation of the master secret: 0 to 128. A rotation never changes what 0 yields. UNAVAILABLE,
+   * also for a whole batch, if this node does not use that generation.
+   */
+  uint32_t generation;
 };
 #define NOVAKMS__V1__DERIVE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__derive_request__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, NOVAKMS__V1__KDF__KDF_NOVA_V1 }
+    , {0,NULL}, {0,NULL}, 0, NOVAKMS__V1__KDF__KDF_NOVA_V1, 0 }
 
 
 struct  Novakms__V1__DeriveResponse
 {
   ProtobufCMessage base;
   ProtobufCBinaryData key;
+  /*
+   * The generation that was used. A node of an older release ignores the request's generation, and
+   * returns the key of generation 0. A client must discard the key unless the two fields are equal.
+   */
+  uint32_t generation;
+  /*
+   * The newest generation that this node uses. Nodes switch within seconds of each other.
+   */
+  uint32_t newest_generation;
 };
 #define NOVAKMS__V1__DERIVE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__derive_response__descriptor) \
-    , {0,NULL} }
+    , {0,NULL}, 0, 0 }
 
 
 struct  Novakms__V1__PutRequest
@@ -489,10 +503,14 @@ struct  Novakms__V1__BatchDeriveItem
   ProtobufCMessage base;
   Novakms__V1__ItemStatus *status;
   ProtobufCBinaryData key;
+  /*
+   * As in DeriveResponse. 0 if the item failed.
+   */
+  uint32_t generation;
 };
 #define NOVAKMS__V1__BATCH_DERIVE_ITEM__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__batch_derive_item__descriptor) \
-    , NULL, {0,NULL} }
+    , NULL, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__BatchDeriveResponse
@@ -503,10 +521,14 @@ struct  Novakms__V1__BatchDeriveResponse
    */
   size_t n_items;
   Novakms__V1__BatchDeriveItem **items;
+  /*
+   * As in DeriveResponse.
+   */
+  uint32_t newest_generation;
 };
 #define NOVAKMS__V1__BATCH_DERIVE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__batch_derive_response__descriptor) \
-    , 0,NULL }
+    , 0,NULL, 0 }
 
 
 struct  Novakms__V1__BatchGetRequest

@@ -97,6 +97,51 @@ void   novakms__v1__get_status_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__statement_signer__init
+                     (Novakms__V1__StatementSigner         *message)
+{
+  static const Novakms__V1__StatementSigner init_value = NOVAKMS__V1__STATEMENT_SIGNER__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__statement_signer__get_packed_size
+                     (const Novakms__V1__StatementSigner *message)
+{
+  assert(message->base.descriptor == &novakms__v1__statement_signer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__statement_signer__pack
+                     (const Novakms__V1__StatementSigner *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__statement_signer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__statement_signer__pack_to_buffer
+                     (const Novakms__V1__StatementSigner *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__statement_signer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__StatementSigner *
+       novakms__v1__statement_signer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__StatementSigner *)
+     protobuf_c_message_unpack (&novakms__v1__statement_signer__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__statement_signer__free_unpacked
+                     (Novakms__V1__StatementSigner *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__statement_signer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__data_store_status__init
                      (Novakms__V1__DataStoreStatus         *message)
 {
@@ -385,7 +430,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[17] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[18] =
 {
   {
     "serving",
@@ -591,6 +636,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "statement_signers",
+    25,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__GetStatusResponse, n_statement_signers),
+    offsetof(Novakms__V1__GetStatusResponse, statement_signers),
+    &novakms__v1__statement_signer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   5,   /* field[5] = chain_id */
@@ -605,17 +662,19 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   1,   /* field[1] = reason */
   0,   /* field[0] = serving */
   15,   /* field[15] = statement_signer */
+  17,   /* field[17] = statement_signers */
   10,   /* field[10] = total_instances */
   3,   /* field[3] = uptime_ms */
   2,   /* field[2] = version */
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
-  { 0, 17 }
+  { 25, 17 },
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -625,11 +684,62 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  17,
+  18,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  2,  novakms__v1__get_status_response__number_ranges,
+  3,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__statement_signer__field_descriptors[2] =
+{
+  {
+    "generation",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StatementSigner, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "address",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__StatementSigner, address),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__statement_signer__field_indices_by_name[] = {
+  1,   /* field[1] = address */
+  0,   /* field[0] = generation */
+};
+static const ProtobufCIntRange novakms__v1__statement_signer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__statement_signer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.StatementSigner",
+  "StatementSigner",
+  "Novakms__V1__StatementSigner",
+  "novakms.v1",
+  sizeof(Novakms__V1__StatementSigner),
+  2,
+  novakms__v1__statement_signer__field_descriptors,
+  novakms__v1__statement_signer__field_indices_by_name,
+  1,  novakms__v1__statement_signer__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__statement_signer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__data_store_status__field_descriptors[4] =

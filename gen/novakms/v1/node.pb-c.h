@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Novakms__V1__GetStatusRequest Novakms__V1__GetStatusRequest;
 typedef struct Novakms__V1__GetStatusResponse Novakms__V1__GetStatusResponse;
+typedef struct Novakms__V1__StatementSigner Novakms__V1__StatementSigner;
 typedef struct Novakms__V1__DataStoreStatus Novakms__V1__DataStoreStatus;
 typedef struct Novakms__V1__ListNodesRequest Novakms__V1__ListNodesRequest;
 typedef struct Novakms__V1__Node Novakms__V1__Node;
@@ -88,18 +89,37 @@ struct  Novakms__V1__GetStatusResponse
    */
   uint32_t collected_from;
   /*
-   * The address that signs statements about public keys (keys.proto), 20 bytes. Empty when the node
-   * holds no master secret, or is of an older release.
+   * The address that signs statements about public keys of generation 0 (keys.proto), 20 bytes. Empty
+   * when the node holds no master secret, or is of an older release.
    */
   ProtobufCBinaryData statement_signer;
   /*
    * The KMSGenerations contract, 20 bytes. Empty if the node's build has none.
    */
   ProtobufCBinaryData generations_contract;
+  /*
+   * The signer of each generation that the node uses, from 0 to the newest.
+   */
+  size_t n_statement_signers;
+  Novakms__V1__StatementSigner **statement_signers;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL }
+
+
+struct  Novakms__V1__StatementSigner
+{
+  ProtobufCMessage base;
+  uint32_t generation;
+  /*
+   * 20 bytes.
+   */
+  ProtobufCBinaryData address;
+};
+#define NOVAKMS__V1__STATEMENT_SIGNER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__statement_signer__descriptor) \
+    , 0, {0,NULL} }
 
 
 struct  Novakms__V1__DataStoreStatus
@@ -223,6 +243,25 @@ Novakms__V1__GetStatusResponse *
 void   novakms__v1__get_status_response__free_unpacked
                      (Novakms__V1__GetStatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__StatementSigner methods */
+void   novakms__v1__statement_signer__init
+                     (Novakms__V1__StatementSigner         *message);
+size_t novakms__v1__statement_signer__get_packed_size
+                     (const Novakms__V1__StatementSigner   *message);
+size_t novakms__v1__statement_signer__pack
+                     (const Novakms__V1__StatementSigner   *message,
+                      uint8_t             *out);
+size_t novakms__v1__statement_signer__pack_to_buffer
+                     (const Novakms__V1__StatementSigner   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__StatementSigner *
+       novakms__v1__statement_signer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__statement_signer__free_unpacked
+                     (Novakms__V1__StatementSigner *message,
+                      ProtobufCAllocator *allocator);
 /* Novakms__V1__DataStoreStatus methods */
 void   novakms__v1__data_store_status__init
                      (Novakms__V1__DataStoreStatus         *message);
@@ -345,6 +384,9 @@ typedef void (*Novakms__V1__GetStatusRequest_Closure)
 typedef void (*Novakms__V1__GetStatusResponse_Closure)
                  (const Novakms__V1__GetStatusResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__StatementSigner_Closure)
+                 (const Novakms__V1__StatementSigner *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__DataStoreStatus_Closure)
                  (const Novakms__V1__DataStoreStatus *message,
                   void *closure_data);
@@ -410,6 +452,7 @@ void novakms__v1__node_service__get_attestation(ProtobufCService *service,
 
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__statement_signer__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__data_store_status__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_nodes_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__node__descriptor;

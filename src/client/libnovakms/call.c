@@ -352,6 +352,15 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
     const struct rpc_outcome *outcome =
         rpc_channel_outcome(call->client->servers[call->server_idx].channel);
     call->channel_call_id = 0;
+    if (message != NULL && !client_generations_match(call->request, message)) {
+        /* An older node has ignored the field. The channel wipes its response. */
+        static const struct rpc_outcome ignored = {
+            .status = { STATUS_UNIMPLEMENTED, "it did not use the requested generation" },
+            .executed = RPC_ANSWERED,
+        };
+        on_failure(call, &ignored);
+        return;
+    }
     choose_preferred(call, outcome);
     if (message != NULL) {
         tell(call, read_answer(call, message));

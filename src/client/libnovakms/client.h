@@ -166,6 +166,7 @@ struct client_op {
 };
 
 extern const struct client_op client_op_derive;
+extern const struct client_op client_op_derive_at;
 extern const struct client_op client_op_put;
 extern const struct client_op client_op_put_new;
 extern const struct client_op client_op_get;
@@ -176,6 +177,7 @@ extern const struct client_op client_op_delete_if;
 extern const struct client_op client_op_get_latest;
 extern const struct client_op client_op_list;
 extern const struct client_op client_op_batch_derive;
+extern const struct client_op client_op_batch_derive_at;
 extern const struct client_op client_op_batch_get;
 extern const struct client_op client_op_batch_put;
 extern const struct client_op client_op_whoami;
@@ -184,6 +186,8 @@ extern const struct client_op client_op_nodes;
 /* Returns the op for a method, or NULL. */
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method);
+/* Returns false if the response has a key of another generation than the request names. */
+bool client_generations_match(const ProtobufCMessage *request, const ProtobufCMessage *response);
 
 /* ---- The calls for named keys and secrets (key_ops.c) ---- */
 

@@ -3,6 +3,7 @@
  * resolves kdf and durability to their wire values, and then proceeds like the ordinary call. */
 #define NOVAKMS_USE_DEFAULTS
 #include "libnovakms/client.h"
+#include "libnovakms/novakms_generations.h"
 
 /* An unknown number goes to the node, which refuses it. */
 static uint32_t resolve(uint32_t given, uint32_t fallback) {
@@ -24,8 +25,8 @@ enum novakms_code novakms_set_defaults(struct novakms *client, enum novakms_kdf 
     return NOVAKMS_OK;
 }
 
-static void resolve_derive(const struct novakms *client, struct novakms_derive_args *args) {
-    args->kdf = (enum novakms_kdf)resolve(args->kdf, client->default_kdf);
+static void resolve_kdf(const struct novakms *client, enum novakms_kdf *kdf) {
+    *kdf = (enum novakms_kdf)resolve(*kdf, client->default_kdf);
 }
 
 static void resolve_durability(const struct novakms *client, enum novakms_durability *durability) {
@@ -39,7 +40,20 @@ static void resolve_batch(const struct novakms *client, struct novakms_batch_der
     }
     for (size_t i = 0; i < args->item_count; i++) {
         items[i] = args->items[i];
-        resolve_derive(client, &items[i]);
+        resolve_kdf(client, &items[i].kdf);
+    }
+    args->items = items;
+}
+
+static void resolve_batch_at(const struct novakms *client,
+                             struct novakms_batch_derive_at_args *args,
+                             struct novakms_derive_at_args items[static NOVAKMS_BATCH_COUNT_MAX]) {
+    if (args->item_count > NOVAKMS_BATCH_COUNT_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < args->item_count; i++) {
+        items[i] = args->items[i];
+        resolve_kdf(client, &items[i].kdf);
     }
     args->items = items;
 }
@@ -61,7 +75,8 @@ static void resolve_batch(const struct novakms *client, struct novakms_batch_der
         return client_start(client, &client_op_##name, &copy, data, result_cb);                \
     }
 
-DEFINE_CALL(derive, derive, resolve_derive(client, &copy))
+DEFINE_CALL(derive, derive, resolve_kdf(client, &copy.kdf))
+DEFINE_CALL(derive_at, derive_at, resolve_kdf(client, &copy.kdf))
 DEFINE_CALL(put, put, resolve_durability(client, &copy.durability))
 DEFINE_CALL(put_new, put, resolve_durability(client, &copy.durability))
 DEFINE_CALL(delete, delete, resolve_durability(client, &copy.durability))
@@ -69,3 +84,6 @@ DEFINE_CALL(batch_put, batch_put, resolve_durability(client, &copy.durability))
 DEFINE_CALL(batch_derive, batch_derive,
             resolve_batch(client, &copy,
                           (struct novakms_derive_args[NOVAKMS_BATCH_COUNT_MAX]){ 0 }))
+DEFINE_CALL(batch_derive_at, batch_derive_at,
+            resolve_batch_at(client, &copy,
+                             (struct novakms_derive_at_args[NOVAKMS_BATCH_COUNT_MAX]){ 0 }))

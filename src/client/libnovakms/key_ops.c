@@ -30,6 +30,11 @@ static ProtobufCMessage *build_create_key(struct arena *arena, const void *in, c
     }
     m->type = (Novakms__V1__KeyType)args->type;
     m->is_public = args->is_public;
+    if (args->has_generation || args->generation != 0) {
+        m->optional_generation_case =
+            NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+        m->generation = args->generation;
+    }
     return &m->base;
 }
 
@@ -41,6 +46,11 @@ static ProtobufCMessage *build_rotate_key(struct arena *arena, const void *in, c
         return NULL;
     }
     m->from_version = args->from_version;
+    if (args->has_generation || args->generation != 0) {
+        m->optional_generation_case =
+            NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+        m->generation = args->generation;
+    }
     return &m->base;
 }
 

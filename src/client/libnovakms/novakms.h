@@ -2,7 +2,7 @@
 /* libnovakms, the C client of Nova KMS. An application uses it to derive keys and store data on a
  * cluster of nodes. Client and node authenticate each other by their wallets (Ethereum addresses)
  * in the TLS handshake. docs/developers/libnovakms.md is the guide. novakms_keys.h has the calls for
- * named keys and secrets.
+ * named keys and secrets, and novakms_generations.h those for a rotated master secret.
  *
  * A minimal program, for a node started with `nova-kms --dev`:
  *
@@ -334,6 +334,7 @@ struct novakms_node {
 
 struct novakms_key_info;
 struct novakms_secret_info;
+struct novakms_signer;
 struct novakms_statement;
 
 /* The result of any call. Each field's comment names the calls that set it; for other calls it is
@@ -381,9 +382,12 @@ struct novakms_result {
     size_t key_count;
     const struct novakms_secret_info *secrets;
     size_t secret_count;
-    /* status: the address that signs statements, NOVAKMS_WALLET_BYTES long. Empty if the node has no master
-     * secret, or is of an older release. */
+    /* status: the address that signs statements of generation 0, NOVAKMS_WALLET_BYTES long. Empty if the
+     * node has no master secret, or is of an older release. */
     struct novakms_span statement_signer;
+    const struct novakms_signer *signers; /* status: of each generation that the node uses. */
+    size_t signer_count;
+    uint32_t newest_generation; /* derive, batch_derive: see novakms_generations.h. */
 };
 
 /* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any

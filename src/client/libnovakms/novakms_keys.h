@@ -12,7 +12,8 @@
  * Errors, besides those of any call:
  *   NOT_FOUND            there is no such key, version or secret.
  *   FAILED_PRECONDITION  the version is disabled, or the key's type does not have the operation.
- *   UNAVAILABLE          no node could confirm with a majority that the key's record is current.
+ *   UNAVAILABLE          no node could confirm with a majority that the key's record is current, or
+ *                        none uses the version's generation of the master secret.
  *   UNIMPLEMENTED        the nodes that responded are of an older release. */
 #pragma once
 
@@ -71,6 +72,12 @@ struct novakms_statement {
     uint8_t signature[NOVAKMS_SIGNATURE_BYTES];
 };
 
+/* The address that signs the statements of one generation. novakms_status returns them in `signers`. */
+struct novakms_signer {
+    uint32_t generation;
+    uint8_t address[NOVAKMS_WALLET_BYTES];
+};
+
 /* A secret without its value. */
 struct novakms_secret_info {
     const char *name;
@@ -86,8 +93,13 @@ struct novakms_create_key_args {
     const char *name;
     enum novakms_key_type type;
     bool is_public; /* Not for XAES_256_GCM, which has no public key. */
-    /* Optional. FAILED_PRECONDITION, and nothing is created, if version 1 has another public key. */
+    /* Optional. FAILED_PRECONDITION, and nothing is created, if version 1 has another public key.
+     * Without a generation, the node finds the generation that yields this public key. */
     struct novakms_span expected_public_key;
+    /* Optional: the generation of version 1. By default a new key uses the newest. In a cluster that has
+     * rotated and has lost data, a key without a record needs this or expected_public_key. */
+    bool has_generation; /* Needed only to name generation 0. */
+    uint32_t generation;
     uint32_t timeout_ms;
 };
 
@@ -109,6 +121,9 @@ struct novakms_rotate_key_args {
     /* If not 0: FAILED_PRECONDITION unless this is the newest version. Set it, so that neither a retry
      * nor another instance rotates a second time. */
     uint32_t from_version;
+    /* Optional, to bring back a version that was lost with the key's record: its generation. */
+    bool has_generation; /* Needed only to name generation 0. */
+    uint32_t generation;
     uint32_t timeout_ms;
 };
 
@@ -190,7 +205,7 @@ struct novakms_published_key_args {
 NOVAKMS_API enum novakms_code novakms_create_key(struct novakms *client,
                                                  const struct novakms_create_key_args *args,
                                                  struct novakms_result **out);
-/* Adds a version, which becomes the newest. Older versions stay enabled. */
+/* Adds a version, which becomes the newest and uses the newest generation. Older versions stay enabled. */
 NOVAKMS_API enum novakms_code novakms_rotate_key(struct novakms *client,
                                                  const struct novakms_rotate_key_args *args,
                                                  struct novakms_result **out);
@@ -270,7 +285,9 @@ novakms_get_published_key(struct novakms *client, const struct novakms_published
 
 /* What a verifier knows in advance. Never take these values from the statement. */
 struct novakms_verify_args {
-    const char *signer; /* The cluster's statement signer: "0x" and 40 hex digits. */
+    /* The cluster's statement signer: "0x" and 40 hex digits. Or one signer for each generation that the
+     * verifier accepts, as in "0=0x...,2=0x...". */
+    const char *signer;
     uint64_t app_id;
     const char *name;
 };

@@ -3,13 +3,15 @@
  * call has a build function, a read function and a struct client_op. */
 #include "libnovakms/ops.h"
 
+#include "libnovakms/novakms_generations.h"
+#include "libnovakms/novakms_keys.h"
 #include "novakms/v1/node.pb-c.h"
 
 /* ---- Requests ---- */
 
-static ProtobufCMessage *build_derive(struct arena *arena, const void *in, const char **why) {
+static ProtobufCMessage *build_derive_at(struct arena *arena, const void *in, const char **why) {
     (void)why;
-    const struct novakms_derive_args *args = in;
+    const struct novakms_derive_at_args *args = in;
     Novakms__V1__DeriveRequest *m = make(arena, &novakms__v1__derive_request__descriptor);
     if (m == NULL || !copy(arena, &m->path, args->path) ||
         !copy(arena, &m->context, args->context)) {
@@ -17,7 +19,16 @@ static ProtobufCMessage *build_derive(struct arena *arena, const void *in, const
     }
     m->length = args->length;
     m->kdf = (Novakms__V1__Kdf)args->kdf;
+    m->generation = args->generation;
     return &m->base;
+}
+
+static ProtobufCMessage *build_derive(struct arena *arena, const void *in, const char **why) {
+    const struct novakms_derive_args *args = in;
+    const struct novakms_derive_at_args at = {
+        .path = args->path, .context = args->context, .length = args->length, .kdf = args->kdf
+    };
+    return build_derive_at(arena, &at, why);
 }
 
 static ProtobufCMessage *build_put(struct arena *arena, const void *in, const char **why) {
@@ -126,25 +137,49 @@ static ProtobufCMessage *build_list(struct arena *arena, const void *in, const c
     return &m->base;
 }
 
-static ProtobufCMessage *build_batch_derive(struct arena *arena, const void *in, const char **why) {
-    const struct novakms_batch_derive_args *args = in;
+/* The items of a BatchDerive: an array of the arguments that `op` takes. */
+struct derives {
+    const struct client_op *op;
+    const void *at;
+    size_t count;
+    size_t item_bytes;
+};
+
+static ProtobufCMessage *build_derives(struct arena *arena, const struct derives *items,
+                                       const char **why) {
     Novakms__V1__BatchDeriveRequest *m =
         make(arena, &novakms__v1__batch_derive_request__descriptor);
     if (m == NULL) {
         return NULL;
     }
-    m->items = make_array(arena, args->item_count, sizeof(*m->items), why);
+    m->items = make_array(arena, items->count, sizeof(*m->items), why);
     if (m->items == NULL) {
         return NULL;
     }
-    for (; m->n_items < args->item_count; m->n_items++) {
-        ProtobufCMessage *item = build_derive(arena, &args->items[m->n_items], why);
+    for (; m->n_items < items->count; m->n_items++) {
+        ProtobufCMessage *item =
+            items->op->build(arena, (const char *)items->at + m->n_items * items->item_bytes, why);
         if (item == NULL) {
             return NULL;
         }
         m->items[m->n_items] = (Novakms__V1__DeriveRequest *)item;
     }
     return &m->base;
+}
+
+static ProtobufCMessage *build_batch_derive(struct arena *arena, const void *in, const char **why) {
+    const struct novakms_batch_derive_args *args = in;
+    const struct derives items = { &client_op_derive, args->items, args->item_count,
+                                   sizeof(*args->items) };
+    return build_derives(arena, &items, why);
+}
+
+static ProtobufCMessage *build_batch_derive_at(struct arena *arena, const void *in,
+                                               const char **why) {
+    const struct novakms_batch_derive_at_args *args = in;
+    const struct derives items = { &client_op_derive_at, args->items, args->item_count,
+                                   sizeof(*args->items) };
+    return build_derives(arena, &items, why);
 }
 
 static ProtobufCMessage *build_batch_get(struct arena *arena, const void *in, const char **why) {
@@ -238,7 +273,32 @@ static void take_stamp(struct novakms_stamp *out, const Novakms__V1__Stamp *in,
 static bool read_derive(struct client_result *r, const ProtobufCMessage *in,
                         struct novakms_stamp *highest) {
     (void)highest;
-    return take(r, &r->public.bytes, ((const Novakms__V1__DeriveResponse *)in)->key);
+    const Novakms__V1__DeriveResponse *m = (const Novakms__V1__DeriveResponse *)in;
+    r->public.newest_generation = m->newest_generation;
+    return take(r, &r->public.bytes, m->key);
+}
+
+static bool batch_matches(const Novakms__V1__BatchDeriveRequest *in,
+                          const Novakms__V1__BatchDeriveResponse *out) {
+    for (size_t i = 0; i < in->n_items && i < out->n_items; i++) {
+        const Novakms__V1__BatchDeriveItem *item = out->items[i];
+        const bool has_failed =
+            item->status != NULL && item->status->code != 0 && item->key.len == 0;
+        if (!has_failed && item->generation != in->items[i]->generation) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool client_generations_match(const ProtobufCMessage *request, const ProtobufCMessage *response) {
+    if (response->descriptor == &novakms__v1__derive_response__descriptor) {
+        return ((const Novakms__V1__DeriveResponse *)response)->generation ==
+               ((const Novakms__V1__DeriveRequest *)request)->generation;
+    }
+    return response->descriptor != &novakms__v1__batch_derive_response__descriptor ||
+           batch_matches((const Novakms__V1__BatchDeriveRequest *)request,
+                         (const Novakms__V1__BatchDeriveResponse *)response);
 }
 
 static bool read_put(struct client_result *r, const ProtobufCMessage *in,
@@ -321,6 +381,7 @@ static bool read_batch_derive(struct client_result *r, const ProtobufCMessage *i
                               struct novakms_stamp *highest) {
     (void)highest;
     const Novakms__V1__BatchDeriveResponse *m = (const Novakms__V1__BatchDeriveResponse *)in;
+    r->public.newest_generation = m->newest_generation;
     if (!make_items(r, m->n_items)) {
         return false;
     }
@@ -387,6 +448,24 @@ static bool read_whoami(struct client_result *r, const ProtobufCMessage *in,
     return true;
 }
 
+static bool take_signers(struct client_result *r, const Novakms__V1__GetStatusResponse *m) {
+    if (m->n_statement_signers == 0) {
+        return true;
+    }
+    struct novakms_signer *signers =
+        client_result_array(r, m->n_statement_signers, sizeof(*signers));
+    if (signers == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < m->n_statement_signers; i++) {
+        signers[i].generation = m->statement_signers[i]->generation;
+        take_wallet(signers[i].address, m->statement_signers[i]->address);
+    }
+    r->public.signers = signers;
+    r->public.signer_count = m->n_statement_signers;
+    return true;
+}
+
 static bool read_status(struct client_result *r, const ProtobufCMessage *in,
                         struct novakms_stamp *highest) {
     (void)highest;
@@ -406,7 +485,7 @@ static bool read_status(struct client_result *r, const ProtobufCMessage *in,
     }
     return client_result_text(r, &n->reason, m->reason) &&
            client_result_text(r, &n->version, m->version) &&
-           take(r, &n->master_secret_hash, m->master_secret_hash) &&
+           take(r, &n->master_secret_hash, m->master_secret_hash) && take_signers(r, m) &&
            (m->statement_signer.len != NOVAKMS_WALLET_BYTES ||
             take(r, &r->public.statement_signer, m->statement_signer));
 }
@@ -446,6 +525,9 @@ static bool read_nodes(struct client_result *r, const ProtobufCMessage *in,
 const struct client_op client_op_derive = {
     "Derive", KMS, true, true, TIMEOUT_OF(derive), NO_STAMPS, build_derive, read_derive
 };
+const struct client_op client_op_derive_at = {
+    "Derive", KMS, true, true, TIMEOUT_OF(derive_at), NO_STAMPS, build_derive_at, read_derive
+};
 const struct client_op client_op_put = {
     "Put", KMS, false, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put, read_put
 };
@@ -481,6 +563,14 @@ const struct client_op client_op_batch_derive = {
     "BatchDerive",    KMS, true, true, TIMEOUT_OF(batch_derive), NO_STAMPS, build_batch_derive,
     read_batch_derive
 };
+const struct client_op client_op_batch_derive_at = { "BatchDerive",
+                                                     KMS,
+                                                     true,
+                                                     true,
+                                                     TIMEOUT_OF(batch_derive_at),
+                                                     NO_STAMPS,
+                                                     build_batch_derive_at,
+                                                     read_batch_derive };
 const struct client_op client_op_batch_get = {
     "BatchGet",      KMS,           true, true, TIMEOUT_OF(batch_get), STAMPS_OF(BatchGetRequest),
     build_batch_get, read_batch_get
@@ -497,6 +587,9 @@ const struct client_op client_op_status = {
 };
 const struct client_op client_op_nodes = { "ListNodes",       NODE,      true,        false,
                                            TIMEOUT_OF(plain), NO_STAMPS, build_nodes, read_nodes };
+
+CLIENT_DEFINE_CALL(derive_at, derive_at)
+CLIENT_DEFINE_CALL(batch_derive_at, batch_derive_at)
 
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method) {

@@ -4,11 +4,14 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "crypto/generation.h"
 #include "formats/public_key.h"
+#include "libnovakms/novakms_generations.h"
 #include "libnovakms/novakms_keys.h"
 
 _Static_assert(NOVAKMS_NAME_BYTES == NAMED_KEY_NAME_BYTES_MAX + 1, "the same names");
 _Static_assert(NOVAKMS_PUBLIC_KEY_BYTES_MAX == NAMED_KEY_PUBLIC_BYTES_MAX, "the same keys");
+_Static_assert(NOVAKMS_GENERATION_MAX == GENERATION_MAX, "the same generations");
 
 static enum novakms_code finish(struct rc rc, const struct status *why, char *error) {
     if (error != NULL) {
@@ -43,13 +46,51 @@ static RC import(const struct novakms_statement *in, struct public_key_statement
     return OK;
 }
 
+/* Parses "GENERATION=0x...". */
+static RC read_pin(struct span pin, uint64_t *generation, struct wallet *signer) {
+    const struct span rest = text_find(pin, "=");
+    ENSURE(rest.len > 0, MALFORMED);
+    TRY(bytes_parse_decimal((struct span){ pin.ptr, pin.len - rest.len }, GENERATION_MAX,
+                            generation));
+    return text_read_wallet((struct span){ rest.ptr + 1, rest.len - 1 }, signer);
+}
+
+/* A pin names its generation, so that the signer of a leaked generation cannot sign for a later one. */
+static RC select_signer(struct span pins, uint32_t generation, struct wallet *out,
+                        struct status *why) {
+    bool is_pinned[GENERATION_MAX + 1] = { false };
+    if (text_read_wallet(pins, out).err == E_OK) {
+        return OK;
+    }
+    bool is_valid = pins.len > 0;
+    for (struct span pin = SPAN_EMPTY; is_valid && text_next(&pins, &pin);) {
+        uint64_t number = 0;
+        struct wallet signer = { 0 };
+        is_valid = read_pin(pin, &number, &signer).err == E_OK && !is_pinned[number];
+        if (is_valid) {
+            is_pinned[number] = true;
+            *out = number == generation ? signer : *out;
+        }
+    }
+    if (!is_valid) {
+        return refuse(why, STATUS_INVALID_ARGUMENT,
+                      "The signer must be 0x and 40 hex digits, or a list such as 0=0x...,1=0x... "
+                      "with one address for each generation.");
+    }
+    if (generation > GENERATION_MAX || !is_pinned[generation]) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "The statement is of generation %lu, for which no signer is pinned.",
+                   (unsigned long)generation);
+        return ERR(BAD_AUTH);
+    }
+    return OK;
+}
+
 static RC verify(const struct public_key_statement *statement,
                  const struct novakms_verify_args *args, struct status *why) {
     struct public_key_expected expected = { .app_id = args->app_id };
-    if (args->signer == NULL ||
-        text_read_wallet(text_setting(args->signer), &expected.signer).err != E_OK) {
-        return refuse(why, STATUS_INVALID_ARGUMENT, "The signer must be 0x and 40 hex digits.");
-    }
+    TRY(select_signer(text_setting(args->signer == NULL ? "" : args->signer), statement->generation,
+                      &expected.signer, why));
     if (args->app_id == 0 || args->name == NULL) {
         return refuse(why, STATUS_INVALID_ARGUMENT, "The expected app id and name are required.");
     }

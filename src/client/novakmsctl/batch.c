@@ -39,15 +39,16 @@ struct kind {
 
 static enum novakms_code call_derive(const struct batch *b, struct novakms *client,
                                      struct novakms_result **out) {
-    struct novakms_derive_args items[NOVAKMS_BATCH_COUNT_MAX] = { 0 };
+    struct novakms_derive_at_args items[NOVAKMS_BATCH_COUNT_MAX] = { 0 };
     for (size_t i = 0; i < b->count; i++) {
         items[i].path = b->items[i].name;
         items[i].context = b->items[i].data;
         items[i].length = b->items[i].options.length;
         items[i].kdf = b->items[i].options.kdf;
+        items[i].generation = b->items[i].options.generation.number;
     }
-    const struct novakms_batch_derive_args args = { .items = items, .item_count = b->count };
-    return novakms_batch_derive(client, &args, out);
+    const struct novakms_batch_derive_at_args args = { .items = items, .item_count = b->count };
+    return novakms_batch_derive_at(client, &args, out);
 }
 
 static json_t *show_derive(const struct novakms_result *result, size_t idx,
@@ -96,7 +97,7 @@ static json_t *show_put(const struct novakms_result *result, size_t idx, enum ct
 /* Returns NULL after printing an error. */
 static const struct kind *find_kind(const struct ctl_options *o) {
     static const struct kind kinds[] = {
-        { "derive", "path", "path, context, length, kdf", CTL_FORMAT_HEX, call_derive,
+        { "derive", "path", "path, context, length, kdf, generation", CTL_FORMAT_HEX, call_derive,
           show_derive },
         { "get", "key", "key", CTL_FORMAT_BASE64, call_get, show_get },
         { "put", "key, value", "key, value, ttl, if_version", CTL_FORMAT_DEFAULT, call_put,
@@ -108,6 +109,10 @@ static const struct kind *find_kind(const struct ctl_options *o) {
         }
         if (kinds[i].format != CTL_FORMAT_DEFAULT && o->format == CTL_FORMAT_RAW) {
             ctl_complain("batch writes hex or base64, not --format raw.");
+            return NULL;
+        }
+        if (o->generation.is_given && kinds[i].call != call_derive) {
+            ctl_complain("--generation is only for batch derive.");
             return NULL;
         }
         return &kinds[i];
@@ -191,6 +196,7 @@ static bool read_item(const struct batch *b, size_t idx, json_t *object) {
         return false;
     }
     b->items[idx].options.kdf = b->options->kdf;
+    b->items[idx].options.generation = b->options->generation;
     bool ok = true;
     for (void *at = json_object_iter(object); ok && at != NULL;
          at = json_object_iter_next(object, at)) {
@@ -366,7 +372,9 @@ static enum ctl_exit print_items(const struct batch *b, const struct novakms_res
             (void)snprintf(failed.text, sizeof(failed.text), "item %zu: %s", i + 1, item->text);
         }
     }
-    enum ctl_exit code = ctl_json_print(json_pack("{s:O}", "items", items));
+    json_t *newest = b->kind->call == call_derive ? json_integer(result->newest_generation) : NULL;
+    enum ctl_exit code =
+        ctl_json_print(json_pack("{s:O,s:o*}", "items", items, "newest_generation", newest));
     return code == CTL_DONE && failed.code != NOVAKMS_OK ? ctl_report(&failed) : code;
 }
 

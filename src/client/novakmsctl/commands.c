@@ -44,24 +44,30 @@ static bool read_key(const struct ctl_options *o, struct novakms_span *out) {
 }
 
 static enum ctl_exit run_derive(const struct ctl_options *o, struct novakms *client) {
-    struct novakms_derive_args args = {
+    struct novakms_derive_at_args args = {
         .path = novakms_text(o->operands[0]),
         .length = o->length,
         .kdf = o->kdf,
+        .generation = o->generation.number,
     };
     if (o->context != NULL) {
         args.context = novakms_text(o->context);
     }
     RESULT result = NULL;
-    if (novakms_derive(client, &args, &result) != NOVAKMS_OK) {
+    if (novakms_derive_at(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
     }
     enum ctl_format format = ctl_format_or(o->format, CTL_FORMAT_HEX);
     if (!o->json) {
         return ctl_write_bytes(STDOUT_FILENO, result->bytes, format);
     }
-    return ctl_json_print(json_pack("{s:o,s:s}", "key", ctl_json_bytes(result->bytes, format),
-                                    "format", ctl_format_name(format)));
+    /* A cluster that has never rotated gives the released output, unless the option is used. */
+    const bool has_generations = o->generation.is_given || result->newest_generation > 0;
+    return ctl_json_print(
+        json_pack("{s:o,s:s,s:o*,s:o*}", "key", ctl_json_bytes(result->bytes, format), "format",
+                  ctl_format_name(format), "generation",
+                  has_generations ? json_integer(args.generation) : NULL, "newest_generation",
+                  has_generations ? json_integer(result->newest_generation) : NULL));
 }
 
 /* Reads the value from the operand, a file or standard input, and decodes it by --format. */
@@ -323,19 +329,33 @@ static enum ctl_exit run_whoami(const struct ctl_options *o, struct novakms *cli
     return CTL_DONE;
 }
 
+static json_t *signers_json(const struct novakms_result *result) {
+    json_t *object = json_object();
+    for (size_t i = 0; i < result->signer_count; i++) {
+        char name[sizeof("4294967295")];
+        (void)snprintf(name, sizeof(name), "%" PRIu32, result->signers[i].generation);
+        if (json_object_set_new(object, name, ctl_json_wallet(result->signers[i].address)) != 0) {
+            json_decref(object);
+            return NULL;
+        }
+    }
+    return object;
+}
+
 static json_t *status_json(const struct novakms_result *result) {
     const struct novakms_node_status *n = &result->node;
     const uint8_t *signer = result->statement_signer.ptr;
-    return json_pack(
-        "{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}", "serving", (int)n->serving,
-        "reason", ctl_json_text(n->reason), "version", ctl_json_text(n->version), "uptime_ms",
-        ctl_json_u64(n->uptime_ms), "wallet", ctl_json_wallet(n->wallet), "chain_id",
-        ctl_json_u64(n->chain_id), "kms_app_id", ctl_json_u64(n->kms_app_id), "master_secret_hash",
-        ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX), "statement_signer",
-        signer == NULL ? json_null() : ctl_json_wallet(signer), "total_instances",
-        ctl_json_u64(n->instance_count), "data_store", "namespaces",
-        ctl_json_u64(n->namespace_count), "total_keys", ctl_json_u64(n->key_count), "total_bytes",
-        ctl_json_u64(n->stored_bytes), "tombstones", ctl_json_u64(n->tombstone_count));
+    return json_pack("{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}", "serving",
+                     (int)n->serving, "reason", ctl_json_text(n->reason), "version",
+                     ctl_json_text(n->version), "uptime_ms", ctl_json_u64(n->uptime_ms), "wallet",
+                     ctl_json_wallet(n->wallet), "chain_id", ctl_json_u64(n->chain_id),
+                     "kms_app_id", ctl_json_u64(n->kms_app_id), "master_secret_hash",
+                     ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX), "statement_signer",
+                     signer == NULL ? json_null() : ctl_json_wallet(signer), "statement_signers",
+                     signers_json(result), "total_instances", ctl_json_u64(n->instance_count),
+                     "data_store", "namespaces", ctl_json_u64(n->namespace_count), "total_keys",
+                     ctl_json_u64(n->key_count), "total_bytes", ctl_json_u64(n->stored_bytes),
+                     "tombstones", ctl_json_u64(n->tombstone_count));
 }
 
 static enum ctl_exit run_status(const struct ctl_options *o, struct novakms *client) {
@@ -366,6 +386,11 @@ static enum ctl_exit run_status(const struct ctl_options *o, struct novakms *cli
            n->namespace_count, n->key_count, n->stored_bytes, n->tombstone_count);
     const uint8_t *signer = result->statement_signer.ptr;
     printf("signer       %s\n", signer == NULL ? "none" : ctl_wallet_text(signer, wallet));
+    for (size_t i = 0; i < result->signer_count; i++) { /* In the syntax of --signer. */
+        printf("%s%" PRIu32 "=%s%s", i == 0 ? "signers      " : ",", result->signers[i].generation,
+               ctl_wallet_text(result->signers[i].address, wallet),
+               i + 1 == result->signer_count ? "\n" : "");
+    }
     return CTL_DONE;
 }
 

@@ -99,6 +99,8 @@ enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client
         .type = o->key_type,
         .is_public = o->is_public,
         .expected_public_key = { o->expected_public_key.bytes, o->expected_public_key.len },
+        .has_generation = o->generation.is_given,
+        .generation = o->generation.number,
     };
     AUTO(novakms_free) struct novakms_result *result = NULL;
     if (novakms_create_key(client, &args, &result) != NOVAKMS_OK) {
@@ -109,7 +111,9 @@ enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client
 
 enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_rotate_key_args args = { .name = o->operands[0],
-                                                  .from_version = o->from_version };
+                                                  .from_version = o->from_version,
+                                                  .has_generation = o->generation.is_given,
+                                                  .generation = o->generation.number };
     AUTO(novakms_free) struct novakms_result *result = NULL;
     if (novakms_rotate_key(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report_conditional(result);

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "libnovakms/novakms_generations.h"
 #include "libnovakms/novakms_keys.h"
 #include "novakmsctl/condition.h"
 #include "options/where.h"
@@ -77,6 +78,12 @@ struct ctl_raw_public_key {
     size_t len; /* 0: not given. */
 };
 
+/* A generation of the master secret. */
+struct ctl_generation {
+    bool is_given;
+    uint32_t number; /* 0 if it is not given. */
+};
+
 /* For restore: a file and up to 64 keys. */
 #define CTL_OPERAND_COUNT_MAX 65
 /* The number of independent RPC servers that must agree before a share is submitted. */
@@ -101,6 +108,7 @@ struct ctl_options {
     const char *context;
     uint32_t length;
     enum novakms_kdf kdf;
+    struct ctl_generation generation;
     const char *file;
     const char *out;
     uint64_t ttl_ms;

@@ -62,6 +62,11 @@ static enum ctl_exit create(struct ctl_owner *owner) {
     key.type = (Novakms__V1__KeyType)owner->claim.type;
     key.is_public = owner->claim.is_public;
     key.expected_public_key = ctl_backup_bytes(owner->claim.expected_public_key);
+    if (owner->claim.has_generation) {
+        key.optional_generation_case =
+            NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+        key.generation = owner->claim.generation;
+    }
     AUTO(message_free) ProtobufCMessage *response = call(owner, "CreateKey", &request.base, &code);
     const Novakms__V1__CreateKeyResponse *out = (const Novakms__V1__CreateKeyResponse *)response;
     if (out == NULL) {
@@ -167,6 +172,8 @@ enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client)
         .type = (uint32_t)o->key_type,
         .is_public = o->is_public,
         .expected_public_key = { o->expected_public_key.bytes, o->expected_public_key.len },
+        .has_generation = o->generation.is_given,
+        .generation = o->generation.number,
         .version = o->key_version,
     };
     return ctl_owner_sign(&owner, &code) ? commands[o->command].run(&owner) : code;

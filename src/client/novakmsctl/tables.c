@@ -112,6 +112,13 @@ static bool parse_length(const char *text, void *field) {
     return ok;
 }
 
+static bool parse_generation(const char *text, void *field) {
+    uint64_t number = 0;
+    bool ok = bytes_parse_decimal(text_setting(text), NOVAKMS_GENERATION_MAX, &number).err == E_OK;
+    *(struct ctl_generation *)field = (struct ctl_generation){ true, (uint32_t)number };
+    return ok;
+}
+
 static bool parse_ttl(const char *text, void *field) {
     uint64_t *ttl_ms = field;
     return cli_parse_duration(text, CTL_TTL_MS_MAX, ttl_ms) && *ttl_ms > 0;
@@ -205,6 +212,10 @@ const struct cli_option ctl_option_rows[] = {
     { "kdf", "nova-v1|nova-v2", "NOVAKMS_KDF", BIT(DERIVE) | BIT(BATCH), parse_kdf, FIELD(kdf),
       "nova-v1 or nova-v2",
       "The key derivation function. Default nova-v1; use nova-v2 for new keys." },
+    { "generation", "N", NULL, BIT(DERIVE) | BIT(BATCH) | BIT(KEY_CREATE) | BIT(KEY_ROTATE),
+      parse_generation, FIELD(generation), "a number from 0 to 128",
+      "The generation of the master secret. Default 0 for derive, and the newest for a named "
+      "key." },
     { "file", "FILE", NULL, BIT(PUT) | KEY_USE | BIT(SECRET_SET), cli_parse_text, FIELD(file),
       "a file", "Take the value, or the input, from FILE." },
     { "env-file", "FILE", NULL, BIT(SECRET_SET), cli_parse_text, FIELD(env_file), "a file",
@@ -254,7 +265,9 @@ const struct cli_option ctl_option_rows[] = {
     { "der", NULL, NULL, BIT(SIGN), parse_flag, FIELD(der), "",
       "For p256 and secp256k1: encode the signature in DER, as OpenSSL and X.509 expect." },
     { "signer", "0x...", NULL, BIT(VERIFY_STATEMENT), cli_parse_text, FIELD(signer),
-      "0x and 40 hex digits", "The cluster's statement signer, from a source that you trust." },
+      "0x and 40 hex digits",
+      "The cluster's statement signer, from a source that you trust. For several generations: "
+      "0=0x...,1=0x..." },
     { "name", "NAME", NULL, BIT(VERIFY_STATEMENT), cli_parse_text, FIELD(name), "a key's name",
       "The key that the statement must be about." },
     { "lifetime", "TIME", NULL, BIT(CERTIFICATE), parse_lifetime, FIELD(lifetime_ms),

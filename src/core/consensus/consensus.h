@@ -57,6 +57,7 @@ struct consensus_call {
     uint64_t after_hlc;         /* The write's stamp is greater. */
     /* Monotonic. An operation that has proposed nothing by then is unavailable. */
     uint64_t give_up_at_ms;
+    bool ignores_quota; /* Only the store's hard limit applies to the write. */
 };
 
 enum consensus_outcome {

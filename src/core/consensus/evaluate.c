@@ -100,6 +100,7 @@ static void propose_own(struct consensus *c, const struct consensus_env *env,
                                        .key = call->key,
                                        .ciphertext = call->ciphertext,
                                        .ttl_ms = call->ttl_ms,
+                                       .was_here = call->ignores_quota,
                                        .now_unix_ms = env->now.unix_ms };
     struct store_written admitted;
     if (store_admit(env->store, &write, &admitted).err != E_OK) {

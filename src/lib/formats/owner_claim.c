@@ -8,7 +8,7 @@
 #include "base/hex.h"
 #include "base/secret.h"
 
-#define DETAILS_BYTES 192
+#define DETAILS_BYTES 224
 
 static const struct operation {
     const char *word;
@@ -75,6 +75,7 @@ static RC check_names(struct span names, size_t count_max, struct status *why) {
 static RC write_key_details(const struct owner_claim *claim, char out[static DETAILS_BYTES],
                             struct status *why) {
     char hex[HEX_TEXT_BYTES(NAMED_KEY_PUBLIC_BYTES_MAX)];
+    char generation[sizeof(":generation=4294967295")] = "";
     if (!named_key_is_type(claim->type)) {
         return FAIL(why, INVALID, "type: is %" PRIu32 ", which is not a key type", claim->type);
     }
@@ -82,9 +83,13 @@ static RC write_key_details(const struct owner_claim *claim, char out[static DET
         return FAIL(why, INVALID, "expected_public_key: is longer than any public key");
     }
     hex_encode(claim->expected_public_key, hex);
-    (void)snprintf(out, DETAILS_BYTES, ":type=%s:public=%s%s%s",
+    if (claim->has_generation) {
+        (void)snprintf(generation, sizeof(generation), ":generation=%" PRIu32, claim->generation);
+    }
+    (void)snprintf(out, DETAILS_BYTES, ":type=%s:public=%s%s%s%s",
                    named_key_type_name((enum named_key_type)claim->type),
-                   claim->is_public ? "yes" : "no", hex[0] == '\0' ? "" : ":expected=", hex);
+                   claim->is_public ? "yes" : "no", generation,
+                   hex[0] == '\0' ? "" : ":expected=", hex);
     return OK;
 }
 

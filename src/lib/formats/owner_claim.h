@@ -35,9 +35,11 @@ struct owner_claim {
     uint64_t until_unix_s;
     struct span names;       /* A key's name, or the names of secrets, separated by commas. */
     struct span values_hash; /* For OWNER_SET_SECRETS. */
-    uint32_t type;           /* This and the next two are for OWNER_CREATE_KEY. */
+    uint32_t type;           /* This and the next four are for OWNER_CREATE_KEY. */
     bool is_public;
     struct span expected_public_key;
+    bool has_generation;
+    uint32_t generation;
     uint32_t version; /* For OWNER_DISABLE_KEY and OWNER_ENABLE_KEY. */
 };
 

@@ -12,6 +12,7 @@
 struct entry {
     struct keys_app keys;
     uint64_t app_id;
+    uint32_t generation;
     bool in_use;
     uint32_t chain_next; /* Next in the same bucket. */
     uint32_t newer;
@@ -107,8 +108,8 @@ void keys_apps_close(struct keys_apps **keys) {
 }
 
 /* The registry assigns app ids sequentially, so an attacker cannot choose collisions. */
-static uint32_t *bucket_of(struct keys_apps *keys, uint64_t app_id) {
-    return &keys->buckets[app_id & (keys->bucket_count - 1)];
+static uint32_t *bucket_of(struct keys_apps *keys, uint64_t app_id, uint32_t generation) {
+    return &keys->buckets[(app_id + generation) & (keys->bucket_count - 1)];
 }
 
 static void unlink_entry(struct keys_apps *keys, uint32_t idx) {
@@ -126,16 +127,17 @@ static void link_newest(struct keys_apps *keys, uint32_t idx) {
 }
 
 static void unchain_entry(struct keys_apps *keys, uint32_t idx) {
-    uint32_t *link = bucket_of(keys, keys->entries[idx].app_id);
+    uint32_t *link = bucket_of(keys, keys->entries[idx].app_id, keys->entries[idx].generation);
     while (*link != idx) {
         link = &keys->entries[*link].chain_next;
     }
     *link = keys->entries[idx].chain_next;
 }
 
-static RC fill_entry(struct keys_apps *keys, struct entry *entry, uint64_t app_id) {
+static RC fill_entry(struct keys_apps *keys, struct entry *entry, uint64_t app_id,
+                     const uint8_t hash[static KEYS_HASH_BYTES]) {
     uint8_t data_key[KDF_DATA_KEY_BYTES];
-    TRY(keys_ring_derive(keys->ring, keys->hash, app_id, &entry->keys.derive));
+    TRY(keys_ring_derive(keys->ring, hash, app_id, &entry->keys.derive));
     struct rc rc = kdf_data_key(&entry->keys.derive, data_key);
     if (rc.err == E_OK) {
         xaes_key_init(&entry->keys.seal, data_key);
@@ -162,10 +164,12 @@ static uint32_t take_entry(struct keys_apps *keys) {
     return idx;
 }
 
-static RC add_entry(struct keys_apps *keys, uint64_t app_id, uint32_t *out) {
+static RC add_entry(struct keys_apps *keys, uint64_t app_id, uint32_t generation, uint32_t *out) {
+    uint8_t hash[KEYS_HASH_BYTES] = { 0 };
+    ENSURE(keys_generation_hash(keys->ring, keys->hash, generation, hash), UNAVAILABLE);
     uint32_t idx = take_entry(keys);
     struct entry *entry = &keys->entries[idx];
-    struct rc rc = fill_entry(keys, entry, app_id);
+    struct rc rc = fill_entry(keys, entry, app_id, hash);
     if (rc.err != E_OK && idx < keys->used_count) {
         keys_apps_forget(keys); /* The eviction left a hole; clearing the cache is simplest. */
     }
@@ -173,7 +177,8 @@ static RC add_entry(struct keys_apps *keys, uint64_t app_id, uint32_t *out) {
     if (idx == keys->used_count) {
         keys->used_count++;
     }
-    uint32_t *bucket = bucket_of(keys, app_id);
+    uint32_t *bucket = bucket_of(keys, app_id, generation);
+    entry->generation = generation;
     entry->chain_next = *bucket;
     *bucket = idx;
     link_newest(keys, idx);
@@ -181,18 +186,58 @@ static RC add_entry(struct keys_apps *keys, uint64_t app_id, uint32_t *out) {
     return OK;
 }
 
-RC keys_apps_get(struct keys_apps *keys, uint64_t app_id, const struct keys_app **out) {
+static RC get(struct keys_apps *keys, uint64_t app_id, uint32_t generation, uint32_t *out) {
     ENSURE(keys->has_secret, UNAVAILABLE);
-    uint32_t idx = *bucket_of(keys, app_id);
-    while (idx != NONE && keys->entries[idx].app_id != app_id) {
+    uint32_t idx = *bucket_of(keys, app_id, generation);
+    while (idx != NONE &&
+           (keys->entries[idx].app_id != app_id || keys->entries[idx].generation != generation)) {
         idx = keys->entries[idx].chain_next;
     }
     if (idx == NONE) {
-        TRY(add_entry(keys, app_id, &idx));
+        TRY(add_entry(keys, app_id, generation, &idx));
     } else if (idx != keys->newest) {
         unlink_entry(keys, idx);
         link_newest(keys, idx);
     }
+    *out = idx;
+    return OK;
+}
+
+RC keys_apps_get(struct keys_apps *keys, uint64_t app_id, const struct keys_app **out) {
+    uint32_t idx = 0;
+    TRY(get(keys, app_id, 0, &idx));
     *out = &keys->entries[idx].keys;
     return OK;
+}
+
+RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation,
+                    const struct kdf_app **out) {
+    uint32_t idx = 0;
+    TRY(get(keys, app_id, generation, &idx));
+    *out = &keys->entries[idx].keys.derive;
+    return OK;
+}
+
+uint32_t keys_apps_newest(const struct keys_apps *keys) {
+    return keys_generation_newest(keys->ring, keys->hash);
+}
+
+bool keys_apps_has_generation(const struct keys_apps *keys, uint32_t generation) {
+    uint8_t hash[KEYS_HASH_BYTES] = { 0 };
+    return generation == 0 || generation == keys_apps_newest(keys) ||
+           keys_generation_hash(keys->ring, keys->hash, generation, hash);
+}
+
+bool keys_apps_has_rotated(const struct keys_apps *keys) {
+    const struct rotation *rotation =
+        keys->has_secret ? keys_rotation_lock(keys->ring, keys->hash) : NULL;
+    if (rotation == NULL) {
+        return true; /* The safe guess. */
+    }
+    bool has_rotated = rotation_newest(rotation) > 0;
+    for (size_t number = 1; number <= GENERATION_MAX; number++) {
+        has_rotated = has_rotated || rotation->own.is_skipped[number];
+    }
+    keys_rotation_unlock(keys->ring, rotation);
+    return has_rotated;
 }

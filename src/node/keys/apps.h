@@ -6,7 +6,7 @@
 #pragma once
 
 #include "crypto/xaes.h"
-#include "keys/ring.h"
+#include "keys/generations.h"
 
 #define KEYS_APP_COUNT_MAX 4096
 
@@ -25,9 +25,19 @@ RC keys_apps_init(struct keys_apps **out, struct keys_ring *ring, uint32_t app_c
 uint32_t keys_apps_fit(size_t bytes, uint32_t count_max);
 /* Wipes and frees *keys, and sets it to NULL. Accepts NULL in *keys. */
 void keys_apps_close(struct keys_apps **keys);
-/* Returns the app's keys, borrowed until the next call. O(1); derives them on first use.
+/* Returns the app's keys of generation 0, borrowed until the next call. O(1); derives them on first use.
  * UNAVAILABLE: no master secret is set. NOT_FOUND: the secret is no longer in the ring. CRYPTO. */
 RC keys_apps_get(struct keys_apps *keys, uint64_t app_id, const struct keys_app **out);
+/* Like keys_apps_get, but returns the KDF state of any generation. Stored values use only generation 0.
+ * UNAVAILABLE also if the node does not use that generation. */
+RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation,
+                    const struct kdf_app **out);
+/* Returns the newest generation of the selected master secret. Takes no lock. */
+uint32_t keys_apps_newest(const struct keys_apps *keys);
+/* Returns true if the node uses that generation. Takes a lock, except for 0 and the newest. */
+bool keys_apps_has_generation(const struct keys_apps *keys, uint32_t generation);
+/* Returns true if a generation after 0 is in use, or was skipped in a recovery. Takes a lock. */
+bool keys_apps_has_rotated(const struct keys_apps *keys);
 /* Wipes all derived keys. */
 void keys_apps_forget(struct keys_apps *keys);
 /* Wipes all derived keys, and selects the master secret with this hash. A zero hash selects

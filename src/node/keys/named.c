@@ -9,8 +9,6 @@
 #include "base/siphash.h"
 
 #define WAY_COUNT 4u
-/* Until the master secret can be rotated, there is only this generation. */
-#define GENERATION 0u
 
 struct entry {
     uint64_t used_at; /* The value of use_count; 0 if the entry is free. */
@@ -21,6 +19,7 @@ struct entry {
 
 struct locked {
     bool has_signer;
+    uint32_t signer_generation;
     struct named_key signer;
     struct entry entries[];
 };
@@ -74,14 +73,13 @@ static bool holds(const struct entry *entry, const struct named_key_id *id) {
 }
 
 static RC fill(struct keys_named *keys, struct entry *entry, const struct named_key_id *id) {
-    const struct keys_app *app = NULL;
-    ENSURE(id->generation == GENERATION, UNAVAILABLE);
-    TRY(keys_apps_get(keys->apps, id->app_id, &app));
+    const struct kdf_app *app = NULL;
+    TRY(keys_apps_derive(keys->apps, id->app_id, id->generation, &app));
     secret_wipe(entry, sizeof(*entry));
     TRY(span_copy(id->name, entry->name, sizeof(entry->name)));
     entry->id = *id;
     entry->id.name.ptr = entry->name;
-    return named_key_derive(&app->derive, id, &entry->value.key);
+    return named_key_derive(app, id, &entry->value.key);
 }
 
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
@@ -107,23 +105,26 @@ RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
 RC keys_named_signer(struct keys_named *keys, uint32_t generation, const struct named_key **out) {
     struct locked *locked = use_memory(keys);
     ENSURE(locked != NULL, NOMEM);
-    ENSURE(generation == GENERATION, UNAVAILABLE);
-    if (!locked->has_signer) {
-        const struct keys_app *zero = NULL;
-        TRY(keys_apps_get(keys->apps, 0, &zero));
-        TRY(named_key_derive_signer(&zero->derive, generation, &locked->signer));
+    if (!locked->has_signer || locked->signer_generation != generation) {
+        const struct kdf_app *zero = NULL;
+        locked->has_signer = false;
+        TRY(keys_apps_derive(keys->apps, 0, generation, &zero));
+        TRY(named_key_derive_signer(zero, generation, &locked->signer));
+        locked->signer_generation = generation;
         locked->has_signer = true;
     }
     *out = &locked->signer;
     return OK;
 }
 
-RC keys_signer_address(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
-                       struct wallet *out) {
+RC keys_signer_address(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                       uint32_t generation, struct wallet *out) {
+    uint8_t hash[KEYS_HASH_BYTES] = { 0 };
     AUTO(kdf_app_close) struct kdf_app zero = { 0 };
     AUTO(named_key_close) struct named_key signer = { 0 };
+    ENSURE(keys_generation_hash(ring, root, generation, hash), UNAVAILABLE);
     TRY(keys_ring_derive(ring, hash, 0, &zero));
-    TRY(named_key_derive_signer(&zero, GENERATION, &signer));
+    TRY(named_key_derive_signer(&zero, generation, &signer));
     *out = eth_wallet_of_point(signer.public_key);
     return OK;
 }

@@ -26,12 +26,13 @@ void keys_named_close(struct keys_named **keys);
  * node has no master secret of that generation. NOMEM. Also the errors of keys_apps_get and named_key_derive. */
 RC keys_named_get(struct keys_named *keys, const struct named_key_id *id,
                   struct keys_named_key **out);
-/* Returns the key that signs statements, borrowed until forget. Has the errors of keys_named_get. */
+/* Returns the key that signs a generation's statements, borrowed until the next call of this function. Has
+ * the errors of keys_named_get. */
 RC keys_named_signer(struct keys_named *keys, uint32_t generation, const struct named_key **out);
 /* Wipes all keys. Call it whenever keys_apps_use selects another master secret. */
 void keys_named_forget(struct keys_named *keys);
 
-/* Returns the address of the statement signer of the master secret with that hash. Any thread. Has the
- * errors of keys_ring_derive. */
-RC keys_signer_address(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
-                       struct wallet *out);
+/* Returns the address of a generation's statement signer. Any thread. UNAVAILABLE: the node does not use
+ * that generation. Also the errors of keys_ring_derive. */
+RC keys_signer_address(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
+                       uint32_t generation, struct wallet *out);

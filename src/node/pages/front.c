@@ -314,6 +314,23 @@ static void write_development(struct page *page) {
                     : http_backup_line(&front->last_backup, front->now->unix_ms, page->arena));
 }
 
+static void write_signers(struct page *page) {
+    for (unsigned generation = 0; generation <= GENERATION_MAX; generation++) {
+        const struct wallet *signer = &page->front->signers.at[generation];
+        char name[64] = "Statement signer";
+        char text[WALLET_TEXT_BYTES];
+        char line[64];
+        if (wallet_is_zero(signer)) {
+            continue;
+        }
+        if (generation > 0) {
+            (void)snprintf(name, sizeof(name), "Statement signer of generation %u", generation);
+        }
+        (void)snprintf(line, sizeof(line), "<code>%s</code>", eth_format_checksummed(signer, text));
+        write_about(page, name, line);
+    }
+}
+
 static void write_node(struct page *page) {
     const struct http_front *front = page->front;
     const struct service_snapshot *now = front->now;
@@ -325,11 +342,7 @@ static void write_node(struct page *page) {
     }
     (void)snprintf(line, sizeof(line), "<code>%s</code>", wallet_format(&now->wallet, text));
     write_about(page, "Wallet", line);
-    if (!span_is_zero(wallet_span(&now->statement_signer))) {
-        (void)snprintf(line, sizeof(line), "<code>%s</code>",
-                       eth_format_checksummed(&now->statement_signer, text));
-        write_about(page, "Statement signer", line);
-    }
+    write_signers(page);
     write_about(page, "Version", ESCAPE(page, front->cfg->version));
     write_about(page, "Running for", html_duration(page->arena, now->uptime_ms));
     if (now->tls_not_after_unix_s != 0) {

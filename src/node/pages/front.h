@@ -14,6 +14,7 @@
 /* The page's data. All pointers are borrowed during the call. */
 struct http_front {
     const struct service_status_cfg *cfg;
+    struct service_signers signers;
     const struct service_snapshot *now;
     const struct recovery_view *recovery;
     const struct recovery_peers *peers;

@@ -68,19 +68,40 @@ static json_t *former_array(const struct service_kept *kept) {
     return array;
 }
 
+static json_t *signers_object(const struct service_signers *signers) {
+    json_t *object = json_object();
+    for (unsigned generation = 0; generation <= GENERATION_MAX; generation++) {
+        const struct wallet *signer = &signers->at[generation];
+        char name[sizeof("4294967295")];
+        char text[WALLET_TEXT_BYTES];
+        if (wallet_is_zero(signer)) {
+            continue;
+        }
+        (void)snprintf(name, sizeof(name), "%u", generation);
+        if (json_object_set_new(object, name, json_string(eth_format_checksummed(signer, text))) !=
+            0) {
+            json_decref(object);
+            return NULL;
+        }
+    }
+    return object;
+}
+
 /* Returns "node" of /status: the fields of the platform's deployment guide, and more. */
 static json_t *node_object(const struct http_node *node, const struct service_snapshot *now) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     char wallet[WALLET_TEXT_BYTES];
     char signer[WALLET_TEXT_BYTES];
-    bool has_signer = !span_is_zero(wallet_span(&now->statement_signer));
+    struct service_signers signers = { 0 };
+    service_status_signers(node->status, &signers);
+    bool has_signer = !wallet_is_zero(&signers.at[0]);
     char writer[HEX_TEXT_BYTES(STORE_WRITER_BYTES)];
     char hash[2 + HEX_TEXT_BYTES(SERVICE_HASH_BYTES)] = "0x";
     char tee_pubkey[HEX_TEXT_BYTES(AUTH_TEE_PUBKEY_BYTES_MAX)];
     hex_encode((struct span){ now->tee_pubkey, now->tee_pubkey_len }, tee_pubkey);
     hex_encode((struct span){ now->writer, STORE_WRITER_BYTES }, writer);
     hex_encode((struct span){ now->master_hash, SERVICE_HASH_BYTES }, hash + 2);
-    return json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:o,s:I,s:I,s:s,s:o,s:[s],s:s?}", "tee_wallet",
+    return json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:o,s:I,s:I,s:s,s:o,s:[s],s:s?,s:o}", "tee_wallet",
                      wallet_format(&now->wallet, wallet), "tee_pubkey", tee_pubkey, "node_url",
                      now->url, "is_operator", (int)now->is_operator, "service_available",
                      (int)now->serving, "master_secret_initialized", (int)has_secret(now),
@@ -88,7 +109,8 @@ static json_t *node_object(const struct http_node *node, const struct service_sn
                      (json_int_t)cfg->chain_id, "kms_app_id", (json_int_t)cfg->kms_app_id,
                      "master_secret_hash", hash, "former_master_secret_hashes",
                      former_array(&now->kept), "writers", writer, "statement_signer",
-                     has_signer ? eth_format_checksummed(&now->statement_signer, signer) : NULL);
+                     has_signer ? eth_format_checksummed(&signers.at[0], signer) : NULL,
+                     "statement_signers", signers_object(&signers));
 }
 
 static json_t *data_store_object(const struct service_snapshot *now) {
@@ -192,6 +214,7 @@ static bool read_cluster(const struct http_node *node, struct arena *arena,
     }
     recovery_peers(node->recovery, peers);
     front->peers = peers;
+    service_status_signers(node->status, &front->signers);
     store_app_stats(service_kv_lock(node->shared->kv), AUTH_APP_ID_CLUSTER, &front->own_records);
     service_kv_unlock(node->shared->kv, false);
     service_status_each_member(node->status, copy_instance, &instances);

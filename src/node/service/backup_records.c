@@ -10,6 +10,7 @@
 #define HISTORY_PREFIX "backup/history/"
 #define HISTORY_KEY_BYTES (sizeof(HISTORY_PREFIX) - 1 + BACKUP_HISTORY_BYTES)
 #define HISTORY_RANDOM_BYTES (BACKUP_HISTORY_BYTES - 8)
+#define LOSS_KEY "data/lost"
 #define LAST_KEY "backup/last"
 #define ARENA_BYTES_MAX 16384
 
@@ -70,7 +71,14 @@ RC service_history_renew(const struct service_own *own) {
     if (!is_held || span_equal(random, (struct span){ current + 8, HISTORY_RANDOM_BYTES })) {
         return OK;
     }
+    if (!replica_hold_is_takeover(hold)) { /* Before the history, which ends the retries. */
+        TRY(service_own_put(own, SPAN_LIT(LOSS_KEY), SPAN_LIT("1")));
+    }
     return begin_history(own, current, random);
+}
+
+bool service_history_has_loss(const struct service_shared *shared, uint64_t now_unix_ms) {
+    return service_kv_holds(shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(LOSS_KEY), now_unix_ms);
 }
 
 /* ---- The last backup ---- */

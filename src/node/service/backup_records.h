@@ -19,6 +19,9 @@ RC service_history_ensure(const struct service_own *own, uint8_t out[static BACK
  * replica_end_hold, so that every node that learns of the end has the record. Returns the errors of
  * service_own_put. */
 RC service_history_renew(const struct service_own *own);
+/* Returns true if the cluster has ever lost its data, even if a backup was restored afterwards. Every
+ * service_history_renew records that, and nothing deletes the record. */
+bool service_history_has_loss(const struct service_shared *shared, uint64_t now_unix_ms);
 
 struct service_last_backup {
     uint64_t unix_ms;                 /* The date of the backup. 0: none is recorded. */

@@ -46,8 +46,30 @@ bool service_check_derive(const struct service_worker *worker, const Novakms__V1
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "kdf: is %d; it must be KDF_NOVA_V1 (0) or KDF_NOVA_V2 (1)", (int)in->kdf);
     } else {
+        return service_check_generation(in->generation, why);
+    }
+    return false;
+}
+
+bool service_check_generation(uint32_t generation, struct status *why) {
+    if (generation <= GENERATION_MAX) {
         return true;
     }
+    status_set(why, STATUS_INVALID_ARGUMENT, "generation: is %" PRIu32 "; it must be 0 to %u",
+               generation, GENERATION_MAX);
+    return false;
+}
+
+bool service_check_in_use(const struct service_worker *worker, uint32_t generation,
+                          struct status *why) {
+    if (keys_apps_has_generation(worker->keys, generation)) {
+        return true;
+    }
+    status_set(why, STATUS_UNAVAILABLE,
+               "this node does not use generation %" PRIu32
+               " of the master secret; its newest is %" PRIu32
+               ". Check the number, or try again if a rotation is under way",
+               generation, keys_apps_newest(worker->keys));
     return false;
 }
 

@@ -13,10 +13,14 @@ static inline ProtobufCBinaryData service_bytes(struct span bytes) {
     return (ProtobufCBinaryData){ bytes.len, (uint8_t *)(uintptr_t)bytes.ptr };
 }
 
-/* Checks path, context, length and kdf against the worker's limits. */
+/* Checks path, context, length, kdf and generation against the worker's limits. */
 bool service_check_derive(const struct service_worker *worker, const Novakms__V1__DeriveRequest *in,
                           struct status *why);
 /* 1 to STORE_KEY_BYTES_MAX bytes. */
+bool service_check_generation(uint32_t generation, struct status *why);
+/* UNAVAILABLE unless this node uses the generation, so that the client tries another node. */
+bool service_check_in_use(const struct service_worker *worker, uint32_t generation,
+                          struct status *why);
 bool service_check_key(struct span key, struct status *why);
 /* A value has at most value_bytes_max bytes. A TTL is at most STORE_TTL_MS_MAX; 0 means no
  * expiry. */

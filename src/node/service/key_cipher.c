@@ -29,9 +29,10 @@ struct job {
     struct key_use use;
     enum operation operation;
     const char *field; /* Of the input, for messages. */
-    /* What the entries need: the range of their ciphertexts' versions, and their sizes. */
+    /* What the entries need: the versions and generations of their ciphertexts, and their sizes. */
     uint32_t lowest_version;
     uint32_t highest_version;
+    uint32_t highest_generation;
     size_t bytes;
     size_t count;
     size_t associated_len_max;
@@ -59,6 +60,9 @@ static void measure(struct job *job, const struct entry *entry) {
         if (job->operation == REWRAP && header.version > job->highest_version) {
             job->highest_version = header.version;
         }
+        if (header.generation > job->highest_generation) {
+            job->highest_generation = header.generation;
+        }
     }
     job->bytes += plain_len + entry->associated_data.len;
     job->count++;
@@ -80,6 +84,9 @@ static enum service_outcome prepare(struct job *job) {
         return key_use_fail_type(use, verbs[job->operation]);
     }
     SERVICE_TRY(key_use_refresh(use, job->lowest_version, job->highest_version));
+    if (job->highest_generation > key_record_newest_generation(&use->record)) {
+        SERVICE_TRY(key_use_read(use, true)); /* This node may have missed a new version. */
+    }
     if (!key_use_check_enabled(&use->record, use->record.newest_version, &use->call->why)) {
         return SERVICE_FAILED;
     }
@@ -88,6 +95,14 @@ static enum service_outcome prepare(struct job *job) {
     }
     job->scratch = arena_take(use->call->arena, NAMED_KEY_SCRATCH_BYTES + job->associated_len_max);
     return job->scratch != NULL ? SERVICE_ANSWERED : service_fail_internal(use->call, ERR(NOMEM));
+}
+
+/* A version above the newest was lost with a former record, and may have any later generation. An older
+ * generation is never accepted: whoever knows that leaked secret could forge the ciphertext. */
+static bool is_lost_version(const struct key_use *use, const struct named_key_id *header) {
+    return header->version > use->record.newest_version &&
+           header->generation > key_record_newest_generation(&use->record) &&
+           keys_apps_has_generation(use->worker->keys, header->generation);
 }
 
 /* Sets *id to the version that a ciphertext names. Returns false, with *why, if it must not be used. */
@@ -107,7 +122,16 @@ static bool check_ciphertext(const struct job *job, struct span ciphertext, stru
         return false;
     }
     *id = key_use_id(&job->use, header.version);
-    if (header.generation != id->generation) {
+    if (is_lost_version(&job->use, &header)) {
+        if (job->operation == REWRAP) {
+            status_set(why, STATUS_FAILED_PRECONDITION,
+                       "%s: has generation %" PRIu32 ", and a rewrap would move it back to %" PRIu32
+                       "; rotate the key up to version %" PRIu32 " first",
+                       job->field, header.generation, id->generation, id->version);
+            return false;
+        }
+        id->generation = header.generation;
+    } else if (header.generation != id->generation) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "%s: names generation %" PRIu32 ", but version %" PRIu32
                    " of the key has generation %" PRIu32,
@@ -331,6 +355,30 @@ static enum service_outcome fail_age(struct service_call *call, struct rc rc) {
     return SERVICE_FAILED;
 }
 
+/* Sets *id to what the search tries next, or returns false if nothing is left. A named version above the
+ * newest was lost with a former record, so the search tries each generation that it may have had. */
+static bool next_candidate(const struct key_use *use, uint32_t version, struct named_key_id *id) {
+    struct age_search *search = use->call->state;
+    const struct key_record *record = &use->record;
+    if (version == 0) {
+        *id = key_use_id(use, record->newest_version - search->try_count);
+        return search->try_count < AGE_VERSION_COUNT_MAX &&
+               id->version >= record->lowest_enabled_version;
+    }
+    *id = key_use_id(use, version);
+    if (search->try_count == 0 || version <= record->newest_version) {
+        return search->try_count == 0;
+    }
+    const uint32_t newest = keys_apps_newest(use->worker->keys);
+    for (id->generation += search->try_count; id->generation <= newest; id->generation++) {
+        if (keys_apps_has_generation(use->worker->keys, id->generation)) {
+            return true;
+        }
+        search->try_count++;
+    }
+    return false;
+}
+
 /* Tries the versions that are left. out->version stays 0 if the file is for none of them. */
 static enum service_outcome try_versions(const struct key_use *use,
                                          const Novakms__V1__DecryptRequest *in,
@@ -338,7 +386,7 @@ static enum service_outcome try_versions(const struct key_use *use,
     struct age_search *search = use->call->state;
     const struct key_record *record = &use->record;
     uint32_t first = in->version == 0 ? record->newest_version : in->version;
-    uint32_t try_count_max = in->version == 0 ? AGE_VERSION_COUNT_MAX : 1;
+    struct named_key_id id = { 0 };
     if (!key_use_check_enabled(record, first, &use->call->why)) {
         return SERVICE_FAILED;
     }
@@ -346,10 +394,7 @@ static enum service_outcome try_versions(const struct key_use *use,
         search->changed_unix_ms = record->changed_unix_ms;
         search->try_count = 0;
     }
-    for (; search->try_count < try_count_max &&
-           first - search->try_count >= record->lowest_enabled_version;
-         search->try_count++) {
-        const struct named_key_id id = key_use_id(use, first - search->try_count);
+    for (; next_candidate(use, in->version, &id); search->try_count++) {
         struct keys_named_key *key = NULL;
         size_t len = 0;
         SERVICE_TRY(service_take_turn(use->worker, use->call));
@@ -389,7 +434,7 @@ static enum service_outcome decrypt_age(struct key_use *use, const Novakms__V1__
         }
         memset(call->state, 0, sizeof(struct age_search));
     }
-    SERVICE_TRY(key_use_refresh(use, in->version, 0));
+    SERVICE_TRY(key_use_refresh(use, in->version, in->version));
     SERVICE_TRY(try_versions(use, in, out));
     if (out->version == 0 && in->version == 0) { /* This node may have missed a new version. */
         SERVICE_TRY(key_use_read(use, true));

@@ -27,6 +27,8 @@ static RC read_runs(struct reader *r, struct key_record *out) {
         TRY(read_u32(r, &run->first_version));
         TRY(read_u32(r, &run->generation));
         ENSURE(run->first_version <= out->newest_version, MALFORMED);
+        ENSURE(run->generation <= GENERATION_MAX, FUTURE);
+        ENSURE(i == 0 || run->generation > out->runs[i - 1].generation, MALFORMED);
         ENSURE(i == 0 ? run->first_version == 1
                       : run->first_version > out->runs[i - 1].first_version,
                MALFORMED);
@@ -72,4 +74,20 @@ uint32_t key_record_generation(const struct key_record *record, uint32_t version
         idx++;
     }
     return record->runs[idx].generation;
+}
+
+uint32_t key_record_newest_generation(const struct key_record *record) {
+    return record->runs[record->run_count - 1].generation;
+}
+
+void key_record_add_version(struct key_record *record, uint32_t generation) {
+    const uint32_t previous = key_record_newest_generation(record);
+    ASSERT(record->newest_version < KEY_RECORD_VERSION_MAX);
+    ASSERT(generation >= previous);
+    ASSERT(generation <= GENERATION_MAX);
+    record->newest_version++;
+    if (generation > previous) {
+        record->runs[record->run_count++] =
+            (struct key_record_run){ record->newest_version, generation };
+    }
 }

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The stored record of a named key. It holds no key material. Rotating, disabling and enabling keep its
- * length, so they succeed even if the application's quota is full. docs/reference/named-keys.md has the
- * format, which backups contain. Pure, any thread. */
+/* The stored record of a named key. It holds no key material. Its length changes only when a new version
+ * uses a new generation. docs/reference/named-keys.md has the format, which backups contain. Pure, any
+ * thread. */
 #pragma once
 
+#include "crypto/generation.h"
 #include "crypto/named_key_id.h"
 
 #define KEY_RECORD_VERSION_MAX 65535u
-#define KEY_RECORD_RUN_COUNT_MAX 16u
+#define KEY_RECORD_RUN_COUNT_MAX (GENERATION_MAX + 1u) /* Generations ascend from run to run. */
 #define KEY_RECORD_BYTES_MAX (44u + 8u * KEY_RECORD_RUN_COUNT_MAX)
 
 /* The versions from first_version up to the next run are derived from this generation. */
@@ -36,6 +37,11 @@ RC key_record_read(struct span bytes, struct key_record *out);
 RC key_record_write(const struct key_record *record, struct writer *out);
 /* Returns the generation of a version. A version above the newest has the newest's. */
 uint32_t key_record_generation(const struct key_record *record, uint32_t version);
+/* Returns the generation of the newest version. */
+uint32_t key_record_newest_generation(const struct key_record *record);
+/* Adds a version. There must be fewer than KEY_RECORD_VERSION_MAX, and the generation must be from the
+ * newest version's up to GENERATION_MAX. */
+void key_record_add_version(struct key_record *record, uint32_t generation);
 
 static inline bool key_record_is_all_disabled(const struct key_record *record) {
     return record->lowest_enabled_version > record->newest_version;

@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "service/checks.h"
+
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why) {
     struct rc rc = key_record_read(bytes, out);
     if (rc.err == E_FUTURE) {
@@ -98,13 +100,11 @@ enum service_outcome key_use_select(struct key_use *use, uint32_t version,
 
 enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
                                     struct keys_named_key **out) {
-    struct rc rc = keys_named_get(use->worker->named, id, out);
-    if (rc.err == E_UNAVAILABLE) {
-        status_set(&use->call->why, STATUS_UNAVAILABLE,
-                   "this node does not have generation %" PRIu32 " of the master secret",
-                   id->generation);
+    /* Checked first, because the node may begin to use the generation at any moment. */
+    if (!service_check_in_use(use->worker, id->generation, &use->call->why)) {
         return SERVICE_FAILED;
     }
+    struct rc rc = keys_named_get(use->worker->named, id, out);
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(use->call, rc);
 }
 

@@ -26,9 +26,13 @@ enum service_outcome service_fail_not_found(struct service_call *call,
     return SERVICE_FAILED;
 }
 
+static bool may_use_keys(const struct service_worker *worker, const struct service_call *call) {
+    return !auth_app_is_reserved(call->caller->app_id) || worker->is_for_node;
+}
+
 RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
                        const struct keys_app **out) {
-    ENSURE(!auth_app_is_reserved(call->caller->app_id) || worker->is_for_node, DENIED);
+    ENSURE(may_use_keys(worker, call), DENIED);
     return keys_apps_get(worker->keys, call->caller->app_id, out);
 }
 
@@ -45,14 +49,15 @@ static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
 /* Derives *key into the arena. */
 static RC derive_key(struct service_worker *worker, struct service_call *call,
                      const Novakms__V1__DeriveRequest *in, ProtobufCBinaryData *key) {
-    const struct keys_app *keys = NULL;
-    TRY(service_app_keys_of(worker, call, &keys));
+    const struct kdf_app *app = NULL;
+    ENSURE(may_use_keys(worker, call), DENIED);
+    TRY(keys_apps_derive(worker->keys, call->caller->app_id, in->generation, &app));
     size_t len = key_bytes(in);
     uint8_t *bytes = arena_take(call->arena, len);
     ENSURE(bytes != NULL, NOMEM);
     const struct kdf_input input = { service_span(in->path), service_span(in->context) };
     enum kdf_variant variant = in->kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2 ? KDF_NOVA_V2 : KDF_NOVA_V1;
-    TRY(kdf_derive(&keys->derive, variant, &input, bytes, len));
+    TRY(kdf_derive(app, variant, &input, bytes, len));
     *key = (ProtobufCBinaryData){ len, bytes };
     return OK;
 }
@@ -60,9 +65,12 @@ static RC derive_key(struct service_worker *worker, struct service_call *call,
 enum service_outcome service_derive(struct service_worker *worker, struct service_call *call,
                                     const Novakms__V1__DeriveRequest *in,
                                     Novakms__V1__DeriveResponse *out) {
-    if (!service_check_derive(worker, in, &call->why)) {
+    if (!service_check_derive(worker, in, &call->why) ||
+        !service_check_in_use(worker, in->generation, &call->why)) {
         return SERVICE_FAILED;
     }
+    out->generation = in->generation;
+    out->newest_generation = keys_apps_newest(worker->keys);
     struct rc rc = derive_key(worker, call, in, &out->key);
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
 }
@@ -104,6 +112,7 @@ static RC derive_item(struct service_worker *worker, struct service_call *call,
         check_batch_bytes(*bytes + key_bytes(in), &status)) {
         *bytes += key_bytes(in);
         TRY(derive_key(worker, call, in, &item->key));
+        item->generation = in->generation;
     }
     return service_item_status(call->arena, &status, &item->status);
 }
@@ -131,6 +140,14 @@ enum service_outcome service_batch_derive(struct service_worker *worker, struct 
     if (!service_check_batch("items", in->n_items, &call->why)) {
         return SERVICE_FAILED;
     }
+    /* Clients try another node only if the whole call fails. */
+    for (size_t i = 0; i < in->n_items; i++) {
+        const uint32_t generation = in->items[i]->generation;
+        if (generation <= GENERATION_MAX && !service_check_in_use(worker, generation, &call->why)) {
+            return SERVICE_FAILED;
+        }
+    }
+    out->newest_generation = keys_apps_newest(worker->keys);
     struct rc rc = derive_items(worker, call, in, out);
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
 }

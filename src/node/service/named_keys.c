@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "service/backup_records.h"
 #include "service/checks.h"
 #include "service/key_use.h"
 
@@ -20,7 +21,7 @@ static enum service_outcome describe(struct service_call *call, const char *name
     info->is_public = record->is_public;
     info->newest_version = record->newest_version;
     info->lowest_enabled_version = record->lowest_enabled_version;
-    info->generation = key_record_generation(record, record->newest_version);
+    info->generation = key_record_newest_generation(record);
     info->created_unix_ms = record->created_unix_ms;
     info->changed_unix_ms = record->changed_unix_ms;
     *out = info;
@@ -48,6 +49,17 @@ static enum service_record_action put(struct service_call *call, const struct ke
 
 /* ---- Creating ---- */
 
+/* What a CreateKey keeps while it waits. In its arena. */
+struct creation {
+    const Novakms__V1__CreateKeyRequest *in;
+    uint32_t generation; /* Of version 1. During a search: the next one to try. */
+};
+
+static bool names_generation(const Novakms__V1__CreateKeyRequest *in) {
+    return in->optional_generation_case ==
+           NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+}
+
 static bool check_create(const Novakms__V1__CreateKeyRequest *in, struct status *why) {
     if (!named_key_is_type(in->type)) {
         status_set(why, STATUS_INVALID_ARGUMENT, "type: is %d; it must be " NAMED_KEY_TYPE_NAMES,
@@ -68,10 +80,11 @@ static bool check_create(const Novakms__V1__CreateKeyRequest *in, struct status 
                    expected_len, named_key_type_name(type), public_len);
         return false;
     }
-    return true;
+    return !names_generation(in) || service_check_generation(in->generation, why);
 }
 
-static struct key_record new_record(const Novakms__V1__CreateKeyRequest *in, uint64_t now_unix_ms) {
+static struct key_record new_record(const struct creation *creation, uint64_t now_unix_ms) {
+    const Novakms__V1__CreateKeyRequest *in = creation->in;
     return (struct key_record){ .type = (enum named_key_type)in->type,
                                 .is_public = in->is_public != 0,
                                 .newest_version = 1,
@@ -79,7 +92,8 @@ static struct key_record new_record(const Novakms__V1__CreateKeyRequest *in, uin
                                 .created_unix_ms = now_unix_ms,
                                 .changed_unix_ms = now_unix_ms,
                                 .run_count = 1,
-                                .runs = { { .first_version = 1, .generation = 0 } } };
+                                .runs = {
+                                    { .first_version = 1, .generation = creation->generation } } };
 }
 
 static enum service_record_action create_cb(const void *ctx, struct service_call *call,
@@ -88,10 +102,44 @@ static enum service_record_action create_cb(const void *ctx, struct service_call
     return latest->is_found ? SERVICE_RECORD_KEEP : put(call, &record, next);
 }
 
-/* Checks that use->record, stored or not, describes the key that the request asks for. */
+/* Sets *is_expected to whether version 1 has the expected public key in that generation. */
+static enum service_outcome compare_public_key(const struct key_use *use,
+                                               const Novakms__V1__CreateKeyRequest *in,
+                                               uint32_t generation, bool *is_expected) {
+    const struct named_key_id id = { .app_id = use->call->caller->app_id,
+                                     .name = use->name,
+                                     .type = (enum named_key_type)in->type,
+                                     .generation = generation,
+                                     .version = 1 };
+    struct keys_named_key *key = NULL;
+    SERVICE_TRY(service_take_turn(use->worker, use->call));
+    SERVICE_TRY(key_use_derive(use, &id, &key));
+    *is_expected = span_equal(named_key_public(&key->key), service_span(in->expected_public_key));
+    return SERVICE_ANSWERED;
+}
+
+static enum service_outcome fail_unexpected(struct service_call *call) {
+    status_set(&call->why, STATUS_FAILED_PRECONDITION,
+               "expected_public_key: version 1 has another public key; check the cluster, the "
+               "app id, the name, the type and the generation");
+    return SERVICE_FAILED;
+}
+
+static enum service_outcome check_expected(const struct key_use *use,
+                                           const Novakms__V1__CreateKeyRequest *in,
+                                           uint32_t generation) {
+    bool is_expected = true;
+    if (in->expected_public_key.len > 0) {
+        SERVICE_TRY(compare_public_key(use, in, generation, &is_expected));
+    }
+    return is_expected ? SERVICE_ANSWERED : fail_unexpected(use->call);
+}
+
+/* Checks that the stored use->record describes the key that the request asks for. */
 static enum service_outcome check_same(const struct key_use *use,
                                        const Novakms__V1__CreateKeyRequest *in) {
     const struct key_record *record = &use->record;
+    const uint32_t generation = key_record_generation(record, 1);
     if (record->type != (enum named_key_type)in->type ||
         record->is_public != (in->is_public != 0)) {
         status_set(&use->call->why, STATUS_ALREADY_EXISTS,
@@ -99,20 +147,69 @@ static enum service_outcome check_same(const struct key_use *use,
                    named_key_type_name(record->type), record->is_public ? "public" : "not public");
         return SERVICE_FAILED;
     }
-    if (in->expected_public_key.len == 0) {
-        return SERVICE_ANSWERED;
+    if (names_generation(in) && in->generation != generation) {
+        status_set(&use->call->why, STATUS_ALREADY_EXISTS,
+                   "generation: is %" PRIu32 ", but the key exists, and its version 1 has "
+                   "generation %" PRIu32,
+                   in->generation, generation);
+        return SERVICE_FAILED;
     }
-    const struct named_key_id id = key_use_id(use, 1);
-    struct keys_named_key *key = NULL;
-    SERVICE_TRY(service_take_turn(use->worker, use->call));
-    SERVICE_TRY(key_use_derive(use, &id, &key));
-    if (!span_equal(named_key_public(&key->key), service_span(in->expected_public_key))) {
-        status_set(&use->call->why, STATUS_FAILED_PRECONDITION,
-                   "expected_public_key: version 1 has another public key; check the cluster, the "
-                   "app id, the name and the type");
+    return check_expected(use, in, generation);
+}
+
+/* Finds the generation that yields the expected public key, from the newest down. Each takes a turn. */
+static enum service_outcome search_generation(const struct key_use *use,
+                                              struct creation *creation) {
+    for (;; creation->generation--) {
+        bool is_expected = false;
+        if (keys_apps_has_generation(use->worker->keys, creation->generation)) {
+            SERVICE_TRY(compare_public_key(use, creation->in, creation->generation, &is_expected));
+        }
+        if (is_expected) {
+            return SERVICE_ANSWERED;
+        }
+        if (creation->generation == 0) {
+            return fail_unexpected(use->call);
+        }
+    }
+}
+
+/* Settles the generation of a key that has no record. */
+static enum service_outcome choose_generation(const struct key_use *use,
+                                              struct creation *creation) {
+    const Novakms__V1__CreateKeyRequest *in = creation->in;
+    struct service_call *call = use->call;
+    if (names_generation(in)) {
+        creation->generation = in->generation;
+        return service_check_in_use(use->worker, in->generation, &call->why)
+                   ? check_expected(use, in, in->generation)
+                   : SERVICE_FAILED;
+    }
+    if (in->expected_public_key.len > 0) {
+        return search_generation(use, creation);
+    }
+    /* The key may have existed in an older generation, and the newest would give another wallet. */
+    if (service_history_has_loss(use->worker->shared, call->now_unix_ms) &&
+        keys_apps_has_rotated(use->worker->keys)) {
+        status_set(&call->why, STATUS_FAILED_PRECONDITION,
+                   "generation: is required, because the cluster has rotated and has lost data. If "
+                   "the key existed, pass its first generation or expected_public_key. For a new "
+                   "key, pass the newest generation, %" PRIu32,
+                   creation->generation);
         return SERVICE_FAILED;
     }
     return SERVICE_ANSWERED;
+}
+
+/* Returns NULL without memory. */
+static struct creation *creation_of(const struct key_use *use,
+                                    const Novakms__V1__CreateKeyRequest *in) {
+    struct creation *creation = use->call->written.kept;
+    if (creation == NULL && (creation = arena_take(use->call->arena, sizeof(*creation))) != NULL) {
+        *creation = (struct creation){ in, keys_apps_newest(use->worker->keys) };
+        use->call->written.kept = creation;
+    }
+    return creation;
 }
 
 enum service_outcome service_create_key(struct service_worker *worker, struct service_call *call,
@@ -122,16 +219,19 @@ enum service_outcome service_create_key(struct service_worker *worker, struct se
     if (!check_create(in, &call->why)) {
         return SERVICE_FAILED;
     }
+    struct creation *creation = creation_of(&use, in);
+    if (creation == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
     /* Applications call this at every start, so an existing key needs no conditional write. */
     if (call->agreements == NULL) {
-        use.record = new_record(in, call->now_unix_ms);
         SERVICE_TRY(key_use_find(&use, true));
-        SERVICE_TRY(check_same(&use, in));
+        SERVICE_TRY(use.is_found ? check_same(&use, in) : choose_generation(&use, creation));
     }
     if (!use.is_found) {
         const struct service_record_change change = { .id = { SERVICE_RECORD_KEY, use.name },
                                                       .decide = create_cb,
-                                                      .ctx = in };
+                                                      .ctx = creation };
         struct service_record_changed changed = { 0 };
         SERVICE_TRY(service_record_change(worker, call, &change, &changed));
         if (!key_use_parse(changed.plain, &use.record, &call->why)) {
@@ -182,6 +282,9 @@ struct edit {
     /* Changes *record and returns PUT, or returns KEEP, or sets *why and returns REFUSE. */
     enum service_record_action (*apply)(const struct edit *edit, struct key_record *record,
                                         struct status *why);
+    /* Of a rotation: the request's generation if is_named, otherwise this node's newest. */
+    uint32_t generation;
+    bool is_named;
 };
 
 static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
@@ -210,8 +313,12 @@ static enum service_record_action edit_cb(const void *ctx, struct service_call *
 
 static enum service_outcome edit_key(struct service_worker *worker, struct service_call *call,
                                      const struct edit *edit, Novakms__V1__KeyInfo **out) {
+    /* A full quota must not keep a key in a leaked generation. A record grows by one run for each. */
     const struct service_record_change change = {
-        .id = { SERVICE_RECORD_KEY, span_str(edit->name) }, .decide = edit_cb, .ctx = edit
+        .id = { SERVICE_RECORD_KEY, span_str(edit->name) },
+        .decide = edit_cb,
+        .ctx = edit,
+        .ignores_quota = true,
     };
     struct service_record_changed changed = { 0 };
     if (!service_check_name("name", change.id.name, &call->why)) {
@@ -236,14 +343,35 @@ static enum service_record_action rotate(const struct edit *edit, struct key_rec
             KEY_RECORD_VERSION_MAX);
         return SERVICE_RECORD_REFUSE;
     }
-    record->newest_version++;
+    const uint32_t previous = key_record_newest_generation(record);
+    if (edit->is_named && edit->generation < previous) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "generation: is %" PRIu32 ", but the key's newest version already has "
+                   "generation %" PRIu32,
+                   edit->generation, previous);
+        return SERVICE_RECORD_REFUSE;
+    }
+    /* This node may not use the previous version's generation yet. */
+    key_record_add_version(record, edit->generation > previous ? edit->generation : previous);
     return SERVICE_RECORD_PUT;
 }
 
 enum service_outcome service_rotate_key(struct service_worker *worker, struct service_call *call,
                                         const Novakms__V1__RotateKeyRequest *in,
                                         Novakms__V1__RotateKeyResponse *out) {
-    const struct edit edit = { .name = in->name, .version = in->from_version, .apply = rotate };
+    const bool is_named = in->optional_generation_case ==
+                          NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+    const struct edit edit = {
+        .name = in->name,
+        .version = in->from_version,
+        .apply = rotate,
+        .generation = is_named ? in->generation : keys_apps_newest(worker->keys),
+        .is_named = is_named,
+    };
+    if (!service_check_generation(edit.generation, &call->why) ||
+        !service_check_in_use(worker, edit.generation, &call->why)) {
+        return SERVICE_FAILED;
+    }
     return edit_key(worker, call, &edit, &out->key);
 }
 
@@ -323,7 +451,9 @@ static enum service_record_action owner_enable(const struct edit *edit, struct k
 enum service_outcome service_switch_key(struct service_worker *worker, struct service_call *call,
                                         const struct service_key_switch *in,
                                         Novakms__V1__KeyInfo **out) {
-    const struct edit edit = { in->name, in->version, in->issued_unix_ms,
-                               in->is_enable ? owner_enable : owner_disable };
+    const struct edit edit = { .name = in->name,
+                               .version = in->version,
+                               .issued_unix_ms = in->issued_unix_ms,
+                               .apply = in->is_enable ? owner_enable : owner_disable };
     return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, out);
 }

@@ -39,6 +39,35 @@ static void add_kept(struct service_kept *kept, ProtobufCBinaryData *former,
     }
 }
 
+/* Returns false without memory. */
+static bool add_signers(struct service_status *status, struct arena *arena,
+                        Novakms__V1__GetStatusResponse *out) {
+    struct service_signers *signers = arena_take(arena, sizeof(*signers));
+    out->statement_signers =
+        arena_take(arena, (GENERATION_MAX + 1) * sizeof(Novakms__V1__StatementSigner *));
+    if (signers == NULL || out->statement_signers == NULL) {
+        return false;
+    }
+    service_status_signers(status, signers);
+    for (uint32_t generation = 0; generation <= GENERATION_MAX; generation++) {
+        if (wallet_is_zero(&signers->at[generation])) {
+            continue;
+        }
+        Novakms__V1__StatementSigner *signer = arena_take(arena, sizeof(*signer));
+        if (signer == NULL) {
+            return false;
+        }
+        novakms__v1__statement_signer__init(signer);
+        signer->generation = generation;
+        signer->address = (ProtobufCBinaryData){ WALLET_BYTES, signers->at[generation].bytes };
+        out->statement_signers[out->n_statement_signers++] = signer;
+        if (generation == 0) {
+            out->statement_signer = signer->address;
+        }
+    }
+    return true;
+}
+
 static void get_status(Novakms__V1__NodeService_Service *service,
                        const Novakms__V1__GetStatusRequest *in,
                        Novakms__V1__GetStatusResponse_Closure closure, void *closure_data) {
@@ -71,16 +100,14 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     out.total_instances = now.member_count;
     out.collecting = now.collecting;
     out.collected_from = now.collected_from;
-    if (!span_is_zero(wallet_span(&now.statement_signer))) {
-        out.statement_signer = (ProtobufCBinaryData){ WALLET_BYTES, now.statement_signer.bytes };
-    }
     struct wallet contract = cfg->kms_generations;
     if (!wallet_is_zero(&contract)) {
         out.generations_contract = (ProtobufCBinaryData){ WALLET_BYTES, contract.bytes };
     }
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
-    if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL) {
+    if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
+        !add_signers(node->status, arena, &out)) {
         fail_nomem(call);
         return;
     }

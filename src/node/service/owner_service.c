@@ -305,6 +305,9 @@ static void create_key(Novakms__V1__OwnerService_Service *service,
         claim.type = (uint32_t)in->request->type;
         claim.is_public = in->request->is_public != 0;
         claim.expected_public_key = service_span(in->request->expected_public_key);
+        claim.has_generation = in->request->optional_generation_case ==
+                               NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+        claim.generation = claim.has_generation ? in->request->generation : 0;
     }
     serve(begin(service, closure_data), in->authorization, claim, REQUEST(in->request));
 }

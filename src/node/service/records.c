@@ -324,6 +324,7 @@ decide(struct service_call *call, const struct service_record_change *change, st
         .ciphertext = is_put ? next : SPAN_EMPTY,
         .ttl_ms = is_put ? change->ttl_ms : 0,
         .version = is_found ? at->latest.version : STORE_STAMP_NONE,
+        .ignores_quota = change->ignores_quota,
     };
     at->phase = is_put || (action == SERVICE_RECORD_DELETE && is_found) ? PHASE_WRITE : PHASE_DONE;
     return SERVICE_ANSWERED;

@@ -58,6 +58,8 @@ struct service_record_change {
                                          const struct service_value *latest, struct span *next);
     const void *ctx;
     uint64_t ttl_ms; /* For PUT. 0: the record does not expire. */
+    /* For a PUT that must succeed even if the quota is full. The caller bounds the record's growth. */
+    bool ignores_quota;
 };
 struct service_record_changed {
     bool existed;      /* The record held a value before. */

@@ -18,7 +18,7 @@ struct service_status {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
     uint8_t master_hash[SERVICE_HASH_BYTES];
-    struct wallet statement_signer;
+    struct service_signers signers; /* Those of master_hash that have been derived. */
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
@@ -75,14 +75,32 @@ void service_status_set_url(struct service_status *status, const char *url) {
 
 void service_status_set_master_hash(struct service_status *status,
                                     const uint8_t hash[static SERVICE_HASH_BYTES]) {
-    struct wallet signer = { 0 };
-    if (status->cfg.keys != NULL &&
-        keys_signer_address(status->cfg.keys, hash, &signer).err != E_OK) {
-        signer = (struct wallet){ 0 }; /* The hash is zero. */
+    (void)pthread_mutex_lock(&status->mutex);
+    if (!generation_hash_equal(hash, status->master_hash)) {
+        memset(&status->signers, 0, sizeof(status->signers));
+    }
+    memcpy(status->master_hash, hash, sizeof(status->master_hash));
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
+void service_status_signers(struct service_status *status, struct service_signers *out) {
+    struct keys_ring *ring = status->cfg.keys;
+    uint8_t root[SERVICE_HASH_BYTES];
+    bool has_derived = false;
+    (void)pthread_mutex_lock(&status->mutex);
+    memcpy(root, status->master_hash, sizeof(root));
+    *out = status->signers;
+    (void)pthread_mutex_unlock(&status->mutex);
+    for (uint32_t i = 0; ring != NULL && i <= keys_generation_newest(ring, root); i++) {
+        if (wallet_is_zero(&out->at[i]) &&
+            keys_signer_address(ring, root, i, &out->at[i]).err == E_OK) {
+            has_derived = true;
+        }
     }
     (void)pthread_mutex_lock(&status->mutex);
-    status->statement_signer = signer;
-    memcpy(status->master_hash, hash, sizeof(status->master_hash));
+    if (has_derived && generation_hash_equal(root, status->master_hash)) {
+        status->signers = *out;
+    }
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
@@ -158,7 +176,6 @@ static void read_guarded(struct service_status *status, struct service_snapshot 
     out->wallet = status->wallet;
     memcpy(out->url, status->url, sizeof(out->url));
     memcpy(out->master_hash, status->master_hash, sizeof(out->master_hash));
-    out->statement_signer = status->statement_signer;
     out->kept = status->kept;
     out->tee_key = status->tee_key;
     memcpy(out->tee_pubkey, status->tee_pubkey, sizeof(out->tee_pubkey));

@@ -3,7 +3,7 @@
  * thread. */
 #pragma once
 
-#include "keys/ring.h"
+#include "keys/generations.h"
 #include "registry/registry.h"
 #include "service/clock.h"
 #include "service/kv.h"
@@ -107,7 +107,6 @@ struct service_snapshot {
     struct wallet wallet;
     char url[AUTH_URL_BYTES_MAX + 1];
     uint8_t master_hash[SERVICE_HASH_BYTES];
-    struct wallet statement_signer; /* Zero without a master secret. */
     struct service_kept kept;
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len; /* 0: not known yet. */
@@ -132,6 +131,14 @@ const struct service_status_cfg *service_status_cfg(const struct service_status 
 /* Takes a snapshot. now_ms is monotonic. */
 void service_status_read(struct service_status *status, uint64_t now_ms,
                          struct service_snapshot *out);
+
+/* The statement signers, by generation. Zero for a generation that the node does not use. */
+struct service_signers {
+    struct wallet at[GENERATION_MAX + 1];
+};
+/* Copies the signers. The first call after a rotation derives the new generation's signer. */
+void service_status_signers(struct service_status *status, struct service_signers *out);
+
 /* Calls each(ctx, member) for every member until it returns false. It runs under the status lock,
  * so it must only copy. */
 void service_status_each_member(struct service_status *status,

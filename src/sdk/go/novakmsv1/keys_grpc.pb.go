@@ -8,7 +8,8 @@
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
 //   FAILED_PRECONDITION  the version is disabled, or the key's type does not have this operation
-//   UNAVAILABLE          this node cannot confirm with a majority that the key's record is current
+//   UNAVAILABLE          this node cannot confirm with a majority that the key's record is current,
+//                        or does not use the version's generation of the master secret
 //   UNIMPLEMENTED        the node is of an older release
 // CreateKey, RotateKey and DisableKey are conditional writes, and also have the errors of PutIf.
 
@@ -61,7 +62,8 @@ type KeyServiceClient interface {
 	DescribeKey(ctx context.Context, in *DescribeKeyRequest, opts ...grpc.CallOption) (*DescribeKeyResponse, error)
 	// Lists keys in the byte order of their names.
 	ListKeys(ctx context.Context, in *ListKeysRequest, opts ...grpc.CallOption) (*ListKeysResponse, error)
-	// Adds a version, which becomes the newest. Older versions stay enabled.
+	// Adds a version, which becomes the newest and uses the newest generation of the master secret. Older
+	// versions stay enabled.
 	RotateKey(ctx context.Context, in *RotateKeyRequest, opts ...grpc.CallOption) (*RotateKeyResponse, error)
 	// Disables a version and all older ones. Only the application's owner can enable them again.
 	DisableKey(ctx context.Context, in *DisableKeyRequest, opts ...grpc.CallOption) (*DisableKeyResponse, error)
@@ -250,7 +252,8 @@ type KeyServiceServer interface {
 	DescribeKey(context.Context, *DescribeKeyRequest) (*DescribeKeyResponse, error)
 	// Lists keys in the byte order of their names.
 	ListKeys(context.Context, *ListKeysRequest) (*ListKeysResponse, error)
-	// Adds a version, which becomes the newest. Older versions stay enabled.
+	// Adds a version, which becomes the newest and uses the newest generation of the master secret. Older
+	// versions stay enabled.
 	RotateKey(context.Context, *RotateKeyRequest) (*RotateKeyResponse, error)
 	// Disables a version and all older ones. Only the application's owner can enable them again.
 	DisableKey(context.Context, *DisableKeyRequest) (*DisableKeyResponse, error)

@@ -2,6 +2,7 @@
 /* A client's default KDF and durability: the numbers that each call puts on the wire. */
 #define NOVAKMS_USE_DEFAULTS
 #include "client_world.h"
+#include "libnovakms/novakms_generations.h"
 
 #define V1 NOVAKMS__V1__KDF__KDF_NOVA_V1
 #define V2 NOVAKMS__V1__KDF__KDF_NOVA_V2
@@ -38,6 +39,16 @@ static void assert_derives(struct world *w, enum novakms_kdf kdf, int want) {
     const struct novakms_derive_args args = { .kdf = kdf };
     assert_sent(w, novakms_derive_start(w->client, &args, w, keep),
                 &novakms__v1__derive_request__descriptor, "kdf", want);
+    const struct novakms_derive_at_args at = { .kdf = kdf, .generation = 1 };
+    assert_sent(w, novakms_derive_at_start(w->client, &at, w, keep),
+                &novakms__v1__derive_request__descriptor, "kdf", want);
+    const struct novakms_batch_derive_at_args batch = { .items = &at, .item_count = 1 };
+    Novakms__V1__BatchDeriveRequest *request =
+        sent(w, novakms_batch_derive_at_start(w->client, &batch, w, keep),
+             &novakms__v1__batch_derive_request__descriptor);
+    assert_int_equal(request->items[0]->kdf, want);
+    assert_int_equal(request->items[0]->generation, 1);
+    protobuf_c_message_free_unpacked(&request->base, NULL);
 }
 
 static void assert_writes(struct world *w, enum novakms_durability durability, int want) {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Named keys in libnovakms: which failures are retried, and responses that a real node never sends.
+/* Named keys and generations in libnovakms: which failures are retried, and responses that a real node never sends.
  * test_cli_keys.py and test_sdk.py in tests/integration call a real node. */
 #include "client_world.h"
 #include "libnovakms/client.h"
+#include "libnovakms/novakms_generations.h"
 #include "libnovakms/novakms_keys.h"
 #include "libnovakms/raw.h"
 #include "novakms/v1/keys.pb-c.h"
@@ -237,18 +238,102 @@ static void test_the_agent_forwards_every_method(void **state) {
     }
 }
 
+/* ---- Generations ---- */
+
+/* What a node responds to a Derive and to a BatchDerive of one item, in generation 1. */
+enum node {
+    OLDER, /* As 03c4a16: the key of generation 0, and no other field. */
+    LAGGING,
+    CURRENT
+};
+
+static struct mixed {
+    const char *name;
+    enum node nodes[2];
+    enum novakms_code code;
+} mixtures[] = {
+    { "older_then_current", { OLDER, CURRENT }, NOVAKMS_OK },
+    { "lagging_then_current", { LAGGING, CURRENT }, NOVAKMS_OK },
+    { "only_older", { OLDER, OLDER }, NOVAKMS_UNIMPLEMENTED },
+    { "older_then_lagging", { OLDER, LAGGING }, NOVAKMS_UNAVAILABLE },
+};
+
+static const struct mixed *mixture;
+
+static void respond_derive(const struct scripted_request *r) {
+    assert_true(response_count < 2);
+    assert_memory_equal(r->payload + r->payload_len - 2, "\x28\x01", 2); /* generation = 1 */
+    const enum node node = mixture->nodes[response_count++];
+    Novakms__V1__DeriveResponse one = NOVAKMS__V1__DERIVE_RESPONSE__INIT;
+    Novakms__V1__BatchDeriveResponse batch = NOVAKMS__V1__BATCH_DERIVE_RESPONSE__INIT;
+    Novakms__V1__BatchDeriveItem item = NOVAKMS__V1__BATCH_DERIVE_ITEM__INIT;
+    Novakms__V1__BatchDeriveItem *items[] = { &item };
+    batch.items = items;
+    batch.n_items = 1;
+    one.key = item.key = bin(node == CURRENT ? "new" : "old");
+    one.generation = item.generation = node == CURRENT ? 1 : 0; /* A zero is not encoded. */
+    one.newest_generation = batch.newest_generation = node == CURRENT ? 2 : 0;
+    if (node == LAGGING) {
+        scripted_fail(r, STATUS_UNAVAILABLE, "scripted", NULL);
+    } else {
+        scripted_answer_with(r, strstr(r->method, "/Batch") != NULL ? &batch.base : &one.base);
+    }
+}
+
+static uint64_t derive_one(struct world *w) {
+    const struct novakms_derive_at_args args = { .path = novakms_text("p"), .generation = 1 };
+    return novakms_derive_at_start(w->client, &args, w, keep);
+}
+
+static uint64_t derive_batch(struct world *w) {
+    const struct novakms_derive_at_args item = { .path = novakms_text("p"), .generation = 1 };
+    const struct novakms_batch_derive_at_args args = { .items = &item, .item_count = 1 };
+    return novakms_batch_derive_at_start(w->client, &args, w, keep);
+}
+
+static uint64_t forward_derive(struct world *w) {
+    static Novakms__V1__DeriveRequest request = NOVAKMS__V1__DERIVE_REQUEST__INIT;
+    request.generation = 1;
+    const struct client_raw raw = { &novakms__v1__kms_service__descriptor, "Derive", &request.base,
+                                    0 };
+    uint64_t id = 0;
+    assert_ok(client_forward(w->client, &raw, &id, w, keep));
+    return id;
+}
+
+static void test_no_key_of_another_generation(void **state) {
+    static uint64_t (*const starts[])(struct world * w) = { derive_one, derive_batch,
+                                                            forward_derive };
+    mixture = *state;
+    const bool is_ok = mixture->code == NOVAKMS_OK;
+    for (size_t i = 0; i < TEST_ROWS(starts); i++) {
+        struct world *w = open_world(2);
+        w->answer = respond_derive;
+        response_count = 0;
+        assert_true(starts[i](w) > 0);
+        struct novakms_result *r = wait_result(w);
+        assert_result(r, mixture->code);
+        assert_true(w->servers[0].request_count == 1 && w->servers[1].request_count == 1);
+        assert_span(r->item_count == 1 ? r->items[0].bytes : r->bytes, is_ok ? "new" : "");
+        assert_int_equal(r->newest_generation, is_ok ? 2 : 0);
+        novakms_free(&r);
+        close_world(w);
+    }
+}
+
 /* Programs built against earlier releases find every field of a result where it was. */
 _Static_assert(offsetof(struct novakms_result, key_version) ==
                    offsetof(struct novakms_result, version) + sizeof(struct novakms_stamp),
                "new fields of novakms_result go at its end");
 
 int main(void) {
-    struct CMUnitTest tests[3 + TEST_ROWS(retries)] = {
+    struct CMUnitTest tests[3 + TEST_ROWS(retries) + TEST_ROWS(mixtures)] = {
         cmocka_unit_test(test_incomplete_responses_are_errors),
         cmocka_unit_test(test_secrets),
         cmocka_unit_test(test_the_agent_forwards_every_method),
     };
     size_t count = 3;
     TEST_ADD_ROWS(tests, count, test_retry, retries);
+    TEST_ADD_ROWS(tests, count, test_no_key_of_another_generation, mixtures);
     return cmocka_run_group_tests_name("client_keys", tests, NULL, NULL);
 }

@@ -46,16 +46,18 @@ class BatchCipherResponse(_message.Message):
     def __init__(self, items: _Optional[_Iterable[_Union[BatchCipherItem, _Mapping]]] = ...) -> None: ...
 
 class CreateKeyRequest(_message.Message):
-    __slots__ = ["expected_public_key", "is_public", "name", "type"]
+    __slots__ = ["expected_public_key", "generation", "is_public", "name", "type"]
     EXPECTED_PUBLIC_KEY_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     IS_PUBLIC_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     expected_public_key: bytes
+    generation: int
     is_public: bool
     name: str
     type: KeyType
-    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., expected_public_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[KeyType, str]] = ..., is_public: bool = ..., expected_public_key: _Optional[bytes] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class CreateKeyResponse(_message.Message):
     __slots__ = ["created", "key"]
@@ -280,12 +282,14 @@ class RewrapResponse(_message.Message):
     def __init__(self, ciphertext: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class RotateKeyRequest(_message.Message):
-    __slots__ = ["from_version", "name"]
+    __slots__ = ["from_version", "generation", "name"]
     FROM_VERSION_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     from_version: int
+    generation: int
     name: str
-    def __init__(self, name: _Optional[str] = ..., from_version: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., from_version: _Optional[int] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class RotateKeyResponse(_message.Message):
     __slots__ = ["key"]

@@ -121,7 +121,8 @@ class KeyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def RotateKey(self, request, context):
-        """Adds a version, which becomes the newest. Older versions stay enabled.
+        """Adds a version, which becomes the newest and uses the newest generation of the master secret. Older
+        versions stay enabled.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

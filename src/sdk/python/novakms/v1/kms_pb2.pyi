@@ -17,12 +17,14 @@ KDF_NOVA_V1: Kdf
 KDF_NOVA_V2: Kdf
 
 class BatchDeriveItem(_message.Message):
-    __slots__ = ["key", "status"]
+    __slots__ = ["generation", "key", "status"]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    generation: int
     key: bytes
     status: ItemStatus
-    def __init__(self, status: _Optional[_Union[ItemStatus, _Mapping]] = ..., key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, status: _Optional[_Union[ItemStatus, _Mapping]] = ..., key: _Optional[bytes] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class BatchDeriveRequest(_message.Message):
     __slots__ = ["items"]
@@ -31,10 +33,12 @@ class BatchDeriveRequest(_message.Message):
     def __init__(self, items: _Optional[_Iterable[_Union[DeriveRequest, _Mapping]]] = ...) -> None: ...
 
 class BatchDeriveResponse(_message.Message):
-    __slots__ = ["items"]
+    __slots__ = ["items", "newest_generation"]
     ITEMS_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_GENERATION_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[BatchDeriveItem]
-    def __init__(self, items: _Optional[_Iterable[_Union[BatchDeriveItem, _Mapping]]] = ...) -> None: ...
+    newest_generation: int
+    def __init__(self, items: _Optional[_Iterable[_Union[BatchDeriveItem, _Mapping]]] = ..., newest_generation: _Optional[int] = ...) -> None: ...
 
 class BatchGetItem(_message.Message):
     __slots__ = ["expires_unix_ms", "stamp", "status", "value"]
@@ -153,22 +157,28 @@ class DeleteResponse(_message.Message):
     def __init__(self, stamp: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., existed: bool = ..., may_miss: bool = ...) -> None: ...
 
 class DeriveRequest(_message.Message):
-    __slots__ = ["context", "kdf", "length", "path"]
+    __slots__ = ["context", "generation", "kdf", "length", "path"]
     CONTEXT_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     KDF_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     context: bytes
+    generation: int
     kdf: Kdf
     length: int
     path: bytes
-    def __init__(self, path: _Optional[bytes] = ..., context: _Optional[bytes] = ..., length: _Optional[int] = ..., kdf: _Optional[_Union[Kdf, str]] = ...) -> None: ...
+    def __init__(self, path: _Optional[bytes] = ..., context: _Optional[bytes] = ..., length: _Optional[int] = ..., kdf: _Optional[_Union[Kdf, str]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class DeriveResponse(_message.Message):
-    __slots__ = ["key"]
+    __slots__ = ["generation", "key", "newest_generation"]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_GENERATION_FIELD_NUMBER: _ClassVar[int]
+    generation: int
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ...) -> None: ...
+    newest_generation: int
+    def __init__(self, key: _Optional[bytes] = ..., generation: _Optional[int] = ..., newest_generation: _Optional[int] = ...) -> None: ...
 
 class GetLatestRequest(_message.Message):
     __slots__ = ["key", "seen", "wrote"]

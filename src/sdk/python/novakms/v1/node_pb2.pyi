@@ -34,7 +34,7 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "former_secret_hashes", "generations_contract", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "former_secret_hashes", "generations_contract", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
     COLLECTED_FROM_FIELD_NUMBER: _ClassVar[int]
     COLLECTING_FIELD_NUMBER: _ClassVar[int]
@@ -46,6 +46,7 @@ class GetStatusResponse(_message.Message):
     NEXT_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
+    STATEMENT_SIGNERS_FIELD_NUMBER: _ClassVar[int]
     STATEMENT_SIGNER_FIELD_NUMBER: _ClassVar[int]
     TOTAL_INSTANCES_FIELD_NUMBER: _ClassVar[int]
     UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
@@ -64,12 +65,13 @@ class GetStatusResponse(_message.Message):
     reason: str
     serving: bool
     statement_signer: bytes
+    statement_signers: _containers.RepeatedCompositeFieldContainer[StatementSigner]
     total_instances: int
     uptime_ms: int
     version: str
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []
@@ -94,3 +96,11 @@ class Node(_message.Message):
     version_id: int
     wallet: bytes
     def __init__(self, wallet: _Optional[bytes] = ..., instance_id: _Optional[int] = ..., version_id: _Optional[int] = ..., url: _Optional[str] = ..., is_self: bool = ...) -> None: ...
+
+class StatementSigner(_message.Message):
+    __slots__ = ["address", "generation"]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
+    address: bytes
+    generation: int
+    def __init__(self, generation: _Optional[int] = ..., address: _Optional[bytes] = ...) -> None: ...

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/node.proto.
  */
 export const file_novakms_v1_node: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKhAwoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDCJiCg9EYXRhU3RvcmVTdGF0dXMSEgoKbmFtZXNwYWNlcxgBIAEoBBISCgp0b3RhbF9rZXlzGAIgASgEEhMKC3RvdGFsX2J5dGVzGAMgASgEEhIKCnRvbWJzdG9uZXMYBCABKAQiEgoQTGlzdE5vZGVzUmVxdWVzdCJdCgROb2RlEg4KBndhbGxldBgBIAEoDBITCgtpbnN0YW5jZV9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEgsKA3VybBgEIAEoCRIPCgdpc19zZWxmGAUgASgIIjQKEUxpc3ROb2Rlc1Jlc3BvbnNlEh8KBW5vZGVzGAEgAygLMhAubm92YWttcy52MS5Ob2RlIiYKFUdldEF0dGVzdGF0aW9uUmVxdWVzdBINCgVub25jZRgBIAEoDCIqChZHZXRBdHRlc3RhdGlvblJlc3BvbnNlEhAKCGRvY3VtZW50GAEgASgMMvoBCgtOb2RlU2VydmljZRJICglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlEkgKCUxpc3ROb2RlcxIcLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVxdWVzdBodLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVzcG9uc2USVwoOR2V0QXR0ZXN0YXRpb24SIS5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVxdWVzdBoiLm5vdmFrbXMudjEuR2V0QXR0ZXN0YXRpb25SZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCLZAwoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyIjYKD1N0YXRlbWVudFNpZ25lchISCgpnZW5lcmF0aW9uGAEgASgNEg8KB2FkZHJlc3MYAiABKAwiYgoPRGF0YVN0b3JlU3RhdHVzEhIKCm5hbWVzcGFjZXMYASABKAQSEgoKdG90YWxfa2V5cxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBBISCgp0b21ic3RvbmVzGAQgASgEIhIKEExpc3ROb2Rlc1JlcXVlc3QiXQoETm9kZRIOCgZ3YWxsZXQYASABKAwSEwoLaW5zdGFuY2VfaWQYAiABKAQSEgoKdmVyc2lvbl9pZBgDIAEoBBILCgN1cmwYBCABKAkSDwoHaXNfc2VsZhgFIAEoCCI0ChFMaXN0Tm9kZXNSZXNwb25zZRIfCgVub2RlcxgBIAMoCzIQLm5vdmFrbXMudjEuTm9kZSImChVHZXRBdHRlc3RhdGlvblJlcXVlc3QSDQoFbm9uY2UYASABKAwiKgoWR2V0QXR0ZXN0YXRpb25SZXNwb25zZRIQCghkb2N1bWVudBgBIAEoDDL6AQoLTm9kZVNlcnZpY2USSAoJR2V0U3RhdHVzEhwubm92YWttcy52MS5HZXRTdGF0dXNSZXF1ZXN0Gh0ubm92YWttcy52MS5HZXRTdGF0dXNSZXNwb25zZRJICglMaXN0Tm9kZXMSHC5ub3Zha21zLnYxLkxpc3ROb2Rlc1JlcXVlc3QaHS5ub3Zha21zLnYxLkxpc3ROb2Rlc1Jlc3BvbnNlElcKDkdldEF0dGVzdGF0aW9uEiEubm92YWttcy52MS5HZXRBdHRlc3RhdGlvblJlcXVlc3QaIi5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message novakms.v1.GetStatusRequest
@@ -126,8 +126,8 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
   collectedFrom: number;
 
   /**
-   * The address that signs statements about public keys (keys.proto), 20 bytes. Empty when the node
-   * holds no master secret, or is of an older release.
+   * The address that signs statements about public keys of generation 0 (keys.proto), 20 bytes. Empty
+   * when the node holds no master secret, or is of an older release.
    *
    * @generated from field: bytes statement_signer = 16;
    */
@@ -139,6 +139,13 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
    * @generated from field: bytes generations_contract = 20;
    */
   generationsContract: Uint8Array;
+
+  /**
+   * The signer of each generation that the node uses, from 0 to the newest.
+   *
+   * @generated from field: repeated novakms.v1.StatementSigner statement_signers = 25;
+   */
+  statementSigners: StatementSigner[];
 };
 
 /**
@@ -147,6 +154,30 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
  */
 export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_node, 1);
+
+/**
+ * @generated from message novakms.v1.StatementSigner
+ */
+export type StatementSigner = Message<"novakms.v1.StatementSigner"> & {
+  /**
+   * @generated from field: uint32 generation = 1;
+   */
+  generation: number;
+
+  /**
+   * 20 bytes.
+   *
+   * @generated from field: bytes address = 2;
+   */
+  address: Uint8Array;
+};
+
+/**
+ * Describes the message novakms.v1.StatementSigner.
+ * Use `create(StatementSignerSchema)` to create a new message.
+ */
+export const StatementSignerSchema: GenMessage<StatementSigner> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 2);
 
 /**
  * @generated from message novakms.v1.DataStoreStatus
@@ -182,7 +213,7 @@ export type DataStoreStatus = Message<"novakms.v1.DataStoreStatus"> & {
  * Use `create(DataStoreStatusSchema)` to create a new message.
  */
 export const DataStoreStatusSchema: GenMessage<DataStoreStatus> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 2);
+  messageDesc(file_novakms_v1_node, 3);
 
 /**
  * @generated from message novakms.v1.ListNodesRequest
@@ -195,7 +226,7 @@ export type ListNodesRequest = Message<"novakms.v1.ListNodesRequest"> & {
  * Use `create(ListNodesRequestSchema)` to create a new message.
  */
 export const ListNodesRequestSchema: GenMessage<ListNodesRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 3);
+  messageDesc(file_novakms_v1_node, 4);
 
 /**
  * @generated from message novakms.v1.Node
@@ -234,7 +265,7 @@ export type Node = Message<"novakms.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 4);
+  messageDesc(file_novakms_v1_node, 5);
 
 /**
  * @generated from message novakms.v1.ListNodesResponse
@@ -251,7 +282,7 @@ export type ListNodesResponse = Message<"novakms.v1.ListNodesResponse"> & {
  * Use `create(ListNodesResponseSchema)` to create a new message.
  */
 export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 5);
+  messageDesc(file_novakms_v1_node, 6);
 
 /**
  * @generated from message novakms.v1.GetAttestationRequest
@@ -271,7 +302,7 @@ export type GetAttestationRequest = Message<"novakms.v1.GetAttestationRequest"> 
  * Use `create(GetAttestationRequestSchema)` to create a new message.
  */
 export const GetAttestationRequestSchema: GenMessage<GetAttestationRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 6);
+  messageDesc(file_novakms_v1_node, 7);
 
 /**
  * @generated from message novakms.v1.GetAttestationResponse
@@ -290,7 +321,7 @@ export type GetAttestationResponse = Message<"novakms.v1.GetAttestationResponse"
  * Use `create(GetAttestationResponseSchema)` to create a new message.
  */
 export const GetAttestationResponseSchema: GenMessage<GetAttestationResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 7);
+  messageDesc(file_novakms_v1_node, 8);
 
 /**
  * @generated from service novakms.v1.NodeService
