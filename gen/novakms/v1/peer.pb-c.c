@@ -1802,7 +1802,7 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_request__descr
   (ProtobufCMessageInit) novakms__v1__fetch_master_secret_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_response__field_descriptors[6] =
 {
   {
     "state",
@@ -1852,17 +1852,44 @@ static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_response_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "requires_approval",
+    35,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchMasterSecretResponse, requires_approval),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "admitted",
+    36,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchMasterSecretResponse, admitted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__fetch_master_secret_response__field_indices_by_name[] = {
+  5,   /* field[5] = admitted */
+  4,   /* field[4] = requires_approval */
   2,   /* field[2] = seal_nonce */
   3,   /* field[3] = sealed */
   1,   /* field[1] = sender_public_key */
   0,   /* field[0] = state */
 };
-static const ProtobufCIntRange novakms__v1__fetch_master_secret_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__fetch_master_secret_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 35, 4 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_response__descriptor =
 {
@@ -1872,10 +1899,10 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_response__desc
   "Novakms__V1__FetchMasterSecretResponse",
   "novakms.v1",
   sizeof(Novakms__V1__FetchMasterSecretResponse),
-  4,
+  6,
   novakms__v1__fetch_master_secret_response__field_descriptors,
   novakms__v1__fetch_master_secret_response__field_indices_by_name,
-  1,  novakms__v1__fetch_master_secret_response__number_ranges,
+  2,  novakms__v1__fetch_master_secret_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__fetch_master_secret_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

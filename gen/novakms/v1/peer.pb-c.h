@@ -435,10 +435,17 @@ struct  Novakms__V1__FetchMasterSecretResponse
    * wallet and the requester's wallet.
    */
   ProtobufCBinaryData sealed;
+  /*
+   * The responder requires approval of new code (docs/operators/approval.md). `admitted` then has the
+   * wallets of the members that it admits, 20 bytes each and at most 256. Otherwise a requester that
+   * requires approval admits the responder's voters.
+   */
+  protobuf_c_boolean requires_approval;
+  ProtobufCBinaryData admitted;
 };
 #define NOVAKMS__V1__FETCH_MASTER_SECRET_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__fetch_master_secret_response__descriptor) \
-    , NULL, {0,NULL}, {0,NULL}, {0,NULL} }
+    , NULL, {0,NULL}, {0,NULL}, {0,NULL}, 0, {0,NULL} }
 
 
 /*

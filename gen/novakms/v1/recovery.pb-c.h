@@ -120,10 +120,14 @@ struct  Novakms__V1__GetRecoveryResponse
    * releases.
    */
   Novakms__V1__HeldData *held_data;
+  /*
+   * The node's build requires approval of new code (docs/operators/approval.md).
+   */
+  protobuf_c_boolean requires_approval;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, 0 }
 
 
 struct  Novakms__V1__GetChallengeRequest

@@ -15,6 +15,8 @@
 
 struct share_text {
     uint64_t chain_id;
+    bool needs_approval;     /* The build that wrote the text requires approval of new code. */
+    uint8_t measurement[32]; /* Of that build. Zero: the text names none. */
     struct wallet kms_registry;
     struct wallet app_registry; /* NovaAppRegistry. */
     uint64_t kms_app_id;        /* 0: the text names neither the app nor its registry. */

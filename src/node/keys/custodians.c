@@ -34,14 +34,23 @@ static RC read_needed(struct span text, struct custodians *out, struct status *w
     return OK;
 }
 
-static bool is_named(const struct custodians *custodians, const struct age_recipient *recipient) {
+static RC read_approval(struct span text, struct custodians *out, struct status *why) {
+    out->requires_approval = text_is(text, "on");
+    if (!out->requires_approval && !text_is(text, "off")) {
+        return FAIL(why, MALFORMED, "must be \"approval on\" or \"approval off\"");
+    }
+    return OK;
+}
+
+uint32_t custodians_find(const struct custodians *custodians,
+                         const struct age_recipient *recipient) {
     for (uint32_t i = 0; i < custodians->count; i++) {
         if (span_equal((struct span){ custodians->at[i].recipient.key, AGE_KEY_BYTES },
                        (struct span){ recipient->key, AGE_KEY_BYTES })) {
-            return true;
+            return i + 1;
         }
     }
-    return false;
+    return 0;
 }
 
 static bool is_name(struct span name) {
@@ -96,7 +105,7 @@ static RC read_custodian(struct span recipient, struct span name, struct custodi
     if (next_recipient(&rest, &second)) {
         return FAIL(why, MALFORMED, "has two recipients; put each custodian on a separate line");
     }
-    if (is_named(out, &next.recipient)) {
+    if (custodians_find(out, &next.recipient) != 0) {
         return FAIL(why, MALFORMED, "repeats the recipient of an earlier line");
     }
     if (!is_name(name)) {
@@ -121,6 +130,9 @@ static RC read_line(struct span line, struct custodians *out, struct status *why
         return OK;
     }
     const struct span word = take_word(&line);
+    if (text_is(word, "approval")) {
+        return read_approval(line, out, why);
+    }
     return text_is(word, "needed") ? read_needed(line, out, why)
                                    : read_custodian(word, line, out, why);
 }
@@ -130,11 +142,20 @@ static RC check_comment(struct span line, struct custodians *listed, struct stat
     struct span word = SPAN_EMPTY;
     while (next_recipient(&line, &word)) {
         struct age_recipient recipient;
-        if (age_recipient_read(word, &recipient).err != E_OK || !is_named(listed, &recipient)) {
+        if (age_recipient_read(word, &recipient).err != E_OK ||
+            custodians_find(listed, &recipient) == 0) {
             return FAIL(why, MALFORMED,
                         "is a comment with a recipient that is not on the list; write it as "
                         "\"age1... NAME\", or delete it");
         }
+    }
+    return OK;
+}
+
+/* A second line must not silently switch approval off. */
+static RC check_approval(struct span line, struct custodians *listed, struct status *why) {
+    if (text_is(take_word(&line), "approval") && text_is(line, "on") != listed->requires_approval) {
+        return FAIL(why, MALFORMED, "contradicts a later \"approval\" line");
     }
     return OK;
 }
@@ -155,6 +176,10 @@ static RC each_line(struct span text, struct custodians *out, struct status *why
 static RC read_lines(struct span text, struct custodians *out, struct status *why) {
     TRY(each_line(text, out, why, read_line));
     TRY(each_line(text, out, why, check_comment));
+    TRY(each_line(text, out, why, check_approval));
+    if (out->requires_approval && out->count == 0) {
+        return FAIL(why, MALFORMED, "\"approval on\" needs custodians, but none is listed");
+    }
     if (out->needed > out->count) {
         return FAIL(why, MALFORMED, "the threshold is %u, but only %u custodians are listed",
                     out->needed, out->count);

@@ -17,12 +17,17 @@ struct custodians {
     uint32_t needed; /* The threshold: 2 to count. */
     uint32_t count;
     struct custodian at[CUSTODIAN_COUNT_MAX];
+    bool requires_approval; /* Of new code. It has no effect on the shares. */
 };
 
 /* The content of src/node/keys/custodians.txt at build time. */
 extern const struct span custodians_build_text;
 
-/* Parses the format of src/node/keys/custodians.txt: "needed N", and a line "age1... NAME" for each custodian.
- * A text with neither is an empty list. A comment may repeat a listed recipient, but must not contain
- * another. MALFORMED, with an empty list and a message that names the line. */
+/* Parses the format of src/node/keys/custodians.txt: "needed N", a line "age1... NAME" for each custodian,
+ * and optionally "approval on" or "approval off". A text without threshold and custodians is an empty list. A
+ * comment may repeat a listed recipient, but must not contain another.
+ * MALFORMED, with an empty list and a message that names the line. */
 RC custodians_read(struct span text, struct custodians *out, struct status *why);
+/* Returns the custodian's number, from 1, or 0 if the recipient is not on the list. */
+uint32_t custodians_find(const struct custodians *custodians,
+                         const struct age_recipient *recipient);

@@ -70,6 +70,7 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
     list_custodians(&view, listing);
     Novakms__V1__GetRecoveryResponse out = NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT;
     out.needed = view.custodians->needed;
+    out.requires_approval = view.custodians->requires_approval;
     out.n_custodians = view.custodians->count;
     out.custodians = listing->list;
     if (!span_equal((struct span){ view.hash, sizeof(none) },

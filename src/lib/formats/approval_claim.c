@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the text of an approval or a withdrawal (approval_claim.h). */
+#include "formats/approval_claim.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/hex.h"
+
+struct span approval_claim_write(const struct approval_claim *claim,
+                                 char out[static APPROVAL_CLAIM_TEXT_BYTES]) {
+    char registry[WALLET_TEXT_BYTES];
+    char hash[HEX_TEXT_BYTES(sizeof(claim->secret_hash))];
+    char measurement[HEX_TEXT_BYTES(sizeof(claim->measurement))];
+    char until[sizeof(":18446744073709551615")] = "";
+    hex_encode((struct span){ claim->secret_hash, sizeof(claim->secret_hash) }, hash);
+    hex_encode((struct span){ claim->measurement, sizeof(claim->measurement) }, measurement);
+    if (claim->until_unix_s != 0) {
+        (void)snprintf(until, sizeof(until), ":%" PRIu64, claim->until_unix_s);
+    }
+    int len = snprintf(out, APPROVAL_CLAIM_TEXT_BYTES,
+                       "NovaKMS:%s:v1:%" PRIu64 ":%s:secret=0x%s:measurement=0x%s%s\n",
+                       claim->until_unix_s != 0 ? "Approve" : "Withdraw", claim->chain_id,
+                       wallet_format(&claim->kms_registry, registry), hash, measurement, until);
+    ASSERT(len > 0 && len < APPROVAL_CLAIM_TEXT_BYTES);
+    return span_str(out);
+}

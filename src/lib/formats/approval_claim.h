@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The text at the start of the challenge with which a custodian approves code or withdraws an approval
+ * (proto/novakms/v1/approval.proto). Nobody parses it: the node and the custodian's client each write it, and
+ * the client reveals the nonce only if the two texts are equal. Any thread. */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/wallet.h"
+
+#define APPROVAL_CLAIM_TEXT_BYTES 288
+#define APPROVAL_CLAIM_NONCE_BYTES 32
+/* How far ahead an approval may expire. */
+#define APPROVAL_CLAIM_LIFETIME_S_MAX (UINT64_C(30) * 24 * 3600)
+
+struct approval_claim {
+    uint64_t chain_id;
+    struct wallet kms_registry;
+    uint8_t secret_hash[32]; /* Of generation 0. */
+    uint8_t measurement[32];
+    uint64_t until_unix_s; /* 0: a withdrawal. */
+};
+
+/* Writes the line, with its line feed, and returns it without the NUL. */
+struct span approval_claim_write(const struct approval_claim *claim,
+                                 char out[static APPROVAL_CLAIM_TEXT_BYTES]);
