@@ -849,7 +849,7 @@ const ProtobufCMessageDescriptor novakms__v1__read_backup_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__read_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__read_backup_response__field_descriptors[8] =
+static const ProtobufCFieldDescriptor novakms__v1__read_backup_response__field_descriptors[9] =
 {
   {
     "header",
@@ -947,6 +947,18 @@ static const ProtobufCFieldDescriptor novakms__v1__read_backup_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "secret_hashes",
+    30,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Novakms__V1__ReadBackupResponse, n_secret_hashes),
+    offsetof(Novakms__V1__ReadBackupResponse, secret_hashes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__read_backup_response__field_indices_by_name[] = {
   1,   /* field[1] = chunks */
@@ -954,14 +966,16 @@ static const unsigned novakms__v1__read_backup_response__field_indices_by_name[]
   0,   /* field[0] = header */
   2,   /* field[2] = is_whole */
   6,   /* field[6] = previous */
+  8,   /* field[8] = secret_hashes */
   5,   /* field[5] = summary */
   4,   /* field[4] = total */
   7,   /* field[7] = work_us */
 };
-static const ProtobufCIntRange novakms__v1__read_backup_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__read_backup_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 30, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor novakms__v1__read_backup_response__descriptor =
 {
@@ -971,10 +985,10 @@ const ProtobufCMessageDescriptor novakms__v1__read_backup_response__descriptor =
   "Novakms__V1__ReadBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__ReadBackupResponse),
-  8,
+  9,
   novakms__v1__read_backup_response__field_descriptors,
   novakms__v1__read_backup_response__field_indices_by_name,
-  1,  novakms__v1__read_backup_response__number_ranges,
+  2,  novakms__v1__read_backup_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__read_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1227,7 +1241,7 @@ const ProtobufCMessageDescriptor novakms__v1__confirm_backup_response__descripto
   (ProtobufCMessageInit) novakms__v1__confirm_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__backup_summary__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__backup_summary__field_descriptors[5] =
 {
   {
     "unix_ms",
@@ -1265,16 +1279,43 @@ static const ProtobufCFieldDescriptor novakms__v1__backup_summary__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__BackupSummary, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "newest_generation",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__BackupSummary, newest_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__backup_summary__field_indices_by_name[] = {
   1,   /* field[1] = apps */
+  3,   /* field[3] = generation */
+  4,   /* field[4] = newest_generation */
   2,   /* field[2] = records */
   0,   /* field[0] = unix_ms */
 };
-static const ProtobufCIntRange novakms__v1__backup_summary__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__backup_summary__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 30, 3 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__backup_summary__descriptor =
 {
@@ -1284,10 +1325,10 @@ const ProtobufCMessageDescriptor novakms__v1__backup_summary__descriptor =
   "Novakms__V1__BackupSummary",
   "novakms.v1",
   sizeof(Novakms__V1__BackupSummary),
-  3,
+  5,
   novakms__v1__backup_summary__field_descriptors,
   novakms__v1__backup_summary__field_indices_by_name,
-  1,  novakms__v1__backup_summary__number_ranges,
+  2,  novakms__v1__backup_summary__number_ranges,
   (ProtobufCMessageInit) novakms__v1__backup_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -128,10 +128,16 @@ struct  Novakms__V1__ReadBackupResponse
    * The time that the node spent on the call. Callers space their calls by it.
    */
   uint64_t work_us;
+  /*
+   * Without follow: the hashes of all generations of the master secret that are in use. A file with one
+   * of them is a backup of this cluster.
+   */
+  size_t n_secret_hashes;
+  ProtobufCBinaryData *secret_hashes;
 };
 #define NOVAKMS__V1__READ_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__read_backup_response__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, NULL, {0,NULL}, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, NULL, {0,NULL}, 0, 0,NULL }
 
 
 struct  Novakms__V1__CheckBackupRequest
@@ -209,10 +215,15 @@ struct  Novakms__V1__BackupSummary
   uint64_t unix_ms;
   uint64_t apps;
   uint64_t records;
+  /*
+   * The generation of the master secret that encrypts the file, and the newest one in use.
+   */
+  uint32_t generation;
+  uint32_t newest_generation;
 };
 #define NOVAKMS__V1__BACKUP_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__backup_summary__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__ShowBackupRequest

@@ -212,6 +212,18 @@ static RC begin_file(struct taking *t, const Novakms__V1__ReadBackupResponse *re
     return OK;
 }
 
+/* Only the responses to calls that do not follow name them. */
+static void note_secrets(struct ctl_destination *to,
+                         const Novakms__V1__ReadBackupResponse *response) {
+    to->secret_count = 0;
+    for (size_t i = 0; i < response->n_secret_hashes && i <= GENERATION_MAX; i++) {
+        if (response->secret_hashes[i].len == BACKUP_HASH_BYTES) {
+            memcpy(to->secrets[to->secret_count++], response->secret_hashes[i].data,
+                   BACKUP_HASH_BYTES);
+        }
+    }
+}
+
 static RC add(struct taking *t, const Novakms__V1__ReadBackupResponse *response,
               struct status *why) {
     const struct span chunks = { response->chunks.data, response->chunks.len };
@@ -298,7 +310,8 @@ static void begin_again(struct taking *t, const char *reason) {
     t->restart_count++;
 }
 
-/* Returns true if a node refused the file itself: it is damaged, or of another node or master secret. */
+/* Returns true if a node refused the file itself: it is damaged, or of another node, master secret or
+ * generation. */
 static bool is_file_refused(const struct novakms_result *result) {
     return result->code == NOVAKMS_ABORTED || result->code == NOVAKMS_FAILED_PRECONDITION ||
            result->code == NOVAKMS_INVALID_ARGUMENT;
@@ -330,6 +343,7 @@ static enum ctl_exit take_chunks(struct taking *t) {
     if (response == NULL) {
         return recover(t, result);
     }
+    note_secrets(&t->to, response);
     struct rc rc = add(t, response, &why);
     if (rc.err == E_OK && !t->to.part.is_whole && t->to.part.header.version != BACKUP_VERSION_1) {
         rc = follow(t, response, &why);
@@ -403,12 +417,13 @@ static enum ctl_exit print_json(const char *path, const struct backup_file *file
     char history[HEX_TEXT_BYTES(BACKUP_HISTORY_BYTES)];
     hex_encode((struct span){ header->history, sizeof(header->history) }, history);
     return ctl_json_print(
-        json_pack("{s:o,s:o,s:o,s:o,s:o,s:i,s:b,s:s?,s:o}", "file", ctl_json_text(path), "bytes",
-                  ctl_json_u64(file->len), "unix_ms", ctl_json_u64(summary->unix_ms), "apps",
-                  ctl_json_u64(summary->apps), "records", ctl_json_u64(summary->records), "version",
-                  (int)header->version, "proven", (int)is_proven(header), "history",
+        json_pack("{s:o,s:o,s:o,s:o,s:o,s:i,s:b,s:s?,s:o,s:I}", "file", ctl_json_text(path),
+                  "bytes", ctl_json_u64(file->len), "unix_ms", ctl_json_u64(summary->unix_ms),
+                  "apps", ctl_json_u64(summary->apps), "records", ctl_json_u64(summary->records),
+                  "version", (int)header->version, "proven", (int)is_proven(header), "history",
                   backup_history_is_known(header->history) ? history : NULL, "kept",
-                  kept[0] == '\0' ? json_null() : ctl_json_text(kept)));
+                  kept[0] == '\0' ? json_null() : ctl_json_text(kept), "generation",
+                  (json_int_t)summary->generation));
 }
 
 static void warn_of_result(const struct taking *t) {

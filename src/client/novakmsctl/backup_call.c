@@ -116,10 +116,15 @@ const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
                              char text[static CTL_SUMMARY_BYTES]) {
     char date[CLOCK_TEXT_BYTES];
     char age[32];
-    (void)snprintf(text, CTL_SUMMARY_BYTES, "%s (%s): %" PRIu64 " app%s, %" PRIu64 " record%s",
+    char generation[32] = "";
+    if (summary->newest_generation != 0) {
+        (void)snprintf(generation, sizeof(generation), ", generation %" PRIu32,
+                       summary->generation);
+    }
+    (void)snprintf(text, CTL_SUMMARY_BYTES, "%s (%s): %" PRIu64 " app%s, %" PRIu64 " record%s%s",
                    clock_text(summary->unix_ms / 1000, date), age_text(summary->unix_ms, age),
                    summary->apps, summary->apps == 1 ? "" : "s", summary->records,
-                   summary->records == 1 ? "" : "s");
+                   summary->records == 1 ? "" : "s", generation);
     return text;
 }
 

@@ -33,7 +33,8 @@ ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakm
  * nodes. */
 bool ctl_try_next_node(struct novakms *client, uint32_t tried_count);
 
-/* "2026-01-15 10:30:00Z (3 hours ago): 12 apps, 1000 records" */
+/* "2026-01-15 10:30:00Z (3 hours ago): 12 apps, 1000 records", and after a rotation
+ * ", generation 2". */
 #define CTL_SUMMARY_BYTES 160
 const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
                              char text[static CTL_SUMMARY_BYTES]);

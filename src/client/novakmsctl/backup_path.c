@@ -163,31 +163,40 @@ static RC inspect(struct ctl_destination *d, struct status *why) {
     return rc.err == E_MALFORMED ? OK : rc;
 }
 
-static bool is_same_secret(const struct backup_header *a, const struct backup_header *b) {
-    return span_equal((struct span){ a->secret_hash, sizeof(a->secret_hash) },
-                      (struct span){ b->secret_hash, sizeof(b->secret_hash) });
+/* Returns true if the old file is encrypted under the new one's secret, or another generation of it. */
+static bool is_same_secret(const struct ctl_destination *d, const struct backup_header *later,
+                           const struct backup_header *earlier) {
+    bool is_same = generation_hash_equal(later->secret_hash, earlier->secret_hash);
+    for (size_t i = 0; i < d->secret_count && !is_same; i++) {
+        is_same = generation_hash_equal(d->secrets[i], earlier->secret_hash);
+    }
+    return is_same;
 }
 
-static bool is_same_history(const struct backup_header *a, const struct backup_header *b) {
-    return is_same_secret(a, b) && span_equal((struct span){ a->history, sizeof(a->history) },
-                                              (struct span){ b->history, sizeof(b->history) });
+static bool is_same_history(const struct ctl_destination *d, const struct backup_header *later,
+                            const struct backup_header *earlier) {
+    return is_same_secret(d, later, earlier) &&
+           span_equal((struct span){ later->history, sizeof(later->history) },
+                      (struct span){ earlier->history, sizeof(earlier->history) });
 }
 
 /* Returns true if a later backup certainly has every acknowledged write of an earlier one. */
-static bool supersedes(const struct backup_header *later, const struct backup_header *earlier) {
-    return is_same_history(later, earlier) && backup_history_is_known(later->history) &&
+static bool supersedes(const struct ctl_destination *d, const struct backup_header *later,
+                       const struct backup_header *earlier) {
+    return is_same_history(d, later, earlier) && backup_history_is_known(later->history) &&
            !later->is_unproven && !earlier->is_unproven;
 }
 
 static RC check_secret(const struct ctl_destination *d, const struct backup_header *header,
                        struct status *why) {
     char shown[FILE_SHOWN_BYTES];
-    if (d->old.len == 0 || is_same_secret(&d->old.header, header)) {
+    if (d->old.len == 0 || is_same_secret(d, header, &d->old.header)) {
         return OK;
     }
     return FAIL(
         why, INVALID,
-        "%s is a backup of another master secret, so it is not replaced; check that this is "
+        "%s is a backup of another master secret, or of a generation that the node lacks, so it is "
+        "not replaced; check that this is "
         "the right cluster, then move the file or name another",
         file_shown(d->path, shown));
 }
@@ -244,10 +253,11 @@ static bool must_keep_part(const struct ctl_destination *d, const struct backup_
         return d->is_part_odd;
     }
     if (part->is_whole && part->len == part->size) {
-        return !supersedes(header, &part->header);
+        return !supersedes(d, header, &part->header);
     }
-    return backup_history_is_known(part->header.history) ? !is_same_history(header, &part->header)
-                                                         : !is_same_secret(header, &part->header);
+    return backup_history_is_known(part->header.history)
+               ? !is_same_history(d, header, &part->header)
+               : !is_same_secret(d, header, &part->header);
 }
 
 RC ctl_destination_begin(struct ctl_destination *d, const struct backup_header *header,
@@ -295,7 +305,7 @@ RC ctl_destination_publish(struct ctl_destination *d, bool is_superseded, struct
     copy_permissions(d);
     is_superseded = is_superseded && span_equal((struct span){ inspected.id, BACKUP_ID_BYTES },
                                                 (struct span){ d->old.header.id, BACKUP_ID_BYTES });
-    if (d->old.len > 0 && !is_superseded && !supersedes(&d->part.header, &d->old.header)) {
+    if (d->old.len > 0 && !is_superseded && !supersedes(d, &d->part.header, &d->old.header)) {
         TRY(backup_file_sync(&d->part, why));
         TRY(backup_file_set_aside(d->path, ASIDE_LABEL, d->kept, why));
     }

@@ -5,6 +5,7 @@
 
 #include <limits.h>
 
+#include "crypto/generation.h"
 #include "formats/backup_file.h"
 
 /* Opens a backup for reading. "-" and pipes are first copied to a temporary file, because a backup is not
@@ -27,6 +28,10 @@ struct ctl_destination {
     bool is_part_odd; /* PATH.part holds something that is not a backup. */
     /* The new name of the old file; empty if it was not kept. */
     char kept[BACKUP_ASIDE_PATH_BYTES];
+    /* The hashes of the generations of the cluster's master secret. The caller sets them from the node's
+     * response. Older nodes name none. */
+    uint8_t secrets[GENERATION_MAX + 1][BACKUP_HASH_BYTES];
+    size_t secret_count;
 };
 
 /* Opens the destination and locks it. suffix is appended to the name, unless that names a stream. Blocks
@@ -38,7 +43,7 @@ RC ctl_destination_open(struct ctl_destination *d, const char *name, const char 
 void ctl_destination_close(struct ctl_destination *d);
 
 /* Empties the part for a new backup. If its content may be the only copy of some data, it is renamed
- * first. INVALID: the old file is of another master secret. EXISTS, IO. */
+ * first. INVALID: the old file is of a master secret that is not the cluster's. EXISTS, IO. */
 RC ctl_destination_begin(struct ctl_destination *d, const struct backup_header *header,
                          struct status *why);
 /* Empties the part after a failure that resuming would not fix. */

@@ -217,6 +217,12 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
         return CTL_OTHER;
     }
     (void)fprintf(stderr, "%s\n", ctl_summary_text(&r->summary, text));
+    if (r->summary.generation < r->summary.newest_generation) {
+        ctl_warn(
+            "warning: this backup is from before the last rotation. Whoever has that older secret "
+            "could have forged it, including its date: use only a file from storage that you "
+            "trust.");
+    }
     if (r->header->is_unproven) {
         ctl_warn("warning: this backup is unproven, and may lack acknowledged writes.");
     }

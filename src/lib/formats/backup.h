@@ -2,8 +2,8 @@
 /* The encoding of backup files. docs/operators/backup.md specifies it byte by byte.
  *
  * A backup is a header followed by chunks. The node encrypts each chunk, so the file can be kept on
- * untrusted storage. Each file has its own key, derived from the master secret and a random id
- * (node/keys/backup.h). A chunk has an encrypted head and an encrypted body of records. Each head
+ * untrusted storage. Each file has its own key, derived from a generation of the master secret and
+ * a random id (node/keys/backup.h). A chunk has an encrypted head and an encrypted body of records. Each head
  * contains the tag of the previous head. A final chunk without a body marks the file as complete,
  * and gives its date and record counts.
  *
@@ -41,7 +41,7 @@
 struct backup_header {
     uint16_t version;                       /* BACKUP_VERSION_1 or BACKUP_VERSION_2. */
     uint8_t id[BACKUP_ID_BYTES];            /* Random. */
-    uint8_t secret_hash[BACKUP_HASH_BYTES]; /* Of the master secret. */
+    uint8_t secret_hash[BACKUP_HASH_BYTES]; /* Of the generation that encrypts the file. */
     /* Version 2 only; zero in version 1. */
     uint8_t
         history[BACKUP_HISTORY_BYTES]; /* Changes when the cluster loses its data. Zero: unknown. */

@@ -43,7 +43,7 @@ void backup_check(Novakms__V1__BackupService_Service *service,
         backup_call_fail(&c, rc);
         return;
     }
-    backup_summary_fill(&position.head, &summary);
+    backup_summary_fill(&c, &position.head, &summary);
     out.summary = position.head.is_end ? &summary : NULL;
     out.work_us = clock_mono_us() - began_us;
     closure(&out, closure_data);
@@ -61,6 +61,9 @@ static RC confirm(struct backup_call *c, const Novakms__V1__ConfirmBackupRequest
     }
     if (c->header.version == BACKUP_VERSION_1 || c->header.is_unproven) {
         return FAIL(&c->why, INVALID, "header: the backup is not marked as proven");
+    }
+    if (c->generation != backup_call_newest(c)) { /* An old secret could forge its date. */
+        return FAIL(&c->why, INVALID, "header: the backup is from before the last rotation");
     }
     const struct service_own own = backup_call_own(c);
     const struct service_last_backup last = {

@@ -13,6 +13,9 @@ struct backup_call {
     uint64_t now_unix_ms;
     struct backup_header header; /* The file's header. */
     struct xaes_key key;         /* The file's key, which the call closes. */
+    /* Set with the header. Stored values are encrypted under the root, whatever the file's generation. */
+    uint8_t root[KEYS_HASH_BYTES];
+    uint32_t generation; /* Of the master secret that encrypts the file. */
     struct status why;
 };
 struct backup_call backup_call_begin(void *service, void *closure_data);
@@ -22,13 +25,16 @@ void backup_call_fail(struct backup_call *c, struct rc rc);
 /* Checks that the caller is the owner, or has the owner's permission to take backups. */
 RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
                            const Novakms__V1__SignedUntil *permission);
-/* Sets the id, the secret's hash and the key for a new file. */
+/* Sets the id, the secret's hash and the key for a new file, of the newest generation. */
 RC backup_call_new_file(struct backup_call *c);
-/* Sets the header and the key of an existing file. DENIED if the file is of another master secret. */
+/* Sets the header and the key of an existing file. DENIED unless the file is of a generation in use. */
 RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in);
 /* Decrypts a head of that file. MALFORMED. */
 RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct backup_head *out);
-void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out);
+/* Returns the newest generation in use now. Call it after the header is set. */
+uint32_t backup_call_newest(const struct backup_call *c);
+void backup_summary_fill(const struct backup_call *c, const struct backup_head *head,
+                         Novakms__V1__BackupSummary *out);
 
 /* Checks the owner's signature of a restore, as backup_pass_restore. */
 RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,

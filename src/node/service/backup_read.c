@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/secret.h"
+#include "keys/generations.h"
 #include "service/backup.h"
 #include "service/backup_taking.h"
 #include "service/checks.h"
@@ -50,6 +51,16 @@ static RC check_not_held(struct backup_call *c) {
         return ERR(UNAVAILABLE);
     }
     return OK;
+}
+
+/* Whoever has an old secret can forge the header and the head of a file, and would get today's data under that
+ * secret. So a file never continues after a rotation. The caller starts a new one. */
+static RC check_newest(struct backup_call *c) {
+    if (c->generation == backup_call_newest(c)) {
+        return OK;
+    }
+    status_set(&c->why, STATUS_ABORTED, "the master secret was rotated after the backup began");
+    return ERR(DENIED);
 }
 
 /* ---- Positions ---- */
@@ -248,6 +259,7 @@ static RC read_chunk(struct reading *r) {
         TRY(prove(r));
         TRY(take(r));
     }
+    TRY(check_newest(&r->call));
     return check_not_held(&r->call);
 }
 
@@ -255,6 +267,21 @@ static RC read_chunk(struct reading *r) {
 
 static ProtobufCBinaryData borrow(struct span in) {
     return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
+}
+
+static RC list_secrets(const struct backup_call *c, Novakms__V1__ReadBackupResponse *out) {
+    const size_t count = (size_t)c->generation + 1;
+    uint8_t *hashes = arena_take(rpc_call_arena(c->call), count * KEYS_HASH_BYTES);
+    out->secret_hashes = arena_take(rpc_call_arena(c->call), count * sizeof(*out->secret_hashes));
+    ENSURE(hashes != NULL && out->secret_hashes != NULL, NOMEM);
+    for (uint32_t number = 0; number < count; number++) {
+        uint8_t *hash = hashes + (size_t)number * KEYS_HASH_BYTES;
+        if (keys_generation_hash(c->service->cfg.shared->keys, c->root, number, hash)) {
+            out->secret_hashes[out->n_secret_hashes++] =
+                (ProtobufCBinaryData){ KEYS_HASH_BYTES, hash };
+        }
+    }
+    return OK;
 }
 
 static RC respond(struct reading *r) {
@@ -273,9 +300,12 @@ static RC respond(struct reading *r) {
     if (!is_same_store) {
         return FAIL(&r->call.why, UNAVAILABLE, "the node discarded its data during the call");
     }
-    backup_summary_fill(&r->backup.position.head, &summary);
+    backup_summary_fill(&r->call, &r->backup.position.head, &summary);
     if (r->in->header.len == 0) {
         out.header = borrow(backup_header_write(&r->call.header, header));
+    }
+    if (!r->in->follow) {
+        TRY(list_secrets(&r->call, &out));
     }
     out.chunks = borrow(r->backup.chunks);
     out.is_whole = r->backup.is_whole;

@@ -72,7 +72,7 @@ void backup_show(Novakms__V1__BackupService_Service *service,
     Novakms__V1__ShowBackupResponse out = NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT;
     Novakms__V1__BackupSummary summary;
     uint8_t hold[REPLICA_HOLD_BYTES];
-    backup_summary_fill(&end, &summary);
+    backup_summary_fill(&c, &end, &summary);
     out.summary = &summary;
     out.is_truncated = !end.is_end;
     out.is_data_held = read_hold(&c, hold);
@@ -211,7 +211,7 @@ static RC start(struct backup_call *c, const struct request *r) {
                                              .end = &r->end,
                                              .salvage_count = r->salvage_count };
     restore_job_close(&s->restore);
-    TRY(restore_job_init(&s->restore, &s->cfg, &cfg));
+    TRY(restore_job_init(&s->restore, &s->cfg, c->root, &cfg));
     LOG(WARN, "backup.restore", "begins records=%" PRIu64 " of_unix_ms=%" PRIu64 " app=%" PRIu64,
         r->end.record_count, r->end.unix_ms, r->wanted.app_id);
     if (r->claim.right == BACKUP_RESTORE_1) {

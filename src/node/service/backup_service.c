@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "crypto/random.h"
 #include "keys/backup.h"
+#include "keys/generations.h"
 #include "service/backup.h"
 #include "service/backup_taking.h"
 #include "service/checks.h"
@@ -52,6 +53,12 @@ RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUnt
                              struct backup_claim *claim) {
     const struct pass_signed given = service_signed_of(pass);
     const struct pass_judge judge = judge_of(c);
+    /* Version 1 names only the file's id, which whoever has an old secret can copy into a forged file. */
+    if (claim->right == BACKUP_RESTORE_1 && c->generation != backup_call_newest(c)) {
+        return FAIL(&c->why, DENIED,
+                    "signature: a text of version 1 cannot authorize a backup from before the last "
+                    "rotation; upgrade novakmsctl");
+    }
     return backup_pass_restore(&given, &judge, claim, &c->why);
 }
 
@@ -65,13 +72,17 @@ RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil
 
 /* ---- The file ---- */
 
-/* Returns the hash of the current master secret, which does not change during the call. */
-static RC find_secret(struct backup_call *c, uint8_t hash[static SERVICE_HASH_BYTES]) {
+/* Sets c->root, which does not change during the call. */
+static RC find_root(struct backup_call *c) {
     if (!service_readiness_admits(c->service->cfg.shared->readiness)) {
         return FAIL(&c->why, UNAVAILABLE, "this node is not in service; try another node");
     }
-    service_status_master_hash(c->service->cfg.status, hash);
+    service_status_master_hash(c->service->cfg.status, c->root);
     return OK;
+}
+
+uint32_t backup_call_newest(const struct backup_call *c) {
+    return keys_generation_newest(c->service->cfg.shared->keys, c->root);
 }
 
 static RC derive_key(struct backup_call *c) {
@@ -81,22 +92,27 @@ static RC derive_key(struct backup_call *c) {
 
 RC backup_call_new_file(struct backup_call *c) {
     TRY(random_bytes(c->header.id, sizeof(c->header.id)));
-    TRY(find_secret(c, c->header.secret_hash));
+    TRY(find_root(c));
+    c->generation = backup_call_newest(c);
+    ENSURE(keys_generation_hash(c->service->cfg.shared->keys, c->root, c->generation,
+                                c->header.secret_hash),
+           NOT_FOUND);
     return derive_key(c);
 }
 
 RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in) {
-    uint8_t hash[SERVICE_HASH_BYTES];
     struct rc rc = backup_header_read(service_span(in), &c->header, &c->why);
     if (rc.err != E_OK) {
         status_lead(&c->why, "header: the file ");
         return rc;
     }
-    TRY(find_secret(c, hash));
-    if (!span_equal((struct span){ hash, sizeof(hash) },
-                    (struct span){ c->header.secret_hash, sizeof(c->header.secret_hash) })) {
-        status_set(&c->why, STATUS_FAILED_PRECONDITION,
-                   "the backup was made with a different master secret than the cluster's");
+    TRY(find_root(c));
+    if (!keys_generation_find(c->service->cfg.shared->keys, c->root, c->header.secret_hash,
+                              &c->generation)) {
+        status_set(
+            &c->why, STATUS_FAILED_PRECONDITION,
+            "the backup was made with a different master secret than the cluster's, or with a "
+            "generation that this node lacks");
         return ERR(DENIED);
     }
     return derive_key(c);
@@ -117,11 +133,14 @@ bool backup_is_held(const struct backup_call *c) {
     return is_held;
 }
 
-void backup_summary_fill(const struct backup_head *head, Novakms__V1__BackupSummary *out) {
+void backup_summary_fill(const struct backup_call *c, const struct backup_head *head,
+                         Novakms__V1__BackupSummary *out) {
     novakms__v1__backup_summary__init(out);
     out->unix_ms = head->unix_ms;
     out->apps = head->app_count;
     out->records = head->record_count;
+    out->generation = c->generation;
+    out->newest_generation = backup_call_newest(c);
 }
 
 /* ---- Lifecycle ---- */

@@ -9,9 +9,9 @@
  * MALFORMED. */
 RC backup_call_position(struct backup_call *c, ProtobufCBinaryData ciphertext,
                         struct backup_position *out);
-/* Returns access to the cluster's own records, under the file's master secret. Borrows from c. */
+/* Returns access to the cluster's own records. Borrows from c. */
 static inline struct service_own backup_call_own(const struct backup_call *c) {
-    return (struct service_own){ c->service->cfg.shared, c->header.secret_hash, c->now_unix_ms };
+    return (struct service_own){ c->service->cfg.shared, c->root, c->now_unix_ms };
 }
 
 /* ReadBackup, CheckBackup and ConfirmBackup. */

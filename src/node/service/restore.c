@@ -287,6 +287,7 @@ RC restore_job_advance(struct restore_job *job, const struct backup_step *step,
 /* ---- Lifecycle ---- */
 
 RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *cfg,
+                    const uint8_t root[static KEYS_HASH_BYTES],
                     const struct backup_restorer_cfg *restorer) {
     *out = NULL;
     AUTO(restore_job_close) struct restore_job *job = calloc(1, sizeof(*job));
@@ -297,7 +298,7 @@ RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *c
     job->task.worker.is_for_node = true;
     TRY(random_bytes(job->run, sizeof(job->run)));
     TRY(keys_apps_init(&job->task.worker.keys, cfg->shared->keys, TASK_APP_COUNT));
-    keys_apps_use(job->task.worker.keys, restorer->header->secret_hash);
+    keys_apps_use(job->task.worker.keys, root);
     TRY(backup_restorer_init(&job->restorer, restorer));
     *out = job;
     job = NULL;

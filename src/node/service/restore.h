@@ -46,8 +46,10 @@ struct restore_job {
     size_t renamed_count;
 };
 
-/* Creates a job that the caller owns; *out is NULL on error. Borrows cfg. Errors of backup_restorer_init. */
+/* Creates a job that the caller owns; *out is NULL on error. Borrows cfg. `root` is the hash of
+ * generation 0, which encrypts the stored values. Errors of backup_restorer_init. */
 RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *cfg,
+                    const uint8_t root[static KEYS_HASH_BYTES],
                     const struct backup_restorer_cfg *restorer);
 /* Frees *job and sets it to NULL. Accepts NULL. */
 void restore_job_close(struct restore_job **job);

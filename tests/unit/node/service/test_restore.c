@@ -76,7 +76,8 @@ static const struct backup_step step = { &all, FIXTURE_NOW_MS };
 /* Returns a full restore of `records`, staged. */
 static struct restore_job *stage(void) {
     static const uint8_t tag[XAES_TAG_BYTES];
-    struct backup_header header = { .version = BACKUP_VERSION_2 };
+    /* The file is of a later generation, whose secret does not encrypt the values. */
+    const struct backup_header header = { .version = BACKUP_VERSION_2, .secret_hash = { 7 } };
     const struct backup_head end = { .number = 1, .is_end = true, .record_count = 2 };
     const struct backup_restorer_cfg restorer = { .limits = service_kv_cfg(f.shared.kv),
                                                   .header = &header,
@@ -85,8 +86,7 @@ static struct restore_job *stage(void) {
                                          .records = records,
                                          .count = 2 };
     struct restore_job *job = NULL;
-    memcpy(header.secret_hash, f.master.hash, sizeof(header.secret_hash));
-    assert_ok(restore_job_init(&job, &cfg, &restorer));
+    assert_ok(restore_job_init(&job, &cfg, f.master.hash, &restorer));
     job->claim = (struct backup_claim){ .right = BACKUP_RESTORE_1,
                                         .terms.hold = { 1 },
                                         .until_unix_s = FIXTURE_NOW_MS / 1000 + 60 };
