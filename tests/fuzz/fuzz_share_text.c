@@ -7,15 +7,20 @@
 #include "fuzz.h"
 
 /* What is read can be written, and reads the same then. */
-static void travel(const struct share_text *text) {
-    uint8_t bytes[SHARE_TEXT_BYTES_MAX];
+static void travel(const struct share_text *text, const struct generation_list *lineage) {
+    static struct generation_list lineage_again;
+    static uint8_t bytes[SHARE_TEXT_BYTES_MAX];
     struct writer w = { bytes, 0, sizeof(bytes) };
     struct share_text again;
     struct status why = { 0 };
-    struct rc rc = share_text_write(text, "", &w);
+    struct rc rc = share_text_write(text, "", lineage, &w);
     ASSERT(rc.err == E_OK);
-    rc = share_text_read(writer_span(&w), &again, &why);
+    rc = share_text_read_lineage(writer_span(&w), &again, &lineage_again, &why);
     ASSERT(rc.err == E_OK);
+    ASSERT(lineage_again.count == lineage->count);
+    for (size_t i = 0; i < lineage->count; i++) {
+        ASSERT(generation_entry_equal(&lineage->at[i], &lineage_again.at[i]));
+    }
     ASSERT(span_equal((struct span){ (const uint8_t *)text, sizeof(*text) },
                       (struct span){ (const uint8_t *)&again, sizeof(again) }));
 }
@@ -37,12 +42,13 @@ static void read_env_file(struct span content) {
 
 /* The files that people write or keep: the text beside a recovery share, and a .env file. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static struct generation_list lineage;
     struct share_text text;
     struct status why = { 0 };
-    struct rc rc = share_text_read((struct span){ data, size }, &text, &why);
+    struct rc rc = share_text_read_lineage((struct span){ data, size }, &text, &lineage, &why);
     ASSERT((rc.err == E_OK) == (why.text[0] == '\0'));
     if (rc.err == E_OK) {
-        travel(&text);
+        travel(&text, &lineage);
     }
     read_env_file((struct span){ data, size });
     return 0;

@@ -142,6 +142,51 @@ void   novakms__v1__get_recovery_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_recovery_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__recovery_generations__init
+                     (Novakms__V1__RecoveryGenerations         *message)
+{
+  static const Novakms__V1__RecoveryGenerations init_value = NOVAKMS__V1__RECOVERY_GENERATIONS__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__recovery_generations__get_packed_size
+                     (const Novakms__V1__RecoveryGenerations *message)
+{
+  assert(message->base.descriptor == &novakms__v1__recovery_generations__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__recovery_generations__pack
+                     (const Novakms__V1__RecoveryGenerations *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__recovery_generations__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__recovery_generations__pack_to_buffer
+                     (const Novakms__V1__RecoveryGenerations *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__recovery_generations__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__RecoveryGenerations *
+       novakms__v1__recovery_generations__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__RecoveryGenerations *)
+     protobuf_c_message_unpack (&novakms__v1__recovery_generations__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__recovery_generations__free_unpacked
+                     (Novakms__V1__RecoveryGenerations *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__recovery_generations__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__get_challenge_request__init
                      (Novakms__V1__GetChallengeRequest         *message)
 {
@@ -637,7 +682,7 @@ void   novakms__v1__resume_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__resume_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[6] =
+static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[7] =
 {
   {
     "number",
@@ -711,19 +756,33 @@ static const ProtobufCFieldDescriptor novakms__v1__custodian__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_fetched_pending",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Custodian, has_fetched_pending),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__custodian__field_indices_by_name[] = {
   3,   /* field[3] = has_fetched */
+  6,   /* field[6] = has_fetched_pending */
   4,   /* field[4] = has_given */
   2,   /* field[2] = name */
   0,   /* field[0] = number */
   1,   /* field[1] = recipient */
   5,   /* field[5] = was_wrong */
 };
-static const ProtobufCIntRange novakms__v1__custodian__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__custodian__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 30, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor =
 {
@@ -733,10 +792,10 @@ const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor =
   "Novakms__V1__Custodian",
   "novakms.v1",
   sizeof(Novakms__V1__Custodian),
-  6,
+  7,
   novakms__v1__custodian__field_descriptors,
   novakms__v1__custodian__field_indices_by_name,
-  1,  novakms__v1__custodian__number_ranges,
+  2,  novakms__v1__custodian__number_ranges,
   (ProtobufCMessageInit) novakms__v1__custodian__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -758,7 +817,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_recovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[11] =
+static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[12] =
 {
   {
     "needed",
@@ -881,6 +940,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "generations",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, generations),
+    &novakms__v1__recovery_generations__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "requires_approval",
     35,
     PROTOBUF_C_LABEL_NONE,
@@ -896,6 +967,7 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
 static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[] = {
   4,   /* field[4] = collector */
   1,   /* field[1] = custodians */
+  10,   /* field[10] = generations */
   9,   /* field[9] = held_data */
   6,   /* field[6] = hold_id */
   5,   /* field[5] = is_data_held */
@@ -903,15 +975,16 @@ static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[
   7,   /* field[7] = kms_registry */
   2,   /* field[2] = master_secret_hash */
   0,   /* field[0] = needed */
-  10,   /* field[10] = requires_approval */
+  11,   /* field[11] = requires_approval */
   8,   /* field[8] = takeover_loss */
 };
-static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 20, 8 },
-  { 35, 10 },
-  { 0, 11 }
+  { 30, 10 },
+  { 35, 11 },
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor =
 {
@@ -921,11 +994,114 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   "Novakms__V1__GetRecoveryResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRecoveryResponse),
-  11,
+  12,
   novakms__v1__get_recovery_response__field_descriptors,
   novakms__v1__get_recovery_response__field_indices_by_name,
-  3,  novakms__v1__get_recovery_response__number_ranges,
+  4,  novakms__v1__get_recovery_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[6] =
+{
+  {
+    "contract",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, contract),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "newest",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, newest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pending",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, pending),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "missing",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, missing),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skipped",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Novakms__V1__RecoveryGenerations, n_skipped),
+    offsetof(Novakms__V1__RecoveryGenerations, skipped),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "collecting",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, collecting),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__recovery_generations__field_indices_by_name[] = {
+  5,   /* field[5] = collecting */
+  0,   /* field[0] = contract */
+  3,   /* field[3] = missing */
+  1,   /* field[1] = newest */
+  2,   /* field[2] = pending */
+  4,   /* field[4] = skipped */
+};
+static const ProtobufCIntRange novakms__v1__recovery_generations__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.RecoveryGenerations",
+  "RecoveryGenerations",
+  "Novakms__V1__RecoveryGenerations",
+  "novakms.v1",
+  sizeof(Novakms__V1__RecoveryGenerations),
+  6,
+  novakms__v1__recovery_generations__field_descriptors,
+  novakms__v1__recovery_generations__field_indices_by_name,
+  1,  novakms__v1__recovery_generations__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__recovery_generations__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__get_challenge_request__field_descriptors[1] =
@@ -1004,7 +1180,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_challenge_response__descriptor
   (ProtobufCMessageInit) novakms__v1__get_challenge_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__fetch_share_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor novakms__v1__fetch_share_request__field_descriptors[2] =
 {
   {
     "recipient",
@@ -1018,14 +1194,28 @@ static const ProtobufCFieldDescriptor novakms__v1__fetch_share_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pending",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchShareRequest, pending),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__fetch_share_request__field_indices_by_name[] = {
+  1,   /* field[1] = pending */
   0,   /* field[0] = recipient */
 };
-static const ProtobufCIntRange novakms__v1__fetch_share_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__fetch_share_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 30, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor novakms__v1__fetch_share_request__descriptor =
 {
@@ -1035,14 +1225,14 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_share_request__descriptor =
   "Novakms__V1__FetchShareRequest",
   "novakms.v1",
   sizeof(Novakms__V1__FetchShareRequest),
-  1,
+  2,
   novakms__v1__fetch_share_request__field_descriptors,
   novakms__v1__fetch_share_request__field_indices_by_name,
-  1,  novakms__v1__fetch_share_request__number_ranges,
+  2,  novakms__v1__fetch_share_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__fetch_share_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__fetch_share_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__fetch_share_response__field_descriptors[5] =
 {
   {
     "number",
@@ -1092,17 +1282,31 @@ static const ProtobufCFieldDescriptor novakms__v1__fetch_share_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pending_generation",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchShareResponse, pending_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__fetch_share_response__field_indices_by_name[] = {
   3,   /* field[3] = challenge */
   0,   /* field[0] = number */
+  4,   /* field[4] = pending_generation */
   1,   /* field[1] = share */
   2,   /* field[2] = text */
 };
-static const ProtobufCIntRange novakms__v1__fetch_share_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__fetch_share_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 30, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__fetch_share_response__descriptor =
 {
@@ -1112,14 +1316,14 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_share_response__descriptor =
   "Novakms__V1__FetchShareResponse",
   "novakms.v1",
   sizeof(Novakms__V1__FetchShareResponse),
-  4,
+  5,
   novakms__v1__fetch_share_response__field_descriptors,
   novakms__v1__fetch_share_response__field_indices_by_name,
-  1,  novakms__v1__fetch_share_response__number_ranges,
+  2,  novakms__v1__fetch_share_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__fetch_share_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__confirm_share_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__confirm_share_request__field_descriptors[3] =
 {
   {
     "recipient",
@@ -1145,15 +1349,29 @@ static const ProtobufCFieldDescriptor novakms__v1__confirm_share_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "secret_hash",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ConfirmShareRequest, secret_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__confirm_share_request__field_indices_by_name[] = {
   1,   /* field[1] = proof */
   0,   /* field[0] = recipient */
+  2,   /* field[2] = secret_hash */
 };
-static const ProtobufCIntRange novakms__v1__confirm_share_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__confirm_share_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 30, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__confirm_share_request__descriptor =
 {
@@ -1163,10 +1381,10 @@ const ProtobufCMessageDescriptor novakms__v1__confirm_share_request__descriptor 
   "Novakms__V1__ConfirmShareRequest",
   "novakms.v1",
   sizeof(Novakms__V1__ConfirmShareRequest),
-  2,
+  3,
   novakms__v1__confirm_share_request__field_descriptors,
   novakms__v1__confirm_share_request__field_indices_by_name,
-  1,  novakms__v1__confirm_share_request__number_ranges,
+  2,  novakms__v1__confirm_share_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__confirm_share_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1278,7 +1496,7 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__give_share_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__give_share_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__give_share_response__field_descriptors[5] =
 {
   {
     "given",
@@ -1316,16 +1534,43 @@ static const ProtobufCFieldDescriptor novakms__v1__give_share_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GiveShareResponse, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "missing_generation",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GiveShareResponse, missing_generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__give_share_response__field_indices_by_name[] = {
+  3,   /* field[3] = generation */
   0,   /* field[0] = given */
   2,   /* field[2] = is_recovered */
+  4,   /* field[4] = missing_generation */
   1,   /* field[1] = needed */
 };
-static const ProtobufCIntRange novakms__v1__give_share_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange novakms__v1__give_share_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 30, 3 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__give_share_response__descriptor =
 {
@@ -1335,10 +1580,10 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_response__descriptor =
   "Novakms__V1__GiveShareResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GiveShareResponse),
-  3,
+  5,
   novakms__v1__give_share_response__field_descriptors,
   novakms__v1__give_share_response__field_indices_by_name,
-  1,  novakms__v1__give_share_response__number_ranges,
+  2,  novakms__v1__give_share_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__give_share_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

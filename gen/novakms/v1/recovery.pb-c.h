@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Novakms__V1__Custodian Novakms__V1__Custodian;
 typedef struct Novakms__V1__GetRecoveryRequest Novakms__V1__GetRecoveryRequest;
 typedef struct Novakms__V1__GetRecoveryResponse Novakms__V1__GetRecoveryResponse;
+typedef struct Novakms__V1__RecoveryGenerations Novakms__V1__RecoveryGenerations;
 typedef struct Novakms__V1__GetChallengeRequest Novakms__V1__GetChallengeRequest;
 typedef struct Novakms__V1__GetChallengeResponse Novakms__V1__GetChallengeResponse;
 typedef struct Novakms__V1__FetchShareRequest Novakms__V1__FetchShareRequest;
@@ -60,10 +61,14 @@ struct  Novakms__V1__Custodian
    * The submitted share was wrong.
    */
   protobuf_c_boolean was_wrong;
+  /*
+   * Like has_fetched, for the generation that a rotation has prepared.
+   */
+  protobuf_c_boolean has_fetched_pending;
 };
 #define NOVAKMS__V1__CUSTODIAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__custodian__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__GetRecoveryRequest
@@ -121,13 +126,55 @@ struct  Novakms__V1__GetRecoveryResponse
    */
   Novakms__V1__HeldData *held_data;
   /*
+   * Absent in older releases.
+   */
+  Novakms__V1__RecoveryGenerations *generations;
+  /*
    * The node's build requires approval of new code (docs/operators/approval.md).
    */
   protobuf_c_boolean requires_approval;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, 0 }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
+
+
+/*
+ * The generations of the master secret on one node (docs/reference/generations.md).
+ */
+struct  Novakms__V1__RecoveryGenerations
+{
+  ProtobufCMessage base;
+  /*
+   * The address of KMSGenerations, 20 bytes; empty if the build has none.
+   */
+  ProtobufCBinaryData contract;
+  /*
+   * The newest generation in use. has_fetched refers to it.
+   */
+  uint32_t newest;
+  /*
+   * The generation that a rotation has prepared, or 0.
+   */
+  uint32_t pending;
+  /*
+   * The newest entry on chain whose secret the node lacks, or 0.
+   */
+  uint32_t missing;
+  /*
+   * The entries that the node lacks and the owner has skipped. Their shares are still accepted.
+   */
+  size_t n_skipped;
+  uint32_t *skipped;
+  /*
+   * Not 0: the node has generation 0 and accepts shares of the others; 1 plus the shares that it has.
+   * Clients submit to the node with the highest value, and among those to the lowest instance id.
+   */
+  uint32_t collecting;
+};
+#define NOVAKMS__V1__RECOVERY_GENERATIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__recovery_generations__descriptor) \
+    , {0,NULL}, 0, 0, 0, 0,NULL, 0 }
 
 
 struct  Novakms__V1__GetChallengeRequest
@@ -161,10 +208,15 @@ struct  Novakms__V1__FetchShareRequest
 {
   ProtobufCMessage base;
   char *recipient;
+  /*
+   * Returns the share of the generation that a rotation has prepared, instead of the newest one in use.
+   * FAILED_PRECONDITION if there is none. Older releases ignore it, so check the text.
+   */
+  protobuf_c_boolean pending;
 };
 #define NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__fetch_share_request__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Novakms__V1__FetchShareResponse
@@ -183,10 +235,14 @@ struct  Novakms__V1__FetchShareResponse
    * A challenge as from GetChallenge, for ConfirmShare.
    */
   ProtobufCBinaryData challenge;
+  /*
+   * A rotation has prepared this generation, whose share the custodian needs too; or 0.
+   */
+  uint32_t pending_generation;
 };
 #define NOVAKMS__V1__FETCH_SHARE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__fetch_share_response__descriptor) \
-    , 0, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
 
 
 struct  Novakms__V1__ConfirmShareRequest
@@ -197,10 +253,14 @@ struct  Novakms__V1__ConfirmShareRequest
    * SHA-256 of the challenge's nonce followed by the share, which ties the proof to this node.
    */
   ProtobufCBinaryData proof;
+  /*
+   * The hash of the share's generation, from its text. Empty: the newest generation in use.
+   */
+  ProtobufCBinaryData secret_hash;
 };
 #define NOVAKMS__V1__CONFIRM_SHARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__confirm_share_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
 
 
 struct  Novakms__V1__ConfirmShareResponse
@@ -225,7 +285,8 @@ struct  Novakms__V1__GiveShareRequest
    */
   ProtobufCBinaryData share;
   /*
-   * The text that came with the share; empty if it is lost.
+   * The text that came with the share; empty if it is lost. To fit the message limit of 16 KiB, leave
+   * out its last "parent-of" lines.
    */
   char *text;
   /*
@@ -252,13 +313,18 @@ struct  Novakms__V1__GiveShareResponse
   uint32_t given;
   uint32_t needed;
   /*
-   * The secret has been recovered.
+   * The shares have yielded their secret.
    */
   protobuf_c_boolean is_recovered;
+  /*
+   * As `newest` and `missing` in RecoveryGenerations, after this share.
+   */
+  uint32_t generation;
+  uint32_t missing_generation;
 };
 #define NOVAKMS__V1__GIVE_SHARE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__give_share_response__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__HeldData
@@ -352,6 +418,25 @@ Novakms__V1__GetRecoveryResponse *
                       const uint8_t       *data);
 void   novakms__v1__get_recovery_response__free_unpacked
                      (Novakms__V1__GetRecoveryResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__RecoveryGenerations methods */
+void   novakms__v1__recovery_generations__init
+                     (Novakms__V1__RecoveryGenerations         *message);
+size_t novakms__v1__recovery_generations__get_packed_size
+                     (const Novakms__V1__RecoveryGenerations   *message);
+size_t novakms__v1__recovery_generations__pack
+                     (const Novakms__V1__RecoveryGenerations   *message,
+                      uint8_t             *out);
+size_t novakms__v1__recovery_generations__pack_to_buffer
+                     (const Novakms__V1__RecoveryGenerations   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__RecoveryGenerations *
+       novakms__v1__recovery_generations__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__recovery_generations__free_unpacked
+                     (Novakms__V1__RecoveryGenerations *message,
                       ProtobufCAllocator *allocator);
 /* Novakms__V1__GetChallengeRequest methods */
 void   novakms__v1__get_challenge_request__init
@@ -573,6 +658,9 @@ typedef void (*Novakms__V1__GetRecoveryRequest_Closure)
 typedef void (*Novakms__V1__GetRecoveryResponse_Closure)
                  (const Novakms__V1__GetRecoveryResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__RecoveryGenerations_Closure)
+                 (const Novakms__V1__RecoveryGenerations *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__GetChallengeRequest_Closure)
                  (const Novakms__V1__GetChallengeRequest *message,
                   void *closure_data);
@@ -681,6 +769,7 @@ void novakms__v1__recovery_service__resume(ProtobufCService *service,
 extern const ProtobufCMessageDescriptor novakms__v1__custodian__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_challenge_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_challenge_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__fetch_share_request__descriptor;

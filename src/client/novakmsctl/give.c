@@ -162,14 +162,6 @@ static struct span span_of(ProtobufCBinaryData bytes) {
     return (struct span){ bytes.data, bytes.len };
 }
 
-/* Returns true if the node has the secret. The waiting nodes will then get it from there. */
-static bool has_secret(const struct ctl_node *node) {
-    const Novakms__V1__GetStatusResponse *status = ctl_node_status(node);
-    const recovery_state *state = ctl_node_recovery(node);
-    return status != NULL && state != NULL && state->master_secret_hash.len > 0 &&
-           span_equal(span_of(status->master_secret_hash), span_of(state->master_secret_hash));
-}
-
 /* Returns the collector that all waiting nodes agree on, or NULL after printing an error. */
 static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
     const struct ctl_node *first = NULL;
@@ -198,6 +190,46 @@ static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
     return collector;
 }
 
+/* Returns true if the node's build knows the share's generation. */
+static bool has_contract(const struct ctl_node *node, const struct share_text *text) {
+    return text->generation == 0 || span_equal(span_of(ctl_recovery_generations(node)->contract),
+                                               wallet_span(&text->kms_generations));
+}
+
+static void complain_of_contract(const struct ctl_node *node, const struct share_text *text) {
+    char wallet[WALLET_TEXT_BYTES];
+    ctl_complain("the share is of generation %" PRIu32
+                 ", but the build of %s has %s KMSGenerations "
+                 "contract. Start nodes of a version that has %s. Nothing was given.",
+                 text->generation, node->server,
+                 ctl_recovery_generations(node)->contract.len == 0 ? "no" : "another",
+                 wallet_format(&text->kms_generations, wallet));
+}
+
+/* Returns the collector of a cluster that has generation 0 but lacks another, or NULL after printing an error. */
+static struct ctl_node *find_completer(const struct ctl_nodes *nodes) {
+    struct ctl_node *completer = ctl_recovery_completer(nodes);
+    if (completer == NULL) {
+        ctl_complain(
+            "the cluster lacks a generation of the master secret, but no node accepts shares. "
+            "Start a node of an ENROLLED version that has custodians.");
+    }
+    return completer;
+}
+
+/* Returns a node that has generation 0, if possible one with the share's contract; or NULL. */
+static const struct ctl_node *find_holder(const struct ctl_nodes *nodes,
+                                          const struct share_text *text) {
+    const struct ctl_node *holder = NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (ctl_recovery_has_root(&nodes->at[i]) &&
+            (holder == NULL || !has_contract(holder, text))) {
+            holder = &nodes->at[i];
+        }
+    }
+    return holder;
+}
+
 /* A share, and the node that is to get it. Everything is borrowed. */
 struct gift {
     const struct ctl_options *options;
@@ -220,6 +252,20 @@ static bool check_node(const struct gift *gift) {
                      gift->node->server);
         return false;
     }
+    if (!has_contract(gift->node, text)) {
+        complain_of_contract(gift->node, text);
+        return false;
+    }
+    const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(gift->node);
+    if (has_text(gift->share) && !state->is_waiting && text->generation <= generations->newest &&
+        !ctl_recovery_is_skipped(gift->node, text->generation)) {
+        ctl_complain("the share is of generation %" PRIu32
+                     ", which the cluster already has. It lacks "
+                     "generation %" PRIu32 ": submit your file share-N-generation-%" PRIu32
+                     "-*.age. Nothing was given.",
+                     text->generation, generations->missing, generations->missing);
+        return false;
+    }
     return true;
 }
 
@@ -238,6 +284,9 @@ static void describe_share(FILE *out, const struct gift *gift) {
                                                 : "of a previous list of custodians");
     (void)fprintf(out, "; %" PRIu32 " are needed\n",
                   has_text(gift->share) ? text->needed : state->needed);
+    if (text->generation != 0) {
+        (void)fprintf(out, "         of generation %" PRIu32 "\n", text->generation);
+    }
 }
 
 /* Prints what the custodian must see before agreeing. */
@@ -299,19 +348,52 @@ static enum ctl_exit answer_challenge(struct ctl_nodes *nodes, struct ctl_node *
     return ctl_key_answer(key, span_of(response->challenge), nonce) ? CTL_DONE : CTL_OTHER;
 }
 
-static enum ctl_exit tell(const struct ctl_options *o, uint32_t given, uint32_t needed,
-                          bool is_recovered) {
-    if (o->json) {
-        return ctl_json_print(json_pack("{s:I,s:I,s:b}", "given", (json_int_t)given, "needed",
-                                        (json_int_t)needed, "is_recovered", (int)is_recovered));
+static enum ctl_exit tell_json(const Novakms__V1__GiveShareResponse *given) {
+    json_t *object = json_pack("{s:I,s:I,s:b}", "given", (json_int_t)given->given, "needed",
+                               (json_int_t)given->needed, "is_recovered", given->is_recovered);
+    if ((given->generation != 0 &&
+         json_object_set_new(object, "generation", json_integer(given->generation)) != 0) ||
+        (given->missing_generation != 0 &&
+         json_object_set_new(object, "missing_generation",
+                             json_integer(given->missing_generation)) != 0)) {
+        json_decref(object);
+        object = NULL;
     }
-    if (is_recovered) {
-        printf("%s\n", given > 0 ? "the master secret is back"
-                                 : "a node has the master secret: no share is needed");
+    return ctl_json_print(object);
+}
+
+static enum ctl_exit tell(const struct ctl_options *o, const struct share *share,
+                          const Novakms__V1__GiveShareResponse *given) {
+    const uint32_t missing = given->missing_generation;
+    if (o->json) {
+        return tell_json(given);
+    }
+    if (!given->is_recovered) {
+        printf("%" PRIu32 " of %" PRIu32 " given\n", given->given, given->needed);
+    } else if (missing != 0) {
+        printf("the master secret is back only up to generation %" PRIu32 "\n", given->generation);
     } else {
-        printf("%" PRIu32 " of %" PRIu32 " given\n", given, needed);
+        printf("%s\n", given->given > 0 ? "the master secret is back"
+                                        : "a node has the master secret: no share is needed");
+    }
+    if (missing != 0 &&
+        (given->is_recovered || (has_text(share) && share->file->fields.generation < missing))) {
+        ctl_recovery_print_missing(stdout, missing);
     }
     return CTL_DONE;
+}
+
+/* For a cluster that lacks nothing. A node without the contract cannot know that. */
+static enum ctl_exit tell_unneeded(const struct ctl_options *o, const struct share *share,
+                                   const struct ctl_node *holder) {
+    Novakms__V1__GiveShareResponse none = NOVAKMS__V1__GIVE_SHARE_RESPONSE__INIT;
+    if (!has_contract(holder, &share->file->fields)) {
+        complain_of_contract(holder, &share->file->fields);
+        return CTL_PERMISSION;
+    }
+    none.needed = ctl_node_recovery(holder)->needed;
+    none.is_recovered = true;
+    return tell(o, share, &none);
 }
 
 static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
@@ -323,6 +405,7 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
         request.nonce = (ProtobufCBinaryData){ AGE_KEY_BYTES, bytes + AGE_KEY_BYTES };
     }
     request.share = (ProtobufCBinaryData){ AGE_KEY_BYTES, bytes };
+    ctl_share_file_abridge(gift->share->file);
     request.text = gift->share->file->text;
     request.share_number = gift->share->file->fields.number;
     ctl_node_call(nodes, gift->node, "GiveShare", &request.base, &answer);
@@ -331,19 +414,20 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     }
     const Novakms__V1__GiveShareResponse *given =
         (const Novakms__V1__GiveShareResponse *)answer.message;
-    return tell(gift->options, given->given, given->needed, given->is_recovered != 0);
+    return tell(gift->options, gift->share, given);
 }
 
 /* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
                                      const struct ctl_key *key, struct share *share) {
-    for (size_t i = 0; i < nodes->count; i++) {
-        if (has_secret(&nodes->at[i])) {
-            return tell(o, 0, ctl_node_recovery(&nodes->at[i])->needed, true);
-        }
+    const struct ctl_node *holder = find_holder(nodes, &share->file->fields);
+    if (holder != NULL && !ctl_recovery_is_incomplete(nodes, share->file->fields.generation)) {
+        return tell_unneeded(o, share, holder);
     }
-    struct gift gift = { .options = o, .share = share, .node = find_collector(nodes) };
+    struct gift gift = { .options = o,
+                         .share = share,
+                         .node = holder != NULL ? find_completer(nodes) : find_collector(nodes) };
     if (gift.node == NULL) {
         return CTL_UNAVAILABLE;
     }

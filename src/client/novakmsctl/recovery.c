@@ -82,25 +82,98 @@ bool ctl_recovery_same_list(const struct ctl_node *a, const struct ctl_node *b) 
     return is_same;
 }
 
+static bool is_newer(const struct ctl_nodes *nodes, const struct ctl_node *a,
+                     const struct ctl_node *b) {
+    if (ctl_node_version(nodes, a) != ctl_node_version(nodes, b)) {
+        return ctl_node_version(nodes, a) > ctl_node_version(nodes, b);
+    }
+    return ctl_recovery_generations(a)->newest > ctl_recovery_generations(b)->newest;
+}
+
 struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes) {
     struct ctl_node *newest = NULL;
     for (size_t i = 0; i < nodes->count; i++) {
         struct ctl_node *node = &nodes->at[i];
-        if (ctl_node_recovery(node) != NULL &&
-            (newest == NULL || ctl_node_version(nodes, node) > ctl_node_version(nodes, newest))) {
+        if (ctl_node_recovery(node) != NULL && (newest == NULL || is_newer(nodes, node, newest))) {
             newest = node;
         }
     }
     return newest;
 }
 
+/* ---- Generations ---- */
+
+const Novakms__V1__RecoveryGenerations *ctl_recovery_generations(const struct ctl_node *node) {
+    static const Novakms__V1__RecoveryGenerations none = NOVAKMS__V1__RECOVERY_GENERATIONS__INIT;
+    const recovery_state *state = ctl_node_recovery(node);
+    return state == NULL || state->generations == NULL ? &none : state->generations;
+}
+
+bool ctl_recovery_has_root(const struct ctl_node *node) {
+    const node_status *status = ctl_node_status(node);
+    const recovery_state *state = ctl_node_recovery(node);
+    return status != NULL && state != NULL && state->master_secret_hash.len > 0 &&
+           span_equal(
+               (struct span){ status->master_secret_hash.data, status->master_secret_hash.len },
+               (struct span){ state->master_secret_hash.data, state->master_secret_hash.len });
+}
+
+bool ctl_recovery_is_skipped(const struct ctl_node *node, uint32_t generation) {
+    const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
+    bool is_skipped = false;
+    for (size_t i = 0; i < generations->n_skipped; i++) {
+        is_skipped = is_skipped || generations->skipped[i] == generation;
+    }
+    return is_skipped;
+}
+
+bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generation) {
+    bool is_incomplete = false;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (!ctl_recovery_has_root(node) || ctl_recovery_generations(node)->contract.len == 0) {
+            continue;
+        }
+        if (ctl_recovery_generations(node)->missing == 0 &&
+            !ctl_recovery_is_skipped(node, generation)) {
+            return false;
+        }
+        is_incomplete = true;
+    }
+    return is_incomplete;
+}
+
+struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes) {
+    struct ctl_node *best = NULL;
+    uint32_t most = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        const uint32_t collecting = ctl_recovery_generations(node)->collecting;
+        if (collecting > most ||
+            (best != NULL && collecting == most && node->instance_id < best->instance_id)) {
+            best = node;
+            most = collecting;
+        }
+    }
+    return best;
+}
+
+void ctl_recovery_print_missing(FILE *out, uint32_t generation) {
+    (void)fprintf(out,
+                  "generation %" PRIu32 " of the master secret is missing, and older shares do not "
+                  "yield it: custodians submit their files share-N-generation-%" PRIu32
+                  "-*.age with `novakmsctl recovery give`. Only if no such shares exist, the owner "
+                  "skips it with `novakmsctl rotate --skip %" PRIu32 "`\n",
+                  generation, generation, generation);
+}
+
 /* ---- status ---- */
 
 static json_t *custodian_json(const Novakms__V1__Custodian *c) {
-    return json_pack("{s:I,s:o,s:o,s:b,s:b,s:b}", "number", (json_int_t)c->number, "name",
+    return json_pack("{s:I,s:o,s:o,s:b,s:b,s:b,s:b}", "number", (json_int_t)c->number, "name",
                      ctl_json_text(c->name), "recipient", ctl_json_text(c->recipient),
                      "has_fetched", c->has_fetched, "has_given", c->has_given, "was_wrong",
-                     c->was_wrong);
+                     c->was_wrong, "has_fetched_pending", c->has_fetched_pending);
 }
 
 static json_t *custodians_json(const recovery_state *state) {
@@ -118,15 +191,20 @@ static json_t *bytes_json(ProtobufCBinaryData bytes) {
     return ctl_json_bytes((struct novakms_span){ bytes.data, bytes.len }, CTL_FORMAT_HEX);
 }
 
-static json_t *state_json(const recovery_state *state) {
+static json_t *state_json(const struct ctl_node *node) {
+    const recovery_state *state = ctl_node_recovery(node);
+    const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
     if (state == NULL) {
         return json_null();
     }
-    return json_pack("{s:I,s:o,s:o,s:b,s:o,s:b,s:o}", "needed", (json_int_t)state->needed,
-                     "custodians", custodians_json(state), "master_secret_hash",
-                     bytes_json(state->master_secret_hash), "is_waiting", state->is_waiting,
-                     "collector", bytes_json(state->collector), "is_data_held", state->is_data_held,
-                     "hold_id", bytes_json(state->hold_id));
+    return json_pack("{s:I,s:o,s:o,s:b,s:o,s:b,s:o,s:I,s:I,s:I}", "needed",
+                     (json_int_t)state->needed, "custodians", custodians_json(state),
+                     "master_secret_hash", bytes_json(state->master_secret_hash), "is_waiting",
+                     state->is_waiting, "collector", bytes_json(state->collector), "is_data_held",
+                     state->is_data_held, "hold_id", bytes_json(state->hold_id), "generation",
+                     (json_int_t)generations->newest, "pending_generation",
+                     (json_int_t)generations->pending, "missing_generation",
+                     (json_int_t)generations->missing);
 }
 
 /* "" for a node that serves. */
@@ -138,12 +216,12 @@ static const char *reason_of(const struct ctl_node *node) {
 static json_t *node_json(const struct ctl_node *node) {
     const struct wallet wallet = ctl_node_wallet(node);
     const node_status *status = ctl_node_status(node);
-    return json_pack(
-        "{s:o,s:o,s:o,s:b,s:b,s:o,s:o}", "server", ctl_json_text(node->server), "wallet",
-        wallet_is_zero(&wallet) ? json_null() : ctl_json_wallet(wallet.bytes), "instance_id",
-        ctl_json_u64(node->instance_id), "answers", status != NULL, "serving",
-        status != NULL && status->serving, "reason", ctl_json_text(reason_of(node)), "recovery",
-        state_json(ctl_node_recovery(node)));
+    return json_pack("{s:o,s:o,s:o,s:b,s:b,s:o,s:o}", "server", ctl_json_text(node->server),
+                     "wallet",
+                     wallet_is_zero(&wallet) ? json_null() : ctl_json_wallet(wallet.bytes),
+                     "instance_id", ctl_json_u64(node->instance_id), "answers", status != NULL,
+                     "serving", status != NULL && status->serving, "reason",
+                     ctl_json_text(reason_of(node)), "recovery", state_json(node));
 }
 
 static enum ctl_exit print_json(const struct ctl_nodes *nodes) {
@@ -158,7 +236,7 @@ static enum ctl_exit print_json(const struct ctl_nodes *nodes) {
     return ctl_json_print(json_pack("{s:o}", "nodes", list));
 }
 
-static void print_node(const struct ctl_node *node) {
+static void print_node(const struct ctl_node *node, const struct ctl_node *completer) {
     char text[WALLET_TEXT_BYTES];
     const struct wallet wallet = ctl_node_wallet(node);
     const node_status *status = ctl_node_status(node);
@@ -172,20 +250,21 @@ static void print_node(const struct ctl_node *node) {
         state != NULL && state->is_data_held ? "serves keys, but no data" : "serves";
     printf("\n    %s", status == NULL ? "does not answer: " : status->serving ? serves : "");
     ctl_print_text(stdout, reason_of(node));
-    printf("%s\n", ctl_node_is_collector(node) ? " (collects the shares)" : "");
+    printf("%s\n",
+           ctl_node_is_collector(node) || node == completer ? " (collects the shares)" : "");
 }
 
-static const char *custodian_text(const recovery_state *state, const Novakms__V1__Custodian *c) {
-    if (!state->is_waiting) {
+static const char *custodian_text(const Novakms__V1__Custodian *c, bool is_collecting) {
+    if (!is_collecting) {
         return c->has_fetched ? "has fetched" : "has not fetched";
     }
     return c->was_wrong ? "does not match" : c->has_given ? "has given" : "is awaited";
 }
 
-static void print_custodians(const recovery_state *state) {
+static void print_custodians(const recovery_state *state, bool is_collecting) {
     for (size_t i = 0; i < state->n_custodians; i++) {
         const Novakms__V1__Custodian *c = state->custodians[i];
-        printf("%3" PRIu32 "  %-16s  ", c->number, custodian_text(state, c));
+        printf("%3" PRIu32 "  %-16s  ", c->number, custodian_text(c, is_collecting));
         ctl_print_text(stdout, c->recipient);
         printf("  ");
         ctl_print_text(stdout, c->name);
@@ -203,6 +282,32 @@ static void print_custodians(const recovery_state *state) {
     }
 }
 
+static void print_generations(const struct ctl_node *node, bool is_collecting) {
+    const recovery_state *state = ctl_node_recovery(node);
+    const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
+    if (is_collecting) {
+        if (generations->missing != 0) {
+            ctl_recovery_print_missing(stdout, generations->missing);
+        }
+        return;
+    }
+    if (generations->newest != 0) {
+        printf("their shares are of generation %" PRIu32 "\n", generations->newest);
+    }
+    if (generations->pending == 0 || state->n_custodians == 0) {
+        return;
+    }
+    const char *lead = "; not fetched yet by ";
+    printf("a rotation has prepared generation %" PRIu32, generations->pending);
+    for (size_t i = 0; i < state->n_custodians; i++) {
+        if (!state->custodians[i]->has_fetched_pending) {
+            printf("%s%" PRIu32, lead, state->custodians[i]->number);
+            lead = ", ";
+        }
+    }
+    printf("\n");
+}
+
 /* The collector knows who has given a share. Otherwise the newest list counts. */
 static const struct ctl_node *choose_node(const struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
@@ -213,13 +318,16 @@ static const struct ctl_node *choose_node(const struct ctl_nodes *nodes) {
     return ctl_recovery_newest(nodes);
 }
 
-static void print_summary(const struct ctl_nodes *nodes) {
-    const struct ctl_node *chosen = choose_node(nodes);
+static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *completer) {
+    const struct ctl_node *chosen = completer != NULL ? completer : choose_node(nodes);
     if (chosen == NULL) {
         printf("these nodes are of a release that does not support recovery\n");
         return;
     }
-    print_custodians(ctl_node_recovery(chosen));
+    const bool is_collecting =
+        ctl_node_recovery(chosen)->is_waiting || ctl_recovery_is_incomplete(nodes, 0);
+    print_custodians(ctl_node_recovery(chosen), is_collecting);
+    print_generations(chosen, is_collecting);
     for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
         if (ctl_node_recovery(node) != NULL && !ctl_recovery_same_list(node, chosen)) {
@@ -234,13 +342,15 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
     if (o->json) {
         return code == CTL_DONE ? print_json(nodes) : code;
     }
+    const struct ctl_node *completer =
+        ctl_recovery_is_incomplete(nodes, 0) ? ctl_recovery_completer(nodes) : NULL;
     /* Also if no node responds: that list is the first thing to see in a disaster. */
     for (size_t i = 0; i < nodes->count; i++) {
-        print_node(&nodes->at[i]);
+        print_node(&nodes->at[i], completer);
     }
     if (code == CTL_DONE) {
         printf("\n");
-        print_summary(nodes);
+        print_summary(nodes, completer);
     } else if (nodes->count > 0) {
         printf("\nno node responds; if all have stopped, follow docs/operators/recovery.md\n");
     }

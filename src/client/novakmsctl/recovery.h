@@ -4,6 +4,8 @@
  * code. One thread. */
 #pragma once
 
+#include <stdio.h>
+
 #include "novakmsctl/nodes.h"
 
 enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes *nodes);
@@ -25,3 +27,18 @@ enum ctl_exit ctl_recovery_refuse_key(const struct ctl_node *node, const struct 
 bool ctl_recovery_same_list(const struct ctl_node *a, const struct ctl_node *b);
 /* Returns a node of the newest version among those that responded; NULL if none did. */
 struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes);
+
+/* Returns the node's generations, borrowed from it. They are empty if it did not report any. */
+const Novakms__V1__RecoveryGenerations *ctl_recovery_generations(const struct ctl_node *node);
+/* Returns true if the node has generation 0. The waiting nodes will then get it from there. */
+bool ctl_recovery_has_root(const struct ctl_node *node);
+/* Returns true if the node has skipped that generation. */
+bool ctl_recovery_is_skipped(const struct ctl_node *node, uint32_t generation);
+/* Returns true if nodes with KMSGenerations have generation 0, and each of them lacks an entry of that
+ * contract, or has skipped this generation. */
+bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generation);
+/* Returns the node that collects the shares of an incomplete cluster, or NULL. All custodians who reach the
+ * same nodes choose the same. */
+struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes);
+/* Prints what to do about a generation that the cluster lacks. */
+void ctl_recovery_print_missing(FILE *out, uint32_t generation);

@@ -7,11 +7,14 @@
 
 #include "base/status.h"
 #include "base/wallet.h"
+#include "crypto/generation.h"
 #include "crypto/sha256.h"
 
 #define CUSTODIAN_COUNT_MAX 16u
 #define CUSTODIAN_NAME_BYTES 64
-#define SHARE_TEXT_BYTES_MAX 8192
+/* Enough for a lineage of GENERATION_MAX entries. Keep such a buffer off the stack. */
+#define SHARE_TEXT_BYTES_MAX 32768
+#define SHARE_NAME_BYTES 64
 
 struct share_text {
     uint64_t chain_id;
@@ -20,20 +23,38 @@ struct share_text {
     struct wallet kms_registry;
     struct wallet app_registry; /* NovaAppRegistry. */
     uint64_t kms_app_id;        /* 0: the text names neither the app nor its registry. */
-    uint8_t secret_hash[32];    /* keccak256, as on chain. */
+    uint8_t secret_hash[32];    /* keccak256 of generation 0, as in KMSRegistry. */
     uint32_t number;            /* From 1. */
     uint32_t needed;
     uint32_t count;
     uint8_t digests[CUSTODIAN_COUNT_MAX][SHA256_BYTES]; /* Of the shares, by number. */
+    uint32_t generation; /* Of the secret that the shares yield. If 0, the next two are zero. */
+    uint8_t generation_hash[GENERATION_HASH_BYTES];
+    struct wallet kms_generations; /* The contract. Zero on a development node. */
 };
 
-/* Appends the text to out; `custodian` is the custodian's name. TOO_BIG if out is too small;
- * SHARE_TEXT_BYTES_MAX is enough. */
-RC share_text_write(const struct share_text *text, const char *custodian, struct writer *out);
+/* Returns the hash of the secret that the shares yield, borrowed from the text. */
+static inline const uint8_t *share_text_secret(const struct share_text *text) {
+    return text->generation == 0 ? text->secret_hash : text->generation_hash;
+}
+/* Writes the name of the share's files without ".age" or ".txt", and returns it: "share-2" or
+ * "share-2-generation-1-85eb0c3a". */
+const char *share_text_file_name(const struct share_text *text, char name[static SHARE_NAME_BYTES]);
+
+/* Appends the text to out; `custodian` is the custodian's name. The lineage ends with the text's
+ * generation, and is not read for generation 0. TOO_BIG if out is too small; SHARE_TEXT_BYTES_MAX is
+ * enough. */
+RC share_text_write(const struct share_text *text, const char *custodian,
+                    const struct generation_list *lineage, struct writer *out);
 /* Parses the fields and ignores other lines. Tolerates the changes that editors and mail programs
  * make. MALFORMED, with a message that names the field. */
 RC share_text_read(struct span in, struct share_text *out, struct status *why);
-/* Returns true if both texts describe the same shares: those of one secret and one list of custodians. */
+/* Like share_text_read, but also fills the lineage, unless it is NULL. The lineage may lack its oldest
+ * entries, and only unwrapping proves that an entry is right. */
+RC share_text_read_lineage(struct span in, struct share_text *out, struct generation_list *lineage,
+                           struct status *why);
+/* Returns true if both texts describe the same shares: those of one generation and one list of
+ * custodians. */
 bool share_text_same_list(const struct share_text *a, const struct share_text *b);
 /* Returns true if the text has the digest of this share under that number (from 1). */
 bool share_text_names(const struct share_text *text, uint32_t number, struct span share);

@@ -209,6 +209,10 @@ static RC do_membership(struct tasks *tasks, struct bootstrap_membership *out) {
     TRY(chain_read_instance(tasks->chain, &tasks->wallet, facts, &is_confirmed, &tasks->why));
     enum auth_verdict verdict = auth_judge(facts, AUTH_PEER, config->kms_app_id);
     explain_entry(tasks, verdict);
+    if (tasks->cfg.recovery != NULL) {
+        recovery_note_version(tasks->cfg.recovery,
+                              facts->version_status == AUTH_VERSION_DEPRECATED);
+    }
     *out = (struct bootstrap_membership){
         .is_permitted = verdict == AUTH_VERDICT_PERMITTED,
         .verdict = tasks->verdict.text,

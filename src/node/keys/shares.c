@@ -60,8 +60,8 @@ RC shares_make(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES
 
 /* ---- Combining ---- */
 
-/* Returns true if the shares in the bit mask `some` combine to the secret with that hash. */
-static bool join(const struct shares_given *given, uint32_t some, const uint8_t *hash,
+/* Returns true if the shares in the bit mask `some` combine to a secret with one of the hashes. */
+static bool join(const struct shares_given *given, uint32_t some, struct span hashes,
                  uint8_t *secret) {
     struct shamir_share shares[CUSTODIAN_COUNT_MAX];
     size_t count = 0;
@@ -73,15 +73,21 @@ static bool join(const struct shares_given *given, uint32_t some, const uint8_t 
     uint8_t got[KEYS_HASH_BYTES];
     shamir_join(shares, count, SHARE_KEY_BYTES, secret);
     keccak256((struct span){ secret, SHARE_KEY_BYTES }, got);
-    return span_equal((struct span){ got, sizeof(got) }, (struct span){ hash, KEYS_HASH_BYTES });
+    for (size_t at = 0; at + sizeof(got) <= hashes.len; at += sizeof(got)) {
+        if (span_equal((struct span){ got, sizeof(got) },
+                       (struct span){ hashes.ptr + at, sizeof(got) })) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns a mask of `needed` shares that combine to the secret, or 0. Tries at most 12,870 subsets
  * (8 of 16). */
-static uint32_t find_right(const struct shares_given *given, uint32_t needed, const uint8_t *hash,
+static uint32_t find_right(const struct shares_given *given, uint32_t needed, struct span hashes,
                            uint8_t *secret) {
     for (uint32_t some = given->given; some != 0; some = (some - 1) & given->given) {
-        if ((uint32_t)__builtin_popcount(some) == needed && join(given, some, hash, secret)) {
+        if ((uint32_t)__builtin_popcount(some) == needed && join(given, some, hashes, secret)) {
             return some;
         }
     }
@@ -89,7 +95,7 @@ static uint32_t find_right(const struct shares_given *given, uint32_t needed, co
 }
 
 /* A share is correct if it yields the secret when it replaces one of the correct shares. */
-static uint32_t find_wrong(const struct shares_given *given, uint32_t right, const uint8_t *hash) {
+static uint32_t find_wrong(const struct shares_given *given, uint32_t right, struct span hash) {
     uint32_t others = right & (right - 1);
     uint32_t wrong = 0;
     uint8_t secret[KDF_MASTER_BYTES];
@@ -111,16 +117,28 @@ void shares_give(struct shares_given *given, uint32_t number,
     }
 }
 
+bool shares_identify(const struct shares_given *given, uint32_t needed, struct span hashes,
+                     uint8_t out[static KEYS_HASH_BYTES]) {
+    uint8_t secret[KDF_MASTER_BYTES] = { 0 };
+    const bool is_found = find_right(given, needed, hashes, secret) != 0;
+    if (is_found) {
+        keccak256((struct span){ secret, sizeof(secret) }, out);
+    }
+    secret_wipe(secret, sizeof(secret));
+    return is_found;
+}
+
 bool shares_join(const struct shares_given *given, uint32_t needed,
                  const uint8_t hash[static KEYS_HASH_BYTES], struct keys_ring *ring,
                  uint32_t *wrong) {
     uint8_t secret[KDF_MASTER_BYTES];
-    uint32_t right = find_right(given, needed, hash, secret);
+    const struct span wanted = { hash, KEYS_HASH_BYTES };
+    uint32_t right = find_right(given, needed, wanted, secret);
     *wrong = 0;
     if (right != 0) {
         uint8_t added[KEYS_HASH_BYTES];
         keys_ring_add(ring, secret, added);
-        *wrong = find_wrong(given, right, hash);
+        *wrong = find_wrong(given, right, wanted);
     }
     secret_wipe(secret, sizeof(secret));
     return right != 0;

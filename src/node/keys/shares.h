@@ -24,6 +24,10 @@ struct shares_given {
  * 1 to CUSTODIAN_COUNT_MAX. */
 void shares_give(struct shares_given *given, uint32_t number,
                  const uint8_t share[static SHARE_KEY_BYTES]);
+/* Returns true if any `needed` of the shares combine to a secret with one of the concatenated hashes, and
+ * writes that hash. It takes as long as shares_join. */
+bool shares_identify(const struct shares_given *given, uint32_t needed, struct span hashes,
+                     uint8_t out[static KEYS_HASH_BYTES]);
 /* Returns true if any `needed` of the shares combine to the secret with that hash. The secret is
  * then added to the ring, and the caller releases it with keys_ring_drop. Incorrect shares are
  * tolerated; on success *wrong has a bit for each. The worst case, 8 of 16 with half of them wrong,

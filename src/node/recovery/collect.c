@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The collector accepts the custodians' shares and combines them. The recovery ends when a backup
+/* The collector checks and keeps the custodians' shares; join.c combines them. The recovery ends when a backup
  * is restored, or when KMSRegistry's owner signs that there is none. */
 #include <inttypes.h>
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "crypto/random.h"
+#include "keys/generations.h"
 #include "recovery/internal.h"
 #include "recovery/resume.h"
 #include "service/backup_records.h"
@@ -13,38 +13,13 @@
 
 /* ---- Validating a share ---- */
 
-static bool digest_equal(const uint8_t *a, const uint8_t *b) {
-    return span_equal((struct span){ a, SHA256_BYTES }, (struct span){ b, SHA256_BYTES });
-}
-
-/* Returns true if most of the other custodians' texts contradict this share. Any single text may
- * itself be wrong. */
-static bool is_doubtful(const struct recovery *r, uint32_t idx) {
-    int score = 0;
-    for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
-        if (i != idx && r->submissions[i].has_text) {
-            score += digest_equal(r->submissions[i].said[idx], r->submissions[idx].own) ? 1 : -1;
-        }
-    }
-    return score < 0;
-}
-
-static uint32_t find_doubtful(const struct recovery *r) {
-    uint32_t doubtful = 0;
-    for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
-        bool is_given = (r->vault->given.given >> i & 1U) != 0;
-        doubtful |= is_given && is_doubtful(r, i) ? 1U << i : 0;
-    }
-    return doubtful;
-}
-
 static bool refuse(uint32_t number, const char *fault, struct status *why) {
     status_set(why, STATUS_INVALID_ARGUMENT, "share %" PRIu32 ": %s", number, fault);
     return false;
 }
 
-/* Fills *text, which stays zero if the submission has none. */
-static bool check_submission(const struct recovery *r, const struct recovery_submission *submission,
+/* Fills *text and r->lineage. *text stays zero if the submission has none. */
+static bool check_submission(struct recovery *r, const struct recovery_submission *submission,
                              struct share_text *text, struct status *why) {
     uint32_t number = submission->share_number != 0 ? submission->share_number : submission->number;
     if (submission->share.len != SHARE_KEY_BYTES) {
@@ -56,11 +31,11 @@ static bool check_submission(const struct recovery *r, const struct recovery_sub
         return (submission->number != 0 && number == submission->number) ||
                refuse(number, "a share of a previous list of custodians needs its text", why);
     }
-    if (share_text_read(submission->text, text, why).err != E_OK) {
+    if (share_text_read_lineage(submission->text, text, &r->lineage, why).err != E_OK) {
         why->code = STATUS_INVALID_ARGUMENT;
         return false;
     }
-    if (!digest_equal(text->secret_hash, r->wanted)) {
+    if (!generation_hash_equal(text->secret_hash, r->wanted)) {
         return refuse(number, "its text is for a different master secret than the one on chain",
                       why);
     }
@@ -74,15 +49,60 @@ static bool check_submission(const struct recovery *r, const struct recovery_sub
                why);
 }
 
+/* Only the contract tells which generations are genuine. */
+static bool check_contract(const struct recovery *r, const struct share_text *text,
+                           const struct recovery_generations *now, struct status *why) {
+    const struct wallet *own = &service_status_cfg(r->cfg.status)->kms_generations;
+    char wallet[WALLET_TEXT_BYTES];
+    if (text->generation == 0) {
+        return true;
+    }
+    if (wallet_is_zero(own) || !wallet_equal(own, &text->kms_generations)) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "the share is of generation %" PRIu32
+                   ", but this node's build has %s KMSGenerations "
+                   "contract; start nodes of a version that has %s",
+                   text->generation, wallet_is_zero(own) ? "no" : "another",
+                   wallet_format(&text->kms_generations, wallet));
+        return false;
+    }
+    if (!now->has_chain) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "this node has not read the KMSGenerations contract yet; try again in a minute");
+    }
+    return now->has_chain;
+}
+
+/* Refuses a share of a generation that the node has. */
+static bool check_needed(const struct recovery *r, const struct recovery_submission *submission,
+                         const struct share_text *text, struct status *why) {
+    uint32_t generation = 0;
+    if (!recovery_has_root(r)) {
+        return true;
+    }
+    const bool is_known =
+        text->count != 0
+            ? keys_generation_find(r->cfg.shared->keys, r->wanted, share_text_secret(text),
+                                   &generation)
+            : recovery_knows_share(r, submission->number, submission->share.ptr, &generation);
+    if (is_known) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "the share is of generation %" PRIu32 ", which this node already has; submit a "
+                   "share of the generation that `novakmsctl recovery status` names",
+                   generation);
+    }
+    return !is_known;
+}
+
 /* Keeps a share that may be of this build's list, where it can also be combined with shares whose text is
- * lost. */
+ * lost. A share that is known to be of a later generation stays in its set, which attracts such shares. */
 static void keep_by_custodian(struct recovery *r, const struct recovery_submission *submission,
                               const struct share_text *text) {
     const struct custodians *custodians = &r->cfg.custodians;
     struct submission_digests digests = { .has_text = text->count != 0 };
     bool fits = !digests.has_text ||
-                (text->number == submission->number && text->needed == custodians->needed &&
-                 text->count == custodians->count);
+                (text->generation == 0 && text->number == submission->number &&
+                 text->needed == custodians->needed && text->count == custodians->count);
     if (fits && sha256(submission->share, digests.own).err == E_OK) {
         memcpy(digests.said, text->digests, sizeof(digests.said));
         r->submissions[submission->number - 1] = digests;
@@ -90,10 +110,14 @@ static void keep_by_custodian(struct recovery *r, const struct recovery_submissi
     }
 }
 
-/* ---- Combining ---- */
+/* ---- Accepting a share ---- */
 
-static bool is_collector(const struct recovery *r, struct status *why) {
+static bool is_collector(const struct recovery *r, const struct recovery_generations *now,
+                         struct status *why) {
     char wallet[WALLET_TEXT_BYTES];
+    if (recovery_is_completing(r, now)) {
+        return true;
+    }
     if (!r->is_waiting) {
         status_set(why, STATUS_FAILED_PRECONDITION, "this node is not waiting for shares");
     } else if (!r->is_collector) {
@@ -104,55 +128,66 @@ static bool is_collector(const struct recovery *r, struct status *why) {
     return r->is_waiting && r->is_collector;
 }
 
-static void log_wrong(uint32_t wrong) {
-    for (uint32_t i = 0; i < CUSTODIAN_COUNT_MAX; i++) {
-        if ((wrong >> i & 1U) != 0) {
-            LOG(WARN, "recovery.wrong", "custodian=%" PRIu32, i + 1);
-        }
-    }
-}
-
-/* Tries to recover the secret, which recovery_take then hands to the node. Combining by custodian
- * may try thousands of subsets, so only a listed custodian triggers it. */
-static void join(struct recovery *r, bool is_listed) {
-    uint32_t wrong = 0;
-    if (random_bytes(r->hold, sizeof(r->hold)).err != E_OK) {
-        return;
-    }
-    if (is_listed) {
-        r->is_joined =
-            shares_join(&r->vault->given, r->cfg.custodians.needed, r->wanted, r->joined, &wrong);
-        r->wrong = r->is_joined ? wrong : find_doubtful(r);
-        log_wrong(r->wrong);
-    }
-    if (!r->is_joined) {
-        r->joined_set = share_sets_join(&r->sets, r->wanted, r->joined);
-        r->is_joined = r->joined_set != NULL;
-    }
-}
-
-/* Returns the progress of the share's own list. */
-static struct recovery_given keep(struct recovery *r, const struct recovery_submission *submission,
-                                  const struct share_text *text) {
-    bool has_text = text->count != 0;
-    const struct share_set *set =
-        has_text ? share_sets_open(&r->sets, submission->number, text, &r->vault->given) : NULL;
-    share_sets_add(&r->sets, has_text ? text->number : submission->number, submission->share.ptr);
+/* Writes the progress of the share's own list. Returns the errors of recovery_join. */
+static RC keep(struct recovery *r, const struct recovery_submission *submission,
+               const struct share_text *text, struct recovery_given *out) {
+    const bool has_text = text->count != 0;
+    const struct joining joining = {
+        .submission = submission,
+        .share_number = has_text ? text->number : submission->number,
+        .set =
+            has_text ? share_sets_open(&r->sets, submission->number, text, &r->vault->given) : NULL,
+    };
+    share_sets_add(&r->sets, joining.share_number, submission->share.ptr);
     if (submission->number != SHARE_SETS_UNLISTED) {
         keep_by_custodian(r, submission, text);
     }
-    join(r, submission->number != SHARE_SETS_UNLISTED);
-    return set == NULL || r->is_joined ? recovery_progress(r) : recovery_progress_of(set, false);
+    struct rc rc = recovery_join(r, &joining);
+    if (rc.err == E_OK) {
+        *out = r->joined_progress;
+    } else {
+        *out = joining.set == NULL ? recovery_partial(r) : recovery_progress_of(joining.set);
+    }
+    return rc;
+}
+
+static void log_given(uint32_t number, uint32_t generation, const struct recovery_given *given) {
+    if (number != SHARE_SETS_UNLISTED || given->is_recovered) {
+        LOG(WARN, "recovery.given",
+            "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32
+            " joined=%d generation=%" PRIu32,
+            number, given->count, given->needed, (int)given->is_recovered, generation);
+    } else {
+        LOG_LIMITED(WARN, "recovery.given",
+                    "custodian=0 given=%" PRIu32 " needed=%" PRIu32 " joined=0 generation=%" PRIu32,
+                    given->count, given->needed, generation);
+    }
+}
+
+static bool explain_join(struct rc rc, struct status *why) {
+    if (rc.err == E_BAD_AUTH) {
+        status_set(
+            why, STATUS_FAILED_PRECONDITION,
+            "the shares yield a secret that is not on chain, and no text leads from it to one "
+            "that is; submit a share again with its complete text, or use other shares");
+    } else if (rc.err != E_OK && rc.err != E_AGAIN) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "the node has kept the share but could not use it (%s); submit it again",
+                   err_text(rc.err));
+    }
+    return rc.err == E_OK || rc.err == E_AGAIN;
 }
 
 static bool locked_give(struct recovery *r, const struct recovery_submission *submission,
                         struct recovery_given *out, struct status *why) {
     struct share_text text = { 0 };
+    struct recovery_generations now;
+    recovery_read_generations(r, r->wanted, &now);
     *out = recovery_progress(r);
-    if (!is_collector(r, why)) {
+    if (!is_collector(r, &now, why)) {
         return false;
     }
-    if (r->is_joined) {
+    if (r->is_joined && !now.lacks_any) {
         return true;
     }
     uint32_t bit = submission->number == SHARE_SETS_UNLISTED ? 0 : 1U << (submission->number - 1);
@@ -162,27 +197,26 @@ static bool locked_give(struct recovery *r, const struct recovery_submission *su
                     submission->number, why->text);
         return false;
     }
+    if (!check_contract(r, &text, &now, why) || !check_needed(r, submission, &text, why)) {
+        return false;
+    }
     r->refused &= ~bit;
     r->submitted |= bit;
-    *out = keep(r, submission, &text);
-    if (bit != 0 || r->is_joined) {
-        LOG(WARN, "recovery.given",
-            "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32 " joined=%d",
-            submission->number, out->count, out->needed, (int)r->is_joined);
-    } else {
-        LOG_LIMITED(WARN, "recovery.given",
-                    "custodian=0 given=%" PRIu32 " needed=%" PRIu32 " joined=0", out->count,
-                    out->needed);
-    }
+    struct rc rc = keep(r, submission, &text, out);
+    log_given(submission->number, text.generation, out);
     recovery_tell(r);
-    return true;
+    return explain_join(rc, why);
 }
 
 bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,
                    struct recovery_given *out, struct status *why) {
+    struct recovery_generations now;
     (void)pthread_mutex_lock(&recovery->mutex);
     bool is_taken = locked_give(recovery, submission, out, why);
+    recovery_read_generations(recovery, recovery->wanted, &now);
     (void)pthread_mutex_unlock(&recovery->mutex);
+    out->generation = now.newest;
+    out->missing_generation = now.missing;
     return is_taken;
 }
 

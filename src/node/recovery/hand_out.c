@@ -2,6 +2,7 @@
 /* A serving node issues the custodians' shares, and records their proofs that they can decrypt
  * them. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/log.h"
 #include "recovery/internal.h"
@@ -106,7 +107,7 @@ static RC make_shares(const struct recovery *r, struct share_text *text,
     struct rc rc = OK;
     for (uint32_t i = 1; i <= custodians->count && rc.err == E_OK; i++) {
         uint8_t *out = i == text->number ? share : other;
-        rc = shares_make(r->cfg.shared->keys, text->secret_hash, custodians, i, out);
+        rc = shares_make(r->cfg.shared->keys, share_text_secret(text), custodians, i, out);
         if (rc.err == E_OK) {
             rc = sha256((struct span){ out, SHARE_KEY_BYTES }, text->digests[i - 1]);
         }
@@ -116,10 +117,13 @@ static RC make_shares(const struct recovery *r, struct share_text *text,
 }
 
 static RC seal_share(const struct recovery *r, struct share_text *text,
-                     struct recovery_share *out) {
+                     struct generation_list *lineage, struct recovery_share *out) {
     const struct custodian *custodian = &r->cfg.custodians.at[text->number - 1];
     uint8_t share[SHARE_KEY_BYTES];
     struct writer w = { (uint8_t *)out->text, 0, SHARE_TEXT_BYTES_MAX };
+    ENSURE(recovery_find_generation(r, text->secret_hash, share_text_secret(text),
+                                    &text->generation, lineage),
+           NOT_FOUND);
     struct rc rc = make_shares(r, text, share);
     if (rc.err == E_OK) {
         rc = age_seal(&custodian->recipient, (struct span){ share, sizeof(share) }, out->sealed,
@@ -127,9 +131,31 @@ static RC seal_share(const struct recovery *r, struct share_text *text,
     }
     secret_wipe(share, sizeof(share));
     TRY(rc);
-    TRY(share_text_write(text, custodian->name, &w));
+    TRY(share_text_write(text, custodian->name, lineage, &w));
     out->text[w.len] = '\0';
     return OK;
+}
+
+static bool fail_not_pending(struct status *why) {
+    status_set(why, STATUS_FAILED_PRECONDITION,
+               "no rotation is waiting for that share: it has just finished or was abandoned; "
+               "fetch again");
+    return false;
+}
+
+/* Names the requested generation in the text. */
+static bool choose_generation(const struct recovery *r, struct recovery_share *share,
+                              struct share_text *text, struct status *why) {
+    struct recovery_generations now;
+    recovery_read_generations(r, text->secret_hash, &now);
+    share->pending_generation = now.pending;
+    text->generation = share->is_pending ? now.pending : now.newest;
+    if (text->generation != 0) {
+        memcpy(text->generation_hash, share->is_pending ? now.pending_hash : now.newest_hash,
+               sizeof(text->generation_hash));
+        text->kms_generations = service_status_cfg(r->cfg.status)->kms_generations;
+    }
+    return !share->is_pending || now.pending != 0 || fail_not_pending(why);
 }
 
 bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_share *out,
@@ -143,10 +169,16 @@ bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_
                                .number = number,
                                .needed = recovery->cfg.custodians.needed,
                                .count = recovery->cfg.custodians.count };
-    if (!find_secret(recovery, text.secret_hash, why)) {
+    if (!find_secret(recovery, text.secret_hash, why) ||
+        !choose_generation(recovery, out, &text, why)) {
         return false;
     }
-    struct rc rc = seal_share(recovery, &text, out);
+    struct generation_list *lineage = malloc(sizeof(*lineage));
+    struct rc rc = lineage == NULL ? ERR(NOMEM) : seal_share(recovery, &text, lineage, out);
+    free(lineage);
+    if (rc.err == E_NOT_FOUND && out->is_pending) {
+        return fail_not_pending(why);
+    }
     return rc.err == E_OK || fail_internal(rc, why);
 }
 
@@ -168,13 +200,27 @@ static bool has_share(const struct recovery *r, const struct recovery_proof *pro
 bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *proof,
                       struct status *why) {
     const struct service_shared *shared = recovery->cfg.shared;
-    const struct marks marks = { shared, &recovery->cfg.custodians,
-                                 service_clock_unix_ms(shared->clock, proof->now_ms) };
-    uint8_t hash[KEYS_HASH_BYTES];
-    if (!find_secret(recovery, hash, why)) {
+    uint8_t root[KEYS_HASH_BYTES];
+    struct recovery_generations now;
+    if (!find_secret(recovery, root, why)) {
         return false;
     }
-    if (!has_share(recovery, proof, hash)) {
+    if (proof->secret_hash.len != 0 && proof->secret_hash.len != KEYS_HASH_BYTES) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "secret_hash: has %zu bytes; it must have %d",
+                   proof->secret_hash.len, KEYS_HASH_BYTES);
+        return false;
+    }
+    recovery_read_generations(recovery, root, &now);
+    struct marks marks = { .shared = shared,
+                           .custodians = &recovery->cfg.custodians,
+                           .now_unix_ms = service_clock_unix_ms(shared->clock, proof->now_ms),
+                           .root = root,
+                           .hash = proof->secret_hash.len == 0 ? now.newest_hash
+                                                               : proof->secret_hash.ptr };
+    if (!recovery_find_generation(recovery, root, marks.hash, &marks.generation, NULL)) {
+        return fail_not_pending(why);
+    }
+    if (!has_share(recovery, proof, marks.hash)) {
         status_set(why, STATUS_PERMISSION_DENIED,
                    "proof: does not match this node's latest challenge and share %" PRIu32,
                    proof->number);
@@ -183,12 +229,13 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *pr
     if ((marks_read(&marks) >> (proof->number - 1) & 1U) != 0) {
         return true;
     }
-    struct rc rc = marks_set(&marks, hash, proof->number);
+    struct rc rc = marks_set(&marks, proof->number);
     if (rc.err != E_OK) {
         status_set(why, STATUS_UNAVAILABLE, "the node could not record the confirmation: %s",
                    err_text(rc.err));
         return false;
     }
-    LOG(INFO, "recovery.fetched", "custodian=%" PRIu32, proof->number);
+    LOG(INFO, "recovery.fetched", "custodian=%" PRIu32 " generation=%" PRIu32, proof->number,
+        marks.generation);
     return true;
 }

@@ -2,6 +2,7 @@
 /* The replicated records that say which custodians have fetched their shares (marks.h). */
 #include "recovery/marks.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/auth_rules.h"
@@ -9,7 +10,8 @@
 #include "crypto/sha256.h"
 #include "service/own_records.h"
 
-#define KEY_BYTES (32 + HEX_TEXT_BYTES(SHA256_BYTES) + AGE_RECIPIENT_TEXT_BYTES)
+#define KEY_BYTES (48 + HEX_TEXT_BYTES(SHA256_BYTES) + AGE_RECIPIENT_TEXT_BYTES)
+#define ARENA_BYTES_MAX ((size_t)64 * 1024)
 
 /* Writes the name of a list of custodians: a hash of the threshold and the recipients in order. */
 static RC name_list(const struct custodians *custodians,
@@ -26,11 +28,29 @@ static RC name_list(const struct custodians *custodians,
     return OK;
 }
 
-static void write_key(const char *list, const struct custodian *custodian,
+static void write_key(const struct marks *marks, const char *list, uint32_t idx,
                       char key[static KEY_BYTES]) {
     char recipient[AGE_RECIPIENT_TEXT_BYTES];
-    age_recipient_write(&custodian->recipient, recipient);
-    (void)snprintf(key, KEY_BYTES, "recovery/share/%s/%s", list, recipient);
+    age_recipient_write(&marks->custodians->at[idx].recipient, recipient);
+    if (marks->generation == 0) {
+        (void)snprintf(key, KEY_BYTES, "recovery/share/%s/%s", list, recipient);
+    } else {
+        (void)snprintf(key, KEY_BYTES, "recovery/generation/%" PRIu32 "/%s/%s", marks->generation,
+                       list, recipient);
+    }
+}
+
+/* The store belongs to one generation 0. The mark of a later generation has the secret's hash as its value. */
+static bool is_marked(const struct marks *marks, struct span key) {
+    if (marks->generation == 0) {
+        return service_kv_holds(marks->shared->kv, AUTH_APP_ID_CLUSTER, key, marks->now_unix_ms);
+    }
+    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    struct span value = SPAN_EMPTY;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, ARENA_BYTES_MAX);
+    return service_own_get(&own, key, &arena, &value).err == E_OK &&
+           span_equal(value, (struct span){ marks->hash, KEYS_HASH_BYTES });
 }
 
 uint32_t marks_read(const struct marks *marks) {
@@ -41,21 +61,19 @@ uint32_t marks_read(const struct marks *marks) {
     }
     for (uint32_t i = 0; i < marks->custodians->count; i++) {
         char key[KEY_BYTES];
-        write_key(list, &marks->custodians->at[i], key);
-        bool is_set = service_kv_holds(marks->shared->kv, AUTH_APP_ID_CLUSTER, span_str(key),
-                                       marks->now_unix_ms);
-        read |= is_set ? 1U << i : 0;
+        write_key(marks, list, i, key);
+        read |= is_marked(marks, span_str(key)) ? 1U << i : 0;
     }
     return read;
 }
 
-RC marks_set(const struct marks *marks, const uint8_t secret_hash[static KEYS_HASH_BYTES],
-             uint32_t number) {
+RC marks_set(const struct marks *marks, uint32_t number) {
     char list[HEX_TEXT_BYTES(SHA256_BYTES)];
     char key[KEY_BYTES];
     ASSERT(number >= 1 && number <= marks->custodians->count);
     TRY(name_list(marks->custodians, list));
-    write_key(list, &marks->custodians->at[number - 1], key);
-    const struct service_own own = { marks->shared, secret_hash, marks->now_unix_ms };
-    return service_own_put(&own, span_str(key), SPAN_LIT("1"));
+    write_key(marks, list, number - 1, key);
+    const struct service_own own = { marks->shared, marks->root, marks->now_unix_ms };
+    const struct span hash = { marks->hash, KEYS_HASH_BYTES };
+    return service_own_put(&own, span_str(key), marks->generation == 0 ? SPAN_LIT("1") : hash);
 }

@@ -34,6 +34,7 @@ RC recovery_init(struct recovery **out, const struct recovery_cfg *cfg) {
     struct recovery *r = calloc(1, sizeof(*r));
     ENSURE(r != NULL, NOMEM);
     r->cfg = *cfg;
+    service_status_master_hash(cfg->status, r->wanted);
     ASSERT(pthread_mutex_init(&r->mutex, NULL) == 0);
     struct rc rc = start(r);
     if (rc.err != E_OK) {
@@ -67,22 +68,34 @@ static bool hash_equal(const uint8_t *a, const uint8_t *b) {
     return span_equal((struct span){ a, KEYS_HASH_BYTES }, (struct span){ b, KEYS_HASH_BYTES });
 }
 
-struct recovery_given recovery_progress(const struct recovery *r) {
-    if (r->joined_set != NULL) {
-        return recovery_progress_of(r->joined_set, true);
-    }
+struct recovery_given recovery_partial(const struct recovery *r) {
     const struct share_set *set = share_sets_largest(&r->sets, true);
     uint32_t count = (uint32_t)__builtin_popcount(r->vault->given.given & ~r->wrong);
-    if (set != NULL && !r->is_joined && share_set_size(set) > count) {
-        return recovery_progress_of(set, false);
+    if (set != NULL && share_set_size(set) > count) {
+        return recovery_progress_of(set);
     }
-    return (struct recovery_given){ count, r->cfg.custodians.needed, r->cfg.custodians.count,
-                                    r->is_joined };
+    return (struct recovery_given){ .count = count,
+                                    .needed = r->cfg.custodians.needed,
+                                    .custodian_count = r->cfg.custodians.count };
+}
+
+bool recovery_is_completing(const struct recovery *r, const struct recovery_generations *now) {
+    uint8_t root[KEYS_HASH_BYTES];
+    service_status_master_hash(r->cfg.status, root);
+    return now->lacks_any && !r->is_waiting && !r->is_deprecated && recovery_has_custodians(r) &&
+           hash_equal(root, r->wanted);
 }
 
 void recovery_tell(struct recovery *r) {
     service_status_set_collecting(r->cfg.status, r->is_waiting ? 1 + recovery_progress(r).count : 0,
                                   r->is_waiting ? r->submitted & ~r->wrong : 0);
+}
+
+static void release_joined(struct recovery *r) {
+    if (r->is_joined) {
+        keys_ring_drop(r->joined, r->wanted);
+        r->is_joined = false;
+    }
 }
 
 void recovery_forget(struct recovery *r) {
@@ -92,11 +105,7 @@ void recovery_forget(struct recovery *r) {
     r->refused = 0;
     r->submitted = 0;
     share_sets_clear(&r->sets);
-    r->joined_set = NULL;
-    if (r->is_joined) {
-        keys_ring_drop(r->joined, r->wanted);
-        r->is_joined = false;
-    }
+    release_joined(r);
 }
 
 bool recovery_is_waiting(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]) {
@@ -107,8 +116,9 @@ bool recovery_is_waiting(struct recovery *recovery, const uint8_t hash[static KE
 }
 
 static void say_waiting(const struct recovery *r, struct status *why) {
-    struct recovery_given list = { r->collected, r->cfg.custodians.needed, r->cfg.custodians.count,
-                                   false };
+    struct recovery_given list = { .count = r->collected,
+                                   .needed = r->cfg.custodians.needed,
+                                   .custodian_count = r->cfg.custodians.count };
     if (r->is_collector) {
         list = recovery_progress(r);
     }
@@ -202,13 +212,38 @@ bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HAS
 }
 
 void recovery_end_wait(struct recovery *recovery) {
-    (void)pthread_mutex_lock(&recovery->mutex);
-    recovery_forget(recovery);
-    recovery->is_waiting = false;
-    recovery->is_collector = false;
-    recovery->collector = (struct wallet){ 0 };
-    recovery_tell(recovery);
-    (void)pthread_mutex_unlock(&recovery->mutex);
+    struct recovery *r = recovery;
+    struct recovery_generations now;
+    uint8_t root[KEYS_HASH_BYTES];
+    service_status_master_hash(r->cfg.status, root);
+    (void)pthread_mutex_lock(&r->mutex);
+    recovery_read_generations(r, r->wanted, &now);
+    r->is_waiting = false;
+    if (recovery_is_completing(r, &now)) {
+        release_joined(r);
+        recovery_prune(r);
+    } else {
+        recovery_forget(r);
+    }
+    memcpy(r->wanted, root, sizeof(root));
+    r->is_collector = false;
+    r->collector = (struct wallet){ 0 };
+    recovery_tell(r);
+    (void)pthread_mutex_unlock(&r->mutex);
+}
+
+void recovery_note_version(struct recovery *recovery, bool is_deprecated) {
+    struct recovery *r = recovery;
+    struct recovery_generations now;
+    uint8_t root[KEYS_HASH_BYTES];
+    service_status_master_hash(r->cfg.status, root);
+    (void)pthread_mutex_lock(&r->mutex);
+    r->is_deprecated = is_deprecated;
+    recovery_read_generations(r, r->wanted, &now);
+    if (!r->is_waiting && hash_equal(root, r->wanted) && !now.lacks_any) {
+        recovery_forget(r);
+    }
+    (void)pthread_mutex_unlock(&r->mutex);
 }
 
 /* ---- Status ---- */
@@ -228,19 +263,43 @@ void recovery_peers(struct recovery *recovery, struct recovery_peers *out) {
     (void)pthread_mutex_unlock(&recovery->mutex);
 }
 
+uint32_t recovery_fetched(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]) {
+    const struct service_shared *shared = recovery->cfg.shared;
+    uint8_t root[KEYS_HASH_BYTES];
+    struct marks marks = { .shared = shared,
+                           .custodians = &recovery->cfg.custodians,
+                           .now_unix_ms = service_clock_unix_ms(shared->clock, clock_mono_ms()),
+                           .root = root,
+                           .hash = hash };
+    service_status_master_hash(recovery->cfg.status, root);
+    return recovery_find_generation(recovery, root, hash, &marks.generation, NULL)
+               ? marks_read(&marks)
+               : 0;
+}
+
+static void view_marks(const struct recovery *r, uint64_t now_ms, struct recovery_view *out) {
+    const struct recovery_generations *now = &out->generations;
+    struct marks marks = { .shared = r->cfg.shared,
+                           .custodians = &r->cfg.custodians,
+                           .now_unix_ms = service_clock_unix_ms(r->cfg.shared->clock, now_ms),
+                           .root = out->hash,
+                           .generation = now->newest,
+                           .hash = now->newest_hash };
+    out->fetched = marks_read(&marks);
+    marks.generation = now->pending;
+    marks.hash = now->pending_hash;
+    out->fetched_pending = now->pending == 0 ? 0 : marks_read(&marks);
+}
+
 void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_view *out) {
     struct recovery *r = recovery;
-    *out =
-        (struct recovery_view){ .custodians = &r->cfg.custodians,
-                                .kms_registry = service_status_cfg(r->cfg.status)->kms_registry };
+    const struct service_status_cfg *cfg = service_status_cfg(r->cfg.status);
+    *out = (struct recovery_view){ .custodians = &r->cfg.custodians,
+                                   .kms_registry = cfg->kms_registry,
+                                   .kms_generations = cfg->kms_generations };
     service_status_master_hash(r->cfg.status, out->hash);
     out->is_data_held = is_held(r, out->hold);
     out->is_taking_over = replica_hold_is_takeover(out->hold);
-    if (is_set(out->hash, sizeof(out->hash))) {
-        const struct marks marks = { r->cfg.shared, &r->cfg.custodians,
-                                     service_clock_unix_ms(r->cfg.shared->clock, now_ms) };
-        out->fetched = marks_read(&marks);
-    }
     (void)pthread_mutex_lock(&r->mutex);
     if (r->is_waiting) {
         memcpy(out->hash, r->wanted, sizeof(out->hash));
@@ -248,12 +307,21 @@ void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_v
         out->collector = r->collector;
         out->collected = r->is_collector ? recovery_progress(r).count : r->collected;
         out->collected_from = r->is_collector ? r->submitted & ~r->wrong : r->collected_from;
+    }
+    recovery_read_generations(r, out->hash, &out->generations);
+    if (recovery_is_completing(r, &out->generations)) {
+        out->collecting = 1 + recovery_partial(r).count;
+    }
+    if (r->is_waiting || out->collecting != 0) {
         out->unlisted_count = share_set_size(share_sets_largest(&r->sets, false));
         out->given = r->submitted;
         out->wrong = r->wrong | r->refused;
-        out->fetched = 0; /* Any marks belong to another secret. */
     }
     (void)pthread_mutex_unlock(&r->mutex);
+    /* While the node waits, any marks belong to another secret. */
+    if (!out->is_waiting && is_set(out->hash, sizeof(out->hash))) {
+        view_marks(r, now_ms, out);
+    }
 }
 
 /* ---- KMSRegistry's owner ---- */

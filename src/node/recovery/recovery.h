@@ -2,7 +2,10 @@
 /* Recovery of the master secret from custodians' shares (docs/operators/recovery.md). A serving
  * node issues each custodian a share. When no node has the secret any more, one node, the
  * collector, combines the shares that the custodians submit. The cluster then refuses data calls
- * until a backup is restored; the code calls this state a "hold". Any thread. */
+ * until a backup is restored; the code calls this state a "hold".
+ *
+ * Shares belong to one generation of the secret. A node that has generation 0 but lacks a later one
+ * accepts shares too, in service or not. It starts no hold, and clients choose the collector. Any thread. */
 #pragma once
 
 #include "keys/shares.h"
@@ -61,8 +64,17 @@ bool recovery_wait(struct recovery *recovery, const struct recovery_round *round
  * starts the wait for a restore, and returns true. It does so on every call until
  * recovery_end_wait. */
 bool recovery_take(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]);
-/* Call it once the node uses a secret. Wipes the submitted shares. */
+/* Call it once the node uses a secret. Wipes the submitted shares, except those of generations that the
+ * node still lacks. */
 void recovery_end_wait(struct recovery *recovery);
+/* Call it after each read of the node's own registration. Custodians give no share to a DEPRECATED version,
+ * so such a node does not offer to collect. Also wipes the shares that are no longer needed. */
+void recovery_note_version(struct recovery *recovery, bool is_deprecated);
+
+/* Returns a mask in which bit i is set if custodian i + 1 has confirmed their share of the secret with that
+ * hash, which is generation 0 or another that the node holds. The caller holds neither the store's lock nor
+ * keys_rotation_lock. */
+uint32_t recovery_fetched(struct recovery *recovery, const uint8_t hash[static KEYS_HASH_BYTES]);
 
 /* Returns true if KMSRegistry's owner should be read from the chain: the last read is some minutes old, or
  * a signature is expected soon. */
@@ -89,11 +101,24 @@ struct recovery_peers {
 /* Copies them; none unless the node waits. */
 void recovery_peers(struct recovery *recovery, struct recovery_peers *out);
 
+/* The node's generations of the secret in use or awaited. */
+struct recovery_generations {
+    bool has_chain;   /* KMSGenerations has been read. */
+    uint32_t newest;  /* In use. */
+    uint32_t pending; /* 0: none. */
+    uint8_t newest_hash[KEYS_HASH_BYTES];
+    uint8_t pending_hash[KEYS_HASH_BYTES];
+    uint32_t missing; /* The newest entry for which rotation_is_missing holds, or 0. */
+    bool is_skipped[GENERATION_MAX + 1]; /* By number: skipped, and not in use. */
+    bool lacks_any;                      /* An entry is missing or skipped. */
+};
+
 struct recovery_view {
     const struct custodians *custodians; /* Borrowed until close. */
-    uint32_t fetched; /* Bit i: custodian i + 1 has proved possession of their share. */
-    uint32_t given;   /* Bit i: custodian i + 1 has submitted a share to this node. */
-    uint32_t wrong;   /* Bit i: that share does not fit, or was refused. */
+    uint32_t fetched; /* Bit i: custodian i + 1 has proved possession of their newest share. */
+    uint32_t fetched_pending; /* The same for the pending generation. */
+    uint32_t given;           /* Bit i: custodian i + 1 has submitted a share to this node. */
+    uint32_t wrong;           /* Bit i: that share does not fit, or was refused. */
     bool is_waiting;
     struct wallet collector; /* Valid if is_waiting. */
     uint32_t collected;      /* Shares that the collector has. */
@@ -106,6 +131,9 @@ struct recovery_view {
     uint8_t hold[REPLICA_HOLD_BYTES];
     uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use or awaited; all zero if none. */
     struct wallet kms_registry;    /* Zero: there is none. */
+    struct wallet kms_generations; /* Zero: there is none. */
+    struct recovery_generations generations;
+    uint32_t collecting; /* As in RecoveryGenerations. */
 };
 void recovery_view(struct recovery *recovery, uint64_t now_ms, struct recovery_view *out);
 
@@ -122,6 +150,7 @@ struct recovery_proof {
     uint32_t number;
     struct span nonce; /* The decrypted challenge; see recovery_confirm for its variant. */
     uint64_t now_ms;
+    struct span secret_hash; /* For recovery_confirm. Empty: the newest generation in use. */
 };
 #define RECOVERY_CHALLENGE_BYTES_MAX 512
 #define RECOVERY_SHARE_BYTES_MAX 512
@@ -136,7 +165,9 @@ bool recovery_check(const struct recovery *recovery, const struct recovery_proof
 struct recovery_share {
     uint8_t sealed[RECOVERY_SHARE_BYTES_MAX];
     size_t sealed_len;
-    char *text; /* The caller provides SHARE_TEXT_BYTES_MAX + 1 bytes. */
+    char *text;      /* The caller provides SHARE_TEXT_BYTES_MAX + 1 bytes. */
+    bool is_pending; /* Set by the caller: fetch the pending generation, not the newest in use. */
+    uint32_t pending_generation; /* 0: none. */
 };
 bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_share *out,
                     struct status *why);
@@ -158,6 +189,9 @@ struct recovery_given {
     uint32_t needed;
     uint32_t custodian_count;
     bool is_recovered;
+    /* Only from recovery_give: as `newest` and `missing` in struct recovery_generations. */
+    uint32_t generation;
+    uint32_t missing_generation;
 };
 bool recovery_give(struct recovery *recovery, const struct recovery_submission *submission,
                    struct recovery_given *out, struct status *why);

@@ -36,6 +36,8 @@ struct listing {
     Novakms__V1__Custodian *list[CUSTODIAN_COUNT_MAX];
     char recipients[CUSTODIAN_COUNT_MAX][AGE_RECIPIENT_TEXT_BYTES];
     char names[CUSTODIAN_COUNT_MAX][CUSTODIAN_NAME_BYTES];
+    Novakms__V1__RecoveryGenerations generations;
+    uint32_t skipped[GENERATION_MAX];
 };
 
 static void list_custodians(const struct recovery_view *view, struct listing *out) {
@@ -49,9 +51,29 @@ static void list_custodians(const struct recovery_view *view, struct listing *ou
         message->recipient = out->recipients[i];
         message->name = out->names[i];
         message->has_fetched = (view->fetched >> i & 1U) != 0;
+        message->has_fetched_pending = (view->fetched_pending >> i & 1U) != 0;
         message->has_given = (view->given >> i & 1U) != 0;
         message->was_wrong = (view->wrong >> i & 1U) != 0;
         out->list[i] = message;
+    }
+}
+
+/* The result borrows from the view. */
+static void list_generations(struct recovery_view *view, struct listing *out) {
+    Novakms__V1__RecoveryGenerations *message = &out->generations;
+    novakms__v1__recovery_generations__init(message);
+    if (!wallet_is_zero(&view->kms_generations)) {
+        message->contract = (ProtobufCBinaryData){ WALLET_BYTES, view->kms_generations.bytes };
+    }
+    message->newest = view->generations.newest;
+    message->pending = view->generations.pending;
+    message->missing = view->generations.missing;
+    message->collecting = view->collecting;
+    message->skipped = out->skipped;
+    for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
+        if (view->generations.is_skipped[number]) {
+            out->skipped[message->n_skipped++] = number;
+        }
     }
 }
 
@@ -68,11 +90,13 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
     }
     recovery_view(recovery_of(service), now_ms_of(call), &view);
     list_custodians(&view, listing);
+    list_generations(&view, listing);
     Novakms__V1__GetRecoveryResponse out = NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT;
     out.needed = view.custodians->needed;
     out.requires_approval = view.custodians->requires_approval;
     out.n_custodians = view.custodians->count;
     out.custodians = listing->list;
+    out.generations = &listing->generations;
     if (!span_equal((struct span){ view.hash, sizeof(none) },
                     (struct span){ none, sizeof(none) })) {
         out.master_secret_hash = (ProtobufCBinaryData){ sizeof(view.hash), view.hash };
@@ -128,7 +152,8 @@ static void fetch_share(Novakms__V1__RecoveryService_Service *service,
     struct rpc_call *call = rpc_call_from(closure_data);
     struct status why;
     struct recovery_proof proof = { .now_ms = now_ms_of(call) };
-    struct recovery_share share = { .text = take(call, SHARE_TEXT_BYTES_MAX + 1) };
+    struct recovery_share share = { .text = take(call, SHARE_TEXT_BYTES_MAX + 1),
+                                    .is_pending = in->pending != 0 };
     uint8_t challenge[RECOVERY_CHALLENGE_BYTES_MAX];
     size_t len = 0;
     if (share.text == NULL) {
@@ -145,6 +170,7 @@ static void fetch_share(Novakms__V1__RecoveryService_Service *service,
     out.number = proof.number;
     out.share = (ProtobufCBinaryData){ share.sealed_len, share.sealed };
     out.text = share.text;
+    out.pending_generation = share.pending_generation;
     out.challenge = (ProtobufCBinaryData){ len, challenge };
     closure(&out, closure_data);
 }
@@ -155,7 +181,9 @@ static void confirm_share(Novakms__V1__RecoveryService_Service *service,
     struct recovery *recovery = recovery_of(service);
     struct rpc_call *call = rpc_call_from(closure_data);
     struct status why;
-    struct recovery_proof proof = { .nonce = span_of(in->proof), .now_ms = now_ms_of(call) };
+    struct recovery_proof proof = { .nonce = span_of(in->proof),
+                                    .now_ms = now_ms_of(call),
+                                    .secret_hash = span_of(in->secret_hash) };
     if (!recovery_find(recovery, in->recipient, &proof.number, &why) ||
         !recovery_admit(recovery, proof.now_ms, &why) ||
         !recovery_confirm(recovery, &proof, &why)) {
@@ -174,7 +202,9 @@ static void give_share(Novakms__V1__RecoveryService_Service *service,
     struct recovery *recovery = recovery_of(service);
     struct rpc_call *call = rpc_call_from(closure_data);
     struct status why;
-    const struct recovery_proof proof = { in->number, span_of(in->nonce), now_ms_of(call) };
+    const struct recovery_proof proof = { .number = in->number,
+                                          .nonce = span_of(in->nonce),
+                                          .now_ms = now_ms_of(call) };
     const struct recovery_submission submission = { in->number, span_of(in->share),
                                                     span_str(in->text), in->share_number };
     struct recovery_given given;
@@ -189,6 +219,8 @@ static void give_share(Novakms__V1__RecoveryService_Service *service,
     out.given = given.count;
     out.needed = given.needed;
     out.is_recovered = given.is_recovered;
+    out.generation = given.generation;
+    out.missing_generation = given.missing_generation;
     closure(&out, closure_data);
 }
 

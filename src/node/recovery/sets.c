@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Groups submitted shares by the list of custodians that they were made for (sets.h). */
+/* Groups submitted shares by the generation and the list of custodians that they were made for (sets.h). */
 #include "recovery/sets.h"
 
 RC share_sets_init(struct share_sets *sets, uint32_t custodian_count) {
@@ -42,6 +42,18 @@ static void offer_all(struct share_set *set, const struct shares_given *shares) 
     }
 }
 
+static struct share_set *choose_slot(struct share_sets *sets, uint32_t submitter) {
+    struct share_set *slots = &sets->at[(size_t)submitter * SHARE_SETS_PER_SUBMITTER];
+    for (size_t i = 0; i < SHARE_SETS_PER_SUBMITTER; i++) {
+        if (slots[i].text.count == 0) {
+            return &slots[i];
+        }
+    }
+    const uint32_t idx = sets->next_idx[submitter];
+    sets->next_idx[submitter] = (uint8_t)((idx + 1) % SHARE_SETS_PER_SUBMITTER);
+    return &slots[idx];
+}
+
 const struct share_set *share_sets_open(struct share_sets *sets, uint32_t submitter,
                                         const struct share_text *text,
                                         const struct shares_given *loose) {
@@ -52,8 +64,7 @@ const struct share_set *share_sets_open(struct share_sets *sets, uint32_t submit
             return &sets->at[i];
         }
     }
-    struct share_set *set = &sets->at[first_idx + (sets->older >> submitter & 1U)];
-    sets->older ^= 1U << submitter;
+    struct share_set *set = choose_slot(sets, submitter);
     secret_wipe(set, sizeof(*set));
     set->text = *text;
     offer_all(set, loose);
@@ -70,18 +81,20 @@ void share_sets_add(struct share_sets *sets, uint32_t number,
     }
 }
 
-const struct share_set *share_sets_join(const struct share_sets *sets,
-                                        const uint8_t hash[static KEYS_HASH_BYTES],
-                                        struct keys_ring *ring) {
+void share_sets_drop(struct share_sets *sets, const uint8_t hash[static KEYS_HASH_BYTES]) {
     for (size_t i = 0; i < sets->count; i++) {
-        const struct share_set *set = &sets->at[i];
-        uint32_t wrong = 0;
-        if (set->text.needed > 0 && is_full(set) &&
-            shares_join(&set->shares, set->text.needed, hash, ring, &wrong)) {
-            return set;
+        if (generation_hash_equal(share_text_secret(&sets->at[i].text), hash)) {
+            secret_wipe(&sets->at[i], sizeof(sets->at[i]));
         }
     }
-    return NULL;
+}
+
+uint32_t share_sets_submitters(const struct share_sets *sets) {
+    uint32_t bits = 0;
+    for (size_t i = SHARE_SETS_PER_SUBMITTER; i < sets->count; i++) {
+        bits |= sets->at[i].text.count != 0 ? 1U << (i / SHARE_SETS_PER_SUBMITTER - 1) : 0;
+    }
+    return bits;
 }
 
 const struct share_set *share_sets_largest(const struct share_sets *sets, bool is_listed) {

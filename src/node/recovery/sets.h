@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Groups submitted shares by the list of custodians that they were made for, so that shares of a previous
- * list recover a cluster whose build names another. Shares of different lists cannot be combined.
+ * list recover a cluster whose build names another. Shares of different lists or generations cannot be
+ * combined.
  *
  * The build does not name previous lists. A share's text has the digest of every share of its list, so the
  * text defines a set, and a share enters every set that has its digest. Texts are not trusted: only the
- * hash on chain decides whether a set yields the secret. Each submitter has separate slots for sets, so
+ * hashes on chain decide whether a set yields the secret. Each submitter has separate slots for sets, so
  * nobody can evict a set that a listed custodian has opened. One owner thread. */
 #pragma once
 
@@ -14,8 +15,8 @@
 
 /* The submitter of all shares that come without proof of a listed custodian's key. */
 #define SHARE_SETS_UNLISTED 0u
-/* A custodian may submit shares of the current list and of a previous one. */
-#define SHARE_SETS_PER_SUBMITTER 2u
+/* A custodian may submit shares of the several lists and generations. */
+#define SHARE_SETS_PER_SUBMITTER 8u
 
 struct share_set {
     struct share_text text;     /* Zero: the slot is free. */
@@ -27,7 +28,8 @@ struct share_sets {
     struct secret memory;
     struct share_set *at; /* In memory, by submitter. */
     size_t count;
-    uint32_t older; /* Bit i: the second slot of submitter i is replaced next. */
+    uint8_t
+        next_idx[CUSTODIAN_COUNT_MAX + 1]; /* By submitter: the slot to replace if none is free. */
 };
 
 /* NOMEM. */
@@ -37,8 +39,8 @@ void share_sets_close(struct share_sets *sets);
 /* Wipes all sets. Accepts closed sets. */
 void share_sets_clear(struct share_sets *sets);
 
-/* Returns the submitter's set for that text, borrowed until the next call. A new set replaces the
- * submitter's older one, and copies the shares that belong to it from the other sets and from loose.
+/* Returns the submitter's set for that text, borrowed until the next call. A new set may replace
+ * another of that submitter, and copies the shares that belong to it from the other sets and from loose.
  * submitter is a custodian's number, or SHARE_SETS_UNLISTED. */
 const struct share_set *share_sets_open(struct share_sets *sets, uint32_t submitter,
                                         const struct share_text *text,
@@ -46,11 +48,10 @@ const struct share_set *share_sets_open(struct share_sets *sets, uint32_t submit
 /* Copies a share into every set that it belongs to. */
 void share_sets_add(struct share_sets *sets, uint32_t number,
                     const uint8_t share[static SHARE_KEY_BYTES]);
-/* If a set yields the secret with that hash, adds the secret to the ring and returns the set. Otherwise
- * returns NULL. */
-const struct share_set *share_sets_join(const struct share_sets *sets,
-                                        const uint8_t hash[static KEYS_HASH_BYTES],
-                                        struct keys_ring *ring);
+/* Wipes the sets of the secret with that hash. */
+void share_sets_drop(struct share_sets *sets, const uint8_t hash[static KEYS_HASH_BYTES]);
+/* Returns a bit for each listed custodian who has opened a set that still exists. */
+uint32_t share_sets_submitters(const struct share_sets *sets);
 /* Returns the incomplete set with the most shares, of listed custodians or of SHARE_SETS_UNLISTED; NULL if
  * there is none. */
 const struct share_set *share_sets_largest(const struct share_sets *sets, bool is_listed);

@@ -12,6 +12,13 @@
 #define APP "NovaAppRegistry: 0x0000000000000000000000000000000000000044\n"
 #define NUMBERS "number: 2\nneeded: 2\ncount: 2\n"
 #define DIGESTS "share-1-sha256: " HASH "\nshare-2-sha256: " HASH "\n"
+#define GENERATION                                                             \
+    "KMSGenerations: 0x0000000000000000000000000000000000000055\ngeneration: " \
+    "3\ngeneration-keccak256: " HASH "\n"
+#define ROTATED                                                 \
+    START GENERATION NUMBERS "generation-share-1-sha256: " HASH \
+                             "\ngeneration-share-2-sha256: " HASH "\n"
+#define PARENT(n) "parent-of-" #n ": " HASH " " HASH "\r\n"
 
 static struct text_row {
     const char *name;
@@ -35,6 +42,16 @@ static struct text_row {
     { "count_17", START "number: 1\nneeded: 2\ncount: 17\n" DIGESTS, "\"count\" cannot be read" },
     { "twice", START NUMBERS "number: 2\n" DIGESTS, "\"number\" appears twice" },
     { "short_hash", "secret-keccak256: 11\n", "\"secret-keccak256\" cannot be read" },
+    { "with_a_gap", ROTATED PARENT(3) PARENT(1), NULL },
+    { "without_lineage", ROTATED, NULL },
+    { "lineage_of_another", ROTATED PARENT(2), "damaged or out of order" },
+    { "lineage_repeats", ROTATED PARENT(3) PARENT(3), "damaged or out of order" },
+    { "parent_of_0", ROTATED PARENT(3) PARENT(0), "damaged or out of order" },
+    { "half_a_parent", ROTATED "parent-of-3: " HASH "\n", "damaged or out of order" },
+    { "lineage_of_generation_0", START NUMBERS DIGESTS PARENT(1), "damaged or out of order" },
+    { "digests_of_generation_0", START GENERATION NUMBERS DIGESTS, "are inconsistent" },
+    { "only_the_generation", START "generation: 1\n" NUMBERS, "no line \"KMSGenerations: ...\"" },
+    { "generation_129", "generation: 129\n", "\"generation\" cannot be read" },
 };
 
 static void test_text_row(void **state) {
@@ -55,27 +72,37 @@ static void test_text_row(void **state) {
     }
 }
 
+/* The longest text. */
 static void test_round_trip(void **state) {
     (void)state;
+    static struct generation_list lineage = { .count = GENERATION_MAX };
+    static struct generation_list read;
     struct share_text first = { .chain_id = UINT64_MAX,
                                 .app_registry = { { 4 } },
                                 .kms_app_id = UINT64_MAX,
                                 .number = 16,
                                 .needed = 16,
-                                .count = 16 };
+                                .count = 16,
+                                .generation = GENERATION_MAX,
+                                .generation_hash = { GENERATION_MAX },
+                                .kms_generations = { { 5 } } };
     struct share_text second;
     struct status why = { 0 };
     char name[CUSTODIAN_NAME_BYTES];
-    uint8_t bytes[SHARE_TEXT_BYTES_MAX];
+    static uint8_t bytes[SHARE_TEXT_BYTES_MAX];
     struct writer w = { bytes, 0, sizeof(bytes) };
     memset(name, ':', sizeof(name)); /* Nothing that a name holds is read as a field. */
     name[sizeof(name) - 1] = '\0';
     memset(first.digests, 0xab, sizeof(first.digests));
-    assert_ok(share_text_write(&first, name, &w));
-    assert_ok(share_text_read(writer_span(&w), &second, &why));
+    for (uint8_t i = 0; i < GENERATION_MAX; i++) {
+        lineage.at[i] = (struct generation_entry){ i + 1U, { (uint8_t)(i + 1) }, { i }, { 9, i } };
+    }
+    assert_ok(share_text_write(&first, name, &lineage, &w));
+    assert_ok(share_text_read_lineage(writer_span(&w), &second, &read, &why));
+    assert_memory_equal(&lineage, &read, sizeof(read));
     assert_memory_equal(&first, &second, sizeof(first));
     struct writer little = { bytes, 0, w.len - 1 };
-    assert_err(share_text_write(&first, name, &little), TOO_BIG);
+    assert_err(share_text_write(&first, name, &lineage, &little), TOO_BIG);
     uint8_t *large = calloc(1, SHARE_TEXT_BYTES_MAX + 1);
     assert_err(share_text_read((struct span){ large, SHARE_TEXT_BYTES_MAX + 1 }, &second, &why),
                MALFORMED);

@@ -4,14 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/hex.h"
-#include "cluster/questions.h"
 #include "crypto/eth.h"
 #include "formats/share_text.h"
 #include "recovery/choose.h"
 #include "recovery/recovery.h"
 #include "recovery/resume.h"
-#include "service_fixture.h"
+#include "recovery_fixture.h"
 
 /* ---- The collector ---- */
 
@@ -73,89 +71,6 @@ static void test_resume(void **state) {
 }
 
 /* ---- A node ---- */
-
-#define NEEDED 2
-#define COUNT 3
-
-/* One node's custodians. */
-struct desk {
-    struct fixture f;
-    struct service_status *status;
-    struct recovery *recovery;
-    struct custodians custodians;
-    uint8_t identities[COUNT][AGE_KEY_BYTES];
-};
-
-/* The list has COUNT consecutive people, from first. */
-static void desk_open_list(struct desk *d, uint32_t needed, int first) {
-    *d = (struct desk){ .custodians = { .needed = needed, .count = COUNT } };
-    fixture_open(&d->f);
-    for (uint8_t i = 0; i < COUNT; i++) {
-        memset(d->identities[i], first + i, AGE_KEY_BYTES);
-        assert_ok(age_identity_recipient(d->identities[i], &d->custodians.at[i].recipient));
-    }
-    struct service_status_cfg status = { .readiness = &d->f.readiness,
-                                         .kv = d->f.shared.kv,
-                                         .version = "1",
-                                         .url = "",
-                                         .chain_id = 84532,
-                                         .kms_registry = { { 0x33 } },
-                                         .clock = &d->f.clock };
-    memcpy(status.master_hash, d->f.master.hash, sizeof(status.master_hash));
-    assert_ok(service_status_init(&d->status, &status));
-    const struct recovery_cfg cfg = { .custodians = d->custodians,
-                                      .shared = &d->f.shared,
-                                      .status = d->status };
-    assert_ok(recovery_init(&d->recovery, &cfg));
-}
-
-static void desk_open(struct desk *d) {
-    desk_open_list(d, NEEDED, 1);
-}
-
-static void desk_close(struct desk *d) {
-    recovery_close(&d->recovery);
-    recovery_close(&d->recovery);
-    service_status_close(&d->status);
-    fixture_close(&d->f);
-}
-
-/* What a custodian has at home. */
-struct home {
-    uint8_t share[RECOVERY_SHARE_BYTES_MAX];
-    size_t share_len;
-    uint32_t number; /* 0: the same as the custodian's. */
-    char text[SHARE_TEXT_BYTES_MAX + 1];
-};
-
-static void fetch(struct desk *d, uint32_t number, struct home *home) {
-    struct recovery_share share = { .text = home->text };
-    struct status why = { 0 };
-    assert_true(recovery_fetch(d->recovery, number, &share, &why));
-    assert_ok(age_open(d->identities[number - 1], (struct span){ share.sealed, share.sealed_len },
-                       home->share, &home->share_len));
-    assert_int_equal(home->share_len, SHARE_KEY_BYTES);
-}
-
-/* Not even some bytes of a share may be in a sentence. */
-static void assert_tells_nothing(const char *text, const struct home *home) {
-    char hex[HEX_TEXT_BYTES(4)];
-    for (size_t at = 0; at + 4 <= home->share_len; at += 4) {
-        hex_encode((struct span){ home->share + at, 4 }, hex);
-        assert_null(strcasestr(text, hex));
-    }
-}
-
-static bool give(struct desk *d, uint32_t number, const struct home *home,
-                 struct recovery_given *given, struct status *why) {
-    const struct recovery_submission submission = {
-        number, { home->share, home->share_len }, span_str(home->text), home->number
-    };
-    *why = (struct status){ 0 };
-    bool is_taken = recovery_give(d->recovery, &submission, given, why);
-    assert_tells_nothing(why->text, home);
-    return is_taken;
-}
 
 static void test_challenge(void **state) {
     (void)state;
@@ -235,21 +150,6 @@ static void test_resume_in_service(void **state) {
     desk_close(&d);
 }
 
-/* The custodian opens the node's challenge, and says that he has this share. */
-static bool confirm(struct desk *d, uint32_t number, const uint8_t *share, struct status *why) {
-    uint8_t sealed[RECOVERY_CHALLENGE_BYTES_MAX];
-    uint8_t both[RECOVERY_CHALLENGE_BYTES_MAX];
-    uint8_t answer[SHA256_BYTES];
-    size_t len = 0;
-    struct recovery_proof proof = { .number = number };
-    assert_true(recovery_challenge(d->recovery, &proof, sealed, &len, why));
-    assert_ok(age_open(d->identities[number - 1], (struct span){ sealed, len }, both, &len));
-    memcpy(both + len, share, SHARE_KEY_BYTES);
-    assert_ok(sha256((struct span){ both, len + SHARE_KEY_BYTES }, answer));
-    proof.nonce = (struct span){ answer, sizeof(answer) };
-    return recovery_confirm(d->recovery, &proof, why);
-}
-
 static void test_marks(void **state) {
     (void)state;
     struct desk d;
@@ -260,12 +160,12 @@ static void test_marks(void **state) {
     fetch(&d, 3, &homes[0]);
     fetch(&d, 1, &homes[1]);
     /* Somebody in between gave him another share, and passes on the node's challenge. */
-    assert_false(confirm(&d, 3, homes[1].share, &why));
+    assert_false(confirm(&d, 3, homes[1].share, SPAN_EMPTY, &why));
     assert_int_equal(why.code, STATUS_PERMISSION_DENIED);
     recovery_view(d.recovery, 0, &view);
     assert_int_equal(view.fetched, 0);
-    assert_true(confirm(&d, 3, homes[0].share, &why));
-    assert_true(confirm(&d, 3, homes[0].share, &why));
+    assert_true(confirm(&d, 3, homes[0].share, SPAN_EMPTY, &why));
+    assert_true(confirm(&d, 3, homes[0].share, SPAN_EMPTY, &why));
     recovery_view(d.recovery, 0, &view);
     assert_int_equal(view.fetched, 1U << 2);
     /* It can be read by members, and by no app. */
@@ -273,29 +173,12 @@ static void test_marks(void **state) {
     service_kv_stats(d.f.shared.kv, &stats);
     assert_int_equal(stats.key_count, 1);
     (void)service_readiness_set(&d.f.readiness, READINESS_CHECK_CLOCK, "no");
-    assert_false(confirm(&d, 1, homes[1].share, &why));
+    assert_false(confirm(&d, 1, homes[1].share, SPAN_EMPTY, &why));
     assert_int_equal(why.code, STATUS_FAILED_PRECONDITION);
     desk_close(&d);
 }
 
 /* ---- A node that waits ---- */
-
-/* Nobody has the secret that d's node has: this one is to collect it. */
-static bool begin_wait(struct desk *waiting, const struct desk *d, uint32_t holder_count,
-                       struct status *why) {
-    static struct registry_members members;
-    static struct cluster_survey survey;
-    survey = (struct cluster_survey){ .peers = { .same_count = holder_count } };
-    memcpy(survey.wanted.bytes, d->f.master.hash, sizeof(survey.wanted.bytes));
-    const struct recovery_round round = { &members, &survey, { { 0xaa } }, 5, 1 };
-    return recovery_wait(waiting->recovery, &round, why);
-}
-
-static void forget_secret(struct desk *d) {
-    static const uint8_t none[KEYS_HASH_BYTES];
-    keys_ring_drop(d->f.shared.keys, d->f.master.hash);
-    service_status_set_master_hash(d->status, none);
-}
 
 struct story {
     struct desk before; /* A node that had the secret, */
@@ -362,7 +245,8 @@ static void test_wrong_shares(void **state) {
     struct recovery_view view;
     struct status why = { 0 };
     story_open(&s);
-    struct home home = s.homes[0];
+    static struct home home;
+    home = s.homes[0];
     home.share[31] ^= 1;
     assert_false(give(&s.after, 1, &home, &given, &why));
     assert_non_null(strstr(why.text, "not the one that its text names"));
@@ -408,15 +292,6 @@ static void change_open(struct change *c, uint32_t needed) {
     }
     forget_secret(&s->after);
     assert_true(begin_wait(&s->after, &s->before, 0, &why));
-}
-
-static void assert_gives(struct desk *d, uint32_t number, const struct home *home, uint32_t count,
-                         bool is_recovered) {
-    struct recovery_given given;
-    struct status why = { 0 };
-    assert_true(give(d, number, home, &given, &why));
-    assert_int_equal(given.count, count);
-    assert_int_equal(given.is_recovered, is_recovered);
 }
 
 static void test_previous_list_recovers(void **state) {
@@ -470,13 +345,14 @@ static void test_made_up_lists_evict_nothing(void **state) {
     for (uint8_t i = 0; i < 20; i++) {
         struct share_text text = { .number = 1 + i % 2U, .needed = 2, .count = 2 };
         struct writer w = { (uint8_t *)fake.text, 0, SHARE_TEXT_BYTES_MAX };
-        fake = (struct home){ .share = { i / 2 },
-                              .share_len = SHARE_KEY_BYTES,
-                              .number = text.number };
+        memset(&fake, 0, sizeof(fake));
+        fake.share[0] = i / 2;
+        fake.share_len = SHARE_KEY_BYTES;
+        fake.number = text.number;
         memcpy(text.secret_hash, s->before.f.master.hash, sizeof(text.secret_hash));
         assert_ok(sha256((struct span){ fake.share, SHARE_KEY_BYTES }, text.digests[0]));
         memcpy(text.digests[1], text.digests[0], SHA256_BYTES);
-        assert_ok(share_text_write(&text, "", &w));
+        assert_ok(share_text_write(&text, "", NULL, &w));
         assert_gives(&s->after, 0, &fake, text.number, false);
     }
     assert_gives(&s->after, 0, &s->homes[0], 2, true);
