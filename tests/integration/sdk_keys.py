@@ -5,7 +5,8 @@ Drivers take the methods of keys.proto, and return all pages of a list. They add
 key, "printed" (the language's usual renderings) to a secret and a data key, and keyChanged to an error.
 These orders have their arguments in "request":
 
-    VerifyStatement (statement, signer, appId, name)   the result is as for GetPublicKey
+    VerifyStatement (statement, signer, appId, name)   the result is as for GetPublicKey; "signers"
+                                                       replaces "signer" to pin several
     Signer (name, version, expected)                   the same; later orders use this signer
     SignerSign (data, isDigest)                        {"signature"}
     Ethereum (library, ...)                            sends a transaction of each type: {"address",
@@ -37,6 +38,7 @@ from wallets import keccak256
 
 APP_ID = 1001
 VECTORS = json.loads((ROOT / "tests/vectors/named-keys.json").read_text())
+GENERATIONS = json.loads((ROOT / "tests/vectors/generations.json").read_text())
 TYPES = {"xaes-256-gcm": 1, "secp256k1": 2, "ed25519": 3, "p256": 4, "age": 5}
 CURVE_ORDER = int(ecdsa.SECP256k1.order)
 Caller = Callable[..., Any]
@@ -313,6 +315,15 @@ def check_statements(sdk: Driver) -> None:
         assert json.loads(result["statement"]) == {**vector["statement"],
                                                    "kms_registry": VECTORS["kms_registry"].lower()}
 
+    pins = {str(row["generation"]): row["signer"] for row in GENERATIONS["generations"]}
+    for statement in (row["statement"] for row in GENERATIONS["keys"]):
+        own = str(statement["generation"])
+        for signers, says in [(pins, ""), ({g: pins[g] for g in pins if g != own}, "none is pinned"),
+                              ({**pins, own: vectors[0]["address"], "9": pins[own]}, "not signed by")]:
+            result = sdk.call("VerifyStatement", {"statement": json.dumps(statement), "signers": signers,
+                                                  "appId": "7", "name": "wallet"})
+            assert says in result.get("message", "") and ("response" in result) == (not says), result
+
     good = vectors[0]["statement"]
     assert "response" in verify("\ufeff" + json.dumps(good, indent=1).replace("\n", "\r\n") + "\r\n",
                                 signer=VECTORS["signer"].lower())
@@ -361,6 +372,8 @@ def check_failures(sdk: Driver, agent: Driver) -> None:
     calls: list[tuple[str, dict[str, Any], bool]] = [
         ("RotateKey", {}, True), ("RotateKey", {"from_version": 3}, True),
         ("CreateKey", {"type": "KEY_TYPE_AGE"}, True), ("DisableKey", {"version": 1}, True),
+        ("CreateKey", {"type": "KEY_TYPE_AGE", "generation": 0}, True),
+        ("RotateKey", {"generation": 0}, True),
         ("Sign", {"version": 1}, False), ("Encrypt", {}, False), ("GetSecret", {}, False)]
     for method, request, is_write in calls:
         for code in UNKNOWN, harness.DEADLINE_EXCEEDED, UNAVAILABLE, FAILED_PRECONDITION:

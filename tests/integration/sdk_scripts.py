@@ -85,6 +85,31 @@ class Stage:
 # --- single calls ------------------------------------------------------------------------------------
 
 @script
+def no_key_of_another_generation_is_returned(s: Stage) -> None:
+    """An older agent or node responds with a key and no generation."""
+    asked = {"path": encoded(b"p"), "length": 32, "generation": 2}
+    key = {"key": encoded(b"the key")}
+
+    def call(method: str, request: Any, response: Any) -> Any:
+        s.sdk.begin(method, request)
+        assert s.agent.hear()["request"] == request
+        s.agent.say(response=response)
+        return s.sdk.hear()
+
+    batch = {"items": [{"path": encoded(b"p"), "length": 32}, asked]}
+    for wrong in key, {**key, "generation": 1}:
+        for error in call("Derive", asked, wrong), call("BatchDerive", batch, {"items": [key, wrong]}):
+            assert error.get("code") == UNIMPLEMENTED and "upgrade" in error["message"], error
+    right = {**key, "generation": 2}
+    result = call("Derive", asked, {**right, "newestGeneration": 3})["response"]
+    assert sorted(map(str, result.values())) == ["2", "3", key["key"]] and result["generation"] == 2
+    items = call("BatchDerive", batch, {"items": [key, right]})["response"]["items"]
+    assert items[1]["key"] == key["key"]
+    refused = call("BatchDerive", batch, {"items": [key, {"status": {"code": INVALID_ARGUMENT}}]})
+    assert refused["response"]["items"][1]["status"]["code"] == INVALID_ARGUMENT
+
+
+@script
 def a_failed_condition_carries_the_version(s: Stage) -> None:
     for method, fields, code in [("PutIf", ABSENT, ALREADY_EXISTS),
                                  ("PutIf", at(1), FAILED_PRECONDITION),

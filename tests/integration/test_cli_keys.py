@@ -197,7 +197,8 @@ def test_a_signer_is_pinned_for_its_generation_only() -> None:
     vectors = json.loads((ROOT / "tests/vectors/generations.json").read_text())
     zero, one, _ = (row["signer"] for row in vectors["generations"])
     statements = {row["statement"]["generation"]: row["statement"] for row in vectors["keys"]}
-    for generation, pins, says in [(0, f"0={zero},1={one}", ""), (1, f"1={one}, 0={zero}", ""), (1, one, ""),
+    for generation, pins, says in [(0, f"0={zero},1={one}", ""), (1, f"1={one}, 0={zero}", ""),
+                                   (1, one, ""),
                                    (2, f"0={zero},1={one}", "no signer is pinned"),
                                    (1, f"0={one},1={zero}", "not signed by"), (1, zero, "not signed by"),
                                    (1, f"1={one},1={zero}", "one address for each"),

@@ -37,8 +37,12 @@ func (c *Client) BatchDerive(ctx context.Context, specs []KeySpec) (results []Re
 		}
 	}
 	answer, err := c.stub.BatchDerive(ctx, &pb.BatchDeriveRequest{Items: items})
-	for _, item := range answer.GetItems() {
-		results = append(results, Result{item.Key, itemError(item.Status)})
+	for i, item := range answer.GetItems() {
+		failure := itemError(item.Status)
+		if failure == nil && i < len(items) && item.Generation != items[i].Generation {
+			return nil, discard(item.Key, items[i].Generation)
+		}
+		results = append(results, Result{item.Key, failure})
 	}
 	return results, err
 }

@@ -39,9 +39,17 @@ const (
 
 // DeriveOptions are the inputs of a derivation other than its path.
 type DeriveOptions struct {
-	Context []byte
-	Length  int // 1 to 1024 bytes; 0 means 32.
-	KDF     KDF
+	Context    []byte
+	Length     int // 1 to 1024 bytes; 0 means 32.
+	KDF        KDF
+	Generation uint32 // Of the master secret.
+}
+
+// DerivedKey is the result of DeriveKey.
+type DerivedKey struct {
+	Key              []byte
+	Generation       uint32
+	NewestGeneration uint32 // The newest generation of the master secret that the node uses.
 }
 
 // PutOptions are the options of Put.
@@ -104,12 +112,24 @@ func (c *Client) Close() error { return c.channel.Close() }
 
 // Derive derives a key. The same arguments always yield the same key; nothing is stored.
 func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions) ([]byte, error) {
+	derived, err := c.DeriveKey(ctx, path, options)
+	return derived.Key, err
+}
+
+// DeriveKey is like Derive, but also returns the newest generation of the master secret.
+func (c *Client) DeriveKey(ctx context.Context, path string, options *DeriveOptions) (DerivedKey, error) {
 	request, err := deriveRequest(path, orZero(options))
 	if err != nil {
-		return nil, err
+		return DerivedKey{}, err
 	}
-	answer, err := c.stub.Derive(ctx, request)
-	return answer.GetKey(), err
+	response, err := c.stub.Derive(ctx, request)
+	if err != nil {
+		return DerivedKey{}, err
+	}
+	if response.Generation != request.Generation {
+		return DerivedKey{}, discard(response.Key, request.Generation)
+	}
+	return DerivedKey{response.Key, response.Generation, response.NewestGeneration}, nil
 }
 
 // Put stores a value, replacing the key's previous value.
@@ -164,7 +184,17 @@ func deriveRequest(path string, o DeriveOptions) (*pb.DeriveRequest, error) {
 	if o.Length < 0 || o.Length > math.MaxInt32 {
 		return nil, &Error{Code: codes.InvalidArgument, Message: "length: must be 1 to 1024 bytes"}
 	}
-	return &pb.DeriveRequest{Path: []byte(path), Context: o.Context, Length: uint32(o.Length), Kdf: o.KDF}, nil
+	return &pb.DeriveRequest{Path: []byte(path), Context: o.Context, Length: uint32(o.Length), Kdf: o.KDF,
+		Generation: o.Generation}, nil
+}
+
+// discard wipes a key of the wrong generation. An older agent or node ignores the request's generation, and
+// returns the key of generation 0.
+func discard(key []byte, generation uint32) error {
+	for i := range key {
+		key[i] = 0
+	}
+	return errorf(codes.Unimplemented, "generation %d was not used; upgrade the agent and every node", generation)
 }
 
 // ttlMs rounds up, because 0 on the wire means that the value never expires.

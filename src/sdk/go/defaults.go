@@ -16,8 +16,9 @@ type ConfiguredClient struct {
 
 // KeyOptions are DeriveOptions without the KDF.
 type KeyOptions struct {
-	Context []byte
-	Length  int // 1 to 1024 bytes; 0 means 32.
+	Context    []byte
+	Length     int    // 1 to 1024 bytes; 0 means 32.
+	Generation uint32 // Of the master secret.
 }
 
 // KeyPath is one key of ConfiguredClient.BatchDerive.
@@ -42,6 +43,12 @@ func (c *ConfiguredClient) Derive(ctx context.Context, path string, options *Key
 	return c.Client.Derive(ctx, path, &o)
 }
 
+// DeriveKey is Client.DeriveKey with this client's KDF.
+func (c *ConfiguredClient) DeriveKey(ctx context.Context, path string, options *KeyOptions) (DerivedKey, error) {
+	o := c.deriveOptions(orZero(options))
+	return c.Client.DeriveKey(ctx, path, &o)
+}
+
 // BatchDerive is Client.BatchDerive with this client's KDF.
 func (c *ConfiguredClient) BatchDerive(ctx context.Context, keys []KeyPath) ([]Result, error) {
 	specs := make([]KeySpec, len(keys))
@@ -52,7 +59,7 @@ func (c *ConfiguredClient) BatchDerive(ctx context.Context, keys []KeyPath) ([]R
 }
 
 func (c *ConfiguredClient) deriveOptions(o KeyOptions) DeriveOptions {
-	return DeriveOptions{Context: o.Context, Length: o.Length, KDF: c.kdf}
+	return DeriveOptions{Context: o.Context, Length: o.Length, KDF: c.kdf, Generation: o.Generation}
 }
 
 func (c *Client) durabilityFor(given Durability) Durability {

@@ -57,12 +57,17 @@ type CreatedKey struct {
 type CreateKeyOptions struct {
 	Public            bool   // Anybody may read the key's public keys.
 	ExpectedPublicKey []byte // Unless nil: fail unless version 1 has this raw public key.
+	// Of version 1; nil means the newest. In a cluster that has rotated and has lost data, a key without a
+	// record needs this or ExpectedPublicKey.
+	Generation *uint32
 }
 
 // RotateKeyOptions are the options of RotateKey.
 type RotateKeyOptions struct {
 	// Unless 0: return ErrConditionFailed unless this is the newest version. Makes the call safe to retry.
 	FromVersion uint32
+	// Nil means the newest. Set it to bring back a version that was lost.
+	Generation *uint32
 }
 
 // PublicKey is the public key of one version of a named key, and the cluster's signature over these facts.
@@ -102,8 +107,12 @@ func (c *Client) CreateKey(ctx context.Context, name string, keyType KeyType,
 	if err := checkExpectedKey(o.ExpectedPublicKey); err != nil {
 		return CreatedKey{}, err
 	}
-	r, err := c.keys.CreateKey(ctx, &pb.CreateKeyRequest{
-		Name: name, Type: number, IsPublic: o.Public, ExpectedPublicKey: o.ExpectedPublicKey})
+	request := &pb.CreateKeyRequest{
+		Name: name, Type: number, IsPublic: o.Public, ExpectedPublicKey: o.ExpectedPublicKey}
+	if o.Generation != nil {
+		request.OptionalGeneration = &pb.CreateKeyRequest_Generation{Generation: *o.Generation}
+	}
+	r, err := c.keys.CreateKey(ctx, request)
 	return CreatedKey{keyInfoOf(r.GetKey()), r.GetCreated()}, err
 }
 
@@ -123,7 +132,12 @@ func (c *Client) ListKeys(ctx context.Context) func(yield func(KeyInfo, error) b
 
 // RotateKey adds a version. Without FromVersion, a retry after MaybeExecuted can rotate twice.
 func (c *Client) RotateKey(ctx context.Context, name string, options *RotateKeyOptions) (KeyInfo, error) {
-	r, err := c.keys.RotateKey(ctx, &pb.RotateKeyRequest{Name: name, FromVersion: orZero(options).FromVersion})
+	o := orZero(options)
+	request := &pb.RotateKeyRequest{Name: name, FromVersion: o.FromVersion}
+	if o.Generation != nil {
+		request.OptionalGeneration = &pb.RotateKeyRequest_Generation{Generation: *o.Generation}
+	}
+	r, err := c.keys.RotateKey(ctx, request)
 	return keyInfoOf(r.GetKey()), err
 }
 

@@ -48,6 +48,7 @@ async function all(iterator, convert) {
 function singleCalls(kms) {
   const aad = (r, o) => ({ associatedData: r.associatedData, ...o });
   const version = (r, o) => ({ version: r.version, ...o });
+  const generation = (r, o) => ({ generation: r.optionalGeneration.value, ...o });
   const batch = (name) => async (r, o) => {
     const items = r.entries.map(({ input: data, associatedData }) =>
       associatedData.length ? { data, associatedData } : data,
@@ -59,14 +60,16 @@ function singleCalls(kms) {
   return {
     async CreateKey(r, o) {
       const expectedPublicKey = r.expectedPublicKey.length ? r.expectedPublicKey : undefined;
-      const options = { public: r.isPublic, expectedPublicKey, ...o };
+      const options = { public: r.isPublic, expectedPublicKey, ...generation(r, o) };
       const key = await kms.createKey(r.name, TYPES[r.type], options);
       return { key: keyInfo(key), created: key.isNew };
     },
     DescribeKey: async (r, o) => ({ key: keyInfo(await kms.describeKey(r.name, o)) }),
     ListKeys: async (_, o) => ({ keys: await all(kms.listKeys(o), keyInfo) }),
     RotateKey: async (r, o) => ({
-      key: keyInfo(await kms.rotateKey(r.name, { fromVersion: r.fromVersion, ...o })),
+      key: keyInfo(
+        await kms.rotateKey(r.name, { fromVersion: r.fromVersion, ...generation(r, o) }),
+      ),
     }),
     DisableKey: async (r, o) => ({ key: keyInfo(await kms.disableKey(r.name, r.version, o)) }),
     Encrypt: (r, o) => kms.encrypt(r.name, r.plaintext, aad(r, o)).then(ciphertext),
@@ -107,9 +110,9 @@ export function keyOrders(kms) {
     SignerSign: async ({ data, isDigest }, o) => ({
       signature: (await signer.sign(fromBase64(data), { isDigest, ...o })).toString("base64"),
     }),
-    async VerifyStatement({ statement, appId, ...expected }) {
+    async VerifyStatement({ statement, appId, signers, signer: pinned = signers, name }) {
       const { verifyStatement } = await import("novakms/statement");
-      const key = verifyStatement(statement, { ...expected, appId: BigInt(appId) });
+      const key = verifyStatement(statement, { signer: pinned, name, appId: BigInt(appId) });
       return reply(GetPublicKeyResponseSchema, publicKey(key));
     },
     Ethereum: async (a) => (await import("./ethereum.mjs"))[a.library](signer, a),

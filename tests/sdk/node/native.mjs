@@ -40,6 +40,7 @@ test("every method refuses options that it does not know", async () => {
   const calls = {
     constructor: async (o) => new Client(o),
     derive: (o) => kms.derive(key, o),
+    deriveKey: (o) => kms.deriveKey(key, o),
     put: (o) => kms.put(key, "v", o),
     get: (o) => kms.get(key, o),
     read: (o) => kms.read(key, o),

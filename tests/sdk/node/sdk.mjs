@@ -10,8 +10,9 @@ import { serve } from "./lines.mjs";
 
 const kms = new Client();
 const keys = keyOrders(kms);
-const keyOptions = ({ context, length, kdf }) => ({
+const keyOptions = ({ context, length, kdf, generation }) => ({
   context,
+  generation: generation || undefined,
   length: length || undefined,
   kdf: ["nova-v1", "nova-v2"][kdf],
 });
@@ -30,7 +31,12 @@ const items = (results, name) => ({
 });
 
 const calls = {
-  Derive: async (r, o) => ({ key: await kms.derive(r.path, { ...keyOptions(r), ...o }) }),
+  async Derive(r, o) {
+    const options = { ...keyOptions(r), ...o };
+    return r.generation
+      ? kms.deriveKey(r.path, options)
+      : { key: await kms.derive(r.path, options) };
+  },
   Put: (r, o) => kms.put(r.key, r.value, { ...ttl(r), onlyNew: r.onlyNew, ...o }),
   Get: async (r, o) => expiring(await kms.read(r.key, { provenAbsence: r.provenAbsence, ...o })),
   Delete: async (r, o) => ({ existed: await kms.delete(r.key, o) }),

@@ -39,6 +39,10 @@ def public_key(k: novakms.PublicKey) -> dict[str, Any]:
     return {"response": keys_pb2.GetPublicKeyResponse(**fields), "statement": k.statement}
 
 
+def generation(request: Any) -> int | None:
+    return int(request.generation) if request.HasField("generation") else None
+
+
 def ciphertext(data: bytes) -> dict[str, Any]:
     return {"ciphertext": data, "version": novakms.ciphertext_version(data)}
 
@@ -68,7 +72,8 @@ class Keys:
                 return {"signature": base64.b64encode(signed).decode()}
             case "VerifyStatement":
                 from novakms.statement import verify
-                return public_key(verify(a["statement"], signer=a["signer"], app_id=int(a["appId"]),
+                pins = {int(g): a["signers"][g] for g in a["signers"]} if "signers" in a else a["signer"]
+                return public_key(verify(a["statement"], signer=pins, app_id=int(a["appId"]),
                                          name=a["name"]))
             case "Ethereum":
                 import ethereum
@@ -86,14 +91,15 @@ class Keys:
         match method.name:
             case "CreateKey":
                 made = call(kms.create_key, r.name, TYPES[r.type], public=r.is_public,
-                            expected_public_key=r.expected_public_key or None)
+                            expected_public_key=r.expected_public_key or None, generation=generation(r))
                 fields = {"key": key_info(made), "created": made.is_new}
             case "DescribeKey":
                 fields = {"key": key_info(call(kms.describe_key, r.name))}
             case "ListKeys":
                 fields = {"keys": list(map(key_info, call(kms.list_keys)))}
             case "RotateKey":
-                fields = {"key": key_info(call(kms.rotate_key, r.name, from_version=r.from_version))}
+                fields = {"key": key_info(call(kms.rotate_key, r.name, from_version=r.from_version,
+                                               generation=generation(r)))}
             case "DisableKey":
                 fields = {"key": key_info(call(kms.disable_key, r.name, r.version))}
             case "Encrypt":

@@ -41,7 +41,7 @@ def versioned(v: novakms.Versioned) -> dict[str, Any]:
 
 
 def spec(r: Any) -> novakms.KeySpec:
-    return novakms.KeySpec(r.path, r.context, r.length or 32, KDFS[r.kdf])
+    return novakms.KeySpec(r.path, r.context, r.length or 32, KDFS[r.kdf], r.generation)
 
 
 def failed_item(error: novakms.Error) -> dict[str, Any]:
@@ -61,6 +61,8 @@ def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
 
     match method:
         case "Derive":
+            if r.generation:
+                return dict(vars(call(kms.derive_key, **vars(spec(r)))))
             return {"key": call(kms.derive, **vars(spec(r)))}
         case "Put":
             call(kms.put, r.key, r.value, ttl=r.ttl_ms / 1000 or None, only_new=r.only_new)

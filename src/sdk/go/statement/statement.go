@@ -34,17 +34,33 @@ type Expected struct {
 	Signer string // The address of the cluster's statement signer. Never take it from the statement's sender.
 	AppID  uint64
 	Name   string
+	// Instead of Signer: the signer of each generation that the verifier accepts.
+	Signers map[uint32]string
+}
+
+func (e Expected) signerOf(generation uint32) ([]byte, error) {
+	if e.Signers == nil {
+		return fromHex("signer", e.Signer, 20)
+	}
+	if e.Signer != "" {
+		return nil, invalid("signer: set Signer or Signers, not both")
+	}
+	signer, ok := e.Signers[generation]
+	if !ok {
+		return nil, invalid("signer: none is pinned for generation %d", generation)
+	}
+	return fromHex("signer", signer, 20)
 }
 
 // Verify returns the public key in a statement (JSON), if the signer signed it for this app id and name.
 // Otherwise it returns a *novakms.Error with the code InvalidArgument. The result's PEM, JWK and Address are
 // computed from the signed key.
 func Verify(statement []byte, expected Expected) (novakms.PublicKey, error) {
-	pinned, err := fromHex("signer", expected.Signer, 20)
+	key, err := parse(statement)
 	if err != nil {
 		return novakms.PublicKey{}, err
 	}
-	key, err := parse(statement)
+	pinned, err := expected.signerOf(key.Generation)
 	if err != nil {
 		return novakms.PublicKey{}, err
 	}
@@ -53,7 +69,7 @@ func Verify(statement []byte, expected Expected) (novakms.PublicKey, error) {
 	case err != nil:
 		return novakms.PublicKey{}, err
 	case !bytes.Equal(signer, pinned):
-		return novakms.PublicKey{}, invalid("statement: it was altered, or not signed by %s", expected.Signer)
+		return novakms.PublicKey{}, invalid("statement: it was altered, or not signed by %#x", pinned)
 	case key.AppID != expected.AppID || key.Name != expected.Name:
 		return novakms.PublicKey{}, invalid("statement: it is not for the key %q of app %d", expected.Name,
 			expected.AppID)

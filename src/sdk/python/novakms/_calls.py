@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
 
 from ._conditions import Condition, Version, Versioned, version_of
-from ._errors import UNDECIDED, Error, InvalidArgument, error_of
+from ._errors import UNDECIDED, Code, Error, InvalidArgument, error_of
 from .v1 import kms_pb2 as pb
 from .v1.frame_pb2 import Stamp
 
@@ -31,6 +31,15 @@ class KeySpec:
     context: Data = b""
     length: int = 32
     kdf: Kdf | None = None
+    generation: int = 0
+
+
+@dataclass(frozen=True)
+class DerivedKey:
+    """The result of derive_key. newest_generation is the newest that the node uses."""
+    key: bytes = field(repr=False)
+    generation: int
+    newest_generation: int
 
 
 @dataclass(frozen=True)
@@ -96,6 +105,12 @@ def as_bytes(name: str, data: Data) -> bytes:
     if isinstance(data, (bytes, bytearray, memoryview)):
         return bytes(data)
     raise TypeError(f"{name}: must be bytes or str, not {type(data).__name__}")
+
+
+def unsigned(what: str, number: int, bits: int = 32) -> int:
+    if isinstance(number, bool) or not isinstance(number, int) or not 0 <= number < 2 ** bits:
+        raise InvalidArgument(f"{what}: must be an unsigned {bits}-bit integer")
+    return number
 
 
 def _choice(name: str, choices: dict[str, Any], word: str | None) -> Any:
@@ -164,17 +179,35 @@ def _derive_request(spec: KeySpec) -> pb.DeriveRequest:
     if not 0 < spec.length < 2 ** 32:
         raise InvalidArgument("length: must be 1 to 1024 bytes")
     return pb.DeriveRequest(path=as_bytes("path", spec.path), context=as_bytes("context", spec.context),
-                            length=spec.length, kdf=_choice("kdf", _KDFS, spec.kdf))
+                            length=spec.length, kdf=_choice("kdf", _KDFS, spec.kdf),
+                            generation=unsigned("generation", spec.generation))
+
+
+def _checked_key(request: pb.DeriveRequest, response: pb.DeriveResponse | pb.BatchDeriveItem) -> bytes:
+    # An older agent or node ignores the generation, and returns the key of generation 0.
+    if response.generation != request.generation:
+        raise error_of(Code.UNIMPLEMENTED,
+                       f"generation {request.generation} was not used; upgrade the agent and every node")
+    return response.key
 
 
 def derive(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf | None = None,
-           timeout: float | None = None) -> Call[bytes]:
+           generation: int = 0, timeout: float | None = None) -> Call[bytes]:
     """Derives a key of `length` bytes. The same arguments always yield the same key; nothing is stored.
 
-    Without `kdf`, the client's KDF applies.
+    Without `kdf`, the client's KDF applies. `generation` selects a generation of the master secret.
     """
-    request = _derive_request(KeySpec(path, context, length, kdf))
-    return Call("Derive", request, lambda answer: bytes(answer.key), timeout)
+    request = _derive_request(KeySpec(path, context, length, kdf, generation))
+    return Call("Derive", request, lambda response: _checked_key(request, response), timeout)
+
+
+def derive_key(path: Data, *, context: Data = b"", length: int = 32, kdf: Kdf | None = None,
+               generation: int = 0, timeout: float | None = None) -> Call[DerivedKey]:
+    """Like derive, but also returns the newest generation of the master secret."""
+    request = _derive_request(KeySpec(path, context, length, kdf, generation))
+    return Call("Derive", request,
+                lambda r: DerivedKey(_checked_key(request, r), r.generation, r.newest_generation),
+                timeout)
 
 
 def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durability | None = None,
@@ -243,8 +276,10 @@ def page(prefix: Data, token: bytes, timeout: float | None) -> Call[tuple[list[E
 
 def batch_derive(specs: Iterable[KeySpec], *, timeout: float | None = None) -> Call[list[bytes | Error]]:
     """Derives 1 to 256 keys in one call. Returns the key or the error of each, in order."""
-    return Call("BatchDerive", pb.BatchDeriveRequest(items=map(_derive_request, specs)),
-                lambda answer: [item_failure(item.status) or item.key for item in answer.items], timeout)
+    request = pb.BatchDeriveRequest(items=map(_derive_request, specs))
+    return Call("BatchDerive", request,
+                lambda response: [item_failure(item.status) or _checked_key(asked, item)
+                                  for asked, item in zip(request.items, response.items)], timeout)
 
 
 def batch_get(keys: Iterable[Data], *, timeout: float | None = None) -> Call[list[bytes | Error]]:

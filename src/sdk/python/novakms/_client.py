@@ -105,6 +105,7 @@ class Client(_Base):
     """The blocking client. Thread-safe, and usable in both parent and child after a fork."""
 
     derive = _blocking(_calls.derive)
+    derive_key = _blocking(_calls.derive_key)
     put = _blocking(_calls.put)
     get = _blocking(_calls.get)
     read = _blocking(_calls.read)
@@ -258,6 +259,7 @@ class AsyncClient(_Base):
     """The asyncio client, for one loop at a time. A cancelled write may still have taken effect."""
 
     derive = _awaiting(_calls.derive)
+    derive_key = _awaiting(_calls.derive_key)
     put = _awaiting(_calls.put)
     get = _awaiting(_calls.get)
     read = _awaiting(_calls.read)

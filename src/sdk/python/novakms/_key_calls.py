@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any, TypeVar, cast
 
-from ._calls import Call, Data, as_bytes, item_failure
+from ._calls import Call, Data, as_bytes, item_failure, unsigned
 from ._errors import Error, InvalidArgument
 from ._keys import (CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey, Secret, SecretInfo,
                     Signature)
@@ -51,14 +51,12 @@ def checked_name(name: str) -> str:
     return name
 
 
-def unsigned(what: str, number: int, bits: int = 32) -> int:
-    if isinstance(number, bool) or not isinstance(number, int) or not 0 <= number < 2 ** bits:
-        raise InvalidArgument(f"{what}: must be an unsigned {bits}-bit integer")
-    return number
-
-
 def _optional(what: str, number: int | None) -> int:
     return 0 if number is None else unsigned(what, number)
+
+
+def _generation(number: int | None) -> int | None:
+    return None if number is None else unsigned("generation", number)
 
 
 def _type(number: int) -> KeyType:
@@ -87,17 +85,19 @@ def _public_key(r: pb.GetPublicKeyResponse) -> PublicKey:
 
 
 def create_key(name: str, type: KeyType, *, public: bool = False,
-               expected_public_key: bytes | None = None,
+               expected_public_key: bytes | None = None, generation: int | None = None,
                timeout: float | None = None) -> Call[CreatedKey]:
     """Creates a named key. Succeeds if it exists with the same `type` and `public`, so call it at every
     start; otherwise raises AlreadyExists.
 
     With `public`, anybody may read its public keys. With `expected_public_key`, fails unless version 1
-    has that raw public key."""
+    has that raw public key. `generation` is that of version 1, and the newest by default. In a cluster
+    that has rotated and has lost data, a key without a record needs one of the two."""
     if type not in _TYPES:
         raise InvalidArgument(f"type: must be one of {', '.join(_TYPES)}")
     request = pb.CreateKeyRequest(name=checked_name(name), type=_TYPES[type], is_public=public,
-                                  expected_public_key=expected_key(expected_public_key))
+                                  expected_public_key=expected_key(expected_public_key),
+                                  generation=_generation(generation))
     return _KeyCall("CreateKey", request,
                     lambda r: CreatedKey(**vars(_key_info(r.key)), is_new=r.created), timeout)
 
@@ -115,12 +115,15 @@ def describe_key(name: str, *, timeout: float | None = None) -> Call[KeyInfo]:
                     lambda r: _key_info(r.key), timeout)
 
 
-def rotate_key(name: str, *, from_version: int | None = None,
+def rotate_key(name: str, *, from_version: int | None = None, generation: int | None = None,
                timeout: float | None = None) -> Call[KeyInfo]:
     """Adds a version. With `from_version`, raises ConditionFailed unless that is the newest version,
-    which makes the call safe to retry. Without it, a retry after maybe_executed can rotate twice."""
+    which makes the call safe to retry. Without it, a retry after maybe_executed can rotate twice.
+
+    The version uses the newest generation. Pass `generation` to bring back a version that was lost."""
     request = pb.RotateKeyRequest(name=checked_name(name),
-                                  from_version=_optional("from_version", from_version))
+                                  from_version=_optional("from_version", from_version),
+                                  generation=_generation(generation))
     return _KeyCall("RotateKey", request, lambda r: _key_info(r.key), timeout)
 
 

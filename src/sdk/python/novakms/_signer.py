@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from . import _key_calls
-from ._calls import Call, Data
+from ._calls import Call, Data, unsigned
 from ._errors import Code, KeyChanged, error_of
 from ._keys import PublicKey, Signature
 
@@ -20,7 +20,7 @@ def pin(name: str, version: int, expected_public_key: bytes | None,
         timeout: float | None) -> Call[PublicKey]:
     """The call that fetches a signer's public key."""
     expected = _key_calls.expected_key(expected_public_key)
-    call = _key_calls.get_public_key(name, version=_key_calls.unsigned("version", version),
+    call = _key_calls.get_public_key(name, version=unsigned("version", version),
                                      timeout=timeout)
 
     def result(response: object) -> PublicKey:

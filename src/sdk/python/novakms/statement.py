@@ -5,6 +5,7 @@ import base64
 import json
 import re
 import textwrap
+from collections.abc import Mapping
 from typing import Any
 
 try:
@@ -15,8 +16,9 @@ except ImportError as missing:
     raise ImportError(
         'novakms.statement needs: pip install eth-keys "eth-hash[pycryptodome]"') from missing
 
+from ._calls import unsigned
 from ._errors import InvalidArgument
-from ._key_calls import checked_name, unsigned
+from ._key_calls import checked_name
 from ._keys import PublicKey
 
 __all__ = ["verify"]
@@ -36,18 +38,22 @@ _BECH32_DIGITS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _BECH32_GENERATOR = (0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3)
 
 
-def verify(statement: str | bytes, *, signer: str, app_id: int, name: str) -> PublicKey:
+def verify(statement: str | bytes, *, signer: str | Mapping[int, str], app_id: int,
+           name: str) -> PublicKey:
     """Returns the public key in a statement (JSON), if `signer` signed it for this app id and name.
     Otherwise raises InvalidArgument.
 
-    `signer` is the address of the cluster's statement signer. Never take it from the statement's sender.
+    `signer` is the address of the cluster's statement signer, or maps each accepted generation to its
+    signer. Never take it from the statement's sender.
     The result's pem, jwk and address are computed from the signed key."""
-    pinned = _hex("signer", signer, 20)
     unsigned("app_id", app_id, 64)
     checked_name(name)
     key = _parse(statement)
-    if _recover(key) != pinned:
-        raise InvalidArgument(f"statement: it was altered, or not signed by {signer}")
+    pinned = signer.get(key.generation) if isinstance(signer, Mapping) else signer
+    if pinned is None:
+        raise InvalidArgument(f"signer: none is pinned for generation {key.generation}")
+    if _recover(key) != _hex("signer", pinned, 20):
+        raise InvalidArgument(f"statement: it was altered, or not signed by {pinned}")
     if (key.app_id, key.name) != (app_id, name):
         raise InvalidArgument(f'statement: it is not for the key "{name}" of app {app_id}')
     return key

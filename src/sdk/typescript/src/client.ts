@@ -3,8 +3,8 @@
 import { isUint8Array } from "node:util/types";
 import { type CallOptions, Channel, type ChannelOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
-import { type Data, bytes, choice, hex, own } from "./convert";
-import { type KmsError, itemError } from "./errors";
+import { type Data, bytes, choice, hex, own, uint32 } from "./convert";
+import { KmsError, itemError } from "./errors";
 import { KeyClient } from "./key_client";
 import { Lease, type Lock, type LockOptions } from "./lock";
 import { checkNames, checkOptions, refuse } from "./options";
@@ -28,6 +28,15 @@ export interface DeriveOptions {
   length?: number;
   /** The client's by default. */
   kdf?: Kdf;
+  /** Of the master secret; 0 by default. */
+  generation?: number;
+}
+
+export interface DerivedKey {
+  key: Buffer;
+  generation: number;
+  /** The newest generation of the master secret that the node uses. */
+  newestGeneration: number;
 }
 
 export interface KeySpec extends DeriveOptions {
@@ -100,14 +109,26 @@ const DURABILITIES = {
 };
 
 function deriveRequest(path: Data, options: DeriveOptions, defaultKdf: Kdf) {
-  const { context = "", length = 32, kdf = defaultKdf } = options;
+  const { context = "", length = 32, kdf = defaultKdf, generation = 0 } = options;
   if (length === 0 || length >>> 0 !== length) refuse("length: must be 1 to 1024 bytes");
   return {
     path: bytes("path", path),
     context: bytes("context", context),
     length,
     kdf: choice("kdf", KDFS, kdf),
+    generation: uint32("generation", generation),
   };
+}
+
+/** An older agent or node ignores the generation, and returns the key of generation 0. */
+function checkedKey(
+  generation: number | undefined,
+  response: pb.DeriveResponse | pb.BatchDeriveItem,
+) {
+  if (response.generation === generation) return own(response.key);
+  response.key.fill(0);
+  const message = `generation ${generation} was not used; upgrade the agent and every node`;
+  throw new KmsError("UNIMPLEMENTED", message);
 }
 
 function putEntry({ key, value, ttlMs }: Item) {
@@ -158,9 +179,16 @@ export class Client extends KeyClient {
 
   /** Derives a key. The same arguments always yield the same key; nothing is stored. */
   async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Buffer> {
-    checkOptions(options, "context", "length", "kdf");
+    return (await this.deriveKey(path, options)).key;
+  }
+
+  /** Like derive, but also returns the newest generation of the master secret. */
+  async deriveKey(path: Data, options: DeriveOptions & CallOptions = {}): Promise<DerivedKey> {
+    checkOptions(options, "context", "length", "kdf", "generation");
     const request = deriveRequest(path, options, this.kdf);
-    return own((await this.channel.call(METHOD.derive, request, options)).key);
+    const response = await this.channel.call(METHOD.derive, request, options);
+    const { generation, newestGeneration } = response;
+    return { key: checkedKey(request.generation, response), generation, newestGeneration };
   }
 
   /** Stores a value, replacing the key's previous value. */
@@ -289,10 +317,13 @@ export class Client extends KeyClient {
     options: CallOptions = {},
   ): Promise<(Buffer | KmsError)[]> {
     checkOptions(options);
-    for (const spec of specs) checkNames("specs", spec, ["path", "context", "length", "kdf"]);
+    for (const spec of specs)
+      checkNames("specs", spec, ["path", "context", "length", "kdf", "generation"]);
     const request = { items: specs.map((spec) => deriveRequest(spec.path, spec, this.kdf)) };
     const { items } = await this.channel.call(METHOD.batchDerive, request, options);
-    return items.map((item) => itemError(item) ?? own(item.key));
+    return items.map(
+      (item, at) => itemError(item) ?? checkedKey(request.items[at]?.generation, item),
+    );
   }
 
   /** Reads 1 to 256 values in one call. Returns the value or the error of each, in order. */

@@ -19,11 +19,18 @@ export interface CreateKeyOptions extends CallOptions {
   public?: boolean;
   /** Fail unless version 1 has this raw public key. */
   expectedPublicKey?: Uint8Array;
+  /**
+   * Of version 1; the newest by default. In a cluster that has rotated and has lost data, a key without
+   * a record needs this or expectedPublicKey.
+   */
+  generation?: number;
 }
 
 export interface RotateKeyOptions extends CallOptions {
   /** Throw ConditionFailedError unless this is the newest version. Makes the call safe to retry. */
   fromVersion?: number;
+  /** The newest by default. Pass it to bring back a version that was lost. */
+  generation?: number;
 }
 
 export interface CipherOptions extends CallOptions {
@@ -66,6 +73,11 @@ function expectedKey({ expectedPublicKey: raw }: SignerOptions): Uint8Array | un
   refuse("expectedPublicKey: must be the bytes of a raw public key");
 }
 
+function optionalGeneration({ generation }: { generation?: number }) {
+  if (generation === undefined) return undefined;
+  return { case: "generation" as const, value: uint32("generation", generation) };
+}
+
 function flag(name: string, value: unknown = false): boolean {
   if (typeof value === "boolean") return value;
   refuse(`${name}: must be true or false`);
@@ -91,12 +103,13 @@ export class KeyClient {
     type: keys.KeyType,
     options: CreateKeyOptions = {},
   ): Promise<keys.CreatedKey> {
-    checkOptions(options, "public", "expectedPublicKey");
+    checkOptions(options, "public", "expectedPublicKey", "generation");
     const request = {
       name: checkedName(name),
       type: choice("type", keys.KEY_TYPES, type),
       isPublic: flag("public", options.public),
       expectedPublicKey: expectedKey(options),
+      optionalGeneration: optionalGeneration(options),
     };
     const { key, created } = await this.channel.call(METHOD.createKey, request, options);
     return { ...keys.keyInfoOf(key), isNew: created };
@@ -123,9 +136,13 @@ export class KeyClient {
 
   /** Adds a version. Without fromVersion, a retry after maybeExecuted can rotate twice. */
   async rotateKey(name: string, options: RotateKeyOptions = {}): Promise<keys.KeyInfo> {
-    checkOptions(options, "fromVersion");
+    checkOptions(options, "fromVersion", "generation");
     const { fromVersion = 0 } = options;
-    const request = { name: checkedName(name), fromVersion: uint32("fromVersion", fromVersion) };
+    const request = {
+      name: checkedName(name),
+      fromVersion: uint32("fromVersion", fromVersion),
+      optionalGeneration: optionalGeneration(options),
+    };
     return keys.keyInfoOf((await this.channel.call(METHOD.rotateKey, request, options)).key);
   }
 

@@ -8,8 +8,11 @@ import { type Jwk, type PublicKey, withStatement } from "./keys";
 import { checkNames, refuse } from "./options";
 
 export interface Expected {
-  /** The address of the cluster's statement signer. Never take it from the statement's sender. */
-  signer: string;
+  /**
+   * The address of the cluster's statement signer, or the signer of each accepted generation. Never take
+   * it from the statement's sender.
+   */
+  signer: string | Readonly<Record<number, string>>;
   appId: bigint | number;
   name: string;
 }
@@ -36,12 +39,14 @@ const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a14
  */
 export function verifyStatement(statement: Data, expected: Expected): PublicKey {
   checkNames("expected", expected, ["signer", "appId", "name"]);
-  const signer = fromHex("signer", expected.signer, 20);
   const appId = uint64("appId", expected.appId);
   const name = checkedName(expected.name);
   const key = parse(bytes("statement", statement));
-  if (recover(key) !== hex(signer))
-    refuse(`statement: it was altered, or not signed by ${expected.signer}`);
+  const { signer } = expected;
+  const pinned = typeof signer === "string" ? signer : signer?.[key.generation];
+  if (pinned === undefined) refuse(`signer: none is pinned for generation ${key.generation}`);
+  if (recover(key) !== hex(fromHex("signer", pinned, 20)))
+    refuse(`statement: it was altered, or not signed by ${pinned}`);
   if (key.appId !== appId || key.name !== name)
     refuse(`statement: it is not for the key "${name}" of app ${appId}`);
   return key;

@@ -25,6 +25,7 @@ type arguments struct {
 	Version                                                          uint32
 	ChainID                                                          int64
 	Expected, Data                                                   []byte
+	Signers                                                          map[uint32]string
 	IsDigest                                                         bool
 	TypedData                                                        json.RawMessage
 }
@@ -59,7 +60,7 @@ func (k *keys) obey(ctx context.Context, o order) (_ object, err error) {
 	case "VerifyStatement":
 		a := read()
 		return publicKey(statement.Verify([]byte(a.Statement),
-			statement.Expected{Signer: a.Signer, AppID: a.AppID, Name: a.Name}))
+			statement.Expected{Signer: a.Signer, Signers: a.Signers, AppID: a.AppID, Name: a.Name}))
 	case "Ethereum":
 		return ethereum(ctx, k.signer, read())
 	case "CryptoSigner":
@@ -74,6 +75,9 @@ func (k *keys) single(ctx context.Context, request proto.Message) (_ object, err
 	switch r := request.(type) {
 	case *pb.CreateKeyRequest:
 		options := novakms.CreateKeyOptions{Public: r.IsPublic, ExpectedPublicKey: r.ExpectedPublicKey}
+		if given, ok := r.OptionalGeneration.(*pb.CreateKeyRequest_Generation); ok {
+			options.Generation = &given.Generation
+		}
 		key, err := k.kms.CreateKey(ctx, r.Name, keyTypes[r.Type], &options)
 		return response(&pb.CreateKeyResponse{Key: keyInfo(key.KeyInfo), Created: key.IsNew}), err
 	case *pb.DescribeKeyRequest:
@@ -83,7 +87,11 @@ func (k *keys) single(ctx context.Context, request proto.Message) (_ object, err
 		all, err := collect(k.kms.ListKeys(ctx))
 		return response(&pb.ListKeysResponse{Keys: each(all, keyInfo)}), err
 	case *pb.RotateKeyRequest:
-		key, err := k.kms.RotateKey(ctx, r.Name, &novakms.RotateKeyOptions{FromVersion: r.FromVersion})
+		options := novakms.RotateKeyOptions{FromVersion: r.FromVersion}
+		if given, ok := r.OptionalGeneration.(*pb.RotateKeyRequest_Generation); ok {
+			options.Generation = &given.Generation
+		}
+		key, err := k.kms.RotateKey(ctx, r.Name, &options)
 		return response(&pb.RotateKeyResponse{Key: keyInfo(key)}), err
 	case *pb.DisableKeyRequest:
 		key, err := k.kms.DisableKey(ctx, r.Name, r.Version)

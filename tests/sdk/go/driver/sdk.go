@@ -54,6 +54,10 @@ func failure(e *novakms.Error) object {
 func single(ctx context.Context, kms *novakms.Client, request proto.Message) (_ proto.Message, err error) {
 	switch r := request.(type) {
 	case *pb.DeriveRequest:
+		if r.Generation != 0 {
+			k, err := kms.DeriveKey(ctx, string(r.Path), deriveOptions(r))
+			return &pb.DeriveResponse{Key: k.Key, Generation: k.Generation, NewestGeneration: k.NewestGeneration}, err
+		}
 		key, err := kms.Derive(ctx, string(r.Path), deriveOptions(r))
 		return &pb.DeriveResponse{Key: key}, err
 	case *pb.PutRequest:
@@ -132,7 +136,7 @@ func each[A, B any](all []A, change func(A) B) (changed []B) {
 }
 
 func deriveOptions(r *pb.DeriveRequest) *novakms.DeriveOptions {
-	return &novakms.DeriveOptions{Context: r.Context, Length: int(r.Length), KDF: r.Kdf}
+	return &novakms.DeriveOptions{Context: r.Context, Length: int(r.Length), KDF: r.Kdf, Generation: r.Generation}
 }
 
 func condition(kind pb.Condition, version *pb.Stamp) novakms.Condition {
