@@ -1133,6 +1133,86 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsShareNotFetched",name="Alice"}', value: 1 }
 
+  - name: NovaKmsGenerationMissing
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_missing_generation{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_missing_generation{job="nova-kms",instance="b"}'
+        values: "0x20"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsGenerationMissing",instance="a"}', value: 1 }
+
+  - name: NovaKmsGenerationDetached
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_detached_generation{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_detached_generation{job="nova-kms",instance="b"}'
+        values: "0x20"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsGenerationDetached",instance="a"}', value: 1 }
+
+  - name: NovaKmsRotationStalled
+    interval: 5m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x900"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x900"
+      - series: 'nova_kms_rotation_pending_generation{job="nova-kms",instance="a"}'
+        values: "1x900"
+      - series: 'nova_kms_rotation_pending_generation{job="nova-kms",instance="b"}'
+        values: "0x900"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 71h
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 73h
+        exp_samples:
+          - { labels: '{alertname="NovaKmsRotationStalled",instance="a"}', value: 1 }
+
+  - name: NovaKmsGenerationsUnreadable
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_contract_unreadable{job="nova-kms",instance="a"}'
+        values: "1x20"
+      - series: 'nova_kms_rotation_contract_unreadable{job="nova-kms",instance="b"}'
+        values: "0x20"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsGenerationsUnreadable",instance="a"}', value: 1 }
+
   - name: NovaKmsNoBackup
     interval: 1m
     input_series:

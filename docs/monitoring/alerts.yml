@@ -392,6 +392,45 @@ groups:
           description: "Without enough shares, all keys are lost if all nodes stop. The custodian runs novakmsctl recovery fetch."
           runbook: docs/operators/runbooks/custodian-unavailable.md
 
+  - name: nova-kms-rotation
+    rules:
+      - alert: NovaKmsGenerationMissing
+        expr: nova_kms_rotation_missing_generation > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} lacks generation {{ $value }} of the master secret"
+          description: "The entry on chain is wrong, or its secret is lost. The node continues with its newest generation."
+          runbook: docs/operators/runbooks/generations.md
+      - alert: NovaKmsGenerationDetached
+        expr: nova_kms_rotation_detached_generation > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Generation {{ $value }} is in use on {{ $labels.instance }}, but cannot be recovered"
+          description: "The chain and the newest shares would not bring it back. If all nodes stop, its keys may be lost."
+          runbook: docs/operators/runbooks/generations.md
+      - alert: NovaKmsRotationStalled
+        expr: nova_kms_rotation_pending_generation > 0
+        for: 3d
+        labels:
+          severity: warning
+        annotations:
+          summary: "Generation {{ $value }} has been pending on {{ $labels.instance }} for three days"
+          description: "Finish or abandon the rotation with novakmsctl rotate."
+          runbook: docs/operators/runbooks/generations.md
+      - alert: NovaKmsGenerationsUnreadable
+        expr: nova_kms_rotation_contract_unreadable > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot read KMSGenerations"
+          description: "The node would not notice a rotation, and a new node cannot start."
+          runbook: docs/operators/runbooks/generations.md
+
   - name: nova-kms-backups
     rules:
       - alert: NovaKmsNoBackup

@@ -37,6 +37,9 @@ static void check_single(struct span data) {
     uint64_t number = 0;
     check_why(abi_decode_wallets(data, wallets, 4, &count, &why), &why);
     ASSERT(count <= 4);
+    struct span items = SPAN_EMPTY;
+    check_why(abi_decode_list(data, 96, 4, &items, &why), &why);
+    ASSERT(items.len % 96 == 0 && items.len / 96 <= 4);
     check_why(abi_decode_word(data, &word, &why), &why);
     check_why(abi_decode_number(data, &number, &why), &why);
 }

@@ -3,6 +3,7 @@
  * message. */
 #include "cluster/message_vote.h"
 #include "fuzz.h"
+#include "rotator/report.h"
 
 #define MEMORY_BYTES_MAX ((size_t)1 << 20)
 
@@ -114,6 +115,23 @@ static void check_vote(struct span bytes, ProtobufCAllocator *allocator, struct 
     }
 }
 
+static void check_report(struct span bytes, ProtobufCAllocator *allocator) {
+    static struct rotation_report report;
+    struct status why = { 0 };
+    const Novakms__V1__GetRotationResponse *in =
+        novakms__v1__get_rotation_response__unpack(allocator, bytes.len, bytes.ptr);
+    if (in == NULL || !rotator_report_in(in, &report, &why)) {
+        ASSERT(in == NULL || why.text[0] != '\0');
+        return;
+    }
+    ASSERT(report.held_count == in->n_held && !report.is_skipped[0]);
+    for (size_t i = 0; i < report.held_count; i++) {
+        const struct rotation_held *held = &report.held[i];
+        ASSERT(held->entry.number >= 1 && held->entry.number <= GENERATION_MAX);
+        ASSERT(rotation_report_holds(&report, held->entry.hash) == held);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (size == 0) {
         return 0;
@@ -121,7 +139,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena;
     arena_init(&arena, MEMORY_BYTES_MAX);
     ProtobufCAllocator allocator = { take, give_back, &arena };
-    if (data[0] >= 0x80) {
+    if (data[0] >= 0xc0) {
+        check_report((struct span){ data + 1, size - 1 }, &allocator);
+    } else if (data[0] >= 0x80) {
         check_vote((struct span){ data + 1, size - 1 }, &allocator, &arena);
     } else if (data[0] % 3 == 0) {
         const Novakms__V1__PullRequest *in =

@@ -235,19 +235,27 @@ RC abi_decode_struct(struct span data, const struct abi_field *fields, size_t fi
 
 /* ---- Lists and single values ---- */
 
+/* Reads the start of a list whose items must fill the rest of the data. */
+static RC read_count(struct reader *r, size_t item_bytes, size_t *count, struct status *why) {
+    struct span word = SPAN_EMPTY;
+    uint64_t said = 0;
+    *why = (struct status){ 0 };
+    TRY(abi_read_offset(r, ABI_WORD_BYTES, "list", why));
+    TRY(abi_read_word(r, "list", why, &word));
+    if (!abi_word_number(word, &said) || said != r->len / item_bytes || r->len % item_bytes != 0) {
+        return abi_refuse(why, "list", "its length is not that of the data");
+    }
+    *count = (size_t)said;
+    return OK;
+}
+
 RC abi_decode_wallets(struct span data, struct wallet *wallets, size_t wallet_count_max,
                       size_t *wallet_count, struct status *why) {
     struct reader r = { data.ptr, data.len };
     struct span word = SPAN_EMPTY;
-    uint64_t count = 0;
-    *why = (struct status){ 0 };
+    size_t count = 0;
     *wallet_count = 0;
-    TRY(abi_read_offset(&r, ABI_WORD_BYTES, "list", why));
-    TRY(abi_read_word(&r, "list", why, &word));
-    if (!abi_word_number(word, &count) || count != r.len / ABI_WORD_BYTES ||
-        r.len % ABI_WORD_BYTES != 0) {
-        return abi_refuse(why, "list", "its length is not that of the data");
-    }
+    TRY(read_count(&r, ABI_WORD_BYTES, &count, why));
     if (count > wallet_count_max) {
         status_set(why, STATUS_OUT_OF_RANGE, "list: must have at most %zu addresses",
                    wallet_count_max);
@@ -261,7 +269,21 @@ RC abi_decode_wallets(struct span data, struct wallet *wallets, size_t wallet_co
         }
         memcpy(wallets[i].bytes, bytes.ptr, WALLET_BYTES);
     }
-    *wallet_count = (size_t)count;
+    *wallet_count = count;
+    return OK;
+}
+
+RC abi_decode_list(struct span data, size_t item_bytes, size_t count_max, struct span *items,
+                   struct status *why) {
+    struct reader r = { data.ptr, data.len };
+    size_t count = 0;
+    *items = SPAN_EMPTY;
+    TRY(read_count(&r, item_bytes, &count, why));
+    if (count > count_max) {
+        status_set(why, STATUS_OUT_OF_RANGE, "list: must have at most %zu items", count_max);
+        return ERR(TOO_BIG);
+    }
+    *items = (struct span){ r.ptr, r.len };
     return OK;
 }
 

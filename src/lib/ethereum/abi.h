@@ -69,6 +69,10 @@ RC abi_decode_struct(struct span data, const struct abi_field *fields, size_t fi
 /* Decodes an address[]. TOO_BIG for more than wallet_count_max addresses. */
 RC abi_decode_wallets(struct span data, struct wallet *wallets, size_t wallet_count_max,
                       size_t *wallet_count, struct status *why);
+/* Decodes an array of static items of item_bytes each, and borrows their concatenation. TOO_BIG for more
+ * than count_max items. */
+RC abi_decode_list(struct span data, size_t item_bytes, size_t count_max, struct span *items,
+                   struct status *why);
 /* Decodes a bytes32. *out is zero on error. */
 RC abi_decode_word(struct span data, struct abi_word *out, struct status *why);
 /* Decodes a uint256. TOO_BIG above 2^64-1. *out is zero on error. */

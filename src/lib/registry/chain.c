@@ -201,9 +201,8 @@ RC chain_read_instance(struct chain *chain, const struct wallet *wallet, struct 
     return OK;
 }
 
-/* Makes one call at the reads' block. *data borrows from reads. */
-static RC read_one(struct chain *chain, struct chain_reads *reads, const struct chain_want *want,
-                   struct span *data, struct status *why) {
+RC chain_read_one(struct chain *chain, struct chain_reads *reads, const struct chain_want *want,
+                  struct span *data, struct status *why) {
     size_t idx = 0;
     TRY(chain_reads_want(reads, want, &idx));
     TRY(chain_reads_make(chain, reads, why));
@@ -218,7 +217,7 @@ static RC read_word(struct chain *chain, enum abi_function function, uint64_t bl
     AUTO(chain_reads_close) struct chain_reads reads = { .block = block };
     const struct chain_want want = { .function = function, .slot_count = 1 };
     struct span data = SPAN_EMPTY;
-    TRY(read_one(chain, &reads, &want, &data, why));
+    TRY(chain_read_one(chain, &reads, &want, &data, why));
     struct rc rc = abi_decode_word(data, out, why);
     return rc.err == E_OK ? OK : chain_refuse(chain, rc, function, why);
 }
@@ -418,7 +417,7 @@ static RC read_app(struct chain *chain, uint64_t app_id, struct registry_app *ou
     struct span data = SPAN_EMPTY;
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
-    TRY(read_one(chain, &reads, &want, &data, why));
+    TRY(chain_read_one(chain, &reads, &want, &data, why));
     struct rc rc = abi_decode_app(data, &app, why);
     if (rc.err == E_OK && app.id != 0 && app.id != app_id) {
         rc = FAIL(why, MALFORMED, "the app has a different id");
@@ -456,7 +455,7 @@ RC registry_chain_measurement(struct registry *registry, uint64_t version_id,
     *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
-    TRY(read_one(chain, &reads, &want, &data, why));
+    TRY(chain_read_one(chain, &reads, &want, &data, why));
     struct rc rc = abi_decode_version(data, &version, why);
     if (rc.err == E_OK && version.id != version_id) {
         rc = FAIL(why, MALFORMED, "the version has a different id");

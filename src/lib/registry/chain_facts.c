@@ -22,7 +22,7 @@ struct chain_want chain_want_app(uint64_t app_id) {
     return (struct chain_want){ ABI_GET_APP, { abi_word_of_number(app_id) }, APP_SLOT_COUNT };
 }
 
-static struct chain_want want_version(uint64_t app_id, uint64_t version_id) {
+struct chain_want chain_want_version(uint64_t app_id, uint64_t version_id) {
     return (struct chain_want){ ABI_GET_VERSION,
                                 { abi_word_of_number(app_id), abi_word_of_number(version_id) },
                                 VERSION_SLOT_COUNT };
@@ -258,7 +258,8 @@ static RC take_all(struct answering *a) {
     TRY(take_instance(a));
     if (a->facts.found) {
         TRY(take_status(a, chain_want_app(instance->app_id), &app_status));
-        TRY(take_status(a, want_version(instance->app_id, instance->version_id), &version_status));
+        TRY(take_status(a, chain_want_version(instance->app_id, instance->version_id),
+                        &version_status));
     }
     a->facts.app_status = (enum auth_app_status)app_status;
     a->facts.version_status = (enum auth_version_status)version_status;

@@ -129,6 +129,9 @@ RC chain_reads_make(struct chain *chain, struct chain_reads *reads, struct statu
  * UNAVAILABLE. */
 RC chain_reads_data(struct chain *chain, const struct chain_reads *reads, size_t idx,
                     struct span *out, struct status *why);
+/* Makes one call at the reads' block. *data borrows from reads. */
+RC chain_read_one(struct chain *chain, struct chain_reads *reads, const struct chain_want *want,
+                  struct span *data, struct status *why);
 
 /* ---- Wallet lookups (chain_facts.c) ---- */
 
@@ -140,6 +143,7 @@ RC chain_answer(struct chain *chain, struct chain_reads *reads, struct registry_
                 bool *is_done);
 
 struct chain_want chain_want_app(uint64_t app_id);
+struct chain_want chain_want_version(uint64_t app_id, uint64_t version_id);
 struct chain_want chain_want_list(struct chain *chain, uint64_t app_id);
 /* Decodes the result of a list call into sorted wallets. Errors are those of chain_reads_data. */
 RC chain_list(struct chain *chain, struct chain_reads *reads, size_t idx, struct status *why);

@@ -134,6 +134,10 @@ static const struct wallet *contract_of(const struct chain *chain, enum abi_func
     case ABI_GET_INSTANCE_BY_WALLET:
     case ABI_GET_ACTIVE_INSTANCES:
         return &chain->cfg.nova_app_registry;
+    case ABI_KMS_REGISTRY:
+    case ABI_COUNT:
+    case ABI_ENTRIES:
+        return &chain->cfg.kms_generations;
     case ABI_MASTER_SECRET_HASH:
     case ABI_SET_MASTER_SECRET_HASH:
     case ABI_IS_OPERATOR:

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The interface of the two registry contracts, NovaAppRegistry and KMSRegistry (contracts/src/):
+/* The interface of the contracts NovaAppRegistry, KMSRegistry and KMSGenerations (contracts/src/):
  * the functions that are called, the structs that they return, and their custom errors. Any thread. */
 #pragma once
 
@@ -17,7 +17,10 @@
     X(IS_OPERATOR, "isOperator", "(address)", 1)                     \
     X(KMS_APP_ID, "kmsAppId", "()", 0)                               \
     X(NOVA_APP_REGISTRY, "novaAppRegistry", "()", 0)                 \
-    X(OWNER, "OWNER", "()", 0)
+    X(OWNER, "OWNER", "()", 0)                                       \
+    X(KMS_REGISTRY, "kmsRegistry", "()", 0)                          \
+    X(COUNT, "count", "()", 0)                                       \
+    X(ENTRIES, "entries", "(uint256)", 1)
 
 #define ABI_FUNCTION_ENUM(id, name, args, arg_count) ABI_##id,
 enum abi_function { ABI_FUNCTION_MAP(ABI_FUNCTION_ENUM) ABI_FUNCTION_COUNT };

@@ -31,7 +31,7 @@ nova_require(NOVA_KMS_ODYN_URL "http://(127\\.0\\.0\\.1|\\[::1\\]|localhost):[0-
 if(NOVA_KMS_PRODUCTION)
   set(build_sources config_production.c start_production.c)
 else()
-  set(build_sources config_development.c dev.c dev_data.c start_development.c)
+  set(build_sources config_development.c dev.c dev_data.c dev_generations.c start_development.c)
 endif()
 if(NOVA_KMS_LEGACY)
   list(APPEND build_sources legacy.c)
@@ -41,8 +41,8 @@ else()
 endif()
 nova_module(app
   SOURCES args.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
-    watch.c ${build_sources}
-  MODULES ${legacy_modules} pages platform http recovery cluster service rpc net registry odyn identity backup keys audit auth bootstrap consensus replica store
+    rotation.c watch.c ${build_sources}
+  MODULES ${legacy_modules} pages platform http rotator recovery cluster service rpc net registry odyn identity backup keys audit auth rotation bootstrap consensus replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 if(NOVA_KMS_PRODUCTION)

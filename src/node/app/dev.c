@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "app/dev_data.h"
+#include "app/dev_generations.h"
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/lock_limit.h"
@@ -45,7 +46,8 @@ struct dev {
     struct identity_keyfile app_key;
     const char *version;
     uint64_t chain_id;
-    struct dev_data *data; /* NULL: the data is not saved. */
+    struct dev_data *data;              /* NULL: the data is not saved. */
+    struct dev_generations generations; /* Its dir is NULL if the master secret is not kept. */
 };
 
 static void path_of(const struct dev *dev, const char *name, char path[static PATH_MAX]) {
@@ -372,7 +374,19 @@ static RC data_begin_cb(void *ctx, uv_loop_t *loop, const struct service_shared 
     ASSERT(uv_timer_init(loop, &dev->watch_timer) == 0);
     dev->watch_timer.data = dev;
     ASSERT(uv_timer_start(&dev->watch_timer, watch_cb, WATCH_MS, WATCH_MS) == 0);
+    memcpy(dev->generations.root, shared->secret_hash, sizeof(dev->generations.root));
+    if (dev->generations.dir != NULL) {
+        TRY(dev_generations_load(&dev->generations, shared->keys, why));
+    }
     return dev->data == NULL ? OK : dev_data_begin(dev->data, loop, shared, why);
+}
+
+static RC generation_cb(void *ctx, const struct generation_entry *entry,
+                        const uint8_t secret[static GENERATION_SECRET_BYTES], struct status *why) {
+    const struct dev *dev = ctx;
+    return dev->generations.dir == NULL
+               ? OK
+               : dev_generations_store(&dev->generations, entry, secret, why);
 }
 
 static RC data_end_cb(void *ctx, struct status *why) {
@@ -397,6 +411,7 @@ static struct service_development describe(const struct dev *dev,
 RC dev_run(struct dev *dev, const struct node_config *config, const char *version,
            struct status *why) {
     dev->version = version;
+    dev->generations.dir = dev->is_dir_given || config->has_master_secret ? dev->dir : NULL;
     struct registry *source = NULL;
     TRY(open_registry(dev, &source, why));
     AUTO(secret_close) struct secret secret = { 0 };
@@ -420,6 +435,7 @@ RC dev_run(struct dev *dev, const struct node_config *config, const char *versio
         .ready_cb = ready_cb,
         .data_begin_cb = data_begin_cb,
         .data_end_cb = dev->data == NULL ? NULL : data_end_cb,
+        .generation_cb = generation_cb,
         .ctx = dev,
     };
     rc = node_run(&cfg, &source, why);

@@ -289,6 +289,7 @@ RC driver_init(struct driver **out, const struct driver_cfg *cfg, struct status 
                                      .registry = cfg->registry,
                                      .keys = cfg->keys,
                                      .recovery = cfg->recovery,
+                                     .rotator = cfg->rotator,
                                      .tx_stuck_ms = driver->bootstrap.cfg.tx_stuck_ms };
     TRY(tasks_init(&driver->tasks, &tasks, why));
     TRY(start_threads(driver));

@@ -16,6 +16,7 @@
 #include "odyn/lease.h"
 #include "pages/pages.h"
 #include "recovery/service.h"
+#include "rotator/service.h"
 #include "rpc/server.h"
 #include "service/backup_service.h"
 #include "service/kms.h"
@@ -54,6 +55,9 @@ struct node {
     struct service_node node_service;
     struct recovery *recovery;
     struct recovery_service recovery_service;
+    struct rotator *rotator;
+    struct rotator_service rotator_service;
+    atomic_bool requires_generations;
     struct backup_service backup_service;
     atomic_bool is_data_held;
     struct registry_service *registry;
@@ -128,6 +132,10 @@ void node_tls_watch(struct node *node, struct tls_config *in_use);
 
 /* Creates node->kv, node->replica and node->consensus. BAD_CONFIG, NOMEM, IO. */
 RC node_make_data(struct node *node);
+/* Creates node->rotator and its service. NOMEM. */
+RC node_make_rotator(struct node *node);
+/* Starts the rotator of a node on chain. BAD_CONFIG, NOMEM. */
+RC node_start_rotator(struct node *node);
 /* Initializes node->backup_service. On chain it calls ask_members(node) when a call waits for the members. */
 void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx));
 /* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */

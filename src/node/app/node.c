@@ -138,6 +138,7 @@ static RC make_parts(struct node *node, struct registry **source) {
     }
     TRY(make_status(node));
     TRY(make_recovery(node));
+    TRY(node_make_rotator(node));
     node_make_backup_service(node, heard_cb);
     TRY(node->cfg->is_on_chain ? node_on_chain_prepare(node) : be_alone(node));
     TRY(legacy_init(node));
@@ -235,6 +236,7 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
         { .service = &node->node_service.service.base, .is_public = true },
         { .service = peer_service_service(worker->peer) },
         { .service = &node->recovery_service.service.base, .is_public = true },
+        { .service = &node->rotator_service.service.base, .is_public = true },
         { .service = &node->backup_service.service.base, .is_public = true },
         { .service = service_kms_key_service(worker->kms) },
         { .service = service_kms_public_service(worker->kms), .is_public = true },
@@ -310,6 +312,7 @@ static RC make_server(struct node *node) {
                                      .server = node->server,
                                      .registry = node->registry,
                                      .recovery = node->recovery,
+                                     .rotator = node->rotator,
                                      .auth_stats = auth_stats_cb,
                                      .ctx = node,
                                      .now_ms = clock_mono_ms };
@@ -439,6 +442,9 @@ static RC start(struct node *node, struct registry **source) {
     TRY(open_loop(node));
     TRY(make_parts(node, source));
     TRY(begin_data(node));
+    if (!node->cfg->is_on_chain) {
+        rotator_use_root(node->rotator, node->shared.secret_hash);
+    }
     TRY(make_server(node));
     node_watch_start(node);
     node_collect_start(node);
@@ -512,6 +518,7 @@ static struct rc close_node(struct node *node) {
     end_data(node);
     http_recent_close(&node->http.status_page);
     backup_service_close(&node->backup_service);
+    rotator_close(&node->rotator);
     recovery_close(&node->recovery);
     service_status_close(&node->status);
     consensus_close(&node->consensus);

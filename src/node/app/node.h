@@ -10,6 +10,7 @@
 
 #include "app/config.h"
 #include "base/status.h"
+#include "crypto/generation.h"
 #include "identity/signer.h"
 #include "registry/registry.h"
 #include "service/status.h"
@@ -51,6 +52,10 @@ struct node_cfg {
     /* Called when the store no longer changes and the loop has ended, also after a failed start.
      * May be NULL. */
     RC (*data_end_cb)(void *ctx, struct status *why);
+    /* Set exactly if the node is not on chain: see rotator_cfg.store_cb. */
+    RC(*generation_cb)
+    (void *ctx, const struct generation_entry *entry,
+     const uint8_t secret[static GENERATION_SECRET_BYTES], struct status *why);
     void *ctx;
 };
 

@@ -84,6 +84,7 @@ static void change_workers(struct node *node, const uint8_t *hash) {
 static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct node *node = ctx;
     struct cluster_secret adopted = *secret;
+    rotator_use_root(node->rotator, secret->hash);
     legacy_adopt(node, &adopted);
     change_workers(node, secret->hash);
     cluster_adopt(node->cluster, &adopted);
@@ -133,10 +134,20 @@ static void answer_cb(void *ctx, const struct share_question *ask,
     }
 }
 
+static uint64_t version_id_cb(void *ctx) {
+    const struct node *node = ctx;
+    return rotator_version_id(node->rotator);
+}
+
 /* ---- On the cluster's thread ---- */
 
 static void cluster_reason_cb(void *ctx, const char *reason) {
     node_set_readiness(ctx, READINESS_CHECK_REPLICA, reason);
+}
+
+static void report_cb(void *ctx, const struct cluster_report *report) {
+    const struct node *node = ctx;
+    rotator_take_report(node->rotator, report);
 }
 
 /* ---- On the controlling thread ---- */
@@ -216,12 +227,14 @@ RC node_on_chain_prepare(struct node *node) {
         .members_ttl_ms = config->peer_cache_ttl_s * 1000,
         .fetch_timeout_ms = 2 * (uint32_t)config->helios_rpc_timeout_ms + FETCH_MARGIN_MS,
         .reason_cb = cluster_reason_cb,
+        .report_cb = report_cb,
         .ctx = node,
     };
     const struct share_cfg share = {
         .chain = config_chain(config, node->cfg->chain_stop),
         .odyn_url = config->odyn_url,
         .keys = node->keys,
+        .version_id = version_id_cb,
         .answer = answer_cb,
         .ctx = node,
     };
@@ -237,6 +250,7 @@ RC node_on_chain_start(struct node *node) {
         .registry = node->registry,
         .keys = node->keys,
         .recovery = node->recovery,
+        .rotator = node->rotator,
         .reason_cb = reason_cb,
         .wallet_cb = wallet_cb,
         .url_cb = url_cb,
@@ -254,6 +268,7 @@ RC node_on_chain_start(struct node *node) {
             "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
             "backup can be restored; see docs/operators/deployment.md\"");
     }
+    TRY(node_start_rotator(node));
     TRY(legacy_start(node, &cfg.peers));
     return driver_init(&node->driver, &cfg, node->why);
 }
@@ -267,6 +282,7 @@ void node_on_chain_stop(struct node *node) {
         cluster_cancel(node->cluster);
     }
     legacy_cancel(node);
+    rotator_stop(node->rotator);
     driver_close(&node->driver);
     legacy_join(node);
 }

@@ -254,6 +254,9 @@ static RC do_hash(struct tasks *tasks, struct bootstrap_hashes *out) {
     struct chain_secret_hash hash;
     TRY(chain_read_secret_hash(tasks->chain, &hash, &tasks->why));
     read_owner(tasks);
+    if (tasks->cfg.rotator != NULL) {
+        TRY(rotator_confirm_root(tasks->cfg.rotator, hash.confirmed, &tasks->why));
+    }
     memcpy(out->latest.bytes, hash.latest, sizeof(out->latest.bytes));
     memcpy(out->confirmed.bytes, hash.confirmed, sizeof(out->confirmed.bytes));
     out->as_of_mono_ms = hash.as_of_mono_ms;

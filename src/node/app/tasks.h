@@ -10,6 +10,7 @@
 #include "keys/ring.h"
 #include "recovery/recovery.h"
 #include "registry/service.h"
+#include "rotator/rotator.h"
 
 struct tasks; /* Opaque. */
 
@@ -18,7 +19,8 @@ struct tasks_cfg {
     const struct cluster_questions *peers;
     struct registry_service *registry; /* Supplies the other members. */
     struct keys_ring *keys;            /* Receives the secrets that this node generates. */
-    struct recovery *recovery;         /* As in struct driver_cfg. */
+    struct recovery *recovery;         /* This and the next are as in struct driver_cfg. */
+    struct rotator *rotator;
     uint64_t tx_stuck_ms;
 };
 

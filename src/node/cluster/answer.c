@@ -33,6 +33,22 @@ bool peer_pass(const struct peer_service *peer, struct rpc_call *call) {
     return why.code == STATUS_OK;
 }
 
+bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender) {
+    return wallet_equal(&sender->kms_generations, &peer->cfg.shared->kms_generations);
+}
+
+bool peer_pass_contract(const struct peer_service *peer, struct rpc_call *call,
+                        const struct replica_state *sender) {
+    const atomic_bool *is_required = peer->cfg.shared->requires_generations;
+    if (is_required == NULL || !atomic_load(is_required) || peer_has_contract(peer, sender)) {
+        return true;
+    }
+    struct status why;
+    status_set(&why, STATUS_PERMISSION_DENIED, PEER_LACKS_CONTRACT);
+    rpc_call_fail(call, &why, NULL);
+    return false;
+}
+
 /* ---- Lifecycle ---- */
 
 static RC init_limiter(struct peer_service *peer) {

@@ -36,6 +36,7 @@ struct share_question {
     struct wallet wallet;
     uint8_t wanted_hash[REPLICA_HASH_BYTES];
     uint8_t nonce[PEER_NONCE_BYTES];
+    bool has_contract; /* The member has this node's KMSGenerations contract. */
 };
 
 struct share_answer {

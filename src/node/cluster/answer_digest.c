@@ -119,6 +119,9 @@ void peer_get_digest(Novakms__V1__PeerService_Service *service,
         rpc_call_fail(call, &why, NULL);
         return;
     }
+    if (!peer_pass_contract(peer, call, &asker)) {
+        return;
+    }
     Novakms__V1__GetDigestResponse out = NOVAKMS__V1__GET_DIGEST_RESPONSE__INIT;
     struct rc rc = gather(peer, arena, in->after_app_id, &digests);
     if (rc.err == E_AGAIN) {

@@ -26,6 +26,11 @@ struct peer_service {
 
 /* Returns true if the caller may use PeerService. Otherwise fails the call. */
 bool peer_pass(const struct peer_service *peer, struct rpc_call *call);
+/* Returns true if the request's sender has this node's KMSGenerations contract. */
+bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender);
+/* Returns true unless a rotated cluster must refuse the sender. Otherwise fails the call. */
+bool peer_pass_contract(const struct peer_service *peer, struct rpc_call *call,
+                        const struct replica_state *sender);
 void peer_fail_nomem(struct rpc_call *call);
 
 /* The methods. */

@@ -289,6 +289,9 @@ static bool look(struct pull *pull) {
 
 static void decide(struct pull *pull) {
     const struct peer_service *peer = pull->peer;
+    if (!peer_pass_contract(peer, pull->call, &pull->request.state)) { /* Also after a wait. */
+        return;
+    }
     bool is_first = !pull->is_again;
     bool is_done = look(pull);
     /* Signal only now, because the cluster thread needs the lock that reading the page held. */

@@ -19,10 +19,10 @@ static void ended_cb(void *ctx) {
 }
 
 static bool check(struct peer_service *peer, const struct wallet *wallet,
-                  const Novakms__V1__FetchMasterSecretRequest *in, struct status *why) {
-    struct replica_state state;
+                  const Novakms__V1__FetchMasterSecretRequest *in, struct replica_state *state,
+                  struct status *why) {
     uint32_t retry_after_ms = 0;
-    if (!peer_state_in(in->state, &state, why)) {
+    if (!peer_state_in(in->state, state, why)) {
         return false;
     }
     if (in->wanted_hash.len != REPLICA_HASH_BYTES) {
@@ -50,11 +50,13 @@ static bool check(struct peer_service *peer, const struct wallet *wallet,
 }
 
 static bool start(struct peer_service *peer, struct share_wait *wait,
-                  const Novakms__V1__FetchMasterSecretRequest *in) {
+                  const Novakms__V1__FetchMasterSecretRequest *in,
+                  const struct replica_state *state) {
     const struct service_caller *caller = rpc_call_context(wait->call);
     struct share_question ask = { .worker_idx = peer->cfg.worker.idx,
                                   .id = wait->id,
-                                  .wallet = caller->wallet };
+                                  .wallet = caller->wallet,
+                                  .has_contract = peer_has_contract(peer, state) };
     memcpy(ask.wanted_hash, in->wanted_hash.data, sizeof(ask.wanted_hash));
     memcpy(wait->wanted_hash, in->wanted_hash.data, sizeof(wait->wanted_hash));
     memcpy(ask.nonce, in->nonce.data, sizeof(ask.nonce));
@@ -71,8 +73,12 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
     }
     const struct service_caller *caller = rpc_call_context(call);
     struct status why = { 0 };
-    if (!check(peer, &caller->wallet, in, &why)) {
+    struct replica_state state;
+    if (!check(peer, &caller->wallet, in, &state, &why)) {
         rpc_call_fail(call, &why, NULL);
+        return;
+    }
+    if (!peer_pass_contract(peer, call, &state)) {
         return;
     }
     struct share_wait *wait = arena_take(rpc_call_arena(call), sizeof(*wait));
@@ -85,7 +91,7 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
                                  .call = call,
                                  .closure = (ProtobufCClosure)closure,
                                  .id = ++peer->last_share_id };
-    if (!start(peer, wait, in)) {
+    if (!start(peer, wait, in, &state)) {
         status_set(&why, STATUS_RESOURCE_EXHAUSTED,
                    "too many requests for the master secret are already waiting; try again");
         rpc_call_fail(call, &why, NULL);

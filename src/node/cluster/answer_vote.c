@@ -33,6 +33,9 @@ void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__Vot
         rpc_call_fail(call, &why, NULL);
         return;
     }
+    if (!peer_pass_contract(peer, call, &incoming.request.state)) {
+        return;
+    }
     struct consensus_response response;
     Novakms__V1__VoteResponse out = NOVAKMS__V1__VOTE_RESPONSE__INIT;
     if (serve(peer, &incoming, arena, &response).err != E_OK ||

@@ -62,7 +62,8 @@ static void on_status(const Novakms__V1__GetStatusResponse *answer, void *closur
     const struct call *call = closure_data;
     struct asking *asking = call->asking;
     struct holding holding = { 0 };
-    if (answer != NULL && answer->master_secret_hash.len == BOOTSTRAP_HASH_BYTES) {
+    if (answer != NULL && cluster_note_contract(call->peer, answer->generations_contract) &&
+        answer->master_secret_hash.len == BOOTSTRAP_HASH_BYTES) {
         note_hash(asking, answer->master_secret_hash, false, &holding);
         note_hash(asking, answer->next_secret_hash, false, &holding);
         for (size_t i = 0; i < answer->n_former_secret_hashes; i++) {

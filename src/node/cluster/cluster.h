@@ -7,6 +7,8 @@
  * Any thread may call these functions, except that one thread calls _init and _close. */
 #pragma once
 
+#include <novakms/v1/rotation.pb-c.h>
+
 #include "cluster/questions.h"
 #include "keys/ring.h"
 #include "net/proxy.h"
@@ -14,6 +16,14 @@
 #include "service/kms_methods.h"
 
 struct cluster; /* Opaque. */
+struct odyn_lease;
+
+/* The result of polling one member's generations. */
+struct cluster_report {
+    struct wallet wallet;
+    const Novakms__V1__GetRotationResponse *response; /* Unchecked. NULL if there is none. */
+    bool is_trusted;                                  /* Replication may use the member. */
+};
 
 struct cluster_cfg {
     const struct service_shared *shared; /* This and `proxy` are borrowed until close. */
@@ -27,6 +37,8 @@ struct cluster_cfg {
      * behind. NULL means that it may serve. Called on the cluster's thread whenever this
      * changes. */
     void (*reason_cb)(void *ctx, const char *reason);
+    /* Called on the cluster's thread for cluster_poll_generations. Borrows the report. */
+    void (*report_cb)(void *ctx, const struct cluster_report *report);
     void *ctx;
 };
 
@@ -71,6 +83,21 @@ void cluster_clocks(struct cluster *cluster, struct cluster_clocks *out);
 /* Returns the requests that a starting node makes to the members, for the driver's worker thread.
  * Borrowed until close. */
 const struct cluster_questions *cluster_peers(const struct cluster *cluster);
+
+/* Asks each member that has this node's KMSGenerations contract for its generations, unless the previous
+ * request is still open. Waits for the cluster's thread, but not for the responses. */
+void cluster_poll_generations(struct cluster *cluster);
+/* A request for the secret of a later generation. */
+struct cluster_generation {
+    const struct auth_instance *member;
+    const uint8_t *hash;     /* KEYS_HASH_BYTES. */
+    struct odyn_lease *odyn; /* The calling thread's; it decrypts the response. */
+    uint8_t *secret;         /* Receives KDF_MASTER_BYTES with that hash, which the caller wipes. */
+};
+/* Fetches the secret from the member, and does not add it to the key ring. Blocks for fetch_timeout_ms and a
+ * call of Odyn at most. UNAVAILABLE, MALFORMED, BAD_AUTH, CLOSED, NOMEM; most set *why. */
+RC cluster_fetch_generation(struct cluster *cluster, const struct cluster_generation *wanted,
+                            struct status *why);
 
 /* Counts this node's fetches of the master secret, for /metrics and /status. */
 struct cluster_stats {

@@ -23,6 +23,7 @@ struct fetching {
     const struct auth_instance *member;
     struct peer *peer;
     const struct bootstrap_hash *wanted;
+    const struct cluster_generation *generation; /* NULL: the secret is a generation 0. */
     uint8_t nonce[PEER_NONCE_BYTES];
     struct wallet self;
     struct rc rc; /* The result. */
@@ -67,7 +68,13 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
         finish(f, ERR(MALFORMED), "its response has fields of the wrong size");
         return;
     }
-    note_giver(f, answer);
+    if (!cluster_note_state(f->peer, answer->state)) {
+        finish(f, ERR(DENIED), PEER_LACKS_CONTRACT);
+        return;
+    }
+    if (f->generation == NULL) {
+        note_giver(f, answer);
+    }
     memcpy(f->sealed.nonce, answer->seal_nonce.data, sizeof(f->sealed.nonce));
     memcpy(f->sealed.bytes, answer->sealed.data, answer->sealed.len);
     f->sealed.len = answer->sealed.len;
@@ -108,7 +115,7 @@ static void start(struct cluster *c, struct cluster_job *job) {
     arena_reset(&c->out);
 }
 
-/* ---- On the driver's worker thread ---- */
+/* ---- On the fetching thread ---- */
 
 static RC refuse(struct fetching *f, const char *text) {
     return FAIL(&f->why, BAD_AUTH, "%s", text);
@@ -151,6 +158,10 @@ static RC check_text(struct fetching *f, struct span text) {
     if (!span_equal((struct span){ hash, sizeof(hash) }, wanted)) {
         return refuse(f, "the secret in its envelope has another hash");
     }
+    if (f->generation != NULL) {
+        memcpy(f->generation->secret, bytes.ptr, KDF_MASTER_BYTES);
+        return OK;
+    }
     take_hold(f);
     keys_ring_add(f->cluster->cfg.shared->keys, bytes.ptr, hash);
     return OK;
@@ -170,7 +181,7 @@ static RC decrypt(struct fetching *f, struct odyn *odyn) {
 }
 
 static RC open_answer(struct fetching *f) {
-    struct odyn_lease *odyn = &f->cluster->odyn;
+    struct odyn_lease *odyn = f->generation != NULL ? f->generation->odyn : &f->cluster->odyn;
     TRY(odyn_lease_open(odyn, &f->why));
     struct rc rc = decrypt(f, odyn->client);
     odyn_lease_end(odyn);
@@ -255,6 +266,22 @@ RC cluster_fetch(void *ctx, const struct registry_members *members,
     f->cluster = ctx;
     f->wanted = wanted;
     struct rc rc = fetch_any(f, members, why);
+    free(f);
+    return rc;
+}
+
+RC cluster_fetch_generation(struct cluster *cluster, const struct cluster_generation *wanted,
+                            struct status *why) {
+    struct bootstrap_hash hash;
+    struct fetching *f = calloc(1, sizeof(*f));
+    ENSURE(f != NULL, NOMEM);
+    memcpy(hash.bytes, wanted->hash, sizeof(hash.bytes));
+    f->cluster = cluster;
+    f->member = wanted->member;
+    f->wanted = &hash;
+    f->generation = wanted;
+    struct rc rc = fetch_one(f);
+    *why = f->why;
     free(f);
     return rc;
 }

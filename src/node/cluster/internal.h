@@ -28,6 +28,8 @@ struct peer {
     const char *why;                   /* Why no connection is possible, or NULL. */
     struct service_clock_witness date; /* Its wall clock at its last response; zero if none. */
     bool is_listed;
+    bool has_contract;      /* Its last response named this node's KMSGenerations contract. */
+    bool is_polled;         /* A request of cluster_poll_generations is open. */
     uint64_t kept_until_ms; /* An unlisted peer that was used recently is kept until then. */
 };
 
@@ -137,6 +139,18 @@ void cluster_pull(struct cluster *c, const struct replica_todo *todo);
 void cluster_pull_failed(struct cluster *c, uint32_t ticket, bool is_starting, const char *reason);
 /* Returns why no call can be made to the peer now, or NULL. Accepts NULL. */
 const char *cluster_unreachable(const struct cluster *c, const struct peer *peer);
+
+/* ---- generations.c ---- */
+
+/* Returns why a rotated cluster exchanges nothing with the peer, or NULL. */
+const char *cluster_excluded(const struct cluster *c, const struct peer *peer);
+/* Record the KMSGenerations contract that a response names. Return false if the response must be ignored.
+ * state may be NULL. */
+bool cluster_note_contract(struct peer *peer, ProtobufCBinaryData contract);
+bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state);
+/* Asks a peer that has a channel for its contract, and then sends or fails the pull. Returns false if memory
+ * is out. */
+bool cluster_probe(struct peer *peer, const struct replica_todo *todo);
 
 /* ---- vote.c ---- */
 

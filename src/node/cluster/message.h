@@ -14,6 +14,11 @@
 #define PEER_NONCE_BYTES 32
 #define PEER_DIGEST_BYTES 16
 
+/* Why a rotated cluster exchanges nothing with a member. */
+#define PEER_LACKS_CONTRACT                                                            \
+    "the master secret was rotated, so every member needs a build with the cluster's " \
+    "KMSGenerations contract"
+
 /* The size limit of a page, as the change log counts it. A larger record is sent alone. */
 #define PEER_PAGE_BYTES_MAX (1u << 20)
 /* The frame limit between members: the largest possible record plus two full version vectors. */

@@ -57,10 +57,15 @@ static bool says_starting(const struct rpc_outcome *outcome) {
 static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data) {
     struct op *op = closure_data;
     struct cluster *c = op->cluster;
-    if (answer != NULL) {
+    if (answer != NULL && cluster_note_state(op->peer, answer->state)) {
         cluster_take_page(op->peer, op->ticket, answer);
+    } else if (answer != NULL) {
+        cluster_pull_failed(c, op->ticket, false, PEER_LACKS_CONTRACT);
     } else {
         const struct rpc_outcome *outcome = rpc_channel_outcome(op->peer->channel);
+        if (outcome->executed != RPC_ANSWERED && outcome->status.code != STATUS_CANCELLED) {
+            op->peer->has_contract = false; /* Another build may respond next. */
+        }
         cluster_pull_failed(c, op->ticket, says_starting(outcome), outcome->status.text);
     }
     free(op);
@@ -101,7 +106,7 @@ const char *cluster_unreachable(const struct cluster *c, const struct peer *peer
     if (clock_mono_ms() > c->members_at_ms + ttl_ms) {
         return "the list of members is older than PEER_CACHE_TTL_SECONDS";
     }
-    return NULL;
+    return cluster_excluded(c, peer);
 }
 
 /* Records the start of a snapshot. */
@@ -140,6 +145,10 @@ static RC send_pull(struct cluster *c, struct peer *peer, uint32_t ticket) {
 
 void cluster_pull(struct cluster *c, const struct replica_todo *todo) {
     struct peer *peer = cluster_find(c, &todo->wallet);
+    if (peer != NULL && peer->channel != NULL && cluster_excluded(c, peer) != NULL &&
+        cluster_probe(peer, todo)) {
+        return;
+    }
     const char *why = cluster_unreachable(c, peer);
     if (why != NULL) {
         cluster_pull_failed(c, todo->ticket, false, why);
@@ -181,7 +190,7 @@ static void take_digests(struct cluster *c, uint32_t ticket,
 static void on_digest(const Novakms__V1__GetDigestResponse *answer, void *closure_data) {
     struct op *op = closure_data;
     struct cluster *c = op->cluster;
-    if (answer != NULL) {
+    if (answer != NULL && cluster_note_state(op->peer, answer->state)) {
         take_digests(c, op->ticket, answer);
         arena_reset(&c->in);
     } else {

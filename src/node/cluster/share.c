@@ -9,6 +9,7 @@
 #include "base/auth_rules.h"
 #include "base/log.h"
 #include "cluster/secret_text.h"
+#include "keys/generations.h"
 #include "odyn/lease.h"
 #include "registry/chain.h"
 
@@ -23,6 +24,12 @@ struct share {
     struct share_question queue[SHARE_QUEUE_COUNT_MAX]; /* Oldest first. */
     size_t queue_count;
     struct share_stats stats;
+};
+
+/* The requester, according to the registry. */
+struct receiver {
+    struct envelope_public key;
+    uint64_t version_id;
 };
 
 /* ---- Authorization ---- */
@@ -43,8 +50,8 @@ static bool may_receive(const struct share *share, const struct auth_facts *fact
 /* Reads the registry at the chain's head for each request, so that a member that was just removed
  * gets nothing. The registration must also be some blocks old, so that a reorganization cannot undo
  * it. */
-static bool judge(struct share *share, const struct share_question *ask,
-                  struct envelope_public *receiver, struct share_answer *answer) {
+static bool judge(struct share *share, const struct share_question *ask, struct receiver *receiver,
+                  struct share_answer *answer) {
     struct status why;
     struct auth_facts facts = { 0 };
     bool is_confirmed = false;
@@ -64,11 +71,26 @@ static bool judge(struct share *share, const struct share_question *ask,
         return false;
     }
     const struct span key = { facts.instance.tee_pubkey, facts.instance.tee_pubkey_len };
-    if (envelope_public_parse(key, receiver).err != E_OK) {
+    receiver->version_id = facts.instance.version_id;
+    if (envelope_public_parse(key, &receiver->key).err != E_OK) {
         refuse(answer, STATUS_FAILED_PRECONDITION, "the registered teePubkey is not a P-384 key");
         return false;
     }
     return true;
+}
+
+/* Returns why the requester may not have a later generation, or NULL. Another version may list a custodian
+ * whom the rotation is meant to remove. */
+static const char *generation_fault(const struct share *share, const struct share_question *ask,
+                                    const struct receiver *receiver,
+                                    const struct rotation_held *held) {
+    if (!ask->has_contract) {
+        return "a generation goes only to a build with the cluster's KMSGenerations contract";
+    }
+    if (!held->is_used && receiver->version_id != share->cfg.version_id(share->cfg.ctx)) {
+        return "a generation that is not in use yet goes only to members of this node's version";
+    }
+    return NULL;
 }
 
 /* ---- Encryption ---- */
@@ -88,14 +110,22 @@ static RC seal_text(struct share *share, struct span text, const struct envelope
 }
 
 static RC seal(struct share *share, const struct share_question *ask,
-               const struct envelope_public *receiver, struct share_answer *answer) {
+               const struct receiver *receiver, struct share_answer *answer) {
     AUTO(secret_close) struct secret memory = { 0 };
     struct secret_text said = { .to = ask->wallet };
     TRY(secret_init(&memory, KDF_MASTER_BYTES + SECRET_TEXT_BYTES));
     uint8_t *text = memory.ptr + KDF_MASTER_BYTES;
-    if (!keys_ring_copy(share->cfg.keys, ask->wanted_hash, memory.ptr)) {
+    struct rotation_held held;
+    if (!keys_generation_copy(share->cfg.keys, ask->wanted_hash, memory.ptr, &held) ||
+        held.is_provisional) {
         refuse(answer, STATUS_FAILED_PRECONDITION,
                "this node does not hold the master secret with that hash");
+        return ERR(NOT_FOUND);
+    }
+    const char *fault =
+        held.entry.number == 0 ? NULL : generation_fault(share, ask, receiver, &held);
+    if (fault != NULL) {
+        refuse(answer, STATUS_PERMISSION_DENIED, fault);
         return ERR(NOT_FOUND);
     }
     TRY(odyn_address(share->odyn.client, &said.from, &answer->why));
@@ -103,12 +133,12 @@ static RC seal(struct share *share, const struct share_question *ask,
     memcpy(said.nonce, ask->nonce, sizeof(said.nonce));
     secret_text_write(memory.ptr, &said, text);
     const struct span plain = { text, SECRET_TEXT_BYTES };
-    return seal_text(share, plain, receiver, answer);
+    return seal_text(share, plain, &receiver->key, answer);
 }
 
 static void settle(struct share *share, const struct share_question *ask,
                    struct share_answer *answer) {
-    struct envelope_public receiver;
+    struct receiver receiver = { 0 };
     if (!judge(share, ask, &receiver, answer)) {
         return;
     }

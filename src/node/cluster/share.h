@@ -14,7 +14,11 @@ struct share; /* Opaque. */
 struct share_cfg {
     struct registry_chain_cfg chain; /* Its pointers and odyn_url are borrowed until close. */
     const char *odyn_url;
-    struct keys_ring *keys; /* Any secret in the ring may be sent to a member. */
+    /* Any generation 0 in the ring may be sent to a member. Later generations go only to members with the
+     * same KMSGenerations contract and, until they are in use, the same version. */
+    struct keys_ring *keys;
+    /* Returns this node's version in the registry, or 0. Runs on this module's thread. */
+    uint64_t (*version_id)(void *ctx);
     /* Passes a copy of the result to the requesting worker. Runs on this module's thread. */
     void (*answer)(void *ctx, const struct share_question *ask, const struct share_answer *answer);
     void *ctx;

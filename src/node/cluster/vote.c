@@ -39,8 +39,9 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
     const struct peer_vote_check check = { c->scratch_bytes, is_genuine_cb, c };
     struct consensus_response response;
     struct status why;
-    bool is_good = in != NULL && peer_vote_response_in(in, &check, &c->in, &response, &why);
-    if (in != NULL && !is_good) {
+    bool has_response = in != NULL && cluster_note_state(call->peer, in->state);
+    bool is_good = has_response && peer_vote_response_in(in, &check, &c->in, &response, &why);
+    if (has_response && !is_good) {
         LOG_LIMITED(WARN, "replication.vote", "url=%s reason=\"%s\"", call->peer->url, why.text);
     }
     take_response(c, call->ticket, is_good ? &response : NULL);

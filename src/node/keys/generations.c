@@ -116,3 +116,19 @@ bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS
     }
     return *number != 0 || generation_hash_equal(hash, root);
 }
+
+bool keys_generation_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                          uint8_t out[static KDF_MASTER_BYTES], struct rotation_held *held) {
+    *held = (struct rotation_held){ 0 };
+    (void)pthread_mutex_lock(&ring->rotation_mutex);
+    for (size_t i = 0; i < atomic_load(&ring->root_count); i++) {
+        const struct rotation_held *found =
+            rotation_report_holds(&ring->roots[i].rotation->own, hash);
+        if (found != NULL) {
+            *held = *found;
+        }
+    }
+    const bool has = keys_ring_copy(ring, hash, out);
+    (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    return has;
+}

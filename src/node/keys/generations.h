@@ -17,6 +17,10 @@ bool keys_generation_hash(struct keys_ring *ring, const uint8_t root[static KEYS
 /* Writes the number of the generation in use that has this hash, or returns false. */
 bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
                           const uint8_t hash[static KEYS_HASH_BYTES], uint32_t *number);
+/* Like keys_ring_copy. Also describes the secret in *held, whose number is 0 unless it is a later generation
+ * of any root. */
+bool keys_generation_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                          uint8_t out[static KDF_MASTER_BYTES], struct rotation_held *held);
 
 /* Locks the state of that root's generations, and returns it, borrowed until keys_rotation_unlock. The first
  * call for a root creates the state, so pass only a hash that has been confirmed on chain. Returns NULL,

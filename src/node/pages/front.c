@@ -11,6 +11,7 @@
 #include "http/head.h"
 #include "pages/custody.h"
 #include "pages/front_style.h"
+#include "pages/generations.h"
 #include "pages/html.h"
 #include "pages/tee_key.h"
 
@@ -343,6 +344,9 @@ static void write_node(struct page *page) {
     (void)snprintf(line, sizeof(line), "<code>%s</code>", wallet_format(&now->wallet, text));
     write_about(page, "Wallet", line);
     write_signers(page);
+    if (front->rotation.newest != 0) {
+        write_about(page, "Newest generation", html_count(page->arena, front->rotation.newest));
+    }
     write_about(page, "Version", ESCAPE(page, front->cfg->version));
     write_about(page, "Running for", html_duration(page->arena, now->uptime_ms));
     if (now->tls_not_after_unix_s != 0) {
@@ -418,6 +422,7 @@ void http_front_write(const struct http_front *front, struct arena *arena, struc
     write_start(&page);
     const struct auth_instance *collector = instance_of(front, &front->recovery->collector);
     http_write_recovery_notice(front, collector == NULL ? "" : collector->url, arena, out);
+    http_write_rotation_notice(&front->rotation, arena, out);
     write_facts(&page);
     write_members(&page);
     write_silent(&page);

@@ -9,6 +9,7 @@
 #include "pages/replication.h"
 #include "recovery/recovery.h"
 #include "registry/registry.h"
+#include "rotator/rotator.h"
 #include "service/status.h"
 
 /* The page's data. All pointers are borrowed during the call. */
@@ -22,6 +23,7 @@ struct http_front {
     uint64_t now_ms;                /* Monotonic. */
     uint64_t store_bytes_max;
     struct service_last_backup last_backup;
+    struct rotator_view rotation;
     const struct auth_instance *instances; /* The members, from the registry. */
     size_t instance_count;
     const struct http_member *others; /* The other members, from replication. */

@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "pages/backups.h"
 #include "pages/custody.h"
+#include "pages/generations.h"
 #include "pages/replication.h"
 #include "pages/samples.h"
 #include "pages/tee_key.h"
@@ -223,6 +224,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     write_store(node, now, body);
     write_server(node, body);
     write_auth(node, body);
+    http_write_rotation(node->rotator, body);
     http_write_tee_key(&now->tee_key, body);
     if (node->legacy_metrics != NULL) {
         node->legacy_metrics(node->ctx, body);

@@ -13,6 +13,7 @@
 #include "pages/custody.h"
 #include "pages/discovery.h"
 #include "pages/front.h"
+#include "pages/generations.h"
 #include "pages/metrics.h"
 #include "pages/replication.h"
 #include "pages/tee_key.h"
@@ -126,13 +127,14 @@ static void write_status(const struct http_node *node, const struct service_snap
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
     json_t *legacy = node->legacy_status == NULL ? json_null() : node->legacy_status(node->ctx);
-    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o}", "status",
+    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "status",
                                 now->serving ? "healthy" : "unavailable", "reason", now->why.text,
                                 "version", cfg->version, "uptime_seconds",
                                 (json_int_t)(now->uptime_ms / 1000), "node", node_object(node, now),
                                 "cluster", http_cluster_object(node, now), "data_store",
                                 data_store_object(now), "recovery", http_recovery_object(&recovery),
-                                "takeover", legacy, "tee_key", http_tee_key_object(&now->tee_key)));
+                                "rotation", http_rotation_object(node->rotator), "takeover", legacy,
+                                "tee_key", http_tee_key_object(&now->tee_key)));
 }
 
 /* ---- Routes ---- */
@@ -250,6 +252,7 @@ static void handle_front(void *ctx, struct http_exchange *x) {
                                 .last_backup = http_last_backup(node->shared, &now),
                                 .silent_count = http_silent_read(node, stop),
                                 .silent_stop = stop };
+    rotator_view(node->rotator, &front.rotation);
     if (read_cluster(node, http_exchange_arena(x), &front)) {
         http_front_write(&front, http_exchange_arena(x), &body);
     } else {

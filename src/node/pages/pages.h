@@ -11,6 +11,7 @@
 #include "pages/recent.h"
 #include "recovery/recovery.h"
 #include "registry/service.h"
+#include "rotator/rotator.h"
 #include "rpc/server.h"
 #include "service/kms_methods.h"
 #include "service/status.h"
@@ -33,6 +34,7 @@ struct http_node {
     const struct rpc_server *server;
     struct registry_service *registry;
     struct recovery *recovery;
+    struct rotator *rotator;
     /* Sums the statistics of all workers. */
     void (*auth_stats)(void *ctx, struct auth_view_stats *out);
     void (*secret_stats)(void *ctx, struct http_secret_stats *out);

@@ -106,6 +106,7 @@ struct site {
     struct service_shared shared;
     struct service_status *status;
     struct recovery *recovery;
+    struct rotator *rotator;
     struct http_node node;
     struct http_site routes;
     struct net_budget budget;
@@ -187,7 +188,12 @@ static void open_site(struct site *site) {
         .status = site->status,
     };
     assert_ok(recovery_init(&site->recovery, &recovery));
+    const struct rotator_cfg rotator = { .shared = &site->shared,
+                                         .status = site->status,
+                                         .recovery = site->recovery };
+    assert_ok(rotator_init(&site->rotator, &rotator));
     site->node = (struct http_node){ .status = site->status,
+                                     .rotator = site->rotator,
                                      .recovery = site->recovery,
                                      .shared = &site->shared,
                                      .auth_stats = auth_stats,
@@ -208,6 +214,7 @@ static void close_site(struct site *site) {
     http_close(&site->http);
     http_recent_close(&site->node.status_page);
     http_text_close(&site->answer);
+    rotator_close(&site->rotator);
     recovery_close(&site->recovery);
     recovery_close(&site->recovery);
     service_status_close(&site->status);

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the KMSGenerations contract and the KMS app's versions (chain_generations.h). */
+#include "registry/chain_generations.h"
+
+#include "registry/chain_internal.h"
+
+#define ENTRY_WORD_COUNT 3u
+#define ENTRY_BYTES ((size_t)ENTRY_WORD_COUNT * ABI_WORD_BYTES)
+/* The most versions that one call reads. */
+#define VERSION_COUNT_MAX 512u
+
+/* ---- Entries ---- */
+
+static RC check_registry(struct chain *chain, const struct chain_reads *reads, size_t idx,
+                         struct status *why) {
+    const struct abi_word own = abi_word_of_wallet(&chain->cfg.kms_registry);
+    struct span data = SPAN_EMPTY;
+    struct abi_word word;
+    TRY(chain_reads_data(chain, reads, idx, &data, why));
+    struct rc rc = abi_decode_word(data, &word, why);
+    if (rc.err != E_OK) {
+        return chain_refuse(chain, rc, ABI_KMS_REGISTRY, why);
+    }
+    if (span_equal(data, (struct span){ own.bytes, sizeof(own.bytes) })) {
+        return OK;
+    }
+    struct wallet other;
+    char other_text[WALLET_TEXT_BYTES];
+    char own_text[WALLET_TEXT_BYTES];
+    memcpy(other.bytes, word.bytes + sizeof(word.bytes) - WALLET_BYTES, WALLET_BYTES);
+    return FAIL(why, MALFORMED, "it belongs to KMSRegistry %s, but this node uses %s",
+                wallet_format(&other, other_text),
+                wallet_format(&chain->cfg.kms_registry, own_text));
+}
+
+/* An entry keeps its age only while it and all entries before it are unchanged. */
+static void observe(struct chain_generations *seen, struct span entries, uint64_t head) {
+    const size_t count = entries.len / ENTRY_BYTES;
+    size_t same_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const uint8_t *at = entries.ptr + i * ENTRY_BYTES;
+        struct generation_entry entry = { .number = (uint32_t)i + 1 };
+        memcpy(entry.hash, at, ABI_WORD_BYTES);
+        memcpy(entry.parent_hash, at + ABI_WORD_BYTES, ABI_WORD_BYTES);
+        memcpy(entry.encrypted_parent, at + ENTRY_BYTES - ABI_WORD_BYTES, ABI_WORD_BYTES);
+        const bool is_same = same_count == i && i < seen->latest.count &&
+                             generation_entry_equal(&seen->latest.at[i], &entry);
+        same_count += is_same ? 1 : 0;
+        if (!is_same || head < seen->since_block[i]) {
+            seen->since_block[i] = head;
+        }
+        seen->latest.at[i] = entry;
+    }
+    seen->latest.count = count;
+    seen->confirmed_count = same_count < seen->confirmed_count ? same_count : seen->confirmed_count;
+}
+
+static RC read_latest(struct chain *chain, struct chain_generations *seen, struct status *why) {
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    const struct chain_want registry = { .function = ABI_KMS_REGISTRY, .slot_count = 1 };
+    const struct chain_want list = { .function = ABI_ENTRIES,
+                                     .slot_count =
+                                         1 + ENTRY_WORD_COUNT * (uint32_t)seen->latest.count };
+    size_t registry_idx = 0;
+    size_t list_idx = 0;
+    struct span data = SPAN_EMPTY;
+    struct span entries = SPAN_EMPTY;
+    TRY(chain_reads_want(&reads, &registry, &registry_idx));
+    TRY(chain_reads_want(&reads, &list, &list_idx));
+    TRY(chain_reads_make(chain, &reads, why));
+    TRY(check_registry(chain, &reads, registry_idx, why));
+    TRY(chain_reads_data(chain, &reads, list_idx, &data, why));
+    struct rc rc = abi_decode_list(data, ENTRY_BYTES, GENERATION_MAX, &entries, why);
+    if (rc.err != E_OK) {
+        return chain_refuse(chain, rc, ABI_ENTRIES, why);
+    }
+    observe(seen, entries, reads.block);
+    return OK;
+}
+
+/* The contract only appends, so the confirmed entries are the first of those at the head. */
+static RC read_confirmed_count(struct chain *chain, uint64_t *count, struct status *why) {
+    ENSURE(chain->head.number >= chain->cfg.confirmation_count, UNAVAILABLE);
+    AUTO(chain_reads_close)
+    struct chain_reads reads = { .block = chain->head.number - chain->cfg.confirmation_count };
+    const struct chain_want want = { .function = ABI_COUNT, .slot_count = 1 };
+    struct span data = SPAN_EMPTY;
+    TRY(chain_read_one(chain, &reads, &want, &data, why));
+    return abi_decode_number(data, count, why);
+}
+
+RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why) {
+    *why = (struct status){ 0 };
+    TRY(chain_refresh_head(chain, true, why));
+    const uint64_t head = chain->head.number;
+    TRY(read_latest(chain, seen, why));
+    while (seen->confirmed_count < seen->latest.count &&
+           head - seen->since_block[seen->confirmed_count] >= chain->cfg.confirmation_count) {
+        seen->confirmed_count++;
+    }
+    uint64_t count = 0;
+    if (seen->confirmed_count == seen->latest.count) {
+        seen->has_confirmed = true;
+    } else if (read_confirmed_count(chain, &count, why).err == E_OK &&
+               count <= seen->latest.count) {
+        seen->confirmed_count = (size_t)count;
+        seen->has_confirmed = true;
+    }
+    if (!seen->has_confirmed) {
+        return FAIL(why, UNAVAILABLE,
+                    "its entries were first read at block %llu, and are confirmed %u blocks later",
+                    (unsigned long long)seen->since_block[seen->confirmed_count],
+                    chain->cfg.confirmation_count);
+    }
+    *why = (struct status){ 0 };
+    return OK;
+}
+
+/* ---- Versions ---- */
+
+static RC read_latest_version_id(struct chain *chain, uint64_t *id, struct status *why) {
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    const struct chain_want want = chain_want_app(chain->cfg.kms_app_id);
+    struct span data = SPAN_EMPTY;
+    struct abi_app app = { 0 };
+    TRY(chain_read_one(chain, &reads, &want, &data, why));
+    struct rc rc = abi_decode_app(data, &app, why);
+    *id = app.latest_version_id;
+    return rc.err == E_OK ? OK : chain_refuse(chain, rc, ABI_GET_APP, why);
+}
+
+static RC note_version(struct chain *chain, const struct chain_reads *reads, size_t idx,
+                       struct chain_versions *versions, struct status *why) {
+    struct span data = SPAN_EMPTY;
+    struct abi_version version = { 0 };
+    TRY(chain_reads_data(chain, reads, idx, &data, why));
+    struct rc rc = abi_decode_version(data, &version, why);
+    if (rc.err != E_OK) {
+        return chain_refuse(chain, rc, ABI_GET_VERSION, why);
+    }
+    if (version.status == AUTH_VERSION_REVOKED) {
+        versions->revoked_count += versions->count == 0 ? 1 : 0;
+    } else if (versions->count < sizeof(versions->at) / sizeof(versions->at[0])) {
+        versions->at[versions->count].id = version.id;
+        versions->at[versions->count].is_enrolled = version.status == AUTH_VERSION_ENROLLED;
+        versions->count++;
+    }
+    return OK;
+}
+
+RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why) {
+    uint64_t latest_id = 0;
+    *why = (struct status){ 0 };
+    versions->count = 0;
+    TRY(chain_refresh_head(chain, false, why));
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+    TRY(read_latest_version_id(chain, &latest_id, why));
+    uint64_t id = versions->revoked_count;
+    while (id < latest_id && reads.count < VERSION_COUNT_MAX) {
+        size_t idx = 0;
+        id++;
+        const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, id);
+        TRY(chain_reads_want(&reads, &want, &idx));
+    }
+    TRY(chain_reads_make(chain, &reads, why));
+    for (size_t i = 0; i < reads.count; i++) {
+        TRY(note_version(chain, &reads, i, versions, why));
+    }
+    if (id < latest_id && versions->count < 2) {
+        return FAIL(why, UNAVAILABLE, "only %llu of the app's %llu versions have been read",
+                    (unsigned long long)id, (unsigned long long)latest_id);
+    }
+    return OK;
+}

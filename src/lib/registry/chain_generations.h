@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads what a rotation of the master secret needs from the chain: the entries of the KMSGenerations
+ * contract, and the status of the KMS app's versions. The functions block, and run on the chain's owner
+ * thread. Their errors are those of chain.h, with *why. */
+#pragma once
+
+#include "crypto/generation.h"
+#include "registry/chain.h"
+
+/* What has been observed of the contract. Zero it to start. About 14 KiB, so keep it on the heap. */
+struct chain_generations {
+    struct generation_list latest;        /* At the head. */
+    uint64_t since_block[GENERATION_MAX]; /* Where each of them was first seen. */
+    size_t confirmed_count;               /* This many of them are confirmed. */
+    bool has_confirmed;
+};
+/* Reads all entries at a new head, so that a reorganization shows. That is one eth_call, and a second one
+ * while an entry is new. MALFORMED also if the address has no code, or the contract belongs to another
+ * KMSRegistry. UNAVAILABLE also if the server cannot read past state, until the entries of the first read
+ * have been observed for confirmation_count blocks. After an error, do not use *seen except to call again. */
+RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why);
+
+/* The versions of the KMS app that are not REVOKED. Zero it to start. */
+struct chain_versions {
+    uint64_t
+        revoked_count; /* Versions up to this id are REVOKED for ever, and are not read again. */
+    size_t count;      /* Only the two lowest are listed. */
+    struct {
+        uint64_t id;
+        bool is_enrolled;
+    } at[2];
+};
+/* Updates *versions at a recent head, with two eth_calls. Only revoked_count is valid after an error. */
+RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why);
