@@ -419,7 +419,7 @@ class WallClock:
 
 
 class Odyn:
-    """odyn-sim on a port that it keeps over a restart. Its PCRs are those of a version, or of an image."""
+    """odyn-sim on a port that it keeps over a restart. It has the PCRs of a version or an image."""
 
     def __init__(self, version=1, image=None):
         self.image = image or image_of(version)
@@ -431,8 +431,8 @@ class Odyn:
     def start(self):
         with open(self.dir.name + "/log", "ab") as log:
             self.process = subprocess.Popen(
-                [program("odyn-sim"), "--key-file", self.dir.name + "/keys", "--port", str(self.port),
-                 "--image", self.image],
+                [program("odyn-sim"), "--key-file", self.dir.name + "/keys",
+                 "--port", str(self.port), "--image", self.image],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=plain_environment())
         line = self.process.stdout.readline().decode()
         self.url = re.search(r"url=(\S+)", line).group(1)

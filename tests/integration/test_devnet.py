@@ -15,6 +15,7 @@ import urllib.request
 import pytest
 
 from harness import BUILD, DEADLINE_S, ROOT, eventually, keccak256
+from attestation_lib import TEST_ROOT
 
 OWNER = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266"
 APPS = {"kms": 49, "sample": 1001}
@@ -175,6 +176,7 @@ def test_how_to_start_the_node_is_printed(net):
         "HELIOS_RPC_URL": net.state["rpc_url"], "CHAIN_ID": "84532", "KMS_APP_ID": "49",
         "NOVA_APP_REGISTRY_ADDRESS": net.state["nova_app_registry"],
         "KMS_REGISTRY_ADDRESS": net.state["kms_registry"],
+        "ATTESTATION_ROOT_SHA256": TEST_ROOT,
         "KMS_GENERATIONS_ADDRESS": net.state["kms_generations"],
         "RECOVERY_CUSTODIANS": str(net.dir / "devnet-custodians.txt")}
     assert "http://%s/health" % line.group(3) in net.up_output

@@ -13,6 +13,7 @@
 #define ODYN_DATA_BYTES_MAX 4096 /* A transaction's data. */
 #define ODYN_RAW_BYTES_MAX (ODYN_DATA_BYTES_MAX + EIP1559_OVERHEAD_BYTES)
 #define ODYN_RANDOM_BYTES 32
+#define ODYN_NONCE_BYTES_MAX 512 /* For an attestation document. */
 
 /* An encrypted text in the form that it has in JSON. */
 struct odyn_ciphertext {
@@ -34,7 +35,8 @@ struct odyn_done {
     const struct status *why;   /* The error message, for the log and not for applications. */
     struct wallet wallet;       /* Address. */
     struct envelope_public key; /* Key. */
-    /* Decrypt: UTF-8, possibly empty. Random: the bytes. Sign a transaction: the raw transaction. */
+    /* Decrypt: UTF-8, possibly empty. Random: the bytes. Sign a transaction: the raw transaction.
+     * Attest: the document. */
     struct odyn_plain plain;
     struct odyn_ciphertext ciphertext; /* Encrypt. */
     struct eth_signature signature;    /* Sign: low s, v is 27 or 28. */

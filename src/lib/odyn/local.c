@@ -129,6 +129,7 @@ static RC run(struct odyn_local *shared, struct work *work) {
         return sign(shared, work);
     case ODYN_RANDOM:
     case ODYN_SIGN_TX:
+    case ODYN_ATTEST:
         break; /* The pool does not offer these. */
     }
     return ERR(INVALID);

@@ -227,6 +227,21 @@ RC odyn_sign_tx(struct odyn *odyn, const struct eip1559_tx *tx, struct odyn_raw_
     return OK;
 }
 
+RC odyn_attest(struct odyn *odyn, struct span nonce, struct writer *out, struct status *why) {
+    if (nonce.len > ODYN_NONCE_BYTES_MAX) {
+        return refuse_argument(why, "A nonce must be at most 512 bytes.");
+    }
+    TRY(call(odyn, &(struct odyn_request){ .kind = ODYN_ATTEST, .nonce = nonce }, why));
+    const struct span document = { odyn->conn.done.plain.ptr, odyn->conn.done.plain.len };
+    const bool is_usable = document.len > 0 && write_span(out, document).err == E_OK;
+    odyn_conn_forget(&odyn->conn);
+    if (!is_usable) {
+        return FAIL(why, MALFORMED,
+                    "Odyn's attestation document has an impossible size: %zu bytes.", document.len);
+    }
+    return OK;
+}
+
 RC odyn_encrypt(struct odyn *odyn, struct span plain, const struct envelope_public *receiver,
                 struct odyn_encrypted *out, struct status *why) {
     const struct odyn_ciphertext *ciphertext = &odyn->conn.done.ciphertext;

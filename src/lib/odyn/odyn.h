@@ -75,6 +75,11 @@ RC odyn_random(struct odyn *odyn, struct secret *out, struct status *why);
 /* Returns Odyn's P-384 public key, which the registry calls teePubkey. */
 RC odyn_encryption_key(struct odyn *odyn, struct envelope_public *out, struct status *why);
 
+/* Appends an attestation document that names Odyn's wallet and P-384 key, without verifying it. nonce may be
+ * empty. INVALID if it is longer than ODYN_NONCE_BYTES_MAX; MALFORMED if the document is empty or does not
+ * fit. */
+RC odyn_attest(struct odyn *odyn, struct span nonce, struct writer *out, struct status *why);
+
 struct odyn_encrypted {
     uint8_t nonce[ENVELOPE_NONCE_BYTES];
     uint8_t bytes[ODYN_CIPHERTEXT_BYTES_MAX];

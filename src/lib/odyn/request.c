@@ -80,6 +80,17 @@ static RC add_decrypt(struct writer *w, const struct odyn_ciphertext *ciphertext
     return add(w, "\"}");
 }
 
+static RC add_attest(struct writer *w, struct span nonce) {
+    if (nonce.len == 0) {
+        return add(w, "{}");
+    }
+    char text[BASE64_TEXT_BYTES(ODYN_NONCE_BYTES_MAX)];
+    base64_encode(nonce, text);
+    TRY(add(w, "{\"nonce\":\""));
+    TRY(add(w, text));
+    return add(w, "\"}");
+}
+
 RC odyn_request_write(const struct odyn_request *request, struct writer *w) {
     switch (request->kind) {
     case ODYN_ADDRESS:
@@ -94,6 +105,8 @@ RC odyn_request_write(const struct odyn_request *request, struct writer *w) {
         return add_sign(w, request->text);
     case ODYN_SIGN_TX:
         return add_sign_tx(w, request->tx);
+    case ODYN_ATTEST:
+        return add_attest(w, request->nonce);
     }
     return OK;
 }
@@ -117,6 +130,7 @@ const char *odyn_request_path(enum odyn_kind kind) {
         [ODYN_ENCRYPT] = "/v1/encryption/encrypt",
         [ODYN_SIGN] = "/v1/eth/sign",
         [ODYN_SIGN_TX] = "/v1/eth/sign-tx",
+        [ODYN_ATTEST] = "/v1/attestation",
     };
     return paths[kind];
 }

@@ -17,6 +17,7 @@ enum odyn_kind {
     ODYN_ENCRYPT,
     ODYN_SIGN,
     ODYN_SIGN_TX,
+    ODYN_ATTEST,
 };
 
 /* The caller has validated the arguments. All pointers are borrowed. */
@@ -26,6 +27,7 @@ struct odyn_request {
     struct span text;                  /* ENCRYPT, SIGN. UTF-8. */
     struct span der;                   /* DECRYPT, ENCRYPT: the other party's public key. */
     const struct eip1559_tx *tx;       /* SIGN_TX. */
+    struct span nonce;                 /* ATTEST. May be empty. */
 };
 
 /* Returns the URL path for a kind of request, as a static string. */

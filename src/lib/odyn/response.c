@@ -10,6 +10,7 @@
 #define V_BASE 27
 #define SNIPPET_BYTES_MAX 80
 #define MEMBER_COUNT_MAX 3
+#define DOCUMENT_BYTES_MAX 32768
 
 /* A response whose JSON has been parsed. */
 struct parsed {
@@ -30,6 +31,7 @@ static const char *const member_names[][MEMBER_COUNT_MAX] = {
     [ODYN_ENCRYPT] = { "enclave_public_key", "nonce", "encrypted_data" },
     [ODYN_SIGN] = { "address", "signature" },
     [ODYN_SIGN_TX] = { "address", "transaction_hash", "raw_transaction" },
+    [ODYN_ATTEST] = { NULL },
 };
 
 /* ---- Members ---- */
@@ -242,6 +244,8 @@ static RC read_result(const struct parsed *p, struct odyn_done *out) {
         return read_signature(p, &out->signature);
     case ODYN_SIGN_TX:
         return read_tx(p, out);
+    case ODYN_ATTEST:
+        break; /* Not JSON. */
     }
     return ERR(INVALID);
 }
@@ -299,6 +303,10 @@ RC odyn_response_read(const struct odyn_response *response, struct odyn_done *ou
     if (response->status != 200) {
         return explain_status(response, p.path, why);
     }
+    if (kind == ODYN_ATTEST) { /* Raw CBOR, which is the verifier's business. */
+        out->plain = response->body;
+        return OK;
+    }
     size_t count = 0;
     for (; count < MEMBER_COUNT_MAX && member_names[kind][count] != NULL; count++) {
         p.members[count].name = member_names[kind][count];
@@ -324,6 +332,8 @@ size_t odyn_response_bytes_max(const struct odyn_request *request) {
         return 2 * request->text.len + ODYN_OVERHEAD_BYTES;
     case ODYN_SIGN_TX:
         return 2 * ODYN_RAW_BYTES_MAX + ODYN_OVERHEAD_BYTES;
+    case ODYN_ATTEST:
+        return DOCUMENT_BYTES_MAX;
     }
     return ODYN_OVERHEAD_BYTES;
 }

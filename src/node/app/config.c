@@ -239,6 +239,14 @@ static RC parse_secret(struct node_config *config, const char *text) {
     return OK;
 }
 
+static RC parse_hash(const char *text, void *field) {
+    struct writer out = { field, 0, CONFIG_HASH_BYTES };
+    const char *why = NULL;
+    ENSURE(text_read_hex(span_str(text), &out, &why).err == E_OK, BAD_CONFIG);
+    ENSURE(out.len == CONFIG_HASH_BYTES, BAD_CONFIG);
+    return OK;
+}
+
 static RC parse_path(const char *text, char *out) {
     size_t len = strlen(text);
     ENSURE(len < CONFIG_PATH_BYTES, BAD_CONFIG);
@@ -264,6 +272,8 @@ static RC parse_row(struct node_config *config, const struct config_row *row, co
         return parse_level(text, field);
     case CONFIG_WALLET:
         return text_read_wallet(span_str(text), field);
+    case CONFIG_HASH:
+        return parse_hash(text, field);
     case CONFIG_SECRET:
         return parse_secret(config, text);
     case CONFIG_PATH:
@@ -314,6 +324,7 @@ static const char *allowed_text(const struct config_row *row, char text[static A
     case CONFIG_WALLET:
         fixed = "0x and 40 hex digits";
         break;
+    case CONFIG_HASH:
     case CONFIG_SECRET:
         fixed = "64 hex digits";
         break;
@@ -600,6 +611,11 @@ static void print_row(const struct node_config *config, const struct config_row 
         break;
     case CONFIG_WALLET:
         (void)fputs(wallet_format(field, text), out);
+        break;
+    case CONFIG_HASH:
+        for (size_t i = 0; i < CONFIG_HASH_BYTES; i++) {
+            (void)fprintf(out, "%02x", (unsigned)((const uint8_t *)field)[i]);
+        }
         break;
     case CONFIG_SECRET:
         (void)fputs(config->has_master_secret ? "(set)" : "", out);

@@ -16,6 +16,7 @@
 
 #define CONFIG_URL_BYTES 256
 #define CONFIG_HOST_BYTES 46
+#define CONFIG_HASH_BYTES 32
 #define CONFIG_SECRET_BYTES 32
 #define CONFIG_PATH_BYTES 1024
 #define CONFIG_ERRORS_BYTES 8192
@@ -70,6 +71,7 @@ struct node_config {
     struct wallet nova_app_registry;
     struct wallet kms_registry;
     struct wallet kms_generations; /* Zero: none, and the master secret cannot be rotated. */
+    uint8_t attestation_root[CONFIG_HASH_BYTES];
 
     char custodians_path[CONFIG_PATH_BYTES]; /* Empty when not set. */
     struct custodians custodians;            /* By config_read_custodians. */
@@ -85,6 +87,7 @@ enum config_type {
     CONFIG_URL,
     CONFIG_LEVEL,
     CONFIG_WALLET,
+    CONFIG_HASH, /* CONFIG_HASH_BYTES in hex. */
     CONFIG_SECRET,
     CONFIG_PATH,
     CONFIG_PROXY,    /* A proxy's URL. The upper-case name is the fallback. */

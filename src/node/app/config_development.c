@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "app/config.h"
+#include "attestation/attestation.h"
 #include "base/file.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
@@ -24,6 +25,10 @@ static const struct config_row rows[] = {
       "0x0000000000000000000000000000000000000000", 0, 0,
       "The contract that lists the generations of the master secret. With the zero address, the "
       "secret cannot be rotated." },
+    { "ATTESTATION_ROOT_SHA256", CONFIG_HASH, FIELD(attestation_root), ATTESTATION_AWS_ROOT_HEX, 0,
+      0,
+      "The SHA-256 of the root certificate that attestation documents must chain to. The default "
+      "is the root of AWS Nitro Enclaves." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), "http://127.0.0.1:18000", 0, 0,
       "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "MASTER_SECRET_HEX", CONFIG_SECRET, FIELD(master_secret), "", 0, 0,

@@ -7,6 +7,7 @@
 #include <mbedtls/version.h>
 
 #include "app/config.h"
+#include "attestation/attestation.h"
 #include "base/url.h"
 
 #define FIELD(name) offsetof(struct node_config, name)
@@ -26,6 +27,8 @@ static const struct config_row fixed[] = {
     { "KMS_GENERATIONS_ADDRESS", CONFIG_WALLET, FIELD(kms_generations), NOVA_KMS_GENERATIONS, 0, 0,
       "The contract that lists the generations of the master secret. With the zero address, the "
       "secret cannot be rotated." },
+    { "ATTESTATION_ROOT_SHA256", CONFIG_HASH, FIELD(attestation_root), ATTESTATION_AWS_ROOT_HEX, 0,
+      0, "The SHA-256 of the root certificate that attestation documents must chain to." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), NOVA_KMS_ODYN_URL, 0, 0,
       "The URL of Odyn, the enclave's signing service. It must be plain HTTP on a loopback host." },
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,

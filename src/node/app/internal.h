@@ -30,6 +30,7 @@ struct node_worker {
     struct peer_service *peer;
     struct authority *authority;
     struct owner_service owner;
+    struct service_node node_service;
 };
 
 enum node_phase { NODE_STARTING, NODE_SERVING, NODE_DRAINING, NODE_STOPPED };
@@ -52,7 +53,6 @@ struct node {
     struct service_durability_stats durability_stats;
     struct service_shared shared;
     struct service_status *status;
-    struct service_node node_service;
     struct recovery *recovery;
     struct recovery_service recovery_service;
     struct rotator *rotator;
@@ -106,6 +106,8 @@ struct node {
     struct driver *driver;
     struct cluster *cluster;
     struct share *share;
+    struct attest_issuer *attest_issuer;
+    struct attest_members *attest_members;
     struct odyn_lease signer_odyn; /* Open while a credential is being created. */
     uv_async_t named;
     pthread_mutex_t chain_mutex; /* Guards the fields below. */
@@ -138,6 +140,10 @@ RC node_make_rotator(struct node *node);
 RC node_start_rotator(struct node *node);
 /* Initializes node->backup_service. On chain it calls ask_members(node) when a call waits for the members. */
 void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx));
+/* Creates node->attest_issuer and node->attest_members, after node->cluster. BAD_CONFIG, NOMEM. */
+RC node_make_attestation(struct node *node);
+/* Initializes NodeService on a worker, and returns it for the server. */
+struct rpc_service node_make_node_service(struct node *node, uint32_t worker_idx);
 /* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */
 struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_idx);
 

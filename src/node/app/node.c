@@ -59,9 +59,7 @@ static RC make_status(struct node *node) {
         .requires_tee_key = config->requires_tee_key,
     };
     memcpy(cfg.master_hash, node->shared.secret_hash, sizeof(cfg.master_hash));
-    TRY(service_status_init(&node->status, &cfg));
-    service_node_init(&node->node_service, node->status);
-    return OK;
+    return service_status_init(&node->status, &cfg);
 }
 
 static void heard_cb(void *ctx) {
@@ -233,7 +231,7 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     const struct node_worker *worker = &node->workers[worker_idx];
     const struct rpc_service services[] = {
         { .service = service_kms_service(worker->kms) },
-        { .service = &node->node_service.service.base, .is_public = true },
+        node_make_node_service(node, worker_idx),
         { .service = peer_service_service(worker->peer) },
         { .service = &node->recovery_service.service.base, .is_public = true },
         { .service = &node->rotator_service.service.base, .is_public = true },
@@ -313,6 +311,7 @@ static RC make_server(struct node *node) {
                                      .registry = node->registry,
                                      .recovery = node->recovery,
                                      .rotator = node->rotator,
+                                     .attest_members = node->attest_members,
                                      .auth_stats = auth_stats_cb,
                                      .ctx = node,
                                      .now_ms = clock_mono_ms };

@@ -28,6 +28,7 @@ static void wallet_cb(void *ctx, const struct wallet *wallet) {
     struct node *node = ctx;
     service_status_set_wallet(node->status, wallet);
     legacy_set_wallet(node, wallet);
+    attest_issuer_renew(node->attest_issuer);
     (void)pthread_mutex_lock(&node->chain_mutex);
     node->named_wallet = *wallet;
     (void)pthread_mutex_unlock(&node->chain_mutex);
@@ -230,7 +231,10 @@ RC node_on_chain_prepare(struct node *node) {
         .report_cb = report_cb,
         .ctx = node,
     };
+    TRY(cluster_init(&node->cluster, &cluster));
+    TRY(node_make_attestation(node));
     const struct share_cfg share = {
+        .attest_members = node->attest_members,
         .chain = config_chain(config, node->cfg->chain_stop),
         .odyn_url = config->odyn_url,
         .keys = node->keys,
@@ -238,7 +242,6 @@ RC node_on_chain_prepare(struct node *node) {
         .answer = answer_cb,
         .ctx = node,
     };
-    TRY(cluster_init(&node->cluster, &cluster));
     return share_init(&node->share, &share, node->why);
 }
 
@@ -288,8 +291,11 @@ void node_on_chain_stop(struct node *node) {
 }
 
 void node_on_chain_free(struct node *node) {
+    attest_members_stop(node->attest_members);
     share_close(&node->share);
     cluster_close(&node->cluster);
+    attest_issuer_close(&node->attest_issuer);
+    attest_members_close(&node->attest_members); /* The cluster and the issuer deliver to it. */
 }
 
 void node_on_chain_close(struct node *node) {

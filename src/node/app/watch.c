@@ -143,6 +143,7 @@ static void watch_members(struct node *node) {
         !wallet_equal(&node->wallet, &none)) {
         node->members_at_ms = node->members->as_of_mono_ms;
         cluster_set_members(node->cluster, &node->wallet, node->members);
+        attest_members_set(node->attest_members, &node->wallet, node->members);
         tell_living(node);
     }
 }

@@ -9,6 +9,7 @@
 
 #include <novakms/v1/rotation.pb-c.h>
 
+#include "attest/members.h"
 #include "cluster/questions.h"
 #include "keys/ring.h"
 #include "net/proxy.h"
@@ -98,6 +99,11 @@ struct cluster_generation {
  * call of Odyn at most. UNAVAILABLE, MALFORMED, BAD_AUTH, CLOSED, NOMEM; most set *why. */
 RC cluster_fetch_generation(struct cluster *cluster, const struct cluster_generation *wanted,
                             struct status *why);
+
+/* Starts a call of a member's GetAttestation, and waits only for the cluster's thread. The outcome goes to
+ * attest_members_deliver, at the latest during cluster_close. */
+void cluster_request_attestation(struct cluster *cluster, struct attest_members *members,
+                                 const struct attest_request *request);
 
 /* Counts this node's fetches of the master secret, for /metrics and /status. */
 struct cluster_stats {

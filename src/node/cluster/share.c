@@ -7,16 +7,21 @@
 #include <stdlib.h>
 
 #include "base/auth_rules.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "cluster/secret_text.h"
 #include "keys/generations.h"
 #include "odyn/lease.h"
 #include "registry/chain.h"
 
+/* The most that attestation may delay a request, including the waits for the requests ahead of it. */
+#define ATTESTATION_WAIT_MS_MAX 500u
+
 struct share {
     struct share_cfg cfg;
     struct chain *chain;    /* Used only by the thread. */
     struct odyn_lease odyn; /* Likewise, except for cancelling. */
+    uint64_t waited_ms;     /* Likewise. For attestation, since the queue was last empty. */
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
@@ -45,6 +50,19 @@ static bool may_receive(const struct share *share, const struct auth_facts *fact
         refuse(answer, STATUS_PERMISSION_DENIED, auth_verdict_text(verdict));
     }
     return verdict == AUTH_VERDICT_PERMITTED;
+}
+
+/* Only reports: a slow or failed check does not keep the secret from a member. */
+static void check_attestation(struct share *share, const struct auth_instance *requester) {
+    if (share->cfg.attest_members == NULL) {
+        return;
+    }
+    const uint64_t started_at_ms = clock_mono_ms();
+    const uint64_t left_ms =
+        share->waited_ms < ATTESTATION_WAIT_MS_MAX ? ATTESTATION_WAIT_MS_MAX - share->waited_ms : 0;
+    struct attest_result result;
+    attest_members_check(share->cfg.attest_members, requester, (uint32_t)left_ms, &result);
+    share->waited_ms += clock_mono_ms() - started_at_ms;
 }
 
 /* Reads the registry at the chain's head for each request, so that a member that was just removed
@@ -76,6 +94,7 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
         refuse(answer, STATUS_FAILED_PRECONDITION, "the registered teePubkey is not a P-384 key");
         return false;
     }
+    check_attestation(share, &facts.instance);
     return true;
 }
 
@@ -184,6 +203,7 @@ static void *thread_main(void *arg) {
     (void)pthread_mutex_lock(&share->mutex);
     while (!share->is_stopping) {
         if (share->queue_count == 0) {
+            share->waited_ms = 0;
             (void)pthread_cond_wait(&share->changed, &share->mutex);
             continue;
         }

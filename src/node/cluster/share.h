@@ -3,6 +3,7 @@
  * each request, and has Odyn encrypt the secret to the member's registered key. Any thread. */
 #pragma once
 
+#include "attest/members.h"
 #include "cluster/answer.h"
 #include "keys/ring.h"
 #include "registry/chain.h"
@@ -19,6 +20,8 @@ struct share_cfg {
     struct keys_ring *keys;
     /* Returns this node's version in the registry, or 0. Runs on this module's thread. */
     uint64_t (*version_id)(void *ctx);
+    /* Borrowed until close. NULL: requesters are not checked. */
+    struct attest_members *attest_members;
     /* Passes a copy of the result to the requesting worker. Runs on this module's thread. */
     void (*answer)(void *ctx, const struct share_question *ask, const struct share_answer *answer);
     void *ctx;

@@ -9,6 +9,7 @@
 #include "crypto/eth.h"
 #include "crypto/sha256.h"
 #include "http/head.h"
+#include "pages/attestation.h"
 #include "pages/custody.h"
 #include "pages/front_style.h"
 #include "pages/generations.h"
@@ -426,6 +427,7 @@ void http_front_write(const struct http_front *front, struct arena *arena, struc
     write_facts(&page);
     write_members(&page);
     write_silent(&page);
+    http_write_attestation_section(front->attest_members, arena, out);
     http_write_tee_key_notice(&front->now->tee_key, out);
     write_node(&page);
     PRINT(&page,

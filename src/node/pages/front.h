@@ -3,6 +3,7 @@
  * no external resources. All text that others can influence is escaped. Any thread. */
 #pragma once
 
+#include "attest/members.h"
 #include "base/arena.h"
 #include "http/text.h"
 #include "pages/backups.h"
@@ -30,6 +31,7 @@ struct http_front {
     size_t other_count;
     uint64_t silent_count; /* This and silent_stop are from http_silent_read. */
     const char *silent_stop;
+    struct attest_members *attest_members; /* May be NULL. */
 };
 
 /* Appends the page to out. */

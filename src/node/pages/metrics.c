@@ -9,6 +9,7 @@
 
 #include "base/process.h"
 #include "base/status.h"
+#include "pages/attestation.h"
 #include "pages/backups.h"
 #include "pages/custody.h"
 #include "pages/generations.h"
@@ -225,6 +226,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     write_server(node, body);
     write_auth(node, body);
     http_write_rotation(node->rotator, body);
+    http_write_attestation(node->attest_members, body);
     http_write_tee_key(&now->tee_key, body);
     if (node->legacy_metrics != NULL) {
         node->legacy_metrics(node->ctx, body);

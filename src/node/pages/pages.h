@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "attest/members.h"
 #include "auth/view.h"
 #include "http/exchange.h"
 #include "http/text.h"
@@ -35,6 +36,7 @@ struct http_node {
     struct registry_service *registry;
     struct recovery *recovery;
     struct rotator *rotator;
+    struct attest_members *attest_members; /* NULL on a development node. */
     /* Sums the statistics of all workers. */
     void (*auth_stats)(void *ctx, struct auth_view_stats *out);
     void (*secret_stats)(void *ctx, struct http_secret_stats *out);

@@ -73,11 +73,11 @@ static void get_status(Novakms__V1__NodeService_Service *service,
                        Novakms__V1__GetStatusResponse_Closure closure, void *closure_data) {
     (void)in;
     const struct service_node *node = (const struct service_node *)service;
-    const struct service_status_cfg *cfg = service_status_cfg(node->status);
+    const struct service_status_cfg *cfg = service_status_cfg(node->cfg.status);
     struct rpc_call *call = rpc_call_from(closure_data);
     struct arena *arena = rpc_call_arena(call);
     struct service_snapshot now;
-    service_status_read(node->status, uv_now(rpc_call_loop(call)), &now);
+    service_status_read(node->cfg.status, uv_now(rpc_call_loop(call)), &now);
     Novakms__V1__DataStoreStatus data = NOVAKMS__V1__DATA_STORE_STATUS__INIT;
     data.namespaces = now.store.namespace_count;
     data.total_keys = now.store.key_count;
@@ -107,7 +107,7 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
-        !add_signers(node->status, arena, &out)) {
+        !add_signers(node->cfg.status, arena, &out)) {
         fail_nomem(call);
         return;
     }
@@ -148,7 +148,7 @@ static void list_nodes(Novakms__V1__NodeService_Service *service,
     const struct service_node *node = (const struct service_node *)service;
     struct rpc_call *call = rpc_call_from(closure_data);
     struct service_snapshot now;
-    service_status_read(node->status, uv_now(rpc_call_loop(call)), &now);
+    service_status_read(node->cfg.status, uv_now(rpc_call_loop(call)), &now);
     struct listing listing = { .arena = rpc_call_arena(call), .self = now.wallet };
     listing.nodes =
         arena_take(listing.arena, REGISTRY_MEMBER_COUNT_MAX * sizeof(Novakms__V1__Node *));
@@ -156,7 +156,7 @@ static void list_nodes(Novakms__V1__NodeService_Service *service,
         fail_nomem(call);
         return;
     }
-    service_status_each_member(node->status, add_node, &listing);
+    service_status_each_member(node->cfg.status, add_node, &listing);
     if (listing.failed) {
         fail_nomem(call);
         return;
@@ -167,24 +167,12 @@ static void list_nodes(Novakms__V1__NodeService_Service *service,
     closure(&out, closure_data);
 }
 
-static void get_attestation(Novakms__V1__NodeService_Service *service,
-                            const Novakms__V1__GetAttestationRequest *in,
-                            Novakms__V1__GetAttestationResponse_Closure closure,
-                            void *closure_data) {
-    (void)service;
-    (void)in;
-    (void)closure;
-    struct status why = { 0 };
-    status_set(&why, STATUS_FAILED_PRECONDITION, "this node has no attestation document");
-    rpc_call_fail(rpc_call_from(closure_data), &why, NULL);
-}
-
-void service_node_init(struct service_node *node, struct service_status *status) {
+void service_node_init(struct service_node *node, const struct service_node_cfg *cfg) {
     node->service = (Novakms__V1__NodeService_Service){
         .base = NOVAKMS__V1__NODE_SERVICE__BASE_INIT,
         .get_status = get_status,
         .list_nodes = list_nodes,
-        .get_attestation = get_attestation,
+        .get_attestation = service_node_get_attestation,
     };
-    node->status = status;
+    node->cfg = *cfg;
 }
