@@ -25,7 +25,7 @@ ARGUMENTS = {
     "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
     "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
     "public-key": "tokens", "key enable": "cards --version 1", "secret set": "TOKEN value",
-    "secret list": "", "secret delete": "TOKEN",
+    "secret list": "", "secret delete": "TOKEN", "rotate": "--yes",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
 OFFLINE = {"verify-statement"}

@@ -3,8 +3,9 @@ nova_module(ctl
     certificate.c commands.c condition.c fetch.c give.c input.c key.c named_key.c named_key_options.c
     named_key_use.c nodes.c options.c output.c owner.c owner_key.c permit.c
     public_key.c recovery.c restore.c
+    rotate.c rotate_request.c rotate_show.c rotate_state.c
     salvage.c secret.c share_file.c signing.c tables.c witness.c
-  MODULES options libnovakms formats registry wire crypto base
+  MODULES options libnovakms formats registry ethereum wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 
 nova_program(novakmsctl SOURCES main.c OLD_FOLDER tools/novakmsctl)

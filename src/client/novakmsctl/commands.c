@@ -18,6 +18,7 @@
 #include "novakmsctl/output.h"
 #include "novakmsctl/owner.h"
 #include "novakmsctl/recovery.h"
+#include "novakmsctl/rotate.h"
 
 /* Exceeds any node's frame size, so that the node's own error message names its limit. */
 #define VALUE_BYTES_MAX ((size_t)5 * 1024 * 1024)
@@ -549,6 +550,7 @@ static enum ctl_exit run_remote(const struct ctl_options *o, const struct remote
 typedef enum ctl_exit (*recovery_fn)(const struct ctl_options *o, struct ctl_nodes *nodes);
 
 static const recovery_fn recoveries[CTL_COMMAND_COUNT] = {
+    [CTL_ROTATE] = ctl_rotate,
     [CTL_RECOVERY_STATUS] = ctl_recovery_status,
     [CTL_RECOVERY_FETCH] = ctl_recovery_fetch,
     [CTL_RECOVERY_GIVE] = ctl_recovery_give,

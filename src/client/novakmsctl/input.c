@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "novakmsctl/output.h"
 
 static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t bytes_max) {
@@ -55,4 +56,19 @@ void ctl_input_close(struct ctl_input *in) {
     ctl_free(in->bytes);
     in->bytes = NULL;
     in->len = 0;
+}
+
+bool ctl_input_confirm(const char *question, const char *refusal) {
+    char line[16] = "";
+    (void)fflush(stdout);
+    if (isatty(STDIN_FILENO) == 0) {
+        ctl_complain("%s: there is no terminal to confirm on; use --yes.", refusal);
+        return false;
+    }
+    (void)fprintf(stderr, "%s Type yes: ", question);
+    if (fgets(line, sizeof(line), stdin) == NULL || !text_is(text_setting(line), "yes")) {
+        ctl_complain("%s.", refusal);
+        return false;
+    }
+    return true;
 }

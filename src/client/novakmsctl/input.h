@@ -20,3 +20,7 @@ struct ctl_input {
 bool ctl_input_init(struct ctl_input *in, const char *file, const char *purpose, size_t bytes_max);
 /* Wipes and frees the bytes. Accepts a zeroed or closed input. */
 void ctl_input_close(struct ctl_input *in);
+
+/* Asks a question on the terminal of standard input, and returns true if the user types yes. Otherwise it
+ * prints an error that begins with `refusal`, such as "nothing was restored". */
+bool ctl_input_confirm(const char *question, const char *refusal);

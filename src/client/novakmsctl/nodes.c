@@ -8,10 +8,12 @@
 
 #include "base/text.h"
 #include "base/url.h"
+#include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/output.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
 #define RECOVERY_SERVICE &novakms__v1__recovery_service__descriptor
+#define ROTATION_SERVICE &novakms__v1__rotation_service__descriptor
 
 /* ---- Responses ---- */
 
@@ -89,9 +91,25 @@ void ctl_nodes_ask(struct ctl_nodes *nodes) {
     }
 }
 
+void ctl_nodes_ask_rotation(struct ctl_nodes *nodes) {
+    const Novakms__V1__GetRotationRequest request = NOVAKMS__V1__GET_ROTATION_REQUEST__INIT;
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        ctl_answer_close(&node->rotation);
+        if (ctl_node_status(node) != NULL) {
+            start(node, ROTATION_SERVICE, "GetRotation", &request.base, &node->rotation);
+        }
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        await(nodes, &nodes->at[i].rotation);
+    }
+}
+
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer) {
-    start(node, RECOVERY_SERVICE, method, request, answer);
+    const bool is_rotation =
+        protobuf_c_service_descriptor_get_method_by_name(ROTATION_SERVICE, method) != NULL;
+    start(node, is_rotation ? ROTATION_SERVICE : RECOVERY_SERVICE, method, request, answer);
     await(nodes, answer);
 }
 
@@ -306,6 +324,7 @@ void ctl_nodes_close(struct ctl_nodes *nodes) {
         novakms_close(&nodes->at[i].client);
         ctl_answer_close(&nodes->at[i].status);
         ctl_answer_close(&nodes->at[i].recovery);
+        ctl_answer_close(&nodes->at[i].rotation);
     }
     if (nodes->has_loop) {
         (void)uv_run(&nodes->loop, UV_RUN_DEFAULT);

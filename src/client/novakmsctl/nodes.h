@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls to specific nodes of a cluster, for the recovery commands; libnovakms itself calls
+/* Calls to specific nodes of a cluster, for recovery and rotation; libnovakms itself calls
  * whichever node responds. Each node gets its own connection, without a client certificate, and
  * must prove the wallet that is expected of it. One thread. */
 #pragma once
@@ -30,6 +30,7 @@ struct ctl_node {
     struct novakms *client;              /* NULL: it cannot be called. */
     struct ctl_answer status;            /* Novakms__V1__GetStatusResponse */
     struct ctl_answer recovery;          /* Novakms__V1__GetRecoveryResponse */
+    struct ctl_answer rotation;          /* Novakms__V1__GetRotationResponse */
 };
 
 /* A zeroed struct is closed. */
@@ -59,6 +60,8 @@ void ctl_nodes_close(struct ctl_nodes *nodes);
 
 /* Calls GetStatus and GetRecovery on all nodes in parallel. */
 void ctl_nodes_ask(struct ctl_nodes *nodes);
+/* Calls GetRotation in parallel on the nodes that responded to ctl_nodes_ask. */
+void ctl_nodes_ask_rotation(struct ctl_nodes *nodes);
 /* Return the node's responses, or NULL if the call failed. */
 const Novakms__V1__GetStatusResponse *ctl_node_status(const struct ctl_node *node);
 const Novakms__V1__GetRecoveryResponse *ctl_node_recovery(const struct ctl_node *node);
@@ -70,6 +73,6 @@ uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *
 /* Returns true if the node is waiting for shares and considers itself the collector. */
 bool ctl_node_is_collector(const struct ctl_node *node);
 
-/* Calls a method of RecoveryService on one node, and waits. */
+/* Calls a method of RecoveryService or RotationService on one node, and waits. */
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer);

@@ -15,7 +15,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --without-text | --yes | --help | --) ;;
+        --json | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --yes | --help | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         key | recovery | secret) first="${COMP_WORDS[i]} " ;; # And its second word.
@@ -93,7 +93,7 @@ _novakmsctl() {
         return
         ;;
     --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
-        --prefix | --limit | --lifetime | --app-id | --nonce | --until | --signature | --recipient | --chain-rpc | permit | \
+        --prefix | --limit | --lifetime | --app-id | --nonce | --skip | --until | --signature | --recipient | --chain-rpc | permit | \
         --version | --from-version | --expected-public-key | --associated-data | --issued | --salt | --signer | --name)
         return
         ;;
@@ -102,7 +102,7 @@ _novakmsctl() {
         # shellcheck disable=SC2086 # Empty is no word.
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
-        local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit recovery"
+        local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit rotate recovery"
         commands+=" key public-key verify-statement sign encrypt decrypt rewrap secret"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then

@@ -54,6 +54,7 @@ enum ctl_command {
     CTL_BACKUP,
     CTL_RESTORE,
     CTL_PERMIT,
+    CTL_ROTATE,
     CTL_RECOVERY_STATUS,
     CTL_RECOVERY_FETCH,
     CTL_RECOVERY_GIVE,
@@ -134,6 +135,11 @@ struct ctl_options {
     uint64_t nonce;
     bool salvage;
     bool yes;
+
+    /* For rotate. */
+    bool status_only;
+    bool abandon;
+    const char *skip;
 
     /* For named keys. A version of 0 was not given. */
     enum novakms_key_type key_type;

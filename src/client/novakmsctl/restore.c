@@ -13,6 +13,7 @@
 #include "formats/backup_file.h"
 #include "novakmsctl/backup_call.h"
 #include "novakmsctl/backup_path.h"
+#include "novakmsctl/input.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/salvage.h"
 
@@ -337,20 +338,8 @@ static enum ctl_exit sign(struct restoring *r) {
 }
 
 static enum ctl_exit confirm(const struct restoring *r) {
-    char line[16] = "";
-    if (r->o->yes) {
-        return CTL_DONE;
-    }
-    if (isatty(STDIN_FILENO) == 0) {
-        ctl_complain("nothing was restored: there is no terminal to confirm on; use --yes.");
-        return CTL_OTHER;
-    }
-    (void)fprintf(stderr, "Restore it? Type yes: ");
-    if (fgets(line, sizeof(line), stdin) == NULL || !text_is(text_setting(line), "yes")) {
-        ctl_complain("nothing was restored.");
-        return CTL_OTHER;
-    }
-    return CTL_DONE;
+    const bool is_yes = r->o->yes || ctl_input_confirm("Restore it?", "nothing was restored");
+    return is_yes ? CTL_DONE : CTL_OTHER;
 }
 
 /* --signature does not say which text it signs. Moves on to the next candidate: yesterday's text, then the
