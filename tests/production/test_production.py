@@ -20,6 +20,7 @@ ODYN_PORT = 18000  # Built in. tools/production runs these tests in a network na
 TRUST_ROOTS = {"CHAIN_ID": "84532", "KMS_APP_ID": "49",
                "NOVA_APP_REGISTRY_ADDRESS": "0x" + "1" * 40,
                "KMS_REGISTRY_ADDRESS": "0x" + "2" * 40,
+               "KMS_GENERATIONS_ADDRESS": "0x" + "3" * 40,
                "ODYN_URL": "http://127.0.0.1:%d" % ODYN_PORT}
 CANNOT_LOCK = ("nova-kms: memory cannot be locked: raise RLIMIT_MEMLOCK (ulimit -l unlimited) or "
                "grant CAP_IPC_LOCK\n")
@@ -115,6 +116,7 @@ class ProductionNode(LiveNode):
 @pytest.fixture(scope="module")
 def chain():
     started = chains.Chain()
+    started.deploy_generations()
     yield started
     started.close()
 
@@ -133,6 +135,7 @@ def test_it_was_built_for_this_chain(chain):
     shown = dict(line.split("=", 1) for line in run("--check-config")[1].splitlines())
     assert shown["NOVA_APP_REGISTRY_ADDRESS"] == chain.apps.lower()
     assert shown["KMS_REGISTRY_ADDRESS"] == chain.kms.lower()
+    assert shown["KMS_GENERATIONS_ADDRESS"] == chain.generations.lower()
 
 
 def test_it_becomes_ready_and_serves(chain, node):

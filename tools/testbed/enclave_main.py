@@ -37,7 +37,8 @@ TRUST_ROOTS = [
     ("NOVA_KMS_CHAIN_ID", "CHAIN_ID", str(CHAIN_ID)),
     ("NOVA_KMS_APP_ID", "KMS_APP_ID", str(KMS_APP)),
     ("NOVA_KMS_APP_REGISTRY", "NOVA_APP_REGISTRY_ADDRESS", "0x5fbdb2315678afecb367f032d93f642f64180aa3"),
-    ("NOVA_KMS_REGISTRY", "KMS_REGISTRY_ADDRESS", "0x9fe46736679d2d9a65f0992f2272de9f3c7fa6e0")]
+    ("NOVA_KMS_REGISTRY", "KMS_REGISTRY_ADDRESS", "0x9fe46736679d2d9a65f0992f2272de9f3c7fa6e0"),
+    ("NOVA_KMS_GENERATIONS", "KMS_GENERATIONS_ADDRESS", "0x610178da211fef7d417bc0e6fed39f05609ad788")]
 BUILD_ARGS = [f"--build-arg={argument}={value}" for argument, _, value in TRUST_ROOTS]
 VALUE_BYTES = 600_000  # More than a vsock stream's window, so that it needs flow control.
 CAP_IPC_LOCK = 1 << 14
@@ -263,6 +264,7 @@ def run(options: argparse.Namespace) -> tuple[int, int, int]:
         command = qemu_command(options.qemu, options.machine, boot, work)
         say(f"booting {options.nodes} x {options.machine} with {boot.kernel.name}")
         chain = stack.enter_context(contextlib.closing(Chain()))
+        chain.deploy_generations()
         host = stack.enter_context(contextlib.closing(Host()))
         parent = Parent(parse_address(chain.helios.url), parse_address(host.env["https_proxy"]))
         nodes = []
