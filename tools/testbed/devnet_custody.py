@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import pathlib
+from collections.abc import Iterable
 
 from devnet_base import run
 from devnet_chain import ADMIN_KEY
 
 NEEDED, COUNT = 3, 5
 GIVERS = (1, 3, 5)  # Any three will do.
+FIRST_LIST = "devnet-custodians.txt"
 
 
 def key_file(directory: pathlib.Path, number: int) -> pathlib.Path:
@@ -24,18 +26,19 @@ def other_host(url: str) -> str:
     return url.replace("127.0.0.1", "localhost")
 
 
-def make_custodians(directory: pathlib.Path) -> pathlib.Path:
-    """Writes the custodians' keys, and returns their list. Shares of an earlier devnet in this directory
-    are deleted: its chain is gone."""
+def make_custodians(directory: pathlib.Path, numbers: Iterable[int] = range(1, COUNT + 1),
+                    name: str = FIRST_LIST) -> pathlib.Path:
+    """Writes the custodians' keys, and returns their list. With the first list, shares of an earlier
+    devnet in this directory are deleted: its chain is gone."""
     lines = ["needed %d" % NEEDED]
-    for number in range(1, COUNT + 1):
+    for number in numbers:
         key, share = key_file(directory, number), share_file(directory, number)
-        for path in (share, share.with_suffix(".txt")):
-            path.unlink(missing_ok=True)
+        for path in share.parent.glob("share-*") if name == FIRST_LIST else ():
+            path.unlink()
         if not key.exists():
             run("age-keygen", "-o", str(key))
         lines.append("%s Custodian %d" % (run("age-keygen", "-y", str(key)), number))
-    path = directory / "devnet-custodians.txt"
+    path = directory / name
     path.write_text("\n".join(lines) + "\n")
     return path
 

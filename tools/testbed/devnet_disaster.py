@@ -2,21 +2,23 @@
 """tools/devnet disaster: every node of a cluster under load is killed at once. Custodians bring the
 master secret back to new instances, and the last backup the data: every key that was derived before must
 be derived again, and every record of the backup must be there. A named wallet must keep its address,
-and old ciphertexts must decrypt, also with --no-backup."""
+and old ciphertexts must decrypt, also with --no-backup. With --rotate, a custodian leaves and the master
+secret is rotated before the disaster (devnet_rotation.py)."""
 from __future__ import annotations
 
 import argparse
 import base64
-import concurrent.futures
 import contextlib
 import functools
 import itertools
+import json
 import pathlib
 import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import devnet_rotation
 from devnet_base import Failure, say, until
 from devnet_chain import ADMIN
 from devnet_custody import (COUNT, GIVERS, NEEDED, key_file, make_custodians, other_host, owner_key,
@@ -26,13 +28,19 @@ from devnet_lib import Devnet
 
 CALLS = 10          # Derivations, and as many writes, before the disaster.
 KEY_RECORDS = 2     # Of the named keys, which a backup counts too.
+BATCH_COUNT = 256   # The most items of a batch.
 SERVED_S = 60       # Keys must be served so soon after the third share.
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--nodes", type=int, choices=range(2, 10), default=3, metavar="N",
                         help="2 to 9 (3)")
-    parser.add_argument("--no-backup", action="store_true", help="resume without a backup")
+    kinds = parser.add_mutually_exclusive_group()
+    kinds.add_argument("--no-backup", action="store_true", help="resume without a backup")
+    kinds.add_argument("--rotate", action="store_true",
+                       help="first replace a custodian and rotate the master secret, under load")
+    parser.add_argument("--pause", type=float, default=0, metavar="SECONDS",
+                        help="between the calls of each application (0)")
     parser.add_argument("--keep", action="store_true", help="keep the directory with the logs")
 
 
@@ -60,9 +68,9 @@ class Steps:
 class Custodian:
     """A person with a key of age, and a directory for the share."""
 
-    def __init__(self, net: Devnet, number: int) -> None:
+    def __init__(self, net: Devnet, number: int, share: pathlib.Path | None = None) -> None:
         self.net, self.name = net, "Custodian %d" % number
-        self.key, self.share = key_file(net.dir, number), share_file(net.dir, number)
+        self.key, self.share = key_file(net.dir, number), share or share_file(net.dir, number)
 
     def fetch(self) -> None:
         Client(self.net, self.key).call("recovery", "fetch", "--out", str(self.share.parent))
@@ -75,13 +83,15 @@ class Custodian:
 
 
 class Load:
-    """Derives keys and writes values, each in a thread, until it is stopped. Calls may fail: that all is
-    gone is what this is about."""
+    """Derives keys and writes values, each in a thread, until it is stopped. Calls fail once the nodes
+    are killed, so it only records failures."""
 
-    def __init__(self, net: Devnet) -> None:
+    def __init__(self, net: Devnet, pause_s: float) -> None:
+        self.pause_s = pause_s
+        self.server: str | None = None  # None: any member.
         self.keys: dict[str, str] = {}
         self.written: list[str] = []
-        self.last_refusal = "no answer"
+        self.refusals: list[str] = []
         self.done = threading.Event()
         self.threads = [threading.Thread(target=self.work, args=(work, Client(net)))
                         for work in (self.derive, self.write)]
@@ -90,25 +100,34 @@ class Load:
 
     def work(self, step: Callable[[Client, str], None], client: Client) -> None:
         for number in itertools.count(1):
-            if self.done.is_set():
+            if self.done.wait(self.pause_s):
                 return
             try:
                 step(client, "drill/%05d" % number)
             except Refused as refused:
-                self.last_refusal = str(refused)
+                self.refusals.append(str(refused))
 
     def derive(self, client: Client, name: str) -> None:
-        self.keys[name] = client.call("derive", name)["key"]
+        self.keys[name] = client.call("derive", name, server=self.server)["key"]
 
     def write(self, client: Client, name: str) -> None:
-        client.call("put", name, value_of(name).decode(), "--durability", "quorum")
+        client.call("put", name, value_of(name).decode(), "--durability", "quorum",
+                    server=self.server)
         self.written.append(name)
 
-    def await_some(self) -> None:
+    def await_some(self, count: int = CALLS) -> None:
+        """Waits for that many more successful calls of each kind."""
+        keys, written = len(self.keys) + count, len(self.written) + count
         try:
-            until("", lambda: min(len(self.keys), len(self.written)) >= CALLS, STEP_S)
+            until("", lambda: len(self.keys) >= keys and len(self.written) >= written, STEP_S)
         except Failure:
-            raise Failure("too few calls succeeded in %d s: %s" % (STEP_S, self.last_refusal)) from None
+            raise Failure("too few calls succeeded in %d s: %s"
+                          % (STEP_S, "".join(self.refusals[-1:]) or "no answer")) from None
+
+    def use_servers(self, servers: str | None) -> None:
+        """Returns when no call to another server is in flight."""
+        self.server = servers
+        self.await_some(1)
 
     def stop(self) -> None:
         self.done.set()
@@ -121,7 +140,8 @@ def start_cluster(net: Devnet, options: argparse.Namespace, custodians: pathlib.
                 *(options.set or ())]
     net.up(argparse.Namespace(
         nodes=options.nodes, start=True, wires=True, together=True, set=settings, direct=False,
-        build=options.build, call_ms=options.call_ms, register_after=options.register_after))
+        build=options.build, call_ms=options.call_ms, register_after=options.register_after,
+        generations=options.rotate))
     net.await_ready(STEP_S)
 
 
@@ -153,7 +173,8 @@ def await_waiting(net: Devnet) -> None:
 def give_shares(custodians: list[Custodian]) -> None:
     for count, custodian in enumerate(custodians, 1):
         answer = custodian.give()
-        if answer != {"given": count, "needed": NEEDED, "is_recovered": count == NEEDED}:
+        if (answer["given"], answer["needed"], answer["is_recovered"]) != (count, NEEDED,
+                                                                           count == NEEDED):
             raise Failure("after %s's share: %s" % (custodian.name, answer))
         note("%s submits a share: %s" % (custodian.name, "the master secret is back"
                                          if answer["is_recovered"] else "%d of %d" % (count, NEEDED)))
@@ -195,7 +216,7 @@ class Backup:
 
 
 class NamedKeys:
-    """A wallet, and an encryption key with a ciphertext of each of its two versions."""
+    """A wallet, and an encryption key with a ciphertext of each of its versions."""
 
     PLAINTEXT = b"4111 1111 1111 1111"
 
@@ -203,13 +224,20 @@ class NamedKeys:
         self.net, self.client = net, Client(net)
         self.create()
         self.wallet = self.client.call("public-key", "wallet")
-        plain = net.dir / "card.txt"
-        plain.write_bytes(self.PLAINTEXT)
-        self.files = [str(net.dir / ("card-%d.enc" % version)) for version in (1, 2)]
-        self.client.call("encrypt", "cards", "--file", str(plain), "--out", self.files[0])
-        self.client.call("key", "rotate", "cards", "--from-version", "1")
-        self.client.call("encrypt", "cards", "--file", str(plain), "--out", self.files[1])
+        self.files: list[str] = []
+        self.encrypt()
+        self.add_version()
         note("the wallet's address is %s" % self.wallet["address"])
+
+    def encrypt(self) -> None:
+        plain = self.net.dir / "card.txt"
+        plain.write_bytes(self.PLAINTEXT)
+        self.files.append(str(self.net.dir / ("card-%d.enc" % (len(self.files) + 1))))
+        self.client.call("encrypt", "cards", "--file", str(plain), "--out", self.files[-1])
+
+    def add_version(self) -> None:
+        self.client.call("key", "rotate", "cards", "--from-version", str(len(self.files)))
+        self.encrypt()
 
     def create(self, *wallet_options: str) -> None:
         """As an application does at every start. It waits for conditional writes to be available."""
@@ -221,7 +249,7 @@ class NamedKeys:
     def check(self, has_records: bool) -> None:
         await_done("no keys were listed", STEP_S, lambda: self.client.call("key", "list"))
         newest = {key["name"]: key["newest_version"] for key in self.client.call("key", "list")["keys"]}
-        if newest != ({"cards": 2, "wallet": 1} if has_records else {}):
+        if newest != ({"cards": len(self.files), "wallet": 1} if has_records else {}):
             raise Failure("the named keys have these versions: %s" % newest)
         self.create("--expected-public-key", self.wallet["public_key"])
         for node in self.net.nodes:
@@ -268,13 +296,15 @@ def check_quorum(net: Devnet) -> None:
 
 def check_everywhere(net: Devnet, verb: str, field: str, wanted: dict[str, str]) -> None:
     """Each node must give all of these answers."""
-    client = Client(net)
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        asked = {pool.submit(client.call, verb, name, server=node["url"]): (node["name"], name)
-                 for node in net.nodes for name in wanted}
-        for answer, (node_name, name) in asked.items():
-            if answer.result()[field] != wanted[name]:
-                raise Failure("%s has another %s for %s than before" % (node_name, field, name))
+    names, file = list(wanted), net.dir / "batch.json"
+    for at in range(0, len(names), BATCH_COUNT):
+        some = names[at:at + BATCH_COUNT]
+        file.write_text(json.dumps([{"path" if verb == "derive" else "key": name} for name in some]))
+        for node in net.nodes:
+            items = Client(net).call("batch", verb, str(file), server=node["url"])["items"]
+            for name, item in zip(some, items, strict=True):
+                if item[field] != wanted[name]:
+                    raise Failure("%s has another %s for %s than before" % (node["name"], field, name))
 
 
 def check_data(net: Devnet, backup: Backup, written: list[str]) -> None:
@@ -295,6 +325,23 @@ def check_keys(net: Devnet, keys: dict[str, str]) -> None:
     say("all %d nodes derive the same %d keys as before" % (len(net.nodes), len(keys)))
 
 
+def rotate(net: Devnet, steps: Steps, load: Load) -> devnet_rotation.Rotation:
+    """No call may fail from the upgrade to the switch."""
+    rotation = devnet_rotation.Rotation(net)
+    refused, served = len(load.refusals), len(load.keys) + len(load.written)
+    with steps.step("a custodian leaves, and all nodes are upgraded to a new list"):
+        devnet_rotation.upgrade(net, load.use_servers)
+    with steps.step("the old version is revoked"):
+        devnet_rotation.revoke_old_version(net)
+    with steps.step("the owner rotates the master secret"):
+        rotation.run()
+        load.await_some(2)
+    if load.refusals[refused:]:
+        raise Failure("calls failed during the upgrade or the rotation: %s" % load.refusals[refused:])
+    note("none of %d calls failed" % (len(load.keys) + len(load.written) - served))
+    return rotation
+
+
 def play(net: Devnet, options: argparse.Namespace) -> None:
     steps = Steps()
     with steps.step("%d custodians make their keys" % COUNT):
@@ -304,13 +351,16 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
         start_cluster(net, options, listed)
     with steps.step("an application creates a wallet, and encrypts with a named key"):
         named = NamedKeys(net)
-    backup = None
-    load = Load(net)
+    backup, rotation = None, None
+    load = Load(net, options.pause)
     try:
         with steps.step("applications derive keys and write, while the custodians fetch their shares"):
             for custodian in custodians:
                 custodian.fetch()
             load.await_some()
+        if options.rotate:
+            rotation = rotate(net, steps, load)
+            named.add_version()
         if not options.no_backup:
             with steps.step("a backup is taken, while they go on"):
                 backup = Backup(net, load.written)
@@ -319,12 +369,21 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
     finally:
         load.stop()
     note("%d keys were derived, and %d values written" % (len(load.keys), len(load.written)))
+    if rotation and backup:
+        with steps.step("an attacker has all old shares, the chain and the newest backup"):
+            rotation.check_leak({number: custodian.share for number, custodian
+                                 in enumerate(custodians, 1)}, backup.file, named.files)
     with steps.step("the platform starts new instances, which find nobody who has the master secret"):
         for node in net.nodes:
             net.start(node)
         await_waiting(net)
     with steps.step("%d custodians give their shares" % NEEDED):
         give_shares([custodians[number - 1] for number in GIVERS])
+    if rotation:
+        with steps.step("those were old shares, so no node serves"):
+            devnet_rotation.check_incomplete(net)
+        with steps.step("%d custodians give their new shares" % NEEDED):
+            give_shares([Custodian(net, number, share) for number, share in rotation.shares.items()])
     with steps.step("keys are served again"):
         await_done("no keys were served", SERVED_S, lambda: Client(net).call("derive", "drill"))
     with steps.step("all nodes serve"):
@@ -333,6 +392,8 @@ def play(net: Devnet, options: argparse.Namespace) -> None:
         bring_data_back(net, backup)
     with steps.step("every key and every record is compared"):
         check_keys(net, load.keys)
+        if rotation:
+            rotation.check_key()
         if backup:
             check_data(net, backup, load.written)
     with steps.step("writes with QUORUM succeed, though nobody has stopped the dead instances on chain"):
