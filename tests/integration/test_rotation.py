@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import harness
-from chain import KMS_APP, Chain, Cluster, LiveNode, Odyn
+from chain import B32, KMS_APP, Chain, Cluster, LiveNode, Odyn
 from harness import (CHAIN_ID, FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED,
                      UNAVAILABLE, CallError, Conn, Node, Wallet, eventually, fails)
 from wallets import keccak256
@@ -56,10 +56,16 @@ def test_a_development_node_keeps_its_generations(tmp_path: pathlib.Path) -> Non
             call(node, "AppendGeneration", hash=bytes(32))
         entries = [rotate_alone(node, 1), rotate_alone(node, 2)]
         assert call(node, "AppendGeneration", hash=entries[1].hash).newest_generation == 2
+        wallet, kms = node.new_app()
+        with kms:
+            key = kms.call("Derive", path=b"p", generation=2).key
         node.kill()
         first, second = sorted(tmp_path.glob("generation-*.key"))
         assert stat.S_IMODE(first.stat().st_mode) == 0o600
         assert [held.entry for held in state(node.start()).held if held.is_used] == entries
+        with node.connect_until_known(wallet) as kms:
+            assert kms.call("Derive", path=b"p", generation=2).key == key
+            kms.call("Put", key=b"k", value=b"v")
 
         # A file that appears meanwhile is not replaced, and its generation is not used.
         third = tmp_path / first.name.replace("-1-", "-3-")
@@ -80,6 +86,12 @@ def test_a_development_node_keeps_its_generations(tmp_path: pathlib.Path) -> Non
         with pytest.raises(AssertionError, match=first.name + " cannot be opened"):
             node.start()
 
+        second.rename(tmp_path / "later")  # The data needs only generation 0.
+        with node.start().connect_until_known(wallet) as kms:
+            assert kms.call("Get", key=b"k").value == b"v"
+        node.stop()
+
+        (tmp_path / "later").rename(second)
         node.env["MASTER_SECRET_HEX"] = "5e" * 32
         assert state(node.start()).newest_generation == 0
         assert second.read_text() == text
@@ -156,6 +168,10 @@ def await_status(nodes: list[LiveNode], **wanted: Any) -> None:
 def await_voters(nodes: list[LiveNode]) -> None:
     nodes[0].eventually("all are voters", lambda: all(
         node.page("/status")[1]["cluster"]["seats"] == len(nodes) for node in nodes))
+
+
+def await_refusal(node: LiveNode) -> None:
+    node.eventually("a pull fails for the contract", lambda: LACKS_CONTRACT in str(node.page("/status")))
 
 
 def peer_call(conn: Conn, method: str, contract: str | None, **fields: Any) -> Any:
@@ -259,8 +275,8 @@ def test_an_early_append_waits_and_an_older_member_is_shut_out(cluster: Cluster)
         old_kms.call("Put", key=b"from-older", value=b"v", durability=harness.kms_pb.DURABILITY_LOCAL)
         kms.call("PutIf", key=b"after", value=b"v", condition=harness.IF_ABSENT)
         for node in nodes:
-            node.eventually("it names the reason", lambda n=node: LACKS_CONTRACT in str(n.page("/status")))
-        older.eventually("it is refused", lambda: LACKS_CONTRACT in str(older.page("/status")))
+            await_refusal(node)
+        await_refusal(older)
         with fails(NOT_FOUND):
             kms.call("Get", key=b"from-older")
         assert older.page("/status")[1]["data_store"]["total_keys"] == 2
@@ -304,11 +320,34 @@ def test_wrong_entries_are_reported_and_skipped(cluster: Cluster) -> None:
     await_status(cluster.nodes, generation=1, missing=3, pending=None)
     skip(first, entry)
 
+
+def test_an_entry_counts_once_confirmed_and_survives_a_reorganization(cluster: Cluster) -> None:
+    first, chain = cluster.nodes[0], cluster.chain
     entry = prepare(first, 4)
-    assert entry.parent_hash == parent
+    assert entry.parent_hash == state(first).held[0].entry.hash
     first.eventually("it is ready", lambda: state(first).pending.generation.is_ready)
-    append(chain, entry)
+    chain.freeze()
+    chain.begin(chain.generations, "append(uint32,bytes32,bytes32,bytes32)", 4, B32(entry.hash),
+                B32(entry.parent_hash), B32(entry.encrypted_parent))
+    chain.mine()
+    block, signature = chain.block()[0], signed(chain, "Rotate:generation=5")
+
+    def has_seen_it() -> bool:
+        with first.connect() as conn, fails(UNAVAILABLE) as failed:
+            conn.call("RotationService/PrepareRotation", generation=5, **{"pass": signature})
+        return "entry 4 on chain is not confirmed yet" in failed.error.message
+    first.eventually("it has read the head", has_seen_it)
+    assert (state(first).newest_generation, state(first).entry_count) == (1, 3)
+    chain.thaw()
     await_status(cluster.nodes, generation=4, missing=None, pending=None)
+
+    chain.freeze()
+    chain.reorganise(chain.block()[0] - block + 1)
+    chain.thaw()
+    await_status(cluster.nodes, generation=4, entries=3, detached=4)
+    assert "nova_kms_rotation_detached_generation 4\n" in first.metrics()
+    append(chain, entry)
+    await_status(cluster.nodes, generation=4, entries=4, detached=None)
 
 
 def test_a_joiner_serves_with_all_generations(cluster: Cluster) -> None:
@@ -325,6 +364,10 @@ def test_a_joiner_serves_with_all_generations(cluster: Cluster) -> None:
     assert log.index("rotation.fetched generation=4") < log.index("node.serving")
     with joiner.connect_known(cluster.caller) as kms:
         assert kms.call("Get", key=b"after").value == b"v"
+        keys = [kms.call("Derive", path=b"p", generation=number).key for number in (0, 1, 4)]
+    with cluster.nodes[0].connect_known(cluster.caller) as kms:
+        assert [kms.call("Derive", path=b"p", generation=number).key for number in (0, 1, 4)] == keys
+    assert len(set(keys)) == 3
     remove_node(cluster, joiner)
 
 

@@ -55,8 +55,8 @@ static void observe(struct chain_generations *seen, struct span entries, uint64_
     seen->confirmed_count = same_count < seen->confirmed_count ? same_count : seen->confirmed_count;
 }
 
-static RC read_latest(struct chain *chain, struct chain_generations *seen, struct status *why) {
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+static RC read_latest(struct chain *chain, struct chain_reads *reads,
+                      struct chain_generations *seen, struct status *why) {
     const struct chain_want registry = { .function = ABI_KMS_REGISTRY, .slot_count = 1 };
     const struct chain_want list = { .function = ABI_ENTRIES,
                                      .slot_count =
@@ -65,27 +65,28 @@ static RC read_latest(struct chain *chain, struct chain_generations *seen, struc
     size_t list_idx = 0;
     struct span data = SPAN_EMPTY;
     struct span entries = SPAN_EMPTY;
-    TRY(chain_reads_want(&reads, &registry, &registry_idx));
-    TRY(chain_reads_want(&reads, &list, &list_idx));
-    TRY(chain_reads_make(chain, &reads, why));
-    TRY(check_registry(chain, &reads, registry_idx, why));
-    TRY(chain_reads_data(chain, &reads, list_idx, &data, why));
+    TRY(chain_reads_want(reads, &registry, &registry_idx));
+    TRY(chain_reads_want(reads, &list, &list_idx));
+    TRY(chain_reads_make(chain, reads, why));
+    TRY(check_registry(chain, reads, registry_idx, why));
+    TRY(chain_reads_data(chain, reads, list_idx, &data, why));
     struct rc rc = abi_decode_list(data, ENTRY_BYTES, GENERATION_MAX, &entries, why);
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, ABI_ENTRIES, why);
     }
-    observe(seen, entries, reads.block);
+    observe(seen, entries, reads->block);
     return OK;
 }
 
 /* The contract only appends, so the confirmed entries are the first of those at the head. */
-static RC read_confirmed_count(struct chain *chain, uint64_t *count, struct status *why) {
+static RC read_confirmed_count(struct chain *chain, struct chain_reads *reads, uint64_t *count,
+                               struct status *why) {
     ENSURE(chain->head.number >= chain->cfg.confirmation_count, UNAVAILABLE);
-    AUTO(chain_reads_close)
-    struct chain_reads reads = { .block = chain->head.number - chain->cfg.confirmation_count };
+    chain_reads_close(reads);
+    reads->block = chain->head.number - chain->cfg.confirmation_count;
     const struct chain_want want = { .function = ABI_COUNT, .slot_count = 1 };
     struct span data = SPAN_EMPTY;
-    TRY(chain_read_one(chain, &reads, &want, &data, why));
+    TRY(chain_read_one(chain, reads, &want, &data, why));
     return abi_decode_number(data, count, why);
 }
 
@@ -93,7 +94,8 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
     *why = (struct status){ 0 };
     TRY(chain_refresh_head(chain, true, why));
     const uint64_t head = chain->head.number;
-    TRY(read_latest(chain, seen, why));
+    AUTO(chain_reads_close) struct chain_reads reads = { .block = head };
+    TRY(read_latest(chain, &reads, seen, why));
     while (seen->confirmed_count < seen->latest.count &&
            head - seen->since_block[seen->confirmed_count] >= chain->cfg.confirmation_count) {
         seen->confirmed_count++;
@@ -101,7 +103,7 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
     uint64_t count = 0;
     if (seen->confirmed_count == seen->latest.count) {
         seen->has_confirmed = true;
-    } else if (read_confirmed_count(chain, &count, why).err == E_OK &&
+    } else if (read_confirmed_count(chain, &reads, &count, why).err == E_OK &&
                count <= seen->latest.count) {
         seen->confirmed_count = (size_t)count;
         seen->has_confirmed = true;
@@ -118,12 +120,12 @@ RC chain_read_generations(struct chain *chain, struct chain_generations *seen, s
 
 /* ---- Versions ---- */
 
-static RC read_latest_version_id(struct chain *chain, uint64_t *id, struct status *why) {
-    AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
+static RC read_latest_version_id(struct chain *chain, struct chain_reads *reads, uint64_t *id,
+                                 struct status *why) {
     const struct chain_want want = chain_want_app(chain->cfg.kms_app_id);
     struct span data = SPAN_EMPTY;
     struct abi_app app = { 0 };
-    TRY(chain_read_one(chain, &reads, &want, &data, why));
+    TRY(chain_read_one(chain, reads, &want, &data, why));
     struct rc rc = abi_decode_app(data, &app, why);
     *id = app.latest_version_id;
     return rc.err == E_OK ? OK : chain_refuse(chain, rc, ABI_GET_APP, why);
@@ -154,7 +156,8 @@ RC chain_read_versions(struct chain *chain, struct chain_versions *versions, str
     versions->count = 0;
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
-    TRY(read_latest_version_id(chain, &latest_id, why));
+    TRY(read_latest_version_id(chain, &reads, &latest_id, why));
+    const size_t first_idx = reads.count;
     uint64_t id = versions->revoked_count;
     while (id < latest_id && reads.count < VERSION_COUNT_MAX) {
         size_t idx = 0;
@@ -163,7 +166,7 @@ RC chain_read_versions(struct chain *chain, struct chain_versions *versions, str
         TRY(chain_reads_want(&reads, &want, &idx));
     }
     TRY(chain_reads_make(chain, &reads, why));
-    for (size_t i = 0; i < reads.count; i++) {
+    for (size_t i = first_idx; i < reads.count; i++) {
         TRY(note_version(chain, &reads, i, versions, why));
     }
     if (id < latest_id && versions->count < 2) {

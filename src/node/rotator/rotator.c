@@ -145,7 +145,7 @@ void rotator_use_root(struct rotator *self, const uint8_t hash[static KEYS_HASH_
         } else if (!r->has_chain) {
             rotation_note_chain(r, &none);
         }
-        /* Only a member's report can make a starting node complete, so this is no reason to warn. */
+        /* Every joiner lacks generations at first; the readiness check reports that. */
         self->logged.missing = rotation_first_missing(r);
         self->logged.newest = rotation_newest(r);
         keys_rotation_unlock(self->cfg.shared->keys, r);
