@@ -101,13 +101,16 @@ static RC write_lineage(const struct share_text *text, const char *file,
         out,
         SPAN_LIT("    perl -MDigest::SHA=hmac_sha256 -ne '\n"
                  "        BEGIN { open F, \"<\", \"secret\" and read(F, $key, 33) == 32 or die }\n"
+                 "        $root = $1 if /^\\s*secret-keccak256: (\\w+)/;\n"
                  "        ($n, $hash, $parent) = /^\\s*" PARENT_PREFIX
                  "(\\d+): (\\w+) (\\w+)/ or next;\n"
                  "        print \"generation $n is \", unpack(\"H*\", $key), \"\\n\";\n"
                  "        $key = hmac_sha256($key, \"nova-kms:generation:1\");\n"
                  "        $key = hmac_sha256(pack(\"N H* C\", $n, $hash, 1), $key) ^ pack(\"H*\", "
                  "$parent);\n"
-                 "        END { print \"generation 0 is \", unpack(\"H*\", $key), \"\\n\" }\n")));
+                 "        $last = $hash;\n"
+                 "        END { $last eq $root or die \"the last lines are missing\\n\";\n"
+                 "              print \"generation 0 is \", unpack(\"H*\", $key), \"\\n\" }\n")));
     TRY(print(out,
               "    ' %s.txt\n\nEach line has the keccak256 of a generation's parent, and then "
               "the encrypted parent.\n\n",
