@@ -42,7 +42,8 @@ ACCEL_WRAP(gcm_finish);
 ACCEL_WRAP(gcm_update_ad);
 #endif
 
-/* mbedTLS still handles curves other than P-256 and X25519, and still validates keys and points. */
+/* mbedTLS still handles curves other than P-256 and X25519, except for verifications on P-384.
+ * It still validates keys and points. */
 ACCEL_WRAP(ecp_mul);
 ACCEL_WRAP(ecp_mul_restartable);
 /* A signature's nonce is a hash of the key, the message and the kernel's randomness, so signatures

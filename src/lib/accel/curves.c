@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* P-256 on top of nettle's hogweed, and X25519 on top of libsodium. See curves.h.
+/* P-256 and P-384 on top of nettle's hogweed, and X25519 on top of libsodium. See curves.h.
  *
  * GMP's integers (mpz_t) drop leading zeros, so their timing depends on the value. They hold only
  * public values here. Private keys and shared points are copied as arrays of limbs of fixed size. */
@@ -16,6 +16,8 @@
 #include "crypto/random.h"
 
 #define LIMB_COUNT (ACCEL_KEY_BYTES / sizeof(mp_limb_t))
+#define P384_BYTES 48
+#define SIGNATURE_BYTES_MAX(number_bytes) (2 * (number_bytes) + 8)
 #define POINT_UNCOMPRESSED 0x04
 #define DER_SEQUENCE 0x30
 #define DER_INTEGER 0x02
@@ -55,12 +57,13 @@ static void store_coordinate(const mp_limb_t *limbs, uint8_t out[static ACCEL_KE
 }
 
 /* Returns false unless the bytes are an uncompressed point on the curve. */
-static bool load_point(struct ecc_point *out, const uint8_t point[static ACCEL_P256_POINT_BYTES]) {
+static bool load_point(struct ecc_point *out, const struct ecc_curve *curve, const uint8_t *point) {
+    const size_t len = ecc_bit_size(curve) / 8;
     mpz_t x = { 0 };
     mpz_t y = { 0 };
-    nettle_mpz_init_set_str_256_u(x, ACCEL_KEY_BYTES, point + 1);
-    nettle_mpz_init_set_str_256_u(y, ACCEL_KEY_BYTES, point + 1 + ACCEL_KEY_BYTES);
-    ecc_point_init(out, nettle_get_secp_256r1());
+    nettle_mpz_init_set_str_256_u(x, len, point + 1);
+    nettle_mpz_init_set_str_256_u(y, len, point + 1 + len);
+    ecc_point_init(out, curve);
     return point[0] == POINT_UNCOMPRESSED && ecc_point_set(out, x, y) == 1;
 }
 
@@ -76,7 +79,7 @@ RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t 
         ecc_point_mul_g(&product, &factor);
     } else {
         struct ecc_point peer = { 0 };
-        ENSURE(load_point(&peer, point), CRYPTO);
+        ENSURE(load_point(&peer, nettle_get_secp_256r1(), point), CRYPTO);
         ecc_point_mul(&product, &factor, &peer);
     }
     out[0] = POINT_UNCOMPRESSED;
@@ -87,16 +90,15 @@ RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t 
 
 static size_t write_integer(const mpz_t number, uint8_t *out) {
     size_t len = nettle_mpz_sizeinbase_256_s(number);
-    ASSERT(len <= ACCEL_KEY_BYTES + 1);
+    ASSERT(len <= P384_BYTES + 1);
     out[0] = DER_INTEGER;
     out[1] = (uint8_t)len;
     nettle_mpz_get_str_256(len, out + 2, number);
     return 2 + len;
 }
 
-/* Writes the DER of a signature whose numbers are below 2^256, and returns its length. */
-static size_t write_signature(const struct dsa_signature *signature,
-                              uint8_t out[static ACCEL_P256_SIGNATURE_BYTES_MAX]) {
+/* Writes the DER of a signature, and returns its length. out has SIGNATURE_BYTES_MAX for its curve. */
+static size_t write_signature(const struct dsa_signature *signature, uint8_t *out) {
     size_t len = write_integer(signature->r, out + 2);
     len += write_integer(signature->s, out + 2 + len);
     out[0] = DER_SEQUENCE;
@@ -104,27 +106,27 @@ static size_t write_signature(const struct dsa_signature *signature,
     return 2 + len;
 }
 
-static RC read_integer(struct reader *r, mpz_t out) {
+static RC read_integer(struct reader *r, size_t number_bytes, mpz_t out) {
     struct span head = SPAN_EMPTY;
     struct span digits = SPAN_EMPTY;
     TRY(read_span(r, 2, &head));
     TRY(read_span(r, head.ptr[1], &digits));
     nettle_mpz_set_str_256_u(out, digits.len, digits.ptr);
-    ENSURE(mpz_sizeinbase(out, 256) <= ACCEL_KEY_BYTES, TOO_BIG);
+    ENSURE(mpz_sizeinbase(out, 256) <= number_bytes, TOO_BIG);
     return OK;
 }
 
 /* DER has one encoding for each signature. Encoding the numbers again and comparing therefore checks
  * the tags, lengths, signs, leading zeros and trailing bytes. */
-static RC read_signature(struct span der, struct dsa_signature *out) {
+static RC read_signature(struct span der, size_t number_bytes, struct dsa_signature *out) {
     struct reader r = { der.ptr, der.len };
     struct span head = SPAN_EMPTY;
-    uint8_t strict[ACCEL_P256_SIGNATURE_BYTES_MAX] = { 0 };
-    ENSURE(der.len <= sizeof(strict), TOO_BIG);
+    uint8_t strict[SIGNATURE_BYTES_MAX(P384_BYTES)] = { 0 };
+    ENSURE(der.len <= SIGNATURE_BYTES_MAX(number_bytes), TOO_BIG);
     dsa_signature_init(out);
     TRY(read_span(&r, 2, &head));
-    TRY(read_integer(&r, out->r));
-    TRY(read_integer(&r, out->s));
+    TRY(read_integer(&r, number_bytes, out->r));
+    TRY(read_integer(&r, number_bytes, out->s));
     ENSURE(span_equal(der, (struct span){ strict, write_signature(out, strict) }), MALFORMED);
     return OK;
 }
@@ -174,15 +176,25 @@ RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
     return OK;
 }
 
-RC accel_p256_verify(struct span point, struct span hash, struct span signature) {
+static RC verify(const struct ecc_curve *curve, struct span point, struct span hash,
+                 struct span signature) {
+    const size_t number_bytes = ecc_bit_size(curve) / 8;
     /* A single byte would encode the point at infinity, for which anybody can sign. */
-    ENSURE(point.len == ACCEL_P256_POINT_BYTES, BAD_AUTH);
+    ENSURE(point.len == 1 + 2 * number_bytes, BAD_AUTH);
     AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
     struct ecc_point key = { 0 };
     struct dsa_signature numbers = { 0 };
     accel_scratch_init(&scratch);
-    ENSURE(load_point(&key, point.ptr), BAD_AUTH);
-    ENSURE(read_signature(signature, &numbers).err == E_OK, BAD_AUTH);
+    ENSURE(load_point(&key, curve, point.ptr), BAD_AUTH);
+    ENSURE(read_signature(signature, number_bytes, &numbers).err == E_OK, BAD_AUTH);
     ENSURE(ecdsa_verify(&key, hash.len, hash.ptr, &numbers) == 1, BAD_AUTH);
     return OK;
+}
+
+RC accel_p256_verify(struct span point, struct span hash, struct span signature) {
+    return verify(nettle_get_secp_256r1(), point, hash, signature);
+}
+
+RC accel_p384_verify(struct span point, struct span hash, struct span signature) {
+    return verify(nettle_get_secp_384r1(), point, hash, signature);
 }

@@ -8,6 +8,7 @@
 
 #define ACCEL_KEY_BYTES 32
 #define ACCEL_P256_POINT_BYTES 65 /* SEC 1, uncompressed. */
+#define ACCEL_P384_POINT_BYTES 97
 #define ACCEL_P256_SIGNATURE_BYTES_MAX 72
 
 /* Multiplies point, or the base point if point is NULL, by key. All values are little-endian (RFC
@@ -24,3 +25,5 @@ RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
 /* Returns BAD_AUTH unless point is on the curve and signature is strict DER and valid for that
  * key and hash. */
 RC accel_p256_verify(struct span point, struct span hash, struct span signature);
+/* Like accel_p256_verify, on P-384. An attestation document needs five. */
+RC accel_p384_verify(struct span point, struct span hash, struct span signature);

@@ -25,7 +25,7 @@ typedef int (*random_fn)(void *ctx, unsigned char *out, size_t len);
 
 struct operands {
     uint8_t key[ACCEL_KEY_BYTES];
-    uint8_t point[ACCEL_P256_POINT_BYTES];
+    uint8_t point[ACCEL_P384_POINT_BYTES];
     size_t point_len;
 };
 
@@ -110,12 +110,15 @@ int accel_ecdsa_write_signature(mbedtls_ecdsa_context *pair, mbedtls_md_type_t m
 
 int accel_ecdsa_read_signature(mbedtls_ecdsa_context *pair, const unsigned char *hash,
                                size_t hash_len, const unsigned char *signature, size_t len) {
-    if (!is_p256(PART(pair, grp))) {
+    const bool is_p384 = PART(pair, grp)->id == MBEDTLS_ECP_DP_SECP384R1;
+    if (!is_p256(PART(pair, grp)) && !is_p384) {
         return stock_ecdsa_read_signature(pair, hash, hash_len, signature, len);
     }
     struct operands o = { 0 };
     PASS(take_point(&o, PART(pair, grp), PART(pair, Q)));
-    return code_of(accel_p256_verify((struct span){ o.point, o.point_len },
-                                     (struct span){ hash, hash_len },
-                                     (struct span){ signature, len }));
+    const struct span point = { o.point, o.point_len };
+    const struct span digest = { hash, hash_len };
+    const struct span der = { signature, len };
+    return code_of(is_p384 ? accel_p384_verify(point, digest, der)
+                           : accel_p256_verify(point, digest, der));
 }

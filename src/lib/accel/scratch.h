@@ -10,8 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The largest operation, a verification, needs about 2.5 KiB. No input can raise that. */
-#define ACCEL_SCRATCH_BYTES 4096
+/* The largest operation, a verification on P-384, needs about 3.7 KiB. No input can raise that. */
+#define ACCEL_SCRATCH_BYTES 5120
 
 struct accel_scratch {
     size_t len;
