@@ -23,6 +23,8 @@ struct keys_apps {
     struct keys_ring *ring;
     uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use. */
     bool has_secret;
+    bool
+        is_used[GENERATION_MAX + 1]; /* Known to be in use. A node never drops such a generation. */
     struct secret memory;
     struct entry *entries;
     uint32_t entry_count;
@@ -89,6 +91,7 @@ void keys_apps_use(struct keys_apps *keys, const uint8_t hash[static KEYS_HASH_B
     static const uint8_t none[KEYS_HASH_BYTES] = { 0 };
     keys_apps_forget(keys);
     memcpy(keys->hash, hash, sizeof(keys->hash));
+    memset(keys->is_used, 0, sizeof(keys->is_used));
     keys->has_secret =
         !span_equal((struct span){ hash, KEYS_HASH_BYTES }, (struct span){ none, KEYS_HASH_BYTES });
 }
@@ -222,10 +225,15 @@ uint32_t keys_apps_newest(const struct keys_apps *keys) {
     return keys_generation_newest(keys->ring, keys->hash);
 }
 
-bool keys_apps_has_generation(const struct keys_apps *keys, uint32_t generation) {
-    uint8_t hash[KEYS_HASH_BYTES] = { 0 };
-    return generation == 0 || generation == keys_apps_newest(keys) ||
-           keys_generation_hash(keys->ring, keys->hash, generation, hash);
+bool keys_apps_has_generation(struct keys_apps *keys, uint32_t generation) {
+    if (generation > GENERATION_MAX) {
+        return false;
+    }
+    if (!keys->is_used[generation]) {
+        uint8_t hash[KEYS_HASH_BYTES] = { 0 };
+        keys->is_used[generation] = keys_generation_hash(keys->ring, keys->hash, generation, hash);
+    }
+    return keys->is_used[generation];
 }
 
 bool keys_apps_has_rotated(const struct keys_apps *keys) {

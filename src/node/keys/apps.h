@@ -34,8 +34,8 @@ RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation
                     const struct kdf_app **out);
 /* Returns the newest generation of the selected master secret. Takes no lock. */
 uint32_t keys_apps_newest(const struct keys_apps *keys);
-/* Returns true if the node uses that generation. Takes a lock, except for 0 and the newest. */
-bool keys_apps_has_generation(const struct keys_apps *keys, uint32_t generation);
+/* Returns true if the node uses that generation. Takes a lock until it has once returned true. */
+bool keys_apps_has_generation(struct keys_apps *keys, uint32_t generation);
 /* Returns true if a generation after 0 is in use, or was skipped in a recovery. Takes a lock. */
 bool keys_apps_has_rotated(const struct keys_apps *keys);
 /* Wipes all derived keys. */

@@ -137,7 +137,7 @@ static enum status_code code_of(const struct fixture *f, enum service_outcome ou
     return outcome == SERVICE_ANSWERED ? STATUS_OK : f->call.why.code;
 }
 
-#define expect(code, want) assert_int_equal(code, STATUS_##want)
+#define EXPECT(code, want) assert_int_equal(code, STATUS_##want)
 
 static enum status_code create(struct fixture *f, Novakms__V1__KeyType type, uint32_t generation,
                                const struct blob *expected) {
@@ -175,7 +175,7 @@ static uint32_t generation_of_key(struct fixture *f) {
     Novakms__V1__DescribeKeyResponse out;
     novakms__v1__describe_key_request__init(&in);
     in.name = name;
-    expect(code_of(f, CALL(f, describe_key, describe_key_response, &in, &out)), OK);
+    EXPECT(code_of(f, CALL(f, describe_key, describe_key_response, &in, &out)), OK);
     return out.key->generation;
 }
 
@@ -190,7 +190,7 @@ static enum status_code get_public_key(struct fixture *f, uint32_t version,
 
 static struct blob public_key(struct fixture *f, uint32_t version) {
     Novakms__V1__GetPublicKeyResponse out;
-    expect(get_public_key(f, version, &out), OK);
+    EXPECT(get_public_key(f, version, &out), OK);
     return blob_of(out.public_key);
 }
 
@@ -200,7 +200,7 @@ static struct blob encrypt_text(struct fixture *f) {
     novakms__v1__encrypt_request__init(&in);
     in.name = name;
     in.plaintext = fixture_text("plain");
-    expect(code_of(f, CALL(f, encrypt, encrypt_response, &in, &out)), OK);
+    EXPECT(code_of(f, CALL(f, encrypt, encrypt_response, &in, &out)), OK);
     return blob_of(out.ciphertext);
 }
 
@@ -251,7 +251,7 @@ static void check_derive(const json_t *row) {
     if (span_equal(vectors_text(row, "kdf"), SPAN_LIT("nova-v2"))) {
         in.kdf = NOVAKMS__V1__KDF__KDF_NOVA_V2;
     }
-    expect(code_of(&one, CALL(&one, derive, derive_response, &in, &out)), OK);
+    EXPECT(code_of(&one, CALL(&one, derive, derive_response, &in, &out)), OK);
     assert_hex(out.key, row, "key");
     assert_true(out.generation == in.generation && out.newest_generation == 2);
 
@@ -260,7 +260,7 @@ static void check_derive(const json_t *row) {
     Novakms__V1__BatchDeriveResponse keys;
     batch.items = items;
     batch.n_items = 1;
-    expect(code_of(&one, CALL(&one, batch_derive, batch_derive_response, &batch, &keys)), OK);
+    EXPECT(code_of(&one, CALL(&one, batch_derive, batch_derive_response, &batch, &keys)), OK);
     assert_hex(keys.items[0]->key, row, "key");
     assert_true(keys.items[0]->generation == in.generation && keys.newest_generation == 2);
 
@@ -296,17 +296,23 @@ static void test_a_generation_that_is_not_in_use(void **state) {
         assert_failed(f, CALL(f, derive, derive_response, &in, &out), UNAVAILABLE);
         assert_non_null(strstr(f->call.why.text, "its newest is 2"));
         assert_failed(f, CALL(f, batch_derive, batch_derive_response, &batch, &keys), UNAVAILABLE);
-        expect(create(f, XAES, in.generation, NULL), UNAVAILABLE);
+        EXPECT(create(f, XAES, in.generation, NULL), UNAVAILABLE);
     }
     in.generation = GENERATION_MAX + 1;
     assert_failed(f, CALL(f, derive, derive_response, &in, &out), INVALID_ARGUMENT);
-    expect(code_of(f, CALL(f, batch_derive, batch_derive_response, &batch, &keys)), OK);
+    EXPECT(code_of(f, CALL(f, batch_derive, batch_derive_response, &batch, &keys)), OK);
     assert_true(keys.items[0]->key.len == 32 && keys.items[1]->key.len == 0);
-    expect(keys.items[1]->status->code, INVALID_ARGUMENT);
-    expect(create(f, XAES, in.generation, NULL), INVALID_ARGUMENT);
+    EXPECT(keys.items[1]->status->code, INVALID_ARGUMENT);
+    EXPECT(create(f, XAES, in.generation, NULL), INVALID_ARGUMENT);
     in.generation = 2;
     f->caller.app_id = 0; /* The statement signer's app. */
     assert_failed(f, CALL(f, derive, derive_response, &in, &out), PERMISSION_DENIED);
+
+    uint8_t other[KEYS_HASH_BYTES]; /* Another root has none of these generations. */
+    keys_ring_add(f->shared.keys, (const uint8_t[KDF_MASTER_BYTES]){ 9 }, other);
+    keys_apps_use(f->worker.keys, other);
+    f->caller.app_id = 7;
+    assert_failed(f, CALL(f, derive, derive_response, &in, &out), UNAVAILABLE);
     close_node(f);
 }
 
@@ -315,7 +321,7 @@ static void test_a_generation_that_is_not_in_use(void **state) {
 static void check_statement(struct fixture *f, const json_t *row) {
     const json_t *want = json_object_get(row, "statement");
     Novakms__V1__GetPublicKeyResponse out;
-    expect(get_public_key(f, number_of(want, "version"), &out), OK);
+    EXPECT(get_public_key(f, number_of(want, "version"), &out), OK);
     assert_int_equal(out.generation, number_of(want, "generation"));
     assert_hex(out.public_key, want, "public_key");
     assert_hex(out.signature, want, "signature");
@@ -325,20 +331,20 @@ static void test_new_keys_and_versions_use_the_newest_generation(void **state) {
     (void)state;
     json_t *keys = vectors_load_list("generations.json", "keys");
     struct fixture *f = open_at(&one, 0);
-    expect(create(f, WALLET, DEFAULT, NULL), OK);
+    EXPECT(create(f, WALLET, DEFAULT, NULL), OK);
     for (int i = 0; i < 2; i++) {
         rotate_secret(f);
-        expect(create(f, WALLET, DEFAULT, NULL), OK);
-        expect(rotate(f, DEFAULT), OK);
+        EXPECT(create(f, WALLET, DEFAULT, NULL), OK);
+        EXPECT(rotate(f, DEFAULT), OK);
     }
     check_statement(f, json_array_get(keys, 3));
     check_statement(f, json_array_get(keys, 0));
     check_statement(f, json_array_get(keys, 2));
-    expect(create(f, WALLET, 0, NULL), OK);
-    expect(create(f, WALLET, 2, NULL), ALREADY_EXISTS);
-    expect(rotate(f, 1), FAILED_PRECONDITION);
-    expect(rotate(f, 3), UNAVAILABLE);
-    expect(create(open_at(&two, 1), WALLET, DEFAULT, NULL), OK);
+    EXPECT(create(f, WALLET, 0, NULL), OK);
+    EXPECT(create(f, WALLET, 2, NULL), ALREADY_EXISTS);
+    EXPECT(rotate(f, 1), FAILED_PRECONDITION);
+    EXPECT(rotate(f, 3), UNAVAILABLE);
+    EXPECT(create(open_at(&two, 1), WALLET, DEFAULT, NULL), OK);
     check_statement(&two, json_array_get(keys, 1));
     vectors_close(keys);
     close_node(&two);
@@ -349,19 +355,19 @@ static void test_a_node_that_lags(void **state) {
     (void)state;
     struct fixture *ahead = open_at(&one, 0);
     struct fixture *behind = open_at(&two, 0);
-    expect(create(ahead, XAES, DEFAULT, NULL), OK);
+    EXPECT(create(ahead, XAES, DEFAULT, NULL), OK);
     const struct blob first = encrypt_text(ahead);
     rotate_secret(ahead);
-    expect(rotate(ahead, DEFAULT), OK);
+    EXPECT(rotate(ahead, DEFAULT), OK);
     const struct blob second = encrypt_text(ahead);
     replicate(ahead, behind);
-    expect(decrypt_text(behind, &first, 0), OK);
-    expect(decrypt_text(behind, &second, 0), UNAVAILABLE);
-    expect(rewrap(behind, &first), UNAVAILABLE);
-    expect(rotate(behind, DEFAULT), OK);
+    EXPECT(decrypt_text(behind, &first, 0), OK);
+    EXPECT(decrypt_text(behind, &second, 0), UNAVAILABLE);
+    EXPECT(rewrap(behind, &first), UNAVAILABLE);
+    EXPECT(rotate(behind, DEFAULT), OK);
     assert_int_equal(generation_of_key(behind), 1);
     rotate_secret(behind);
-    expect(decrypt_text(behind, &second, 0), OK);
+    EXPECT(decrypt_text(behind, &second, 0), OK);
     close_node(behind);
     close_node(ahead);
 }
@@ -371,19 +377,19 @@ static void test_a_key_reaches_the_last_generation_with_a_full_quota(void **stat
     struct fixture *f = &one;
     Novakms__V1__GetPublicKeyResponse out;
     open_with_quota(f, 349 + strlen(name)); /* The documented cost of a key. */
-    expect(create(f, WALLET, DEFAULT, NULL), OK);
+    EXPECT(create(f, WALLET, DEFAULT, NULL), OK);
     for (uint32_t generation = 1; generation <= GENERATION_MAX; generation++) {
         rotate_secret(f);
-        expect(rotate(f, DEFAULT), OK);
+        EXPECT(rotate(f, DEFAULT), OK);
     }
-    expect(rotate(f, DEFAULT), OK);
+    EXPECT(rotate(f, DEFAULT), OK);
     assert_int_equal(generation_of_key(f), GENERATION_MAX);
-    expect(get_public_key(f, 18, &out), OK);
+    EXPECT(get_public_key(f, 18, &out), OK);
     assert_int_equal(out.generation, 17);
     name[0] = 'W';
     const enum status_code another = create(f, WALLET, DEFAULT, NULL);
     name[0] = 'w';
-    expect(another, RESOURCE_EXHAUSTED);
+    EXPECT(another, RESOURCE_EXHAUSTED);
     close_node(f);
 }
 
@@ -391,7 +397,7 @@ static void test_a_key_reaches_the_last_generation_with_a_full_quota(void **stat
 
 static void test_a_lost_wallet_needs_its_generation_or_public_key(void **state) {
     (void)state;
-    expect(create(open_at(&one, 0), WALLET, DEFAULT, NULL), OK);
+    EXPECT(create(open_at(&one, 0), WALLET, DEFAULT, NULL), OK);
     const struct blob wallet = public_key(&one, 1);
     struct blob other = wallet;
     other.bytes[9] ^= 1;
@@ -400,14 +406,14 @@ static void test_a_lost_wallet_needs_its_generation_or_public_key(void **state) 
         struct fixture *f = open_at(&two, 0);
         lose_data(f, recovery); /* Before the rotation. */
         skip_generation(f);
-        expect(create(f, WALLET, DEFAULT, NULL), FAILED_PRECONDITION);
+        EXPECT(create(f, WALLET, DEFAULT, NULL), FAILED_PRECONDITION);
         rotate_secret(f);
-        expect(create(f, WALLET, DEFAULT, NULL), FAILED_PRECONDITION);
+        EXPECT(create(f, WALLET, DEFAULT, NULL), FAILED_PRECONDITION);
         assert_non_null(strstr(f->call.why.text, "pass the newest generation, 2"));
-        expect(create(f, WALLET, DEFAULT, &other), FAILED_PRECONDITION);
-        expect(create(f, WALLET, 2, &wallet), FAILED_PRECONDITION);
-        expect(by_key ? create(f, WALLET, DEFAULT, &wallet) : create(f, WALLET, 0, NULL), OK);
-        expect(create(f, WALLET, DEFAULT, NULL), OK); /* As at the application's next start. */
+        EXPECT(create(f, WALLET, DEFAULT, &other), FAILED_PRECONDITION);
+        EXPECT(create(f, WALLET, 2, &wallet), FAILED_PRECONDITION);
+        EXPECT(by_key ? create(f, WALLET, DEFAULT, &wallet) : create(f, WALLET, 0, NULL), OK);
+        EXPECT(create(f, WALLET, DEFAULT, NULL), OK); /* As at the application's next start. */
         const struct blob again = public_key(f, 1);
         assert_memory_equal(again.bytes, wallet.bytes, wallet.len);
         close_node(f);
@@ -417,10 +423,10 @@ static void test_a_lost_wallet_needs_its_generation_or_public_key(void **state) 
 static void test_a_loss_without_a_rotation_and_a_takeover_require_nothing(void **state) {
     (void)state;
     lose_data(open_at(&one, 0), recovery);
-    expect(create(&one, WALLET, DEFAULT, NULL), OK);
+    EXPECT(create(&one, WALLET, DEFAULT, NULL), OK);
     lose_data(open_at(&two, 1),
               (const uint8_t[REPLICA_HOLD_BYTES]){ REPLICA_HOLD_TAKEOVER "1234567" });
-    expect(create(&two, WALLET, DEFAULT, NULL), OK);
+    EXPECT(create(&two, WALLET, DEFAULT, NULL), OK);
     close_node(&two);
     close_node(&one);
 }
@@ -429,33 +435,33 @@ static void test_ciphertexts_of_lost_versions(void **state) {
     (void)state;
     struct blob of_version[4] = { 0 }; /* Of the generations 0, 0, 1 and 2. */
     struct fixture *f = open_at(&one, 0);
-    expect(create(f, XAES, DEFAULT, NULL), OK);
+    EXPECT(create(f, XAES, DEFAULT, NULL), OK);
     for (size_t i = 0; i < 4; i++) {
         of_version[i] = encrypt_text(f);
         if (i > 0) {
             rotate_secret(f);
         }
-        expect(rotate(f, DEFAULT), OK);
+        EXPECT(rotate(f, DEFAULT), OK);
     }
     close_node(f);
-    expect(create(open_at(f, 2), XAES, 0, NULL), OK);
+    EXPECT(create(open_at(f, 2), XAES, 0, NULL), OK);
     for (size_t i = 0; i < 4; i++) {
-        expect(decrypt_text(f, &of_version[i], 0), OK);
+        EXPECT(decrypt_text(f, &of_version[i], 0), OK);
     }
-    expect(rewrap(f, &of_version[2]), FAILED_PRECONDITION);
+    EXPECT(rewrap(f, &of_version[2]), FAILED_PRECONDITION);
     struct blob unknown = of_version[3];
     unknown.bytes[4] = 3; /* It must not make clients try every node. */
-    expect(decrypt_text(f, &unknown, 0), INVALID_ARGUMENT);
-    expect(rotate(f, 0), OK);
-    expect(rotate(f, 1), OK);
-    expect(rotate(f, DEFAULT), OK);
+    EXPECT(decrypt_text(f, &unknown, 0), INVALID_ARGUMENT);
+    EXPECT(rotate(f, 0), OK);
+    EXPECT(rotate(f, 1), OK);
+    EXPECT(rotate(f, DEFAULT), OK);
     for (size_t i = 0; i < 4; i++) {
-        expect(rewrap(f, &of_version[i]), OK);
+        EXPECT(rewrap(f, &of_version[i]), OK);
     }
     /* To a key that began in generation 1, these are forgeries by a holder of the old secret. */
-    expect(create(open_at(&two, 1), XAES, DEFAULT, NULL), OK);
-    expect(decrypt_text(&two, &of_version[0], 0), INVALID_ARGUMENT);
-    expect(decrypt_text(&two, &of_version[1], 0), INVALID_ARGUMENT);
+    EXPECT(create(open_at(&two, 1), XAES, DEFAULT, NULL), OK);
+    EXPECT(decrypt_text(&two, &of_version[0], 0), INVALID_ARGUMENT);
+    EXPECT(decrypt_text(&two, &of_version[1], 0), INVALID_ARGUMENT);
     close_node(&two);
     close_node(f);
 }
@@ -466,19 +472,19 @@ static void test_an_age_file_of_a_lost_version(void **state) {
     struct blob file = { 0 };
     for (size_t i = 0; i < 2; i++) {
         struct fixture *f = open_at(&one, 0);
-        expect(create(f, AGE, DEFAULT, NULL), OK);
+        EXPECT(create(f, AGE, DEFAULT, NULL), OK);
         skip_generation(f);
         rotate_secret(f);
         if (i == 0) {
-            expect(rotate(f, DEFAULT), OK);
+            EXPECT(rotate(f, DEFAULT), OK);
             const struct blob key = public_key(f, 2);
             memcpy(recipient.key, key.bytes, sizeof(recipient.key));
             assert_ok(age_seal(&recipient, SPAN_LIT("plain"), file.bytes, &file.len));
         }
         rotate_secret(f);
-        expect(decrypt_text(f, &file, 2), OK);
-        expect(decrypt_text(f, &file, 1), INVALID_ARGUMENT);
-        expect(decrypt_text(f, &file, 3), INVALID_ARGUMENT);
+        EXPECT(decrypt_text(f, &file, 2), OK);
+        EXPECT(decrypt_text(f, &file, 1), INVALID_ARGUMENT);
+        EXPECT(decrypt_text(f, &file, 3), INVALID_ARGUMENT);
         assert_int_equal(decrypt_text(f, &file, 0), i == 0 ? STATUS_OK : STATUS_INVALID_ARGUMENT);
         close_node(f);
     }
