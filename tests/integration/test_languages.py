@@ -462,6 +462,32 @@ def test_the_cookbook_of_named_keys(shop: Workshop, node: Node, agent_socket: Pa
     assert f"pay to {wallet}\n" in printed and f"was set by {node.wallet.lower()}\n" in printed
 
 
+def test_the_recipe_for_a_new_generation(shop: Workshop, make_node: Any, chain: chains.Chain,
+                                         path: Path) -> None:
+    page, node = "docs/developers/generations.md", make_node()
+    start, before, *after = blocks(page, "python")
+    old = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "treasury", 2, 1))
+    chain.fund(old)
+    funds = int(chain.rpc("eth_getBalance", old, "latest"), 16)
+    check = """
+try:
+    kms.decrypt("cards", bytes.fromhex(os.environ["STALE"]))
+    raise SystemExit("the old ciphertext still decrypts")
+except novakms.Error as error:
+    assert "disabled" in str(error)
+assert kms.get("note")[0] == kms.get("card")[4] == 1
+"""
+    with agent(node, path):
+        env = {"NOVAKMS_SOCKET": path, "KMS_DIR": node.dir, "RPC_URL": chain.url,
+               "no_proxy": "127.0.0.1"}
+        env["STALE"] = shop.run_example("python", start + before + 'print(kms.get("card").hex())', **env)
+        shell(blocks(page, "sh")[0], shop.dir, **env)
+        # Every step is safe to run again.
+        printed = shop.run_example("python", start + "".join(after) * 2 + check, **env)
+    new, = set(re.findall(r"the treasury is now (0x\w+)", printed.lower()))
+    assert new != old and int(chain.rpc("eth_getBalance", new, "latest"), 16) > 0.99 * funds
+
+
 def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
     certificates, grpcurl = blocks("docs/developers/grpc.md", "sh")
     address = shell(certificates + 'echo "$NODE"', shop.dir).split()[-1]

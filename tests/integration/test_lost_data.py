@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The last node with data dies during a transfer; an old node returns after a restore."""
 import contextlib
+import json
 import pathlib
 import re
 import signal
@@ -12,11 +13,12 @@ import pytest
 
 import harness
 from chain import Chain, Cluster, Gate, LiveNode, Odyn, WallClock, calldata
-from harness import NOT_FOUND, UNAVAILABLE, CallError, Conn, fails, program
+from harness import FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE, CallError, Conn, fails, program
 from test_recovery import Custodian
 
 QUORUM = 2
 MONTH_S = 30 * 86400
+LOST_KEY = {"name": "lost", "type": "KEY_TYPE_SECP256K1"}
 SETTINGS = {"DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "2", "NODE_WORKERS": "1",
             "RATE_LIMIT_PER_MINUTE": "0"}
 
@@ -75,6 +77,19 @@ def contents(cluster: Cluster, node: LiveNode) -> dict[bytes, bytes] | None:
             return None
 
 
+def rotate(cluster: Cluster, node: LiveNode, owner: tuple[pathlib.Path, str]) -> None:
+    """Rotates the master secret of a cluster of one node."""
+    def transaction() -> object:
+        return json.loads(ctl(node, "rotate", "--json", "--status")).get("transaction")
+
+    ctl(node, "rotate", "--json", "--yes", "--identity", owner[0])
+    call = node.eventually("the generation is ready", transaction)
+    cluster.chain.wait(cluster.chain.rpc("eth_sendTransaction",
+                                         {"from": owner[1], "to": call["to"], "data": call["data"]}))
+    with node.connect_known(cluster.caller) as kms:
+        node.eventually("the node switches", lambda: kms.call("Derive", path=b"p").newest_generation)
+
+
 def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
                                                 tmp_path: pathlib.Path) -> None:
     """The build has no custodians. The new node must not say that the records do not exist."""
@@ -82,6 +97,7 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
     values = {b"key-%d" % i: bytes([i]) * 20000 for i in range(100)}
     with (open_cluster(wallet) as cluster,
           contextlib.closing(Gate(cluster.host.env["https_proxy"])) as egress):
+        cluster.chain.deploy_generations()
         old = add_node(cluster)
         old.await_ready()
         with old.connect_known(cluster.caller) as kms:
@@ -89,6 +105,9 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
                 kms.call("Put", key=name, value=value, durability=QUORUM)
             derived = kms.call("Derive", path=b"p").key
         ctl(old, "backup", tmp_path / "backup", "--identity", key)
+        with old.connect_known(cluster.caller) as kms:
+            kms.call("KeyService/CreateKey", **LOST_KEY)
+            public_key = kms.call("KeyService/GetPublicKey", name="lost").public_key
 
         egress.bytes_left = 300000
         new = add_node(cluster, https_proxy=egress.url)
@@ -106,6 +125,14 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
 
         ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
         new.eventually("the data is back", lambda: contents(cluster, new) == values)
+
+        # The key was created after the backup. A later rotation must not turn it into another wallet.
+        rotate(cluster, new, owner)
+        with new.connect_known(cluster.caller) as kms:
+            with fails(FAILED_PRECONDITION, "has rotated and has lost data"):
+                kms.call("KeyService/CreateKey", **LOST_KEY)
+            again = kms.call("KeyService/CreateKey", **LOST_KEY, expected_public_key=public_key)
+            assert (again.created, again.key.generation) == (True, 0)
 
 
 def write_in_the_past(cluster: Cluster, node: LiveNode, **values: bytes | None) -> None:
