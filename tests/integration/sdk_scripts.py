@@ -88,7 +88,7 @@ class Stage:
 def no_key_of_another_generation_is_returned(s: Stage) -> None:
     """An older agent or node responds with a key and no generation."""
     asked = {"path": encoded(b"p"), "length": 32, "generation": 2}
-    key = {"key": encoded(b"the key")}
+    key: dict[str, Any] = {"key": encoded(b"the key")}
 
     def call(method: str, request: Any, response: Any) -> Any:
         s.sdk.begin(method, request)
