@@ -1049,6 +1049,50 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsSecretRefused",instance="a"}', value: 1 }
 
+  - name: NovaKmsMemberAttestationFailed
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_attestation_members{job="nova-kms",instance="a",result="failed"}'
+        values: "0x9 1x20"
+      - series: 'nova_kms_attestation_members{job="nova-kms",instance="b",result="pending"}'
+        values: "1x30"
+      - series: 'nova_kms_attestation_members{job="nova-kms",instance="b",result="unsupported"}'
+        values: "1x30"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsMemberAttestationFailed",instance="a"}', value: 1 }
+
+  - name: NovaKmsOwnAttestationUnverified
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_attestation_own{job="nova-kms",instance="a",result="pending"}'
+        values: "1x9 0x20"
+      - series: 'nova_kms_attestation_own{job="nova-kms",instance="a",result="failed"}'
+        values: "0x9 1x20"
+      - series: 'nova_kms_attestation_own{job="nova-kms",instance="b",result="unsupported"}'
+        values: "1x30"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsOwnAttestationUnverified",instance="a"}', value: 1 }
+
   - name: NovaKmsWaitingForCustodians
     interval: 30s
     input_series:

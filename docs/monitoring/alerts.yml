@@ -353,6 +353,25 @@ groups:
           description: "secret.refused in its log has the wallet and the reason."
           runbook: docs/operators/runbooks/master-secret-leaked.md
 
+      - alert: NovaKmsMemberAttestationFailed
+        expr: nova_kms_attestation_members{result="failed"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} refuses the attestation document of a member"
+          description: "attestation in its /status has the wallet, the failed step and the reason."
+          runbook: docs/operators/runbooks/attestation-failed.md
+
+      - alert: NovaKmsOwnAttestationUnverified
+        expr: sum without (result) (nova_kms_attestation_own{result=~"failed|pending"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot verify its own attestation document"
+          description: "attestation in its /status has the reason."
+          runbook: docs/operators/runbooks/attestation-failed.md
+
   - name: nova-kms-recovery
     rules:
       - alert: NovaKmsWaitingForCustodians

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes serve their attestation documents, verify their own and each other's, and only report the result.
+"""Nodes serve their attestation documents, verify their own and each other's, and report the result.
 
 The tests share one cluster and run in order: each may add a member."""
 import json

@@ -14,6 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integratio
 import chain as chains
 from chain import KMS_APP, LiveNode, Odyn
 from harness import CHAIN_ID, DEADLINE_S, keccak256, plain_environment, without_locking
+from attestation_lib import TEST_ROOT
 
 NODE = os.environ["NOVA_PRODUCTION_NODE"]
 ODYN_PORT = 18000  # Built in. tools/production runs these tests in a network namespace of their own.
@@ -136,6 +137,15 @@ def test_it_was_built_for_this_chain(chain):
     assert shown["NOVA_APP_REGISTRY_ADDRESS"] == chain.apps.lower()
     assert shown["KMS_REGISTRY_ADDRESS"] == chain.kms.lower()
     assert shown["KMS_GENERATIONS_ADDRESS"] == chain.generations.lower()
+
+
+def test_it_trusts_only_the_root_of_aws(node):
+    assert run(ATTESTATION_ROOT_SHA256=TEST_ROOT)[2].splitlines()[1:] == [
+        "ATTESTATION_ROOT_SHA256: not allowed; " + FIXED]
+    node.eventually("the test root is refused",
+                    lambda: node.page("/status")[1]["attestation"]["own"]["failed_step"] == "root")
+    assert "is not AWS's: its SHA-256 is " + TEST_ROOT in node.page("/status")[1]["attestation"]["own"][
+        "reason"]
 
 
 def test_it_becomes_ready_and_serves(chain, node):

@@ -106,7 +106,8 @@ class Checks:
     def plan(self) -> list[tuple[Callable[[], None], bool]]:
         """Returns the checks in order, each with whether the later checks depend on it."""
         checks = [(self.boot, True), (self.ready, True), (self.no_network, False),
-                  (self.unprivileged, False), (self.memory_locked, False), (self.serve, True)]
+                  (self.unprivileged, False), (self.memory_locked, False), (self.attestation, False),
+                  (self.serve, True)]
         if len(self.nodes) > 1:
             checks.append((self.cluster, True))
         if len(self.nodes) > 2:
@@ -131,6 +132,12 @@ class Checks:
             node.wait("the node is ready", lambda: node.get("/health") == {"status": "healthy"})
             held, on_chain = node.get("/status")["node"]["master_secret_hash"], self.chain.secret_hash()
             assert held == on_chain and int(on_chain, 16) != 0, (held, on_chain)
+
+    def attestation(self) -> None:
+        """the node reports that odyn-sim's documents do not come from AWS"""
+        for node in self.nodes:
+            node.wait("the node refuses the test root",
+                      lambda: node.get("/status")["attestation"]["own"]["failed_step"] == "root")
 
     def no_network(self) -> None:
         """the enclave has no network device but loopback"""
