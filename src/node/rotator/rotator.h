@@ -46,23 +46,22 @@ struct rotator_network {
     uint32_t tick_ms; /* Between reads of the contract while no rotation is in progress. */
 };
 /* Starts the thread if the node has the contract. BAD_CONFIG with *why, NOMEM. */
-RC rotator_start(struct rotator *rotator, const struct rotator_network *network,
-                 struct status *why);
+RC rotator_start(struct rotator *self, const struct rotator_network *network, struct status *why);
 /* Ends the waits of rotator_confirm_root, and joins the thread. Call it after cluster_cancel. Accepts NULL,
  * and a rotator that was not started. */
-void rotator_stop(struct rotator *rotator);
+void rotator_stop(struct rotator *self);
 
 /* Call it with each confirmed masterSecretHash, which may be zero, before the node acts on that hash. For a
  * new hash it blocks until the contract has been read, so that the node knows whether that secret was
  * rotated. UNAVAILABLE with *why if the read fails. */
-RC rotator_confirm_root(struct rotator *rotator, const uint8_t hash[static KEYS_HASH_BYTES],
+RC rotator_confirm_root(struct rotator *self, const uint8_t hash[static KEYS_HASH_BYTES],
                         struct status *why);
 /* Call it before the node uses another master secret. reason_cb has run for that secret when it returns. */
-void rotator_use_root(struct rotator *rotator, const uint8_t hash[static KEYS_HASH_BYTES]);
+void rotator_use_root(struct rotator *self, const uint8_t hash[static KEYS_HASH_BYTES]);
 /* Takes the result of a poll (cluster_cfg.report_cb). Does not block. */
-void rotator_take_report(struct rotator *rotator, const struct cluster_report *report);
+void rotator_take_report(struct rotator *self, const struct cluster_report *report);
 /* Returns this node's version in the registry, or 0 if it is not known. */
-uint64_t rotator_version_id(struct rotator *rotator);
+uint64_t rotator_version_id(struct rotator *self);
 
 /* A summary for the pages. In the numbers, 0 means none. */
 struct rotator_view {
@@ -80,4 +79,4 @@ struct rotator_view {
         failure; /* Of the last read of the contract; the text is empty after a success. */
 };
 /* Fills *out. The caller must not hold the store's lock. */
-void rotator_view(struct rotator *rotator, struct rotator_view *out);
+void rotator_view(struct rotator *self, struct rotator_view *out);
