@@ -219,6 +219,10 @@ static enum ctl_exit watch(struct run *run) {
             code = show_progress(run);
         }
         code = code == CTL_DONE ? poll_again(run) : code;
+        if (code == CTL_DONE && is_reached(run)) {
+            ctl_nodes_close(run->nodes); /* The result must include nodes that joined meanwhile. */
+            code = poll_again(run);
+        }
     }
     return code == CTL_DONE ? show_result(run) : code;
 }

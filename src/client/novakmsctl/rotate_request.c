@@ -150,7 +150,8 @@ bool ctl_rotation_prepare(const struct ctl_options *o, struct ctl_nodes *nodes,
     if (!authorize(&r, "Start the rotation?", code)) {
         return false;
     }
-    Novakms__V1__PrepareRotationRequest request = NOVAKMS__V1__PREPARE_ROTATION_REQUEST__INIT;
+    Novakms__V1__PrepareRotationRequest request;
+    novakms__v1__prepare_rotation_request__init(&request);
     request.generation = state->generation;
     request.pass = r.pass_field;
     request.permission = r.permission_field;
@@ -181,7 +182,8 @@ bool ctl_rotation_abandon(const struct ctl_options *o, struct ctl_nodes *nodes,
         return false;
     }
     Novakms__V1__GenerationEntry entry;
-    Novakms__V1__AbandonRotationRequest request = NOVAKMS__V1__ABANDON_ROTATION_REQUEST__INIT;
+    Novakms__V1__AbandonRotationRequest request;
+    novakms__v1__abandon_rotation_request__init(&request);
     write_entry(&r.claim.entries[0], &entry);
     request.entry = &entry;
     request.pass = r.pass_field;

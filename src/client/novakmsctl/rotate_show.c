@@ -35,20 +35,21 @@ static void write_word(const uint8_t word[static ABI_WORD_BYTES],
 static void write_entry(const struct generation_entry *entry, struct entry_text *out) {
     const struct abi_word number = abi_word_of_number(entry->number);
     struct abi_call head = { 0 };
-    char head_text[HEX_TEXT_BYTES(ABI_SELECTOR_BYTES + ABI_WORD_BYTES)];
     abi_encode(APPEND, &number, 1, &head);
-    hex_encode((struct span){ head.bytes, ABI_SELECTOR_BYTES + ABI_WORD_BYTES }, head_text);
-    char hash[WORD_TEXT_BYTES];
-    char parent_hash[WORD_TEXT_BYTES];
-    char encrypted_parent[WORD_TEXT_BYTES];
-    write_word(entry->hash, hash);
-    write_word(entry->parent_hash, parent_hash);
-    write_word(entry->encrypted_parent, encrypted_parent);
-    (void)snprintf(out->data, sizeof(out->data), "0x%s%s%s%s", head_text, hash + 2, parent_hash + 2,
-                   encrypted_parent + 2);
-    memcpy(out->hash, hash, sizeof(hash));
-    memcpy(out->parent_hash, parent_hash, sizeof(parent_hash));
-    memcpy(out->encrypted_parent, encrypted_parent, sizeof(encrypted_parent));
+    const struct span parts[] = { { head.bytes, ABI_SELECTOR_BYTES + ABI_WORD_BYTES },
+                                  { entry->hash, ABI_WORD_BYTES },
+                                  { entry->parent_hash, ABI_WORD_BYTES },
+                                  { entry->encrypted_parent, ABI_WORD_BYTES } };
+    size_t len = 0;
+    out->data[len++] = '0';
+    out->data[len++] = 'x';
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        hex_encode(parts[i], out->data + len);
+        len += 2 * parts[i].len;
+    }
+    write_word(entry->hash, out->hash);
+    write_word(entry->parent_hash, out->parent_hash);
+    write_word(entry->encrypted_parent, out->encrypted_parent);
 }
 
 static bool has_transaction(const struct ctl_rotation *state) {
