@@ -344,6 +344,24 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsRestarting",instance="a"}', value: 1 }
 
+  - name: NovaKmsUnapprovedCode
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_approval_waiting_members{job="nova-kms",instance="c"}'
+        values: "0x5 1x30"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsUnapprovedCode"}', value: 1 }
+
   - name: NovaKmsVersionsDiffer
     interval: 1m
     input_series:

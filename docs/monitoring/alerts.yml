@@ -92,6 +92,16 @@ groups:
           summary: "{{ $labels.instance }} started {{ $value }} times in 30 minutes"
           description: "The node's standard error has the reason."
           runbook: docs/operators/runbooks/node-down.md
+      - alert: NovaKmsUnapprovedCode
+        expr: max by (job) (nova_kms_approval_waiting_members) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} instances of {{ $labels.job }} wait for approval"
+          description: "Custodians have not approved an upgrade, or somebody else has enrolled code."
+          runbook: docs/operators/approval.md
+
       - alert: NovaKmsVersionsDiffer
         expr: count by (job) (count by (job, version) (nova_kms_build_info)) > 1
         for: 1h

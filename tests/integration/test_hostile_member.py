@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cryptography.hazmat.primitives.serialization import (Encoding, PublicFormat,
                                                           load_der_public_key)
+from google.protobuf.message import DecodeError
 
 import chain as chains
 from chain import KMS_APP, SAMPLE_APP, LiveNode, Odyn
@@ -87,7 +88,7 @@ class Hostile:
                     size, header_size = struct.unpack(">IH", file.read(6))
                     header = frame_pb.FrameHeader.FromString(file.read(header_size))
                     self._answer(tls, header, file.read(size - 2 - header_size))
-        except (OSError, struct.error):
+        except (OSError, struct.error, DecodeError):  # A node probes for the HTTP API too.
             sock.close()
 
     def _answer(self, tls, header, payload):

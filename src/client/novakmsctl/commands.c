@@ -10,6 +10,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/approve.h"
 #include "novakmsctl/backup.h"
 #include "novakmsctl/batch.h"
 #include "novakmsctl/certificate.h"
@@ -551,6 +552,7 @@ typedef enum ctl_exit (*recovery_fn)(const struct ctl_options *o, struct ctl_nod
 
 static const recovery_fn recoveries[CTL_COMMAND_COUNT] = {
     [CTL_ROTATE] = ctl_rotate,
+    [CTL_APPROVE] = ctl_approve,
     [CTL_RECOVERY_STATUS] = ctl_recovery_status,
     [CTL_RECOVERY_FETCH] = ctl_recovery_fetch,
     [CTL_RECOVERY_GIVE] = ctl_recovery_give,

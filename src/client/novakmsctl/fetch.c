@@ -143,9 +143,15 @@ static bool name_place(const char *dir, const struct share_text *text, struct pl
            snprintf(place->text, PATH_MAX, "%s%s%s.txt", dir, slash, name) < PATH_MAX;
 }
 
+static bool loses_approval(const struct share_text *old, const struct share_text *text) {
+    return (old->needs_approval && !text->needs_approval) ||
+           (share_text_has_measurement(old) && !share_text_has_measurement(text));
+}
+
 /* An existing share of another secret or list may be needed for a recovery, or to open an old backup. A
  * custodian's number can change with the list, so all numbers are checked. Each generation has its own
- * names. Sets *keeps_text if the existing text names the cluster's app and the new one does not. */
+ * names. Sets *keeps_text if the existing text names the cluster's app, or a
+ * measurement, and the new one does not: a false node must not switch off the checks of recovery give. */
 static bool is_free(struct fetching *f, const char *dir, const struct share_text *text,
                     bool *keeps_text) {
     struct place *place = &f->other;
@@ -165,6 +171,12 @@ static bool is_free(struct fetching *f, const char *dir, const struct share_text
         }
         if (numbered.number == text->number) {
             *keeps_text = f->there.fields.kms_app_id != 0 && text->kms_app_id == 0;
+            if (loses_approval(&f->there.fields, text)) {
+                *keeps_text = true;
+                ctl_warn("%s was kept, because the node's text names no approved code. If approval "
+                         "was switched off, use another --out.",
+                         place->text);
+            }
         }
     }
     return true;
@@ -205,13 +217,20 @@ static bool has_lineage(const struct fetched *fetched) {
             generation_hash_equal(fetched->lineage.at[0].parent_hash, fetched->text.secret_hash));
 }
 
+static bool has_tag(const struct share_text *text, struct span share) {
+    uint8_t tag[SHA256_BYTES];
+    return !share_text_has_measurement(text) ||
+           (share_text_tag(text, share, tag).err == E_OK &&
+            secret_equal(tag, text->measurement_tag, sizeof(tag)));
+}
+
 /* Parses the text, which has the digest of every share. */
 static bool is_named(struct span share, const share_answer *answer, struct fetched *out) {
     struct status why = { 0 };
     struct share_text *text = &out->text;
     if (share_text_read_lineage(span_str(answer->text), text, &out->lineage, &why).err != E_OK ||
         text->number != answer->number || !share_text_names(text, text->number, share) ||
-        !has_lineage(out)) {
+        !has_lineage(out) || !has_tag(text, share)) {
         ctl_complain("the node returned a share that does not match its text.");
         return false;
     }

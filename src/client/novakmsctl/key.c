@@ -19,6 +19,7 @@
 #define IDENTITY_START "AGE-SECRET-KEY-"
 #define PLUGIN_START "AGE-PLUGIN-"
 #define RECIPIENT_START "age1"
+#define DAMAGED "%s is damaged, or is not an encrypted share. Try another copy."
 #define NONCE_START "NovaKMS:Nonce:1:" /* As recovery.proto has it. */
 
 /* ---- Files ---- */
@@ -239,7 +240,7 @@ static bool open_here(const struct ctl_key *key, struct span file, const struct 
         struct rc rc = age_open(identity, file, buffer->ptr, &len);
         if (rc.err != E_BAD_AUTH) {
             *plain = (struct span){ buffer->ptr, len };
-            return len == AGE_KEY_BYTES;
+            return rc.err == E_OK;
         }
     }
     return true;
@@ -299,33 +300,59 @@ static int open_by_age(const struct ctl_key *key, struct span file, const struct
     return error;
 }
 
-bool ctl_key_open(const struct ctl_key *key, struct span file, const char *what,
-                  uint8_t out[static AGE_KEY_BYTES]) {
-    AUTO(secret_close) struct secret buffer = { 0 };
-    struct span plain = SPAN_EMPTY;
+/* Decrypts a file into the buffer. Returns false after printing an error. */
+static bool open_any(const struct ctl_key *key, struct span file, const char *what,
+                     const struct secret *buffer, struct span *plain) {
     int error = 0;
-    if (!ctl_lock(&buffer, FILE_BYTES_MAX)) {
-        return false;
-    }
     if (file.len > FILE_BYTES_MAX ||
-        (key->identity_count > 0 && !open_here(key, file, &buffer, &plain))) {
-        ctl_complain("%s is damaged, or is not an encrypted share. Try another copy.", what);
+        (key->identity_count > 0 && !open_here(key, file, buffer, plain))) {
+        ctl_complain(DAMAGED, what);
         return false;
     }
     if (key->identity_count == 0) {
-        error = open_by_age(key, file, &buffer, &plain);
+        error = open_by_age(key, file, buffer, plain);
     }
     if (error != 0) {
         ctl_complain("the program age, which the key in %s needs, could not be run: %s.", key->path,
                      strerror(error));
-    } else if (plain.len != AGE_KEY_BYTES) {
+    } else if (plain->len == 0) {
         ctl_complain("%s cannot be opened with the key in %s: it is for another key, or damaged.",
                      what, key->path);
-    } else {
-        memcpy(out, plain.ptr, AGE_KEY_BYTES);
-        return true;
     }
-    return false;
+    return error == 0 && plain->len > 0;
+}
+
+bool ctl_key_open(const struct ctl_key *key, struct span file, const char *what,
+                  uint8_t out[static AGE_KEY_BYTES]) {
+    AUTO(secret_close) struct secret buffer = { 0 };
+    struct span plain = SPAN_EMPTY;
+    if (!ctl_lock(&buffer, FILE_BYTES_MAX) || !open_any(key, file, what, &buffer, &plain)) {
+        return false;
+    }
+    if (plain.len != AGE_KEY_BYTES) {
+        ctl_complain(DAMAGED, what);
+        return false;
+    }
+    memcpy(out, plain.ptr, AGE_KEY_BYTES);
+    return true;
+}
+
+bool ctl_key_answer_text(const struct ctl_key *key, struct span challenge, struct span text,
+                         uint8_t nonce[static AGE_KEY_BYTES]) {
+    AUTO(secret_close) struct secret buffer = { 0 };
+    struct span plain = SPAN_EMPTY;
+    if (!ctl_lock(&buffer, FILE_BYTES_MAX) ||
+        !open_any(key, challenge, "the node's challenge", &buffer, &plain)) {
+        return false;
+    }
+    if (plain.len != text.len + AGE_KEY_BYTES || !span_has_prefix(plain, text)) {
+        ctl_complain(
+            "the node's challenge is not for your decision, so it was not answered. Do not "
+            "trust this node.");
+        return false;
+    }
+    memcpy(nonce, plain.ptr + text.len, AGE_KEY_BYTES);
+    return true;
 }
 
 bool ctl_key_answer(const struct ctl_key *key, struct span challenge,

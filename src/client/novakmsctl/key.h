@@ -33,6 +33,9 @@ bool ctl_key_open(const struct ctl_key *key, struct span file, const char *what,
  * node could get a share decrypted by sending it as a challenge. */
 bool ctl_key_answer(const struct ctl_key *key, struct span challenge,
                     uint8_t nonce[static AGE_KEY_BYTES]);
+/* Like ctl_key_answer, for a challenge whose plaintext must be exactly `text` followed by the nonce. */
+bool ctl_key_answer_text(const struct ctl_key *key, struct span challenge, struct span text,
+                         uint8_t nonce[static AGE_KEY_BYTES]);
 
 /* Calls secret_init. Returns false after printing an error. */
 bool ctl_lock(struct secret *out, size_t len);

@@ -113,6 +113,18 @@ void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *m
     await(nodes, answer);
 }
 
+void ctl_node_invoke(struct ctl_nodes *nodes, const struct ctl_node *node,
+                     const ProtobufCServiceDescriptor *service, const ProtobufCMessage *request,
+                     struct ctl_answer *answer) {
+    unsigned idx = 0;
+    while (service->methods[idx].input != request->descriptor) {
+        idx++;
+        ASSERT(idx < service->n_methods);
+    }
+    start(node, service, service->methods[idx].name, request, answer);
+    await(nodes, answer);
+}
+
 const Novakms__V1__GetStatusResponse *ctl_node_status(const struct ctl_node *node) {
     return (const Novakms__V1__GetStatusResponse *)node->status.message;
 }

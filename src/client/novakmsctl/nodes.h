@@ -76,3 +76,7 @@ bool ctl_node_is_collector(const struct ctl_node *node);
 /* Calls a method of RecoveryService or RotationService on one node, and waits. */
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer);
+/* Likewise for any service: calls its method that takes this type of request. */
+void ctl_node_invoke(struct ctl_nodes *nodes, const struct ctl_node *node,
+                     const ProtobufCServiceDescriptor *service, const ProtobufCMessage *request,
+                     struct ctl_answer *answer);

@@ -15,7 +15,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --yes | --help | --) ;;
+        --json | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --withdraw | --yes | --help | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         key | recovery | secret) first="${COMP_WORDS[i]} " ;; # And its second word.
@@ -103,7 +103,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
         local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit rotate recovery"
-        commands+=" key public-key verify-statement sign encrypt decrypt rewrap secret"
+        commands+=" approve key public-key verify-statement sign encrypt decrypt rewrap secret"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

@@ -55,6 +55,7 @@ enum ctl_command {
     CTL_RESTORE,
     CTL_PERMIT,
     CTL_ROTATE,
+    CTL_APPROVE,
     CTL_RECOVERY_STATUS,
     CTL_RECOVERY_FETCH,
     CTL_RECOVERY_GIVE,
@@ -135,6 +136,7 @@ struct ctl_options {
     uint64_t nonce;
     bool salvage;
     bool yes;
+    bool withdraw;
 
     /* For rotate. */
     bool status_only;

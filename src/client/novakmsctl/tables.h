@@ -22,13 +22,14 @@
     (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | \
      BACKUPS | SECRETS)
 /* recovery give has its own rules for finding and verifying nodes. */
-#define ASKING \
-    (REMOTE | BIT(ROTATE) | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
+#define ASKING                                                                          \
+    (REMOTE | BIT(ROTATE) | BIT(APPROVE) | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | \
+     BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
 #define OFFLINE (BIT(IDENTITY) | BIT(VERIFY_STATEMENT))
 #define EVERY (GIVING | OFFLINE)
 /* The commands whose --identity is a custodian's key. */
-#define OWNED (BIT(RECOVERY_FETCH) | BIT(RECOVERY_GIVE))
+#define OWNED (BIT(APPROVE) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_GIVE))
 
 _Static_assert(CTL_COMMAND_COUNT <= 64, "a mask has one bit per command");
 

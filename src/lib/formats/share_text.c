@@ -8,6 +8,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "crypto/hkdf.h"
 
 #define LINE_BYTES 256
 #define PARENT_PREFIX "parent-of-"
@@ -43,6 +44,20 @@ static RC print(struct writer *out, const char *format, ...) {
     va_end(args);
     ENSURE(len >= 0 && (size_t)len < sizeof(line), TOO_BIG);
     return write_span(out, (struct span){ (const uint8_t *)line, (size_t)len });
+}
+
+static RC write_approval(const struct share_text *text, struct writer *out) {
+    char measurement[HEX_TEXT_BYTES(sizeof(text->measurement))];
+    char tag[HEX_TEXT_BYTES(SHA256_BYTES)];
+    if (text->needs_approval) {
+        TRY(print(out, "approval: on\n"));
+    }
+    if (!share_text_has_measurement(text)) {
+        return OK;
+    }
+    hex_encode((struct span){ text->measurement, sizeof(text->measurement) }, measurement);
+    hex_encode((struct span){ text->measurement_tag, SHA256_BYTES }, tag);
+    return print(out, "measurement: 0x%s\nmeasurement-tag: %s\n", measurement, tag);
 }
 
 static RC write_fields(const struct share_text *text, struct writer *out) {
@@ -137,6 +152,7 @@ RC share_text_write(const struct share_text *text, const char *custodian,
               "Whoever has %" PRIu32 " of these shares has all keys of the cluster.\n\n",
               file, text->needed));
     TRY(write_fields(text, out));
+    TRY(write_approval(text, out));
     TRY(write_manual(text, file, out));
     return text->generation == 0 ? OK : write_lineage(text, file, lineage, out);
 }
@@ -156,12 +172,17 @@ enum field {
     GENERATIONS,
     GENERATION,
     GENERATION_HASH,
+    APPROVAL,
+    MEASUREMENT,
+    MEASUREMENT_TAG,
     FIELD_COUNT
 };
+_Static_assert(FIELD_COUNT + CUSTODIAN_COUNT_MAX <= 32, "struct reading has a bit for each");
 static const char *const names[FIELD_COUNT] = {
-    "chain",          "KMSRegistry", "secret-keccak256",    "number",
-    "needed",         "count",       "NovaAppRegistry",     "app-id",
-    "KMSGenerations", "generation",  "generation-keccak256"
+    "chain",          "KMSRegistry",    "secret-keccak256",     "number",
+    "needed",         "count",          "NovaAppRegistry",      "app-id",
+    "KMSGenerations", "generation",     "generation-keccak256", "approval",
+    "measurement",    "measurement-tag"
 };
 
 static RC read_count(struct span value, uint32_t *out) {
@@ -204,6 +225,15 @@ static RC read_field(enum field field, struct span value, struct share_text *out
         return read_generation(value, &out->generation);
     case GENERATION_HASH:
         return hex_decode(value, out->generation_hash, sizeof(out->generation_hash));
+    case APPROVAL:
+        out->needs_approval = true;
+        return text_is(value, "on") ? OK : ERR(MALFORMED);
+    case MEASUREMENT:
+        ENSURE(span_has_prefix(value, SPAN_LIT("0x")), MALFORMED);
+        return hex_decode((struct span){ value.ptr + 2, value.len - 2 }, out->measurement,
+                          sizeof(out->measurement));
+    case MEASUREMENT_TAG:
+        return hex_decode(value, out->measurement_tag, sizeof(out->measurement_tag));
     case FIELD_COUNT:
         break;
     }
@@ -352,4 +382,12 @@ bool share_text_names(const struct share_text *text, uint32_t number, struct spa
     return number >= 1 && number <= text->count && sha256(share, digest).err == E_OK &&
            span_equal((struct span){ digest, sizeof(digest) },
                       (struct span){ text->digests[number - 1], SHA256_BYTES });
+}
+
+RC share_text_tag(const struct share_text *text, struct span share,
+                  uint8_t out[static SHA256_BYTES]) {
+    const struct hkdf in = { SPAN_LIT("nova-kms:share-measurement:1"),
+                             share,
+                             { text->measurement, sizeof(text->measurement) } };
+    return hkdf(&in, out, SHA256_BYTES);
 }

@@ -20,6 +20,7 @@ struct share_text {
     uint64_t chain_id;
     bool needs_approval;     /* The build that wrote the text requires approval of new code. */
     uint8_t measurement[32]; /* Of that build. Zero: the text names none. */
+    uint8_t measurement_tag[SHA256_BYTES]; /* From share_text_tag. */
     struct wallet kms_registry;
     struct wallet app_registry; /* NovaAppRegistry. */
     uint64_t kms_app_id;        /* 0: the text names neither the app nor its registry. */
@@ -58,3 +59,11 @@ RC share_text_read_lineage(struct span in, struct share_text *out, struct genera
 bool share_text_same_list(const struct share_text *a, const struct share_text *b);
 /* Returns true if the text has the digest of this share under that number (from 1). */
 bool share_text_names(const struct share_text *text, uint32_t number, struct span share);
+/* Writes the tag that binds the text's measurement to its share. A false node can relay an encrypted share, but
+ * cannot compute the tag of another measurement. CRYPTO. */
+RC share_text_tag(const struct share_text *text, struct span share,
+                  uint8_t out[static SHA256_BYTES]);
+/* Returns true if the text names a measurement. */
+static inline bool share_text_has_measurement(const struct share_text *text) {
+    return !span_is_zero((struct span){ text->measurement, sizeof(text->measurement) });
+}

@@ -233,7 +233,9 @@ static void locked_hear_callers(struct registry_service *service, uint64_t now_m
     for (size_t i = 0; i < service->taken_count; i++) {
         const struct question *question = service->taken[i];
         if (is_in_use(service, question, now_ms) &&
-            question->asked.facts.instance.app_id == service->source->kms_app_id) {
+            question->asked.facts.instance.app_id == service->source->kms_app_id &&
+            (service->cfg.prefers_cb == NULL ||
+             service->cfg.prefers_cb(service->cfg.ctx, &question->node.wallet))) {
             registry_living_hear(&service->living, &question->node.wallet, question->used_ms);
         }
     }

@@ -31,6 +31,10 @@ struct registry_service_cfg {
     uint32_t failure_hold_ms;
     uint32_t members_ttl_ms; /* An older member list is not returned. */
     uint8_t hash_key[SIPHASH_KEY_BYTES];
+    /* Returns false if a connection of this member must not count as hearing from it. Runs on the service's
+     * thread, under its lock. NULL: every connection counts. */
+    bool (*prefers_cb)(void *ctx, const struct wallet *wallet);
+    void *ctx;
 };
 
 /* Creates a service that the caller owns, and starts its thread; *out is NULL on error. On

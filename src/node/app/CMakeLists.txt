@@ -40,9 +40,9 @@ else()
   list(APPEND build_sources legacy_none.c)
 endif()
 nova_module(app
-  SOURCES args.c attestation.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
+  SOURCES approvals.c args.c attestation.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
     rotation.c watch.c ${build_sources}
-  MODULES ${legacy_modules} pages platform http rotator recovery cluster service attest rpc net registry odyn identity backup keys audit auth rotation bootstrap consensus replica store
+  MODULES admission approval ${legacy_modules} pages platform http rotator recovery cluster service attest rpc net registry odyn identity backup keys audit auth rotation bootstrap consensus replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)
 if(NOVA_KMS_PRODUCTION)

@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "admission/service.h"
 #include "app/authority.h"
 #include "app/driver.h"
 #include "app/node.h"
@@ -31,6 +32,7 @@ struct node_worker {
     struct authority *authority;
     struct owner_service owner;
     struct service_node node_service;
+    struct approval_service approval;
 };
 
 enum node_phase { NODE_STARTING, NODE_SERVING, NODE_DRAINING, NODE_STOPPED };
@@ -108,6 +110,7 @@ struct node {
     struct share *share;
     struct attest_issuer *attest_issuer;
     struct attest_members *attest_members;
+    struct admission *admission;   /* NULL unless the build requires approval. */
     struct odyn_lease signer_odyn; /* Open while a credential is being created. */
     uv_async_t named;
     pthread_mutex_t chain_mutex; /* Guards the fields below. */
@@ -146,6 +149,13 @@ RC node_make_attestation(struct node *node);
 struct rpc_service node_make_node_service(struct node *node, uint32_t worker_idx);
 /* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */
 struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_idx);
+
+/* Creates node->admission if the node is on chain and its build requires approval. */
+RC node_make_admission(struct node *node);
+/* For registry_service_cfg.prefers_cb: unadmitted members must not push admitted ones out of a full list. */
+bool node_prefers_caller(void *ctx, const struct wallet *wallet);
+/* Initializes ApprovalService on a worker whose KmsService exists, and returns it for the server. */
+struct rpc_service node_make_approval_service(struct node *node, uint32_t worker_idx);
 
 /* Starts the periodic checks of the clock, the registry and the store's memory. */
 void node_watch_start(struct node *node);

@@ -72,6 +72,7 @@ static RC make_recovery(struct node *node) {
         .custodians = node->cfg->config->custodians,
         .shared = &node->shared,
         .status = node->status,
+        .admission = node->admission,
         .changed = node->cfg->is_on_chain ? heard_cb : NULL,
         .ctx = node,
     };
@@ -99,6 +100,8 @@ static RC make_registry(struct node *node, struct registry **source) {
         .reuse_ms = refresh_ms / 4,
         .failure_hold_ms = REGISTRY_FAILURE_HOLD_MS,
         .members_ttl_ms = (uint32_t)config->peer_cache_ttl_s * 1000,
+        .prefers_cb = node_prefers_caller,
+        .ctx = node,
     };
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
     return registry_service_init(&node->registry, source, &cfg);
@@ -135,6 +138,7 @@ static RC make_parts(struct node *node, struct registry **source) {
         secret_close(node->cfg->master_secret);
     }
     TRY(make_status(node));
+    TRY(node_make_admission(node));
     TRY(make_recovery(node));
     TRY(node_make_rotator(node));
     node_make_backup_service(node, heard_cb);
@@ -167,6 +171,7 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
         .limits = peer_limits_of(service_kv_cfg(node->kv), PEER_PAGE_BYTES_MAX),
         .vote_check = { service_kv_cfg(node->kv)->ciphertext_bytes_max, is_genuine_cb,
                         node->workers[worker_idx].kms },
+        .admission = node->admission,
         .page_bytes_max = PEER_PAGE_BYTES_MAX,
         .needs_tls13 = config_build_needs_tls13(),
         .share = is_on_chain ? share_cb : NULL,
@@ -238,6 +243,7 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
         { .service = &node->backup_service.service.base, .is_public = true },
         { .service = service_kms_key_service(worker->kms) },
         { .service = service_kms_public_service(worker->kms), .is_public = true },
+        node_make_approval_service(node, worker_idx),
         node_make_owner_service(node, worker_idx),
     };
     _Static_assert(sizeof(services) <= sizeof(out->services), "raise RPC_SERVICE_COUNT_MAX");
@@ -312,6 +318,7 @@ static RC make_server(struct node *node) {
                                      .recovery = node->recovery,
                                      .rotator = node->rotator,
                                      .attest_members = node->attest_members,
+                                     .admission = node->admission,
                                      .auth_stats = auth_stats_cb,
                                      .ctx = node,
                                      .now_ms = clock_mono_ms };
@@ -519,6 +526,7 @@ static struct rc close_node(struct node *node) {
     backup_service_close(&node->backup_service);
     rotator_close(&node->rotator);
     recovery_close(&node->recovery);
+    admission_close(&node->admission);
     service_status_close(&node->status);
     consensus_close(&node->consensus);
     replica_close(&node->replica);

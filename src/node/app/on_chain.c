@@ -221,6 +221,7 @@ RC node_on_chain_prepare(struct node *node) {
     const struct node_config *config = node->cfg->config;
     const struct cluster_cfg cluster = {
         .shared = &node->shared,
+        .admission = node->admission,
         .proxy = &config->proxy,
         .odyn_url = config->odyn_url,
         .own_url = config->node_url,
@@ -239,6 +240,7 @@ RC node_on_chain_prepare(struct node *node) {
         .odyn_url = config->odyn_url,
         .keys = node->keys,
         .version_id = version_id_cb,
+        .admission = node->admission,
         .answer = answer_cb,
         .ctx = node,
     };

@@ -146,6 +146,7 @@ static void watch_members(struct node *node) {
         attest_members_set(node->attest_members, &node->wallet, node->members);
         tell_living(node);
     }
+    admission_review(node->admission, &node->wallet, node->members);
 }
 
 /* Replicated records may exceed the quotas, but not the hard limits. */

@@ -1,3 +1,3 @@
 nova_module(backup
   SOURCES restorer.c check.c horizon.c pass.c take.c
-  MODULES keys auth store formats crypto base)
+  MODULES approval keys auth store formats crypto base)

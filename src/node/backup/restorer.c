@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "approval/approval.h"
 #include "backup/horizon.h"
 #include "backup/take.h"
 #include "base/auth_rules.h"
@@ -142,7 +143,7 @@ static bool has_prefix_selection(const struct backup_wanted *wanted) {
 
 static bool is_wanted(const struct backup_wanted *wanted, uint64_t app_id, struct span key) {
     if (wanted->is_all || app_id != wanted->app_id) {
-        return wanted->is_all;
+        return wanted->is_all && !approval_is_record(app_id, key);
     }
     for (size_t i = 0; i < wanted->key_count; i++) {
         if (span_equal(key, wanted->keys[i])) {

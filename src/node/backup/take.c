@@ -2,6 +2,7 @@
 /* Reads the store's change log into encrypted backup chunks (take.h). */
 #include "backup/take.h"
 
+#include "approval/approval.h"
 #include "base/auth_rules.h"
 
 _Static_assert(BACKUP_WRITER_BYTES == STORE_WRITER_BYTES, "a head names a store's writer");
@@ -58,7 +59,7 @@ static bool is_dead(const struct store_record *record, uint64_t now_unix_ms) {
 static RC add(struct backup_take *take, const struct store_record *record, bool is_late,
               uint64_t now_unix_ms) {
     bool is_gone = take->version == BACKUP_VERSION_1 && is_dead(record, now_unix_ms);
-    if (is_gone && !is_late) {
+    if ((is_gone && !is_late) || approval_is_record(record->app_id, record->key)) {
         return OK;
     }
     const struct backup_record out = {

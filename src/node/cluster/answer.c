@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "crypto/random.h"
 
@@ -45,6 +46,22 @@ bool peer_pass_contract(const struct peer_service *peer, struct rpc_call *call,
     }
     struct status why;
     status_set(&why, STATUS_PERMISSION_DENIED, PEER_LACKS_CONTRACT);
+    rpc_call_fail(call, &why, NULL);
+    return false;
+}
+
+bool peer_pass_admitted(const struct peer_service *peer, struct rpc_call *call,
+                        const Novakms__V1__PeerState *state) {
+    if (!peer_pass(peer, call)) {
+        return false;
+    }
+    const struct service_caller *caller = rpc_call_context(call);
+    if (peer_is_admitted(peer->cfg.admission, &caller->wallet, state)) {
+        return true;
+    }
+    struct status why;
+    status_set(&why, STATUS_PERMISSION_DENIED,
+               "the caller is not admitted: its code is neither this node's nor approved");
     rpc_call_fail(call, &why, NULL);
     return false;
 }

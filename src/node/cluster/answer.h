@@ -27,6 +27,7 @@
 /* Capacity for the encrypted JSON text (peer.proto). */
 #define SHARE_BYTES_MAX 1024
 
+struct admission;
 struct peer_service; /* Opaque. */
 
 /* A request for the master secret, from a wallet that is a member in the worker's cached view. */
@@ -50,6 +51,7 @@ struct share_answer {
 struct peer_service_cfg {
     const struct service_shared *shared; /* Borrowed until close. */
     struct service_worker_cfg worker;
+    struct admission *admission; /* Borrowed until close. NULL: approval is off. */
     struct peer_limits limits;
     struct peer_vote_check vote_check; /* Called on this loop. */
     uint32_t page_bytes_max;

@@ -112,7 +112,7 @@ void peer_get_digest(Novakms__V1__PeerService_Service *service,
     struct replica_state asker;
     struct digests digests = { 0 };
     struct status why = { 0 };
-    if (!peer_pass(peer, call)) {
+    if (!peer_pass_admitted(peer, call, in->state)) {
         return;
     }
     if (!peer_state_in(in->state, &asker, &why)) {

@@ -32,6 +32,9 @@ bool peer_has_contract(const struct peer_service *peer, const struct replica_sta
 bool peer_pass_contract(const struct peer_service *peer, struct rpc_call *call,
                         const struct replica_state *sender);
 void peer_fail_nomem(struct rpc_call *call);
+/* Like peer_pass, for the methods that only admitted members may use. `state` is the request's. */
+bool peer_pass_admitted(const struct peer_service *peer, struct rpc_call *call,
+                        const Novakms__V1__PeerState *state);
 
 /* The methods. */
 void peer_pull(Novakms__V1__PeerService_Service *service, const Novakms__V1__PullRequest *in,

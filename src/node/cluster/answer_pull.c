@@ -357,7 +357,7 @@ void peer_pull(Novakms__V1__PeerService_Service *service, const Novakms__V1__Pul
     struct rpc_call *call = rpc_call_from(closure_data);
     struct pull pull = { .peer = peer, .call = call, .closure = closure };
     struct status why = { 0 };
-    if (!peer_pass(peer, call)) {
+    if (!peer_pass_admitted(peer, call, in->state)) {
         return;
     }
     if (!peer_pull_request_in(in, &peer->cfg.limits, rpc_call_arena(call), &pull.request, &why)) {

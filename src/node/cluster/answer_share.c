@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PeerService.FetchMasterSecret on the worker: validates and rate-limits the request, and waits for
  * the thread that checks the registry and encrypts the secret (share.h). */
+#include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "service/moment.h"
 
@@ -114,7 +115,9 @@ static void answer(struct peer_service *peer, struct share_wait *wait,
     replica_giver_state(shared->replica, store, wait->wanted_hash, &now, &state);
     service_kv_unlock(shared->kv, false);
     Novakms__V1__FetchMasterSecretResponse out = NOVAKMS__V1__FETCH_MASTER_SECRET_RESPONSE__INIT;
-    if (peer_state_out(&state, rpc_call_arena(wait->call), &out.state).err != E_OK) {
+    struct arena *arena = rpc_call_arena(wait->call);
+    if (peer_state_out(&state, arena, &out.state).err != E_OK ||
+        peer_admitted_out(peer->cfg.admission, wait->wanted_hash, arena, &out).err != E_OK) {
         peer_fail_nomem(wait->call);
         return;
     }

@@ -22,7 +22,7 @@ void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__Vot
                Novakms__V1__VoteResponse_Closure closure, void *closure_data) {
     const struct peer_service *peer = (struct peer_service *)service;
     struct rpc_call *call = rpc_call_from(closure_data);
-    if (!peer_pass(peer, call)) {
+    if (!peer_pass_admitted(peer, call, in->state)) {
         return;
     }
     const struct service_caller *caller = rpc_call_context(call);

@@ -58,10 +58,28 @@ static void note_hash(const struct asking *asking, ProtobufCBinaryData in, bool 
     }
 }
 
+/* An unadmitted member counts as dead when a secret is chosen or spread. Its claim to have a secret still counts
+ * while this node lacks it: a joiner has admitted nobody, and must not take a secret for lost. */
+static bool counts(const struct call *call, const Novakms__V1__GetStatusResponse *answer,
+                   bool is_admitted) {
+    const struct asking *asking = call->asking;
+    bool is_search = asking->survey != NULL || asking->is_holder != NULL;
+    return is_admitted || is_search ||
+           (bootstrap_hash_is_zero(asking->held) &&
+            !span_is_zero(
+                (struct span){ answer->master_secret_hash.data, answer->master_secret_hash.len }));
+}
+
 static void on_status(const Novakms__V1__GetStatusResponse *answer, void *closure_data) {
     const struct call *call = closure_data;
     struct asking *asking = call->asking;
     struct holding holding = { 0 };
+    bool is_admitted = answer != NULL && admission_admits(asking->cluster->cfg.admission,
+                                                          &call->peer->wallet, asking->held->bytes);
+    if (answer != NULL && !counts(call, answer, is_admitted)) {
+        leave(asking);
+        return;
+    }
     if (answer != NULL && cluster_note_contract(call->peer, answer->generations_contract) &&
         answer->master_secret_hash.len == BOOTSTRAP_HASH_BYTES) {
         note_hash(asking, answer->master_secret_hash, false, &holding);
@@ -77,7 +95,7 @@ static void on_status(const Novakms__V1__GetStatusResponse *answer, void *closur
         }
         if (asking->survey != NULL) {
             asking->survey->has_answered[call - asking->calls] = true;
-            asking->survey->collecting[call - asking->calls] = answer->collecting;
+            asking->survey->collecting[call - asking->calls] = is_admitted ? answer->collecting : 0;
             asking->survey->collected_from[call - asking->calls] = answer->collected_from;
         }
     }

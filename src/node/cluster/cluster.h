@@ -16,6 +16,7 @@
 #include "net/tls.h"
 #include "service/kms_methods.h"
 
+struct admission;
 struct cluster; /* Opaque. */
 struct odyn_lease;
 
@@ -29,6 +30,7 @@ struct cluster_report {
 struct cluster_cfg {
     const struct service_shared *shared; /* This and `proxy` are borrowed until close. */
     const struct net_proxy *proxy;       /* For connections to the members. */
+    struct admission *admission;         /* Likewise. NULL: approval is off. */
     const char *odyn_url;
     const char *own_url;       /* Used while the registry has no URL for this node. May be empty. */
     uint64_t sync_interval_ms; /* DATA_SYNC_INTERVAL_SECONDS. */

@@ -31,7 +31,9 @@ struct fetching {
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t sender_len;
     struct odyn_encrypted sealed;
-    uint8_t hold[REPLICA_HOLD_BYTES]; /* The sender's awaited restore under this secret, if any. */
+    bool has_giver; /* Older nodes omit their state. */
+    struct replica_state giver;
+    struct admission_gift gift;
 };
 
 /* ---- On the cluster's thread ---- */
@@ -43,18 +45,14 @@ static void finish(struct fetching *f, struct rc rc, const char *why) {
     cluster_job_done(f->cluster, &f->job);
 }
 
-/* The response carries the sender's voter set. Older nodes omit it. */
-static void note_giver(struct fetching *f, const Novakms__V1__FetchMasterSecretResponse *answer) {
-    struct cluster *c = f->cluster;
-    struct replica_state giver;
+/* Keeps what the response says about the cluster. It counts only if the secret is right. */
+static void keep_giver(struct fetching *f, const Novakms__V1__FetchMasterSecretResponse *answer) {
     struct status why = { 0 };
-    if (peer_state_in(answer->state, &giver, &why)) {
-        struct replica_now now;
-        (void)service_lock_now(c->cfg.shared, &now);
-        replica_note_giver(c->cfg.shared->replica, &giver, &now);
-        service_kv_unlock(c->cfg.shared->kv, false);
-        memcpy(f->hold, giver.hold, sizeof(f->hold));
-    }
+    f->has_giver = peer_state_in(answer->state, &f->giver, &why);
+    memcpy(f->gift.hash, f->wanted->bytes, sizeof(f->gift.hash));
+    memcpy(f->gift.root, f->generation == NULL ? f->wanted->bytes : f->cluster->data_hash,
+           sizeof(f->gift.root));
+    peer_admitted_in(answer, &f->member->wallet, &f->gift);
 }
 
 static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void *closure_data) {
@@ -72,9 +70,7 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
         finish(f, ERR(DENIED), PEER_LACKS_CONTRACT);
         return;
     }
-    if (f->generation == NULL) {
-        note_giver(f, answer);
-    }
+    keep_giver(f, answer);
     memcpy(f->sealed.nonce, answer->seal_nonce.data, sizeof(f->sealed.nonce));
     memcpy(f->sealed.bytes, answer->sealed.data, answer->sealed.len);
     f->sealed.len = answer->sealed.len;
@@ -121,16 +117,23 @@ static RC refuse(struct fetching *f, const char *text) {
     return FAIL(&f->why, BAD_AUTH, "%s", text);
 }
 
-/* Must happen before another node can fetch the secret from this one. */
-static void take_hold(const struct fetching *f) {
-    static const uint8_t none[REPLICA_HOLD_BYTES];
+/* Takes over the giver's voter set, and its awaited restore. Must happen before another node can fetch the secret
+ * from this one. With approval on, whoever supplies one secret has no say about the voters of another. */
+static void note_giver(const struct fetching *f) {
     const struct service_shared *shared = f->cluster->cfg.shared;
-    if (!span_equal((struct span){ f->hold, sizeof(f->hold) },
-                    (struct span){ none, sizeof(none) })) {
-        (void)service_kv_lock(shared->kv);
-        replica_set_hold(shared->replica, f->wanted->bytes, f->hold);
-        service_kv_unlock(shared->kv, false);
+    struct replica_now now;
+    if (!f->has_giver) {
+        return;
     }
+    (void)service_lock_now(shared, &now);
+    if (f->cluster->cfg.admission == NULL ||
+        generation_hash_equal(f->giver.secret_hash, f->wanted->bytes)) {
+        replica_note_giver(shared->replica, &f->giver, &now);
+    }
+    if (!span_is_zero((struct span){ f->giver.hold, sizeof(f->giver.hold) })) {
+        replica_set_hold(shared->replica, f->wanted->bytes, f->giver.hold);
+    }
+    service_kv_unlock(shared->kv, false);
 }
 
 /* Checks that the envelope names this node, the sender, the nonce and the wanted hash. Then adds
@@ -158,11 +161,12 @@ static RC check_text(struct fetching *f, struct span text) {
     if (!span_equal((struct span){ hash, sizeof(hash) }, wanted)) {
         return refuse(f, "the secret in its envelope has another hash");
     }
+    admission_note_gift(f->cluster->cfg.admission, &f->gift);
     if (f->generation != NULL) {
         memcpy(f->generation->secret, bytes.ptr, KDF_MASTER_BYTES);
         return OK;
     }
-    take_hold(f);
+    note_giver(f);
     keys_ring_add(f->cluster->cfg.shared->keys, bytes.ptr, hash);
     return OK;
 }
@@ -191,7 +195,6 @@ static RC open_answer(struct fetching *f) {
 static RC fetch_one(struct fetching *f) {
     f->job = (struct cluster_job){ .start = start };
     f->why = (struct status){ 0 };
-    memset(f->hold, 0, sizeof(f->hold));
     TRY(random_bytes(f->nonce, sizeof(f->nonce)));
     ENSURE(cluster_job_run(f->cluster, &f->job), CLOSED);
     TRY(f->rc);
@@ -248,10 +251,13 @@ static RC fetch_any(struct fetching *f, const struct registry_members *members,
             LOG(INFO, "secret.fetched", "from=%s", wallet);
             return OK;
         }
-        *why = f->why;
-        status_complete(why, rc);
-        LOG_LIMITED(WARN, "secret.fetch", "failed from=%s reason=\"%s\"", wallet, why->text);
-        status_lead(why, "%s: ", wallet);
+        status_complete(&f->why, rc);
+        LOG_LIMITED(WARN, "secret.fetch", "failed from=%s reason=\"%s\"", wallet, f->why.text);
+        /* A dead member's error must not hide what the node is waiting for. */
+        if (strstr(why->text, ADMISSION_REFUSAL_START) == NULL) {
+            *why = f->why;
+            status_lead(why, "%s: ", wallet);
+        }
         if (rc.err == E_CLOSED) {
             break;
         }

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/url.h"
+#include "cluster/admitted.h"
 #include "cluster/cluster.h"
 #include "cluster/message.h"
 #include "cluster/shelf.h"
@@ -120,6 +121,8 @@ struct peer *cluster_find(struct cluster *c, const struct wallet *wallet);
 /* Returns the peer for a member, listed or not. Creates it if necessary, and keeps it for a while.
  * Returns NULL if memory is out. */
 struct peer *cluster_reach(struct cluster *c, const struct auth_instance *member);
+/* Returns true if the peer is admitted under the master secret in use. Do not hold the store's lock. */
+bool cluster_admits(const struct peer *peer);
 /* Apply a new list of members, or a new TLS credential. */
 void cluster_take_members(struct cluster *c, const struct wallet *wallet,
                           const struct registry_members *members);

@@ -173,6 +173,10 @@ struct peer *cluster_reach(struct cluster *c, const struct auth_instance *member
     return peer;
 }
 
+bool cluster_admits(const struct peer *peer) {
+    return admission_admits(peer->cluster->cfg.admission, &peer->wallet, peer->cluster->data_hash);
+}
+
 struct listing {
     struct peer *peers[REGISTRY_MEMBER_COUNT_MAX];
     struct replica_member members[REGISTRY_MEMBER_COUNT_MAX]; /* URLs are borrowed from `peers`. */

@@ -102,6 +102,9 @@ const char *cluster_unreachable(const struct cluster *c, const struct peer *peer
     if (peer->channel == NULL) {
         return peer->why != NULL ? peer->why : "this node's TLS credential has not been made yet";
     }
+    if (!cluster_admits(peer)) {
+        return PEER_NOT_ADMITTED;
+    }
     uint64_t ttl_ms = c->cfg.members_ttl_ms;
     if (clock_mono_ms() > c->members_at_ms + ttl_ms) {
         return "the list of members is older than PEER_CACHE_TTL_SECONDS";

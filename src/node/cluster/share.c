@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "admission/admission.h"
 #include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -52,7 +53,7 @@ static bool may_receive(const struct share *share, const struct auth_facts *fact
     return verdict == AUTH_VERDICT_PERMITTED;
 }
 
-/* Only reports: a slow or failed check does not keep the secret from a member. */
+/* Without approval, a slow or failed check does not keep the secret from a member. */
 static void check_attestation(struct share *share, const struct auth_instance *requester) {
     if (share->cfg.attest_members == NULL) {
         return;
@@ -95,7 +96,8 @@ static bool judge(struct share *share, const struct share_question *ask, struct 
         return false;
     }
     check_attestation(share, &facts.instance);
-    return true;
+    return admission_may_give(share->cfg.admission, &facts.instance, ask->wanted_hash,
+                              &answer->why);
 }
 
 /* Returns why the requester may not have a later generation, or NULL. Another version may list a custodian

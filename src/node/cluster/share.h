@@ -25,6 +25,7 @@ struct share_cfg {
     /* Passes a copy of the result to the requesting worker. Runs on this module's thread. */
     void (*answer)(void *ctx, const struct share_question *ask, const struct share_answer *answer);
     void *ctx;
+    struct admission *admission; /* Borrowed until close. NULL: approval is off. */
 };
 
 struct share_stats {

@@ -44,7 +44,8 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
     if (has_response && !is_good) {
         LOG_LIMITED(WARN, "replication.vote", "url=%s reason=\"%s\"", call->peer->url, why.text);
     }
-    take_response(c, call->ticket, is_good ? &response : NULL);
+    /* The master secret may have changed since the request. */
+    take_response(c, call->ticket, is_good && cluster_admits(call->peer) ? &response : NULL);
     arena_reset(&c->in);
     free(call);
 }

@@ -9,6 +9,7 @@
 
 #include "base/process.h"
 #include "base/status.h"
+#include "pages/approvals.h"
 #include "pages/attestation.h"
 #include "pages/backups.h"
 #include "pages/custody.h"
@@ -233,6 +234,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     }
     http_write_replication(node, body);
     http_write_recovery(&recovery, body);
+    http_write_approval(node->admission, body);
     const struct service_last_backup backup = http_last_backup(node->shared, now);
     http_write_backup(&backup, now->unix_ms, body);
 }

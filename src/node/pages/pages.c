@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "crypto/eth.h"
 #include "http/text.h"
+#include "pages/approvals.h"
 #include "pages/attestation.h"
 #include "pages/custody.h"
 #include "pages/discovery.h"
@@ -128,14 +129,15 @@ static void write_status(const struct http_node *node, const struct service_snap
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
     json_t *legacy = node->legacy_status == NULL ? json_null() : node->legacy_status(node->ctx);
-    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "status",
+    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "status",
                                 now->serving ? "healthy" : "unavailable", "reason", now->why.text,
                                 "version", cfg->version, "uptime_seconds",
                                 (json_int_t)(now->uptime_ms / 1000), "node", node_object(node, now),
                                 "cluster", http_cluster_object(node, now), "data_store",
                                 data_store_object(now), "recovery", http_recovery_object(&recovery),
-                                "rotation", http_rotation_object(node->rotator), "takeover", legacy,
-                                "tee_key", http_tee_key_object(&now->tee_key), "attestation",
+                                "approval", http_approval_object(node->admission), "rotation",
+                                http_rotation_object(node->rotator), "takeover", legacy, "tee_key",
+                                http_tee_key_object(&now->tee_key), "attestation",
                                 http_attestation_object(node->attest_members)));
 }
 

@@ -17,6 +17,8 @@
 #include "service/kms_methods.h"
 #include "service/status.h"
 
+struct admission;
+
 /* Counts of master secret transfers to and from this node. */
 struct http_secret_stats {
     uint64_t given_count;
@@ -37,6 +39,7 @@ struct http_node {
     struct recovery *recovery;
     struct rotator *rotator;
     struct attest_members *attest_members; /* NULL on a development node. */
+    struct admission *admission;           /* NULL: approval is off. */
     /* Sums the statistics of all workers. */
     void (*auth_stats)(void *ctx, struct auth_view_stats *out);
     void (*secret_stats)(void *ctx, struct http_secret_stats *out);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "admission/admission.h"
 #include "base/log.h"
 #include "recovery/internal.h"
 #include "recovery/marks.h"
@@ -124,7 +125,12 @@ static RC seal_share(const struct recovery *r, struct share_text *text,
     ENSURE(recovery_find_generation(r, text->secret_hash, share_text_secret(text),
                                     &text->generation, lineage),
            NOT_FOUND);
+    text->needs_approval = r->cfg.admission != NULL;
+    admission_own_measurement(r->cfg.admission, text->measurement);
     struct rc rc = make_shares(r, text, share);
+    if (rc.err == E_OK) {
+        rc = share_text_tag(text, (struct span){ share, sizeof(share) }, text->measurement_tag);
+    }
     if (rc.err == E_OK) {
         rc = age_seal(&custodian->recipient, (struct span){ share, sizeof(share) }, out->sealed,
                       &out->sealed_len);

@@ -13,6 +13,7 @@
 #include "service/kms_methods.h"
 #include "service/status.h"
 
+struct admission;
 struct cluster_survey;
 struct recovery; /* Opaque. */
 
@@ -25,6 +26,7 @@ struct recovery_cfg {
     struct custodians custodians;        /* All zero: recovery is not possible. */
     const struct service_shared *shared; /* This and `status` are borrowed until close. */
     struct service_status *status;
+    struct admission *admission; /* Likewise. NULL: approval is off. */
     /* Signals that the replica's state has changed. May be NULL. */
     void (*changed)(void *ctx);
     /* Returns true if a takeover waits for the owner to accept a loss. This and accept_loss are

@@ -3,6 +3,9 @@
 #include "service/own_records.h"
 
 #include "base/auth_rules.h"
+#include "service/moment.h"
+
+#define CIPHERTEXT_BYTES (SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX)
 
 /* The caller closes *out after a success. */
 static RC derive_key(const struct service_own *own, struct xaes_key *out) {
@@ -18,23 +21,51 @@ static RC derive_key(const struct service_own *own, struct xaes_key *out) {
     return rc;
 }
 
-RC service_own_put(const struct service_own *own, struct span key, struct span value) {
-    uint8_t ciphertext[SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX];
+/* Fills *out, which borrows `ciphertext`. */
+static RC encrypt(const struct service_own *own, const struct service_own_write *write,
+                  uint8_t ciphertext[static CIPHERTEXT_BYTES], struct store_write *out) {
     struct xaes_key data_key;
-    const struct service_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, key };
-    struct store_written written;
-    ASSERT(value.len <= SERVICE_OWN_VALUE_BYTES_MAX);
+    const struct service_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, write->key };
+    ASSERT(write->value.len <= SERVICE_OWN_VALUE_BYTES_MAX);
+    *out =
+        (struct store_write){ .app_id = AUTH_APP_ID_CLUSTER,
+                              .key = write->key,
+                              .ciphertext = { ciphertext, SERVICE_SEAL_BYTES + write->value.len },
+                              .ttl_ms = write->ttl_ms,
+                              .now_unix_ms = own->now_unix_ms,
+                              .was_here = true };
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     TRY(derive_key(own, &data_key));
-    struct rc rc = service_seal_encrypt(&seal, value, ciphertext);
+    struct rc rc = service_seal_encrypt(&seal, write->value, ciphertext);
     xaes_key_close(&data_key);
-    TRY(rc);
-    const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
-                                       .key = key,
-                                       .ciphertext = { ciphertext, SERVICE_SEAL_BYTES + value.len },
-                                       .now_unix_ms = own->now_unix_ms,
-                                       .was_here = true };
+    return rc;
+}
+
+RC service_own_put(const struct service_own *own, struct span key, struct span value) {
+    uint8_t ciphertext[CIPHERTEXT_BYTES];
+    struct store_write write = { 0 };
+    struct store_written written;
+    TRY(encrypt(own, &(struct service_own_write){ key, value, 0 }, ciphertext, &write));
     return service_kv_put(own->shared->kv, &write, &written);
+}
+
+RC service_own_write(const struct service_own *own, const struct service_own_write *write,
+                     struct store_stamp *stamp) {
+    uint8_t ciphertext[CIPHERTEXT_BYTES];
+    struct store_write encrypted = { 0 };
+    struct store_written written = { 0 };
+    struct replica_state state;
+    struct replica_now now;
+    TRY(encrypt(own, write, ciphertext, &encrypted));
+    struct store *store = service_lock_now(own->shared, &now);
+    replica_own_state(own->shared->replica, store, &now, &state);
+    struct rc rc = span_equal((struct span){ state.secret_hash, KEYS_HASH_BYTES },
+                              (struct span){ own->secret_hash, KEYS_HASH_BYTES })
+                       ? store_put(store, &encrypted, &written)
+                       : ERR(AGAIN);
+    service_kv_unlock(own->shared->kv, true);
+    *stamp = written.stamp;
+    return rc;
 }
 
 RC service_own_read(struct service_kv *kv, const struct service_seal *seal, uint64_t now_unix_ms,

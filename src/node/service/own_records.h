@@ -6,7 +6,7 @@
 
 #include "service/kms_methods.h"
 
-#define SERVICE_OWN_VALUE_BYTES_MAX 64
+#define SERVICE_OWN_VALUE_BYTES_MAX 128
 
 struct service_own {
     const struct service_shared *shared;
@@ -17,6 +17,17 @@ struct service_own {
 /* Writes a value of at most SERVICE_OWN_VALUE_BYTES_MAX bytes. The applications' quotas do not apply.
  * Returns the errors of store_put; NOT_FOUND for an unknown secret; CRYPTO, IO. */
 RC service_own_put(const struct service_own *own, struct span key, struct span value);
+
+struct service_own_write {
+    struct span key;
+    struct span value;
+    uint64_t ttl_ms; /* 0: the record does not expire. */
+};
+/* Like service_own_put, for a thread that does not take part in a change of the master secret. Also AGAIN: the
+ * store holds another secret's data. Sets *stamp on success. */
+RC service_own_write(const struct service_own *own, const struct service_own_write *write,
+                     struct store_stamp *stamp);
+
 /* Reads a value; *value lives in the arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
 RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,
                    struct span *value);

@@ -34,6 +34,12 @@ static struct row {
     { "mistyped", "needed 2\n" ALICE "\n\nage1" BOB "\n", 0, 0,
       "line 4 must begin with \"needed\" or an age recipient, \"age1...\" as age-keygen prints "
       "it" },
+    { "approval_mistyped", "approval yes\n", 0, 0,
+      "line 1 must be \"approval on\" or \"approval off\"" },
+    { "approval_without_custodians", "approval on\n", 0, 0,
+      "\"approval on\" needs custodians, but none is listed" },
+    { "approval_on_and_off", "approval on\nneeded 2\n" ALICE "\n" BOB "\napproval off", 0, 0,
+      "line 1 contradicts a later \"approval\" line" },
     { "twice", "needed 2\n" ALICE " Alice\n" ALICE " Bob\n", 0, 0,
       "line 3 repeats the recipient of an earlier line" },
     { "one_needed", "needed 1\n" ALICE "\n" BOB, 0, 0,
@@ -128,13 +134,26 @@ static void test_built_in(void **state) {
     assert_true(custodians_build_text.len > 0);
 }
 
+static void test_approval(void **state) {
+    (void)state;
+    struct custodians custodians;
+    struct status why = { 0 };
+    assert_ok(custodians_read(SPAN_LIT("needed 2\r\nApproval  ON \r\n" ALICE "\r\n" BOB),
+                              &custodians, &why));
+    assert_true(custodians.requires_approval);
+    assert_ok(custodians_read(SPAN_LIT("needed 2\n# approval on\napproval off\n" ALICE "\n" BOB),
+                              &custodians, &why));
+    assert_false(custodians.requires_approval);
+}
+
 int main(void) {
-    struct CMUnitTest tests[3 + TEST_ROWS(rows)] = {
+    struct CMUnitTest tests[4 + TEST_ROWS(rows)] = {
         cmocka_unit_test(test_utf16),
         cmocka_unit_test(test_most),
+        cmocka_unit_test(test_approval),
         cmocka_unit_test(test_built_in),
     };
-    size_t count = 3;
+    size_t count = 4;
     TEST_ADD_ROWS(tests, count, test_read, rows);
     return cmocka_run_group_tests_name("custodians", tests, NULL, NULL);
 }
