@@ -497,6 +497,12 @@ RC rpc_channel_set_target(struct rpc_channel *channel, const char *target) {
     return OK;
 }
 
+void rpc_channel_connect_now(struct rpc_channel *channel) {
+    channel->failure_count = 0;
+    channel->connect_at_ms = 0;
+    channel_arm(channel, clock_mono_ms());
+}
+
 /* Completes every call with CANCELLED. */
 static void cancel_all(struct rpc_channel *c) {
     struct rpc_outcome outcome = { 0 };

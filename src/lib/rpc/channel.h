@@ -94,6 +94,8 @@ size_t rpc_channel_call_count(const struct rpc_channel *channel);
 void rpc_channel_set_tls(struct rpc_channel *channel, struct tls_config *tls);
 /* Sets the target of future connections and resets the backoff. Errors: INVALID. */
 RC rpc_channel_set_target(struct rpc_channel *channel, const char *target);
+/* Ends the backoff, because the server is known to be up. Calls that wait start a connection at once. */
+void rpc_channel_connect_now(struct rpc_channel *channel);
 /* Returns true if a connection is up and its handshake is complete. */
 bool rpc_channel_is_connected(const struct rpc_channel *channel);
 /* Returns that connection's TLS session, borrowed until the next loop iteration. Returns NULL if

@@ -11,6 +11,11 @@ static void request_cb(void *ctx, const struct attest_request *request) {
     cluster_request_attestation(node->cluster, node->attest_members, request);
 }
 
+static void reconnect_cb(void *ctx, const struct auth_instance *member) {
+    const struct node *node = ctx;
+    cluster_reconnect(node->cluster, member);
+}
+
 RC node_make_attestation(struct node *node) {
     const struct node_config *config = node->cfg->config;
     TRY(attest_issuer_init(&node->attest_issuer, config->odyn_url, node->why));
@@ -19,6 +24,7 @@ RC node_make_attestation(struct node *node) {
         .issuer = node->attest_issuer,
         .unix_ms = unix_ms_cb,
         .request_cb = request_cb,
+        .reconnect_cb = reconnect_cb,
         .ctx = node,
     };
     memcpy(cfg.root, config->attestation_root, sizeof(cfg.root));

@@ -20,6 +20,7 @@
 #define ENTRY_COUNT_MAX (2 * REGISTRY_MEMBER_COUNT_MAX)
 #define UNLISTED_KEPT_MS 600000u
 #define RETRY_MS_MIN 1000u
+#define URGENT_GAP_MS 100u
 #define RETRY_MS_MAX 64000u
 #define UNSUPPORTED_RETRY_MS 600000u
 #define VERSION_COUNT_MAX 8
@@ -33,6 +34,8 @@ struct entry {
     struct attest_result result;
     bool is_listed;
     uint64_t used_at_ms; /* When it was last listed or asked for. */
+    bool wants_reconnect;
+    uint64_t reconnected_at_ms;
     enum phase phase;
     uint64_t started_at_ms; /* Of the latest attempt. */
     uint64_t due_at_ms;     /* Of the next attempt. */
@@ -162,12 +165,17 @@ static void trim(struct attest_members *m, uint64_t now_ms) {
     }
 }
 
-/* Cuts the backoff short. */
-static void hurry(struct attest_members *m, struct entry *entry) {
-    if (entry->started_at_ms + RETRY_MS_MIN < entry->due_at_ms) {
-        entry->due_at_ms = entry->started_at_ms + RETRY_MS_MIN;
-        (void)pthread_cond_broadcast(&m->changed);
+/* The member is alive: its next attempt may start gap_ms after the last. A member is registered before it
+ * listens, so its connection is usually in a backoff too. */
+static void hurry(struct attest_members *m, struct entry *entry, uint64_t gap_ms) {
+    if (entry->started_at_ms + gap_ms < entry->due_at_ms) {
+        entry->due_at_ms = entry->started_at_ms + gap_ms;
     }
+    if (entry->result.state == ATTEST_PENDING &&
+        entry->reconnected_at_ms + URGENT_GAP_MS <= clock_mono_ms()) {
+        entry->wants_reconnect = true;
+    }
+    (void)pthread_cond_broadcast(&m->changed);
 }
 
 /* ---- Requesting a document ---- */
@@ -237,6 +245,18 @@ static void start_attempt(struct attest_members *m, struct entry *entry, uint64_
         m->cfg.request_cb(m->cfg.ctx, &request);
     }
     (void)pthread_mutex_lock(&m->mutex);
+}
+
+/* Releases the mutex for a while. */
+static void reconnect(struct attest_members *m, struct entry *entry, uint64_t now_ms) {
+    const struct auth_instance member = entry->instance;
+    entry->wants_reconnect = false;
+    entry->reconnected_at_ms = now_ms;
+    if (!wallet_equal(&member.wallet, &m->self)) {
+        (void)pthread_mutex_unlock(&m->mutex);
+        m->cfg.reconnect_cb(m->cfg.ctx, &member);
+        (void)pthread_mutex_lock(&m->mutex);
+    }
 }
 
 /* ---- Verifying a document ---- */
@@ -352,6 +372,10 @@ static void step(struct attest_members *m) {
     struct entry *entry = NULL;
     trim(m, now_ms);
     DL_FOREACH(m->entries, entry) {
+        if (entry->wants_reconnect) {
+            reconnect(m, entry, now_ms);
+            return;
+        }
         /* An unlisted member is checked only on demand. */
         const bool is_wanted = entry->phase == IDLE && entry->result.state != ATTEST_VERIFIED &&
                                (entry->is_listed || entry->used_at_ms >= entry->started_at_ms);
@@ -408,9 +432,10 @@ void attest_members_hear(struct attest_members *members, const struct wallet *wa
     (void)pthread_mutex_lock(&members->mutex);
     struct entry *entry = find_wallet(members, wallet);
     /* Two members that refuse each other's documents must not keep triggering each other. */
-    if (entry != NULL && entry->result.state != ATTEST_FAILED) {
+    if (entry != NULL && entry->result.state != ATTEST_FAILED &&
+        entry->result.state != ATTEST_VERIFIED) {
         entry->retry_ms = RETRY_MS_MIN;
-        hurry(members, entry);
+        hurry(members, entry, RETRY_MS_MIN);
     }
     (void)pthread_mutex_unlock(&members->mutex);
 }
@@ -428,8 +453,7 @@ void attest_members_check(struct attest_members *members, const struct auth_inst
     struct entry *entry = take(members, instance);
     const uint64_t attempt_count = entry == NULL ? 0 : entry->attempt_count;
     if (entry != NULL && entry->result.state != ATTEST_VERIFIED) {
-        hurry(members, entry);
-        (void)pthread_cond_broadcast(&members->changed);
+        hurry(members, entry, entry->result.state == ATTEST_PENDING ? URGENT_GAP_MS : RETRY_MS_MIN);
     }
     while (entry != NULL && entry->attempt_count == attempt_count && !members->is_stopping &&
            is_worth_waiting(entry, clock_mono_ms()) && clock_mono_ms() < deadline_at_ms) {

@@ -52,8 +52,11 @@ struct attest_members_cfg {
     uint8_t root[ATTESTATION_ROOT_BYTES];
     uint64_t (*unix_ms)(void *ctx);
     /* Starts a call of GetAttestation, without waiting for the member. Its outcome must be passed to
-     * attest_members_deliver. Runs on this module's thread, like changed_cb. */
+     * attest_members_deliver. Runs on this module's thread, like the next two. */
     void (*request_cb)(void *ctx, const struct attest_request *request);
+    /* A member without a verdict has shown that it is alive, so its connection should not wait out a
+     * backoff. */
+    void (*reconnect_cb)(void *ctx, const struct auth_instance *member);
     /* The state of a member or of this node has changed. No lock is held. May be NULL. */
     void (*changed_cb)(void *ctx, const struct attest_result *result);
     void *ctx;
@@ -82,7 +85,7 @@ void attest_members_deliver(struct attest_members *members,
                             const struct status *error);
 
 /* Returns the result for exactly this registration, which need not be in the list. Unless it is VERIFIED,
- * checks it again at once, but at most once a second, and waits up to wait_ms for the outcome. With a
+ * checks it again at once, but at most once a second after a verdict, and waits up to wait_ms for the outcome. With a
  * wait_ms of 0 it never blocks. */
 void attest_members_check(struct attest_members *members, const struct auth_instance *instance,
                           uint32_t wait_ms, struct attest_result *out);

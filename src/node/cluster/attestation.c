@@ -71,3 +71,22 @@ void cluster_request_attestation(struct cluster *cluster, struct attest_members 
         fail(&starting, "this node is stopping");
     }
 }
+
+struct reconnecting {
+    struct cluster_job job; /* First. */
+    const struct auth_instance *member;
+};
+
+static void reconnect(struct cluster *c, struct cluster_job *job) {
+    const struct peer *peer =
+        cluster_reach(c, ((const struct reconnecting *)(const void *)job)->member);
+    if (peer != NULL && peer->channel != NULL) {
+        rpc_channel_connect_now(peer->channel);
+    }
+    cluster_job_done(c, job);
+}
+
+void cluster_reconnect(struct cluster *cluster, const struct auth_instance *member) {
+    struct reconnecting reconnecting = { { .start = reconnect }, member };
+    (void)cluster_job_run(cluster, &reconnecting.job);
+}

@@ -106,6 +106,8 @@ RC cluster_fetch_generation(struct cluster *cluster, const struct cluster_genera
  * attest_members_deliver, at the latest during cluster_close. */
 void cluster_request_attestation(struct cluster *cluster, struct attest_members *members,
                                  const struct attest_request *request);
+/* Ends the backoff of the connection to a member. Waits only for the cluster's thread. */
+void cluster_reconnect(struct cluster *cluster, const struct auth_instance *member);
 
 /* Counts this node's fetches of the master secret, for /metrics and /status. */
 struct cluster_stats {

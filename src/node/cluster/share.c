@@ -15,14 +15,17 @@
 #include "odyn/lease.h"
 #include "registry/chain.h"
 
-/* The most that attestation may delay a request, including the waits for the requests ahead of it. */
-#define ATTESTATION_WAIT_MS_MAX 500u
+/* The most that attestation may delay a request, including the waits for the requests ahead of it and
+ * for the same member's previous requests. A joining node makes one for each generation. */
+#define ATTESTATION_WAIT_MS_MAX 400u
 
 struct share {
     struct share_cfg cfg;
-    struct chain *chain;    /* Used only by the thread. */
-    struct odyn_lease odyn; /* Likewise, except for cancelling. */
-    uint64_t waited_ms;     /* Likewise. For attestation, since the queue was last empty. */
+    struct chain *chain;      /* Used only by the thread. */
+    struct odyn_lease odyn;   /* Likewise, except for cancelling. */
+    uint64_t waited_ms;       /* Likewise. For attestation; see ATTESTATION_WAIT_MS_MAX. */
+    struct wallet waited_for; /* Likewise. The latest requester. */
+    bool was_idle;            /* Likewise. The queue has been empty since that request. */
     pthread_t thread;
     pthread_mutex_t mutex; /* Guards the rest. */
     pthread_cond_t changed;
@@ -58,6 +61,11 @@ static void check_attestation(struct share *share, const struct auth_instance *r
     if (share->cfg.attest_members == NULL) {
         return;
     }
+    if (share->was_idle && !wallet_equal(&share->waited_for, &requester->wallet)) {
+        share->waited_ms = 0;
+    }
+    share->was_idle = false;
+    share->waited_for = requester->wallet;
     const uint64_t started_at_ms = clock_mono_ms();
     const uint64_t left_ms =
         share->waited_ms < ATTESTATION_WAIT_MS_MAX ? ATTESTATION_WAIT_MS_MAX - share->waited_ms : 0;
@@ -205,7 +213,7 @@ static void *thread_main(void *arg) {
     (void)pthread_mutex_lock(&share->mutex);
     while (!share->is_stopping) {
         if (share->queue_count == 0) {
-            share->waited_ms = 0;
+            share->was_idle = true;
             (void)pthread_cond_wait(&share->changed, &share->mutex);
             continue;
         }
