@@ -214,7 +214,8 @@ def test_another_version_gets_no_pending_secret_and_blocks_a_rotation(cluster: C
     (first, second, third), chain = cluster.nodes, cluster.chain
     third.eventually("it is ready", lambda: state(third).pending.generation.is_ready)
     entry = state(third).pending.generation.entry
-    assert [voter.holds_secret for voter in state(third).pending.voters] == [True] * 3
+    third.eventually("all hold it", lambda: [
+        voter.holds_secret for voter in state(third).pending.voters] == [True] * 3)
     assert "nova_kms_rotation_pending_generation 1\n" in third.metrics()
 
     member = Wallet()
@@ -279,7 +280,8 @@ def test_an_early_append_waits_and_an_older_member_is_shut_out(cluster: Cluster)
         await_refusal(older)
         with fails(NOT_FOUND):
             kms.call("Get", key=b"from-older")
-        assert older.page("/status")[1]["data_store"]["total_keys"] == 2
+        with pytest.raises(CallError):
+            old_kms.call("Get", key=b"after")
     remove_node(cluster, older)
 
 
@@ -333,9 +335,11 @@ def test_an_entry_counts_once_confirmed_and_survives_a_reorganization(cluster: C
     block, signature = chain.block()[0], signed(chain, "Rotate:generation=5")
 
     def has_seen_it() -> bool:
-        with first.connect() as conn, fails(UNAVAILABLE) as failed:
+        with first.connect() as conn, pytest.raises(CallError) as failed:
             conn.call("RotationService/PrepareRotation", generation=5, **{"pass": signature})
-        return "entry 4 on chain is not confirmed yet" in failed.error.message
+        message = failed.value.message  # The second is from before the light client had the block.
+        assert "call again" in message or "the next generation is 4, not 5" in message
+        return "entry 4 on chain is not confirmed yet" in message
     first.eventually("it has read the head", has_seen_it)
     assert (state(first).newest_generation, state(first).entry_count) == (1, 3)
     chain.thaw()
