@@ -62,6 +62,7 @@ static bool parse_secret_names(const char *text, void *field) {
 
 static const struct cli_option options[] = {
     CLI_WHERE_OPTIONS(0, 0),
+    CLI_ATTESTATION_OPTIONS(0, NULL),
     CLI_IDENTITY_OPTION(0, "The application's key file."),
     { "odyn", "URL", NULL, 0, cli_parse_text, FIELD(odyn_url), "a URL",
       "Use the enclave's identity, through Odyn at this loopback URL." },
@@ -147,6 +148,9 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
     }
     TRY(cli_read_environment(&line, out->odyn_url == NULL, why));
     TRY(cli_where_check(&out->where, why));
+    if (out->where.attestation_root != NULL && out->where.measurements == NULL) {
+        return FAIL(why, INVALID, "--attestation-root needs --measurement.");
+    }
     return check_identity(out, why);
 }
 

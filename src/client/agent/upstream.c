@@ -34,6 +34,10 @@ static RC open_client(struct agent_upstream *u, struct status *why) {
         odyn_url != NULL ? novakms_open_odyn(u->timer.loop, &cfg, odyn_url, &u->client, why->text)
                          : novakms_open_on(u->timer.loop, &cfg, &u->client, why->text);
     ENSURE(code == NOVAKMS_OK, UNAVAILABLE);
+    cli_where_apply(&u->options->where, u->client);
+    if (u->options->where.attestation_root != NULL) {
+        LOG(WARN, "agent.attestation", "--attestation-root is set: this is only for tests");
+    }
     client_watch_odyn(u->client, on_odyn_failed);
     if (why->text[0] != '\0') {
         LOG(WARN, "agent.identity", "%s", why->text);

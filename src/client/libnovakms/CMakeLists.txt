@@ -1,9 +1,12 @@
 nova_module(libnovakms
   SOURCES call.c client.c defaults.c dev.c identity.c key_ops.c members.c ops.c policy.c proxy.c raw.c
-          result.c servers.c statement.c trust.c
-  MODULES base crypto formats odyn identity net registry rpc wire
+          result.c screen.c servers.c statement.c trust.c
+  MODULES base crypto attestation formats odyn identity net registry rpc wire
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 target_compile_definitions(libnovakms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
+if(NOVA_KMS_PRODUCTION)
+  set_source_files_properties(screen.c PROPERTIES COMPILE_DEFINITIONS NOVA_KMS_AWS_ROOT_ONLY)
+endif()
 
 # The shared library: this module and its dependencies, exporting only the symbols in
 # novakms.symbols (which include the generated stubs). The project's own programs link the module
@@ -37,7 +40,7 @@ set_target_properties(novakms PROPERTIES
 
 # The static library is a single object, so that its internal symbols cannot clash with a program's.
 set(archive ${CMAKE_CURRENT_BINARY_DIR}/libnovakms.a)
-set(modules rpc net registry ethereum odyn identity formats wire crypto base gen_nanopb)
+set(modules rpc net registry ethereum odyn identity attestation formats wire crypto base gen_nanopb)
 set(module_files ${modules})
 list(TRANSFORM module_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
 add_custom_command(OUTPUT ${archive}

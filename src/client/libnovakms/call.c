@@ -217,7 +217,8 @@ static bool has_time(const struct client_call *call) {
 static struct client_try failed_try(const struct client_call *call,
                                     const struct rpc_outcome *outcome) {
     return (struct client_try){
-        .code = outcome->status.code,
+        /* A server that has not passed its screening cannot decide that the caller is refused. */
+        .code = outcome->is_unscreened ? STATUS_UNAUTHENTICATED : outcome->status.code,
         .executed = outcome->executed,
         .is_refusal = outcome->is_refusal,
         .is_read = call->op->is_read,
@@ -336,9 +337,9 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
 /* Later calls begin with a server that answers. */
 static void choose_preferred(const struct client_call *call, const struct rpc_outcome *outcome) {
     struct novakms *client = call->client;
-    client->servers[call->server_idx].is_unreached = outcome->executed == RPC_NOT_EXECUTED &&
-                                                     !outcome->is_refusal &&
-                                                     outcome->status.code != STATUS_CANCELLED;
+    client->servers[call->server_idx].is_unreached =
+        outcome->executed == RPC_NOT_EXECUTED && (!outcome->is_refusal || outcome->is_unscreened) &&
+        outcome->status.code != STATUS_CANCELLED;
     if (outcome->executed == RPC_ANSWERED && outcome->status.code != STATUS_UNAVAILABLE) {
         client->preferred_idx = call->server_idx;
     } else if (client->preferred_idx == call->server_idx &&

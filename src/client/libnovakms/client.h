@@ -11,6 +11,7 @@
 #include "identity/keyfile.h"
 #include "libnovakms/members.h"
 #include "libnovakms/novakms.h"
+#include "libnovakms/screen.h"
 #include "net/proxy.h"
 #include "novakms/v1/frame.pb-c.h"
 #include "odyn/odyn.h"
@@ -45,6 +46,7 @@ struct client_trust {
     struct client_members *members; /* Borrowed. NULL: no registry. */
     struct wallet wallets[CLIENT_WALLET_COUNT_MAX];
     size_t wallet_count;
+    bool accepts_any; /* See client_trust_anybody. */
 };
 
 /* Initializes a zeroed trust from cfg's wallets and registry (members). Errors: INVALID, with *why,
@@ -257,6 +259,7 @@ struct novakms {
 
     struct client_members members;
     struct client_trust trust;
+    struct client_screen screen;
     struct client_identity identity;
     struct client_proxy proxy;
     struct client_dev dev;

@@ -29,7 +29,7 @@
  * forms. The caller owns each result and releases it with novakms_free, which wipes it.
  *
  * Trust: the server's wallet is verified during the TLS handshake, before any of the caller's data
- * is sent. This check cannot be turned off.
+ * is sent. This check cannot be turned off. novakms_require_measurements also verifies its code.
  *
  * Identity: anyone who can make a wallet sign arbitrary text can impersonate it. Never sign
  * untrusted text that starts with NOVAKMS_SIGN_PREFIX; novakms_sign refuses to. */
@@ -264,6 +264,23 @@ NOVAKMS_API enum novakms_code novakms_open_odyn(struct uv_loop_s *loop,
                                                 const struct novakms_cfg *cfg, const char *odyn_url,
                                                 struct novakms **out,
                                                 char error[NOVAKMS_TEXT_BYTES]);
+
+/* Makes the client send calls only to nodes that prove, with a Nitro attestation document, that they run
+ * one of these measurements (docs/verify.md). Call it right after opening: calls that were already sent
+ * are not affected. The servers must still be trusted as novakms_cfg says.
+ *
+ * measurements is a comma-separated list of 1 to 32 values of 64 hex digits, each with an optional "0x".
+ * root is NULL for AWS's root certificate, or for tests the SHA-256 of another root, in hex; never take
+ * it from a source that an enclave's host controls. Both are copied. Another call replaces the list.
+ *
+ * Each node is verified once, which blocks the thread for up to 30 ms. Other nodes are skipped, and
+ * verified again with exponential backoff. If no node is left, calls fail with UNAUTHENTICATED.
+ *
+ * Returns INVALID_ARGUMENT, with a message in error (which may be NULL), and then changes nothing. */
+NOVAKMS_API enum novakms_code novakms_require_measurements(struct novakms *client,
+                                                           const char *measurements,
+                                                           const char *root,
+                                                           char error[NOVAKMS_TEXT_BYTES]);
 
 #ifdef NOVAKMS_USE_DEFAULTS
 /* Sets what a kdf or durability of zero means in this client's later calls, including batches.

@@ -39,6 +39,8 @@ static RC start(struct novakms *client, struct client_server *server, const char
         .tls = client->tls,
         .check = client_trust_check,
         .check_ctx = &client->trust,
+        .screen = &client_screen_ops,
+        .screen_ctx = &client->screen,
         .timeout_ms = client->timeout_ms,
         .connect_timeout_ms = client->connect_timeout_ms,
         .handshake_timeout_ms = client->connect_timeout_ms,

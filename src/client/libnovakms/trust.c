@@ -43,6 +43,9 @@ RC client_trust_init(struct client_trust *trust, const struct novakms_cfg *cfg,
 
 RC client_trust_check(void *ctx, const struct identity_peer *peer, struct status *why) {
     struct client_trust *trust = ctx;
+    if (trust->accepts_any) {
+        return OK;
+    }
     for (size_t i = 0; i < trust->wallet_count; i++) {
         if (wallet_equal(&trust->wallets[i], &peer->wallet)) {
             return OK;

@@ -6,16 +6,29 @@
 
 /* Returns true if the command line overrides this field's environment variable. --dev-dir overrides
  * everything that its directory supplies, and --server-wallet and a registry override each other.
- * Otherwise a test with --dev-dir would write to the node that the environment names. */
+ * Otherwise a test with --dev-dir would write to the node that the environment names. Nothing
+ * but --measurement overrides the accepted measurements. */
 static bool is_decided(const struct cli_where *line, size_t field) {
     if (line->dev_dir != NULL) {
-        return field < sizeof(*line) && field != CLI_WHERE(timeout_ms);
+        return field < CLI_WHERE(timeout_ms);
     }
     if (field == CLI_WHERE(registry) || field == CLI_WHERE(rpc_url)) {
         bool has_server = line->server != NULL || text_variable("NOVAKMS_SERVER") != NULL;
         return line->server_wallet != NULL && has_server;
     }
     return field == CLI_WHERE(server_wallet) && (line->registry != NULL || line->rpc_url != NULL);
+}
+
+/* A second --measurement is refused, because it would silently replace the first. */
+bool cli_parse_measurements(const char *text, void *field) {
+    struct client_measurements list;
+    return *(const char **)field == NULL && client_measurements_read(text, &list) &&
+           cli_parse_text(text, field);
+}
+
+bool cli_parse_root(const char *text, void *field) {
+    uint8_t root[ATTESTATION_ROOT_BYTES];
+    return client_root_read(text, root) && cli_parse_text(text, field);
 }
 
 RC cli_read_environment(const struct cli_line *line, bool takes_identity, struct status *why) {
@@ -84,4 +97,12 @@ struct novakms_cfg cli_where_cfg(const struct cli_where *o) {
         .chain_id = o->chain_id,
         .timeout_ms = o->timeout_ms,
     };
+}
+
+void cli_where_apply(const struct cli_where *o, struct novakms *client) {
+    if (o->measurements != NULL) {
+        const enum novakms_code code =
+            novakms_require_measurements(client, o->measurements, o->attestation_root, NULL);
+        ASSERT(code == NOVAKMS_OK); /* The options' parsers have checked both. */
+    }
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "libnovakms/novakms.h"
+#include "libnovakms/screen.h"
 #include "options/option.h"
 
 /* The first member of a program's options (cli_line.out). */
@@ -15,8 +16,10 @@ struct cli_where {
     uint64_t kms_app_id; /* 0: not given. */
     const char *identity;
     const char *dev_dir;
-    uint64_t chain_id; /* 0: not given. */
-    uint32_t timeout_ms;
+    uint64_t chain_id;            /* 0: not given. */
+    uint32_t timeout_ms;          /* --dev-dir does not supply this field and the following ones. */
+    const char *measurements;     /* A valid list for novakms_require_measurements, or NULL. */
+    const char *attestation_root; /* NULL: AWS's. */
 };
 
 #define CLI_WHERE(name) offsetof(struct cli_where, name)
@@ -45,10 +48,22 @@ struct cli_where {
       "The chain of the registry. Default 84532 (Base Sepolia)." }, \
     { "timeout", "TIME", "NOVAKMS_TIMEOUT", (chain), cli_parse_timeout, CLI_WHERE(timeout_ms), \
       "a time such as 500ms, 10s or 2m, at most 5m", "Timeout for a call. Default 10s." }
+/* root_variable is NULL in a program whose environment an enclave's host may control. */
+#define CLI_ATTESTATION_OPTIONS(commands, root_variable) \
+    { "measurement", "0x...", "NOVAKMS_MEASUREMENT", (commands), cli_parse_measurements, \
+      CLI_WHERE(measurements), "given once, with " CLIENT_MEASUREMENTS_RULE, \
+      "Accept only nodes that prove this code measurement (or one of a comma-separated list)." }, \
+    { "attestation-root", "HEX", (root_variable), (commands), cli_parse_root, \
+      CLI_WHERE(attestation_root), CLIENT_ROOT_RULE, \
+      "For tests: trust the root certificate with this SHA-256 instead of AWS's." }
 #define CLI_IDENTITY_OPTION(commands, help) \
     { "identity", "FILE", "NOVAKMS_IDENTITY", (commands), cli_parse_text, CLI_WHERE(identity), \
       "a file", (help) }
 /* clang-format on */
+
+/* Parsers for cli_option.parse. Each validates the text, and stores it in a const char *. */
+bool cli_parse_measurements(const char *text, void *field);
+bool cli_parse_root(const char *text, void *field);
 
 /* After parsing the command line: reads the environment variables that it does not override.
  * Ignores that of --identity unless takes_identity. Errors: INVALID. */
@@ -56,5 +71,7 @@ RC cli_read_environment(const struct cli_line *line, bool takes_identity, struct
 /* Checks that the options suffice to find and verify a node. Errors: INVALID, with a message that
  * names the missing option. */
 RC cli_where_check(const struct cli_where *o, struct status *why);
-/* Returns the client configuration for o. It borrows o's strings. */
+/* Returns the client configuration for o. It borrows o's strings. Call cli_where_apply after opening. */
 struct novakms_cfg cli_where_cfg(const struct cli_where *o);
+/* Applies --measurement, if it was given, to a client that was just opened. */
+void cli_where_apply(const struct cli_where *o, struct novakms *client);

@@ -139,6 +139,7 @@ static void on_timer(uv_timer_t *timer) {
     }
     check_deadlines(c, now_ms);
     if (c->current != NULL) {
+        arm_if(c, channel_link_end_screening(c->current, now_ms));
         arm_if(c, channel_link_end_doubt(c->current, now_ms));
     }
     if (c->current != NULL) {
@@ -410,10 +411,11 @@ void rpc_channel_set_tls(struct rpc_channel *c, struct tls_config *tls) {
     struct tls_config *old = c->tls;
     c->tls = tls_config_ref(tls);
     tls_config_close(&old);
-    if (c->current == NULL) {
-        return;
-    }
-    if (c->current->is_open) {
+    rpc_channel_reconnect(c);
+}
+
+void rpc_channel_reconnect(struct rpc_channel *c) {
+    if (c->current != NULL && c->current->is_open) {
         channel_link_drain(c->current);
         want_link(c);
     }

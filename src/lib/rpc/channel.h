@@ -38,13 +38,39 @@ struct rpc_channel; /* Opaque. */
 #define RPC_CHANNEL_TIMEOUT_DEFAULT_MS 10000u
 #define RPC_CHANNEL_TIMEOUT_MAX_MS 300000u
 
+#define RPC_SCREEN_REQUEST_BYTES_MAX 64u
+
+/* A response to a screening request. Everything is borrowed during the callback. */
+struct rpc_screening {
+    const char *target;
+    const struct wallet *wallet; /* As proven in this connection's handshake. */
+    struct span request;
+    struct status status; /* The server's; OK if there is a response. */
+    struct span response;
+};
+
+/* Screening lets the channel's owner question a server before any call is sent to it. Until the server
+ * has passed, its connection counts as not established; each response must arrive within
+ * handshake_timeout_ms. Both callbacks return OK if the server has passed, AGAIN to send it the packed
+ * request that they have written to *next, or another error to refuse it with the code and message in
+ * *why. They must not call the channel. */
+struct rpc_screen {
+    const char *method; /* Its name on the wire. */
+    /* Runs after each handshake. */
+    RC (*begin)(void *ctx, const struct wallet *wallet, struct writer *next, struct status *why);
+    RC(*judge)
+    (void *ctx, const struct rpc_screening *got, struct writer *next, struct status *why);
+};
+
 struct rpc_channel_cfg {
-    struct net_io *io;             /* Borrowed until the channel is freed. */
-    const char *target;            /* In net_target_parse syntax. Copied. */
-    const struct net_proxy *proxy; /* Borrowed until the channel is freed. NULL: none. */
-    struct tls_config *tls;        /* A client configuration. A reference is added. */
-    tls_check_cb check;            /* Checks the server's wallet. Required. */
-    void *check_ctx;               /* Borrowed until the channel is freed. */
+    struct net_io *io;               /* Borrowed until the channel is freed. */
+    const char *target;              /* In net_target_parse syntax. Copied. */
+    const struct net_proxy *proxy;   /* Borrowed until the channel is freed. NULL: none. */
+    struct tls_config *tls;          /* A client configuration. A reference is added. */
+    tls_check_cb check;              /* Checks the server's wallet. Required. */
+    void *check_ctx;                 /* Borrowed until the channel is freed. */
+    const struct rpc_screen *screen; /* NULL: none. Borrowed, like screen_ctx. */
+    void *screen_ctx;
     uint32_t timeout_ms;           /* For calls, see rpc_channel_set_timeout. 0: the default. */
     uint32_t connect_timeout_ms;   /* For the whole dial (net/dial.h). 0: 5 s. */
     uint32_t handshake_timeout_ms; /* 0: 5 s. */
@@ -92,11 +118,13 @@ size_t rpc_channel_call_count(const struct rpc_channel *channel);
 /* Switches to another credential (adds a reference). The current connection completes its calls and
  * closes; later calls use a new connection. */
 void rpc_channel_set_tls(struct rpc_channel *channel, struct tls_config *tls);
+/* Makes later calls use a new connection. The current one completes its calls and closes. */
+void rpc_channel_reconnect(struct rpc_channel *channel);
 /* Sets the target of future connections and resets the backoff. Errors: INVALID. */
 RC rpc_channel_set_target(struct rpc_channel *channel, const char *target);
 /* Ends the backoff, because the server is known to be up. Calls that wait start a connection at once. */
 void rpc_channel_connect_now(struct rpc_channel *channel);
-/* Returns true if a connection is up and its handshake is complete. */
+/* Returns true if a connection is up, and has passed its handshake and any screening. */
 bool rpc_channel_is_connected(const struct rpc_channel *channel);
 /* Returns that connection's TLS session, borrowed until the next loop iteration. Returns NULL if
  * there is none or if it is tunnelled through a reverse proxy. */
@@ -115,6 +143,7 @@ struct rpc_outcome {
     /* The whole connection was refused: by the server's goaway, or because the server's identity
      * was rejected. */
     bool is_refusal;
+    bool is_unscreened;      /* The refusal ended the screening, so the server is not trusted. */
     uint32_t retry_after_ms; /* As ErrorDetails (frame.proto). */
     bool may_miss;
     bool has_stamp;

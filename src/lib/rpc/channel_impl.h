@@ -50,7 +50,7 @@ struct channel_link {
     struct rpc_channel *channel;
     struct net_conn *conn;
     bool is_carried;  /* Tunnelled through a reverse proxy's TLS session. */
-    bool is_open;     /* The handshake is done. */
+    bool is_open;     /* The handshake and any screening are done. */
     bool is_draining; /* No new calls. */
     bool has_answered;
     uint64_t sequence;
@@ -59,6 +59,10 @@ struct channel_link {
     uint64_t doubted_at_ms; /* Time of the liveness ping that new calls wait for, or 0. */
     uint64_t checked_at_ms; /* Last check of the server's wallet. */
     uint64_t ends_at_ms;    /* Expiry of the server's binding. */
+    uint64_t screen_by_ms;  /* Deadline of the outstanding screening request, or 0. */
+    uint8_t screen_request[RPC_SCREEN_REQUEST_BYTES_MAX];
+    size_t screen_request_len;
+    struct rpc_outcome screen_failure; /* Its code is OK unless the screening has failed. */
     size_t window_used_bytes;
     unsigned in_flight_count;
     uint8_t free_slots[RPC_CHANNEL_IN_FLIGHT_MAX]; /* A stack of unused slots. */
@@ -154,6 +158,8 @@ void channel_link_drain(struct channel_link *link);
 /* Drains the link if its liveness ping is overdue. Returns the time of the next check, or 0 if none
  * is needed. */
 uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms);
+/* Closes the link if a screening response is overdue. Returns like channel_link_end_doubt. */
+uint64_t channel_link_end_screening(struct channel_link *link, uint64_t now_ms);
 /* Sends a keepalive ping, or closes the link if the ping is overdue. Returns the time of the next
  * check, or 0 for never. */
 uint64_t channel_link_keepalive(struct channel_link *link, uint64_t now_ms);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One connection of a client channel (channel.h): frames, pings and goaway. */
+/* One connection of a client channel (channel.h): frames, screening, pings and goaway. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -174,6 +174,86 @@ uint64_t channel_link_end_doubt(struct channel_link *link, uint64_t now_ms) {
     return 0;
 }
 
+/* ---- Screening ---- */
+
+static void open_for_calls(struct channel_link *link) {
+    link->is_open = true;
+    if (link->channel->cfg.keepalive_ms > 0) {
+        channel_arm(link->channel, link->heard_at_ms + link->channel->cfg.keepalive_ms);
+    }
+    link->channel->ops->flush(link->channel);
+}
+
+/* on_closed reports the outcome to the waiting calls. */
+static void fail_screening(struct channel_link *link, const struct rpc_outcome *outcome) {
+    link->screen_by_ms = 0;
+    link->screen_failure = *outcome;
+    link->screen_failure.is_unscreened = outcome->is_refusal;
+    net_conn_close(link->conn, ERR(DENIED), "the server was not screened");
+}
+
+static RC send_screening(struct channel_link *link, struct span request) {
+    struct rpc_channel *c = link->channel;
+    uint8_t bytes[FRAME_PREFIX_BYTES + FRAME_HEADER_WRITTEN_MAX + RPC_SCREEN_REQUEST_BYTES_MAX];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    novakms_v1_FrameHeader header;
+    link->sequence++;
+    frame_set_request(&header, link->sequence << 8, span_str(c->cfg.screen->method),
+                      c->cfg.handshake_timeout_ms);
+    TRY(frame_write(&w, &header, request, FRAME_BYTES_MAX_UNAUTHENTICATED));
+    net_conn_write(link->conn, writer_span(&w));
+    memcpy(link->screen_request, request.ptr, request.len);
+    link->screen_request_len = request.len;
+    link->screen_by_ms = clock_mono_ms() + c->cfg.handshake_timeout_ms;
+    channel_arm(c, link->screen_by_ms);
+    return OK;
+}
+
+/* Asks the channel's owner what to do next. got is NULL after the handshake. */
+static void screen(struct channel_link *link, const struct rpc_screening *got) {
+    const struct rpc_channel_cfg *cfg = &link->channel->cfg;
+    const struct wallet *wallet = &tls_peer(net_conn_tls(link->conn))->wallet;
+    uint8_t request[RPC_SCREEN_REQUEST_BYTES_MAX] = { 0 };
+    struct writer next = { request, 0, sizeof(request) };
+    struct rpc_outcome refusal = { .executed = RPC_NOT_EXECUTED, .is_refusal = true };
+    link->screen_by_ms = 0;
+    struct rc rc = got == NULL ? cfg->screen->begin(cfg->screen_ctx, wallet, &next, &refusal.status)
+                               : cfg->screen->judge(cfg->screen_ctx, got, &next, &refusal.status);
+    if (rc.err == E_OK) {
+        open_for_calls(link);
+        return;
+    }
+    rc = rc.err == E_AGAIN ? send_screening(link, writer_span(&next)) : rc;
+    if (rc.err != E_OK) {
+        status_complete(&refusal.status, rc);
+        status_lead(&refusal.status, "the server at %s is refused: ", link->channel->target_text);
+        fail_screening(link, &refusal);
+    }
+}
+
+static void on_screening_response(struct channel_link *link, const struct frame *frame) {
+    struct rpc_screening got = { .target = link->channel->target_text,
+                                 .wallet = &tls_peer(net_conn_tls(link->conn))->wallet,
+                                 .request = { link->screen_request, link->screen_request_len },
+                                 .response = frame->payload };
+    if (frame->header.kind.response.call_id == link->sequence << 8) {
+        frame_get_status(&frame->header.kind.response, &got.status);
+        screen(link, &got);
+    }
+}
+
+uint64_t channel_link_end_screening(struct channel_link *link, uint64_t now_ms) {
+    if (link->screen_by_ms != 0 && now_ms >= link->screen_by_ms) {
+        struct rpc_outcome outcome = { .executed = RPC_NOT_EXECUTED };
+        describe_failure(&outcome, link->channel, "no response from",
+                         link->channel->cfg.screen->method);
+        fail_screening(link, &outcome);
+    }
+    return link->screen_by_ms;
+}
+
+/* ---- Input ---- */
+
 static void on_response(struct channel_link *link, const struct frame *frame) {
     struct rpc_channel *c = link->channel;
     const novakms_v1_Response *response = &frame->header.kind.response;
@@ -218,6 +298,10 @@ static void on_goaway(struct channel_link *link, const novakms_v1_Goaway *goaway
             outcome.status.code = STATUS_INTERNAL;
         }
     }
+    if (!link->is_open) {
+        fail_screening(link, &outcome);
+        return;
+    }
     channel_link_drain(link);
     end_calls_above(link, goaway->last_call_id, &outcome);
     if (outcome.is_refusal) {
@@ -232,7 +316,7 @@ static const char *on_frame(struct channel_link *link, const struct frame *frame
     novakms_v1_FrameHeader header;
     switch (frame->header.which_kind) {
     case novakms_v1_FrameHeader_response_tag:
-        on_response(link, frame);
+        (link->is_open ? on_response : on_screening_response)(link, frame);
         return NULL;
     case novakms_v1_FrameHeader_ping_tag:
         if (!frame->header.kind.ping.ack) {
@@ -288,16 +372,16 @@ static void on_open(struct net_conn *conn) {
         return;
     }
     uint64_t now_ms = net_io_now_ms(net_conn_io(conn));
-    link->is_open = true;
     link->channel->knows_node = !link->is_carried;
     link->heard_at_ms = now_ms;
     link->checked_at_ms = now_ms;
     int64_t left_ms = tls_peer_left_ms(net_conn_tls(conn));
     link->ends_at_ms = now_ms + (left_ms > 0 ? (uint64_t)left_ms : 0);
-    if (link->channel->cfg.keepalive_ms > 0) {
-        channel_arm(link->channel, link->heard_at_ms + link->channel->cfg.keepalive_ms);
+    if (link->channel->cfg.screen == NULL) {
+        open_for_calls(link);
+    } else {
+        screen(link, NULL);
     }
-    link->channel->ops->flush(link->channel);
 }
 
 /* Says why the connection could not be made, or was not wanted. */
@@ -305,7 +389,9 @@ static struct rpc_outcome failure_before_open(const struct channel_link *link) {
     struct rpc_outcome outcome = { .executed = RPC_NOT_EXECUTED };
     const struct tls *tls = net_conn_tls(link->conn);
     const struct status *peer_why = tls == NULL ? NULL : tls_peer_why(tls);
-    if (peer_why != NULL && peer_why->code != STATUS_OK) {
+    if (link->screen_failure.status.code != STATUS_OK) {
+        outcome = link->screen_failure;
+    } else if (peer_why != NULL && peer_why->code != STATUS_OK) {
         outcome.is_refusal = true;
         status_set(&outcome.status, STATUS_UNAUTHENTICATED, "the server at %s is refused: %s",
                    link->channel->target_text, peer_why->text);
