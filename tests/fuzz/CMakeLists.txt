@@ -35,7 +35,7 @@ function(nova_fuzz name)
 endfunction()
 
 nova_fuzz(abi MODULES registry)
-nova_fuzz(attestation MODULES attestation)
+nova_fuzz(attestation MODULES attestation LIBRARIES ctl)
 nova_fuzz(json MODULES base)
 nova_fuzz(rpc MODULES ethereum)
 nova_fuzz(frame MODULES wire)

@@ -25,12 +25,12 @@ ARGUMENTS = {
     "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
     "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
     "public-key": "tokens", "key enable": "cards --version 1", "secret set": "TOKEN value",
-    "secret list": "", "secret delete": "TOKEN", "rotate": "--yes",
+    "verify": "", "secret list": "", "secret delete": "TOKEN", "rotate": "--yes",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
 OFFLINE = {"verify-statement"}
-# These succeed only on a chain. test_recovery.py runs them with --json.
-NEED_A_CHAIN = {"recovery give", "recovery resume"}
+# These succeed only on a chain. test_recovery.py and test_verify.py run them with --json.
+NEED_A_CHAIN = {"verify", "recovery give", "recovery resume"}
 
 
 def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:

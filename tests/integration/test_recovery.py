@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from chain import KMS_APP, SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, Withholder
+from chain import KMS_APP, MEASUREMENT, SAMPLE_APP, Chain, Cluster, LiveNode, Odyn, Withholder
 from harness import (DEADLINE_S, FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED,
                      UNAVAILABLE, CallError, Conn, Wallet, eventually, fails, plain_environment,
                      program)
@@ -357,6 +357,23 @@ def test_who_gives_a_share_is_asked_first(cluster: Cluster, collector: LiveNode,
     assert "Type yes: " in shown and "nothing was given" in shown
     wrong = "--identity", custodians[0].key
     assert "cannot be opened" in ctl(cluster, "give", giving[0], *wrong, "--yes", code=1)
+
+
+def test_a_share_goes_only_to_a_verified_enclave(cluster: Cluster, collector: LiveNode,
+                                                 giving: tuple[Any, ...]) -> None:
+    collector.odyn.sim("attestation", fault="wallet")
+    try:
+        assert "is not verified" in ctl(cluster, "give", *giving, "--yes", code=4)
+        shown = ctl(cluster, "give", *giving, "--skip-attestation", code=1, typed="no\n")
+        assert "enclave  NOT VERIFIED" in shown and "Type yes: " in shown
+    finally:
+        collector.odyn.sim("attestation")
+    other = "0x" + "ab" * 32
+    assert "not in --measurement" in ctl(cluster, "give", *giving, "--yes", "--skip-attestation",
+                                         "--measurement", other, code=4)
+    assert "enclave  verified" in ctl(cluster, "give", *giving, "--measurement", MEASUREMENT.hex(),
+                                      code=1, typed="no\n")
+    assert not recovery_of(collector).custodians[4].has_given
 
 
 def test_a_custodians_core_dump_has_no_share(custodians: list[Custodian]) -> None:

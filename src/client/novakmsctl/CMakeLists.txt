@@ -5,6 +5,7 @@ nova_module(ctl
     public_key.c recovery.c restore.c
     rotate.c rotate_request.c rotate_show.c rotate_state.c
     salvage.c secret.c share_file.c signing.c tables.c witness.c
+    check_node.c evidence.c evidence_steps.c verify.c verify_input.c
   MODULES options libnovakms formats registry ethereum wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 

@@ -14,12 +14,14 @@
 #include "novakmsctl/backup.h"
 #include "novakmsctl/batch.h"
 #include "novakmsctl/certificate.h"
+#include "novakmsctl/check_node.h"
 #include "novakmsctl/input.h"
 #include "novakmsctl/named_key.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/owner.h"
 #include "novakmsctl/recovery.h"
 #include "novakmsctl/rotate.h"
+#include "novakmsctl/verify.h"
 
 /* Exceeds any node's frame size, so that the node's own error message names its limit. */
 #define VALUE_BYTES_MAX ((size_t)5 * 1024 * 1024)
@@ -540,7 +542,9 @@ static enum ctl_exit run_remote(const struct ctl_options *o, const struct remote
         return ctl_report(&failed);
     }
     tell_warning(error);
-    enum ctl_exit exit = remote->run(o, client);
+    cli_where_apply(&o->where, client);
+    enum ctl_exit exit = o->command == CTL_SECRET_SET ? ctl_run_checked(o, client, remote->run)
+                                                      : remote->run(o, client);
     if (exit == CTL_UNAVAILABLE || exit == CTL_OUTCOME_UNKNOWN) {
         /* Closing waits for a name lookup, which may take longer than --timeout. */
         _exit((int)ctl_finish(exit));
@@ -553,6 +557,7 @@ typedef enum ctl_exit (*recovery_fn)(const struct ctl_options *o, struct ctl_nod
 static const recovery_fn recoveries[CTL_COMMAND_COUNT] = {
     [CTL_ROTATE] = ctl_rotate,
     [CTL_APPROVE] = ctl_approve,
+    [CTL_VERIFY] = ctl_verify,
     [CTL_RECOVERY_STATUS] = ctl_recovery_status,
     [CTL_RECOVERY_FETCH] = ctl_recovery_fetch,
     [CTL_RECOVERY_GIVE] = ctl_recovery_give,
@@ -560,7 +565,7 @@ static const recovery_fn recoveries[CTL_COMMAND_COUNT] = {
 };
 
 static enum ctl_exit run_recovery(const struct ctl_options *o, recovery_fn run) {
-    if (o->command != CTL_RECOVERY_GIVE && !check_where(o, false)) {
+    if (o->command != CTL_RECOVERY_GIVE && o->command != CTL_VERIFY && !check_where(o, false)) {
         return CTL_USAGE;
     }
     AUTO(ctl_nodes_close) struct ctl_nodes nodes = { 0 };
@@ -573,6 +578,9 @@ static enum ctl_exit run_recovery(const struct ctl_options *o, recovery_fn run) 
 
 enum ctl_exit ctl_run(const struct ctl_options *o) {
     const struct remote *remote = remote_of(o);
+    if (o->where.measurements != NULL && o->where.attestation_root != NULL && remote->run != NULL) {
+        ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
+    }
     if (o->command == CTL_VERIFY_STATEMENT) {
         return ctl_verify_statement(o);
     }

@@ -9,6 +9,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/check_node.h"
 #include "novakmsctl/key.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/recovery.h"
@@ -237,6 +238,7 @@ struct gift {
     struct ctl_node *node;
     const Novakms__V1__Custodian *custodian; /* NULL: not on the node's list. */
     struct ctl_testimony testimony;
+    const char *attestation; /* How the node's enclave was verified. */
 };
 
 /* The node must wait for the secret of this share. */
@@ -309,6 +311,7 @@ static void describe(FILE *out, const struct gift *gift) {
     (void)fprintf(out, ", wallet %s\ncode     version %" PRIu64 ", measurement 0x%s\n",
                   wallet_format(&gift->node->wallet, wallet), gift->testimony.version_id,
                   measurement);
+    (void)fprintf(out, "enclave  %s\n", gift->attestation);
     describe_share(out, gift);
 }
 
@@ -439,6 +442,12 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
         return CTL_PERMISSION;
     }
     enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift.node->wallet, &gift.testimony);
+    if (code == CTL_DONE) {
+        code = ctl_check_share_code(o, &share->file->fields, gift.node, &gift.testimony);
+    }
+    if (code == CTL_DONE) {
+        code = ctl_check_node(o, nodes, gift.node, &gift.testimony, &gift.attestation);
+    }
     if (code == CTL_DONE && !o->yes) {
         code = ask_terminal(&gift);
     } else if (code == CTL_DONE && !o->json) {

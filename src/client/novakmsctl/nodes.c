@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "novakms/v1/rotation.pb-c.h"
+#include "novakmsctl/evidence.h"
 #include "novakmsctl/output.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
@@ -160,6 +161,32 @@ bool ctl_node_is_collector(const struct ctl_node *node) {
                       wallet_span(&wallet));
 }
 
+/* ---- Attestation ---- */
+
+bool ctl_node_expect_evidence(struct ctl_node *node) {
+    ASSERT(node->evidence == NULL);
+    node->evidence = calloc(1, sizeof(*node->evidence));
+    if (node->evidence == NULL) {
+        ctl_complain("out of memory.");
+        return false;
+    }
+    if (node->client != NULL) {
+        ctl_evidence_expect(node->evidence, node->client);
+    }
+    return true;
+}
+
+void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node,
+                                const struct ctl_answer *answer) {
+    if (node->evidence->is_received) {
+        ctl_evidence_complete(node->evidence, o);
+        return;
+    }
+    const bool is_refused = answer->code == NOVAKMS_UNAUTHENTICATED;
+    status_set(&node->evidence->absence, is_refused ? STATUS_UNAUTHENTICATED : STATUS_UNAVAILABLE,
+               "%s", answer->text);
+}
+
 /* ---- The registry ---- */
 
 static enum ctl_exit report(struct status *why, struct rc rc) {
@@ -201,6 +228,13 @@ enum ctl_exit ctl_members_read(const struct ctl_options *o, const char *rpc_url,
     return rc.err == E_OK ? CTL_DONE : report(&why, rc);
 }
 
+enum ctl_exit ctl_registry_open(const struct ctl_options *o, struct client_members *registry) {
+    const struct novakms_cfg cfg = registry_cfg(o, o->where.rpc_url);
+    struct status why = { 0 };
+    const struct rc rc = client_members_init(registry, &cfg, &why);
+    return rc.err == E_OK ? CTL_DONE : report(&why, rc);
+}
+
 /* ---- Opening ---- */
 
 static bool take(struct ctl_nodes *nodes, size_t count) {
@@ -219,6 +253,10 @@ static struct ctl_node *add(struct ctl_nodes *nodes, const struct ctl_options *o
     cfg.chain_id = o->where.chain_id;
     cfg.timeout_ms = o->where.timeout_ms;
     node->status.code = novakms_open_on(&nodes->loop, &cfg, &node->client, node->status.text);
+    /* recovery give checks its one node itself, so that a custodian can override a failure. */
+    if (node->client != NULL && o->command != CTL_RECOVERY_GIVE) {
+        cli_where_apply(&o->where, node->client);
+    }
     return node;
 }
 
@@ -341,6 +379,9 @@ void ctl_nodes_close(struct ctl_nodes *nodes) {
     if (nodes->has_loop) {
         (void)uv_run(&nodes->loop, UV_RUN_DEFAULT);
         (void)uv_loop_close(&nodes->loop);
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        free(nodes->at[i].evidence);
     }
     free(nodes->at);
     free(nodes->members);

@@ -31,6 +31,7 @@ struct ctl_node {
     struct ctl_answer status;            /* Novakms__V1__GetStatusResponse */
     struct ctl_answer recovery;          /* Novakms__V1__GetRecoveryResponse */
     struct ctl_answer rotation;          /* Novakms__V1__GetRotationResponse */
+    struct ctl_evidence *evidence;       /* Owned. NULL until ctl_node_expect_evidence. */
 };
 
 /* A zeroed struct is closed. */
@@ -47,6 +48,10 @@ struct ctl_nodes {
  * and returns the exit code. */
 enum ctl_exit ctl_members_read(const struct ctl_options *o, const char *rpc_url,
                                struct registry_members *members, struct client_members *registry);
+
+/* Opens the registry in the options without reading it; registry->source stays NULL if they have none.
+ * Otherwise like ctl_members_read. */
+enum ctl_exit ctl_registry_open(const struct ctl_options *o, struct client_members *registry);
 
 /* Opens the nodes that the options name: those of --server or --dev-dir, or all members. */
 enum ctl_exit ctl_nodes_open(struct ctl_nodes *nodes, const struct ctl_options *o);
@@ -72,6 +77,13 @@ struct wallet ctl_node_wallet(const struct ctl_node *node);
 uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *node);
 /* Returns true if the node is waiting for shares and considers itself the collector. */
 bool ctl_node_is_collector(const struct ctl_node *node);
+
+/* Makes the node's next call fetch its attestation document first, into node->evidence (evidence.h). Call it
+ * at most once. Returns false after an error message. */
+bool ctl_node_expect_evidence(struct ctl_node *node);
+/* Completes node->evidence after that call, whose result is `answer`. May block. */
+void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node,
+                                const struct ctl_answer *answer);
 
 /* Calls a method of RecoveryService or RotationService on one node, and waits. */
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,

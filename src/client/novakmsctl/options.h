@@ -49,6 +49,7 @@ enum ctl_command {
     CTL_WHOAMI,
     CTL_STATUS,
     CTL_NODES,
+    CTL_VERIFY,
     CTL_IDENTITY,
     CTL_CERTIFICATE,
     CTL_BACKUP,
@@ -156,6 +157,12 @@ struct ctl_options {
     bool is_public;
     bool is_digest;
     bool der;
+
+    /* For attestation. */
+    const char *document;
+    uint64_t at_unix_ms; /* 0: not given. */
+    const char *save;
+    bool skips_attestation;
 
     /* For an application's owner. */
     const char *env_file;

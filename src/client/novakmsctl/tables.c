@@ -9,6 +9,7 @@
 #include "crypto/named_key_id.h"
 #include "formats/permission.h"
 #include "novakmsctl/named_key_options.h"
+#include "novakmsctl/verify_input.h"
 
 const struct ctl_group ctl_groups[] = {
     { "key ", "create, rotate, disable, enable, show or list",
@@ -58,6 +59,9 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
     [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show the caller's identity as the node sees it." },
     [CTL_STATUS] = { "status", "", 0, 0, "Show the node's state. Needs no identity." },
     [CTL_NODES] = { "nodes", "", 0, 0, "List the cluster's members. Needs no identity." },
+    [CTL_VERIFY] = { "verify", "[URL]", 0, 1,
+                     "Verify the enclave and the code of one node, of all, or of a stored "
+                     "document." },
     [CTL_IDENTITY] = { "identity", "(new | show) FILE", 2, 2,
                        "Create a key file (never overwriting one), or show a key file's "
                        "wallet." },
@@ -194,6 +198,7 @@ static bool parse_scope(const char *text, void *field) {
 
 const struct cli_option ctl_option_rows[] = {
     CLI_WHERE_OPTIONS(ASKING, GIVING),
+    CLI_ATTESTATION_OPTIONS(GIVING, "NOVAKMS_ATTESTATION_ROOT"),
     CLI_IDENTITY_OPTION(REMOTE | BIT(ROTATE) | OWNED,
                         "The caller's key file; for a custodian, the age identity."),
     { "format", "hex|base64|raw", NULL,
@@ -306,6 +311,16 @@ const struct cli_option ctl_option_rows[] = {
       "With --signature: the salt that --show-text printed." },
     { "recipient", "age1...", NULL, OWNED, cli_parse_text, FIELD(recipient), "an age recipient",
       "The custodian's public key, if the --identity file does not name it." },
+    { "document", "FILE", NULL, BIT(VERIFY), cli_parse_text, FIELD(document), "a file",
+      "Check this stored document offline: CBOR, hex or base64; - is standard input." },
+    { "at", "TIME", NULL, BIT(VERIFY), ctl_time_parse, FIELD(at_unix_ms),
+      "a time of RFC 3339, such as 2026-01-15T10:30:00Z or 2026-01-15T11:30:00+01:00",
+      "With --document: the time at which its certificates must be valid. Default now." },
+    { "save", "FILE", NULL, BIT(VERIFY), cli_parse_text, FIELD(save), "a file",
+      "Write the node's attestation document to FILE, even if it is not verified." },
+    { "skip-attestation", NULL, NULL, BIT(RECOVERY_GIVE) | BIT(SECRET_SET), parse_flag,
+      FIELD(skips_attestation), "",
+      "Accept a node whose attestation document is missing or fails. --yes does not imply this." },
     { "chain-rpc", "URL", NULL, BIT(RECOVERY_GIVE), parse_chain_rpc, FIELD(chain_rpc),
       "a URL, and be given twice",
       "A JSON-RPC server of the chain. Give two independent hosts; both must agree." },

@@ -22,9 +22,9 @@
     (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | \
      BACKUPS | SECRETS)
 /* recovery give has its own rules for finding and verifying nodes. */
-#define ASKING                                                                          \
-    (REMOTE | BIT(ROTATE) | BIT(APPROVE) | BIT(RECOVERY_STATUS) | BIT(RECOVERY_FETCH) | \
-     BIT(RECOVERY_RESUME))
+#define ASKING                                                                  \
+    (REMOTE | BIT(VERIFY) | BIT(ROTATE) | BIT(APPROVE) | BIT(RECOVERY_STATUS) | \
+     BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
 #define OFFLINE (BIT(IDENTITY) | BIT(VERIFY_STATEMENT))
 #define EVERY (GIVING | OFFLINE)

@@ -190,6 +190,7 @@ static RC ask_one(struct registry *registry, const struct wallet *wallet, struct
     if (verdict != AUTH_VERDICT_PERMITTED) {
         return FAIL(why, DENIED, "%s", auth_verdict_text(verdict));
     }
+    out->instance = facts.instance;
     out->version_id = facts.instance.version_id;
     return registry_chain_measurement(registry, out->version_id, out->measurement, why);
 }
@@ -210,6 +211,8 @@ enum ctl_exit ctl_witnesses_ask(const struct ctl_witnesses *w, const struct wall
     }
     *out = all[0];
     if (all[0].version_id != all[1].version_id ||
+        !span_equal((struct span){ all[0].instance.tee_pubkey, all[0].instance.tee_pubkey_len },
+                    (struct span){ all[1].instance.tee_pubkey, all[1].instance.tee_pubkey_len }) ||
         !span_equal((struct span){ all[0].measurement, CHAIN_MEASUREMENT_BYTES },
                     (struct span){ all[1].measurement, CHAIN_MEASUREMENT_BYTES })) {
         ctl_complain(

@@ -31,6 +31,7 @@ void ctl_witnesses_close(struct ctl_witnesses *w);
 struct ctl_testimony {
     uint64_t version_id;
     uint8_t measurement[CHAIN_MEASUREMENT_BYTES];
+    struct auth_instance instance;
 };
 /* Checks with both servers that wallet is currently an active, verified instance of an enrolled
  * version, and fills *out. */
