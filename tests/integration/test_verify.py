@@ -3,7 +3,6 @@
 
 The tests share one cluster. Its first node runs version 1, and its second node version 2."""
 import base64
-import concurrent.futures
 import datetime
 import json
 import os
@@ -103,10 +102,10 @@ def test_what_was_not_checked_is_named(chain: Chain, cluster: Cluster) -> None:
     node = address(cluster.nodes[0])
     shown = run("verify", node).stdout
     assert "verified, except for: root, registry, key, enrolled, expected\n" in shown
-    for words, env, step in ((("--server-wallet", cluster.caller.text), {}, "connection"),
-                             ((*registry(chain)[:-1], SAMPLE_APP), {}, "registry"),
-                             ((), {"NOVAKMS_ATTESTATION_ROOT": ""}, "root")):
-        assert steps(verify(node, *words, code=PERMISSION, **env)[0], "failed") == [step]
+    for words, step in ((("--server-wallet", cluster.caller.text), "connection"),
+                        ((*registry(chain)[:-1], SAMPLE_APP), "registry")):
+        assert steps(verify(node, *words, code=PERMISSION)[0], "failed") == [step]
+    assert steps(verify(node, code=PERMISSION, NOVAKMS_ATTESTATION_ROOT="")[0], "failed") == ["root"]
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         down = "127.0.0.1:%d" % unused.getsockname()[1]
@@ -229,9 +228,8 @@ def test_the_agent_follows_the_wallet_at_an_address(chain: Chain, cluster: Clust
         with Agent(*where, "--attestation-root", TEST_ROOT, NOVAKMS_MEASUREMENT=FIRST) as agent:
             eventually("the first node answers", lambda: answers(cluster.nodes[0]))
             lead_to(cluster.nodes[1])
-            with concurrent.futures.ThreadPoolExecutor(4) as pool:
-                errors = list(pool.map(lambda _: agent.begin("Derive", path=b"p").exception(), range(4)))
-            assert all(f"{SECOND} is not an accepted one" in error.details() for error in errors)
+            calls = [agent.begin("Derive", path=b"p") for _ in range(4)]
+            assert all(f"{SECOND} is not an accepted one" in call.exception().details() for call in calls)
             status, text = agent_process.platform_request(
                 agent, "POST", "/v1/kms/derive", {"path": "p"}, {"Content-Type": "application/json"})
             assert status != 200 and "is not an accepted one" in text
@@ -254,7 +252,7 @@ OLD_PROGRAM = os.environ.get("NOVA_OLD_NODE") or next(
 
 class OldNode(LiveNode):
     def program(self) -> str:
-        return OLD_PROGRAM
+        return str(OLD_PROGRAM)
 
 
 @pytest.mark.skipif(not OLD_PROGRAM, reason="release 03c4a16 is not built")
@@ -264,7 +262,7 @@ def test_an_older_release_is_verified_through_the_platform(chain: Chain, cluster
     cluster.nodes.append(old)
     old.await_log(r"tls\.renew (done)")
     chain.register(harness.Wallet().text, SAMPLE_APP)  # Waits for the block.
-    words = odyn.node_url, *registry(chain)
+    words = old.odyn.node_url, *registry(chain)
     assert steps(verify(*words, code=PERMISSION, **cluster.host.env)[0], "failed") == ["document"]
     with socket.create_connection(cluster.host.control, harness.DEADLINE_S) as control:
         control.sendall(b"open %d.aux 127.0.0.1:%d\n" % (cluster.host.number, odyn.port))

@@ -85,11 +85,12 @@ static json_t *command_json(size_t idx) {
                      ctl_commands[idx].operands, "help", ctl_commands[idx].help, "options", list);
 }
 
-/* --help --json: the commands whose names begin with start. */
-static enum ctl_exit print_json_help(const char *start) {
+/* --help --json: the command named `start`, or if is_group those whose names begin with it. */
+static enum ctl_exit print_json_help(const char *start, bool is_group) {
+    const size_t len = strlen(start) + (is_group ? 0 : 1);
     json_auto_t *list = json_array();
     for (size_t i = 0; i < CTL_COMMAND_COUNT; i++) {
-        if (strncmp(ctl_commands[i].name, start, strlen(start)) == 0 &&
+        if (strncmp(ctl_commands[i].name, start, len) == 0 &&
             json_array_append_new(list, command_json(i)) != 0) {
             ctl_complain("out of memory.");
             return CTL_OTHER;
@@ -296,7 +297,8 @@ static bool wants_json(int argc, char *const argv[]) {
 static enum ctl_exit answer_help(const struct walk *w, const struct ctl_options *out) {
     if (out->json) {
         const char *group = w->group == NULL ? "" : w->group->start;
-        return print_json_help(w->has_command ? ctl_commands[out->command].name : group);
+        return print_json_help(w->has_command ? ctl_commands[out->command].name : group,
+                               !w->has_command);
     }
     if (w->has_command) {
         print_command_help(out->command);
