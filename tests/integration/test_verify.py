@@ -229,7 +229,8 @@ def test_the_agent_follows_the_wallet_at_an_address(chain: Chain, cluster: Clust
             eventually("the first node answers", lambda: answers(cluster.nodes[0]))
             lead_to(cluster.nodes[1])
             calls = [agent.begin("Derive", path=b"p") for _ in range(4)]
-            assert all(f"{SECOND} is not an accepted one" in call.exception().details() for call in calls)
+            for call in calls:
+                assert f"{SECOND} is not an accepted one" in call.exception().details()
             status, text = agent_process.platform_request(
                 agent, "POST", "/v1/kms/derive", {"path": "p"}, {"Content-Type": "application/json"})
             assert status != 200 and "is not an accepted one" in text
@@ -257,12 +258,12 @@ class OldNode(LiveNode):
 
 @pytest.mark.skipif(not OLD_PROGRAM, reason="release 03c4a16 is not built")
 def test_an_older_release_is_verified_through_the_platform(chain: Chain, cluster: Cluster) -> None:
-    odyn = Odyn()
+    odyn: Any = Odyn()
     old = OldNode(chain, odyn, cluster.admit(odyn))
     cluster.nodes.append(old)
     old.await_log(r"tls\.renew (done)")
     chain.register(harness.Wallet().text, SAMPLE_APP)  # Waits for the block.
-    words = old.odyn.node_url, *registry(chain)
+    words = odyn.node_url, *registry(chain)
     assert steps(verify(*words, code=PERMISSION, **cluster.host.env)[0], "failed") == ["document"]
     with socket.create_connection(cluster.host.control, harness.DEADLINE_S) as control:
         control.sendall(b"open %d.aux 127.0.0.1:%d\n" % (cluster.host.number, odyn.port))
