@@ -259,12 +259,20 @@ static size_t pick(struct client_call *call) {
 }
 
 /* Chooses the server for the next attempt. Returns false if there is none. */
-static bool choose_next(struct client_call *call, enum client_next next) {
+static bool choose_next(struct client_call *call, enum client_next next, bool is_unscreened) {
     const struct novakms *client = call->client;
     if (next == CLIENT_NEXT_NONE) {
         return false;
     }
+    call->again_mask &= ~(1u << call->server_idx);
+    call->again_mask |= next == CLIENT_NEXT_ANY ? 1u << call->server_idx : 0;
+    /* A skipped node must not cost the accepted ones their retries. */
+    call->attempt_count -= is_unscreened ? 1 : 0;
     size_t idx = pick(call);
+    if (idx == NOVAKMS_SERVER_COUNT_MAX && is_unscreened &&
+        call->attempt_count < client->attempt_count_max) {
+        idx = client_servers_pick(client, call->server_idx + 1, ~call->again_mask);
+    }
     if (idx == NOVAKMS_SERVER_COUNT_MAX && next == CLIENT_NEXT_ANY &&
         call->attempt_count < client->attempt_count_max) {
         idx = client_servers_pick(client, call->server_idx + 1, 0);
@@ -323,7 +331,7 @@ static void on_failure(struct client_call *call, const struct rpc_outcome *outco
         call->slow_mask |= 1u << call->server_idx;
         call->head_start_count++;
     }
-    if (choose_next(call, next)) {
+    if (choose_next(call, next, outcome->is_unscreened)) {
         if (attempt(call, &failure.status).err != E_OK) {
             tell(call, read_failure(call, &failure));
         }
@@ -420,6 +428,7 @@ static RC try_first(struct client_call *call, struct status *why) {
     }
     call->tried_mask = 0;
     call->slow_mask = 0;
+    call->again_mask = 0;
     call->server_idx = idx;
     return attempt(call, why);
 }

@@ -228,6 +228,7 @@ struct client_call {
     uint32_t tried_count; /* Distinct servers tried; a slow one gets two attempts. */
     uint32_t tried_mask;  /* Servers tried since the list was read. */
     uint32_t slow_mask;   /* Those still connecting when the next was tried. */
+    uint32_t again_mask;  /* Those whose last failure allows another attempt. */
     uint32_t head_start_count;
     bool has_head_start; /* The next server is tried unless this one connects soon. */
     bool has_share;      /* This attempt gets only part of the call's time. */

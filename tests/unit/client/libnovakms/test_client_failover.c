@@ -2,6 +2,7 @@
 /* What libnovakms does with several servers: when it goes on to the next, and when not. */
 #include "client_world.h"
 #include "libnovakms/client.h"
+#include "novakms/v1/node.pb-c.h"
 
 static void test_next_server_when_refused(void **state) {
     (void)state;
@@ -321,6 +322,133 @@ static void test_rate_limit_is_reported(void **state) {
     close_world(w);
 }
 
+/* ---- Screening ---- */
+
+#define SOME_MEASUREMENT "0x" ATTESTATION_AWS_ROOT_HEX
+
+static bool is_screening(const struct scripted_request *r) {
+    return strcmp(r->method, client_screen_ops.method) == 0;
+}
+
+/* Gives a document only to a request without a nonce. */
+static void answer_busily(const struct scripted_request *r) {
+    Novakms__V1__GetAttestationResponse response = NOVAKMS__V1__GET_ATTESTATION_RESPONSE__INIT;
+    response.document = bin("document");
+    if (!is_screening(r)) {
+        answer_value(r);
+    } else if (r->payload_len > 0) {
+        scripted_fail(r, STATUS_RESOURCE_EXHAUSTED, "busy", NULL);
+    } else {
+        scripted_answer_with(r, &response.base);
+    }
+}
+
+static RC accept_second(void *ctx, const struct client_evidence *evidence, struct status *why) {
+    const struct wallet second = wallet_of(FIRST_SEED + 1);
+    (*(size_t *)ctx)++;
+    assert_int_equal(evidence->nonce.len, 0);
+    assert_true(span_equal(evidence->document, SPAN_LIT("document")));
+    return wallet_equal(evidence->wallet, &second) ? OK : FAIL(why, DENIED, "other code");
+}
+
+static void get_expecting(struct world *w, enum novakms_code code, const char *text) {
+    struct novakms_result *r = get_key(w);
+    assert_result(r, code);
+    assert_non_null(strstr(r->text, text));
+    novakms_free(&r);
+}
+
+static void test_a_wallet_is_screened_once(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    size_t judged_count = 0;
+    w->answer = answer_busily;
+    client_set_judge(w->client, &(struct client_judge){ accept_second, &judged_count, true });
+    get_expecting(w, NOVAKMS_OK, "");
+    RUN_UNTIL(w, judged_count == 2);
+    scripted_drop(&w->servers[1]);
+    get_expecting(w, NOVAKMS_OK, "");
+    assert_int_equal(w->servers[1].open_count, 2);
+    size_t screening_count = 0;
+    for (size_t i = 0; i < w->servers[1].request_count; i++) {
+        screening_count += is_screening(&w->servers[1].requests[i]) ? 1 : 0;
+    }
+    assert_int_equal(screening_count, 2); /* With a nonce, and without. */
+    for (size_t i = 0; i < w->servers[0].request_count; i++) {
+        assert_true(is_screening(&w->servers[0].requests[i]));
+    }
+    close_world(w);
+}
+
+static void test_a_refused_wallet_is_screened_again_later(void **state) {
+    (void)state;
+    struct world *w = open_world(1);
+    size_t judged_count = 0;
+    w->answer = answer_busily;
+    client_set_judge(w->client, &(struct client_judge){ accept_second, &judged_count, false });
+    get_expecting(w, NOVAKMS_UNAUTHENTICATED, "other code");
+    struct client_verdict *verdict = &w->client->screen.verdicts[0];
+    const uint64_t first_retry_at_ms = verdict->retry_at_ms;
+    verdict->retry_at_ms = UINT64_MAX;
+    get_expecting(w, NOVAKMS_UNAUTHENTICATED, "other code");
+    assert_int_equal(w->servers[0].request_count, 1);
+    verdict->retry_at_ms = 0;
+    get_expecting(w, NOVAKMS_UNAUTHENTICATED, "other code");
+    assert_int_equal(judged_count, 2);
+    assert_true(verdict->retry_at_ms >= first_retry_at_ms + 500);
+    close_world(w);
+}
+
+static void test_measurements_apply_to_an_open_connection(void **state) {
+    (void)state;
+    struct world *w = open_world(1);
+    char error[NOVAKMS_TEXT_BYTES] = "";
+    w->answer = answer_busily;
+    assert_int_equal(novakms_require_measurements(w->client, " ", NULL, error),
+                     NOVAKMS_INVALID_ARGUMENT);
+    assert_non_null(strstr(error, "measurements must be"));
+    assert_int_equal(novakms_require_measurements(w->client, SOME_MEASUREMENT, "00", NULL),
+                     NOVAKMS_INVALID_ARGUMENT);
+    get_expecting(w, NOVAKMS_OK, "");
+    assert_int_equal(novakms_require_measurements(w->client, SOME_MEASUREMENT, NULL, error),
+                     NOVAKMS_OK);
+    get_expecting(w, NOVAKMS_UNAUTHENTICATED, "its attestation fails");
+    assert_int_equal(w->servers[0].request_count, 2);
+    assert_true(is_screening(&w->servers[0].requests[1]));
+    close_world(w);
+}
+
+static void deny_caller(struct scripted_server *s, struct net_conn *conn) {
+    (void)s;
+    scripted_goaway(conn, 0, STATUS_PERMISSION_DENIED, "wallet is not registered");
+}
+
+static void test_an_unscreened_server_cannot_end_a_call(void **state) {
+    (void)state;
+    struct world *w = open_world(2);
+    size_t judged_count = 0;
+    w->answer = answer_busily;
+    w->servers[0].on_open = deny_caller;
+    w->servers[0].on_frame = NULL;
+    client_set_judge(w->client, &(struct client_judge){ accept_second, &judged_count, false });
+    get_expecting(w, NOVAKMS_OK, "");
+    close_world(w);
+}
+
+static void test_a_screening_times_out(void **state) {
+    (void)state;
+    struct world *w = make_world(1);
+    open_client(w, (struct novakms_cfg){ .connect_timeout_ms = 300, .attempt_count_max = 1 });
+    assert_int_equal(novakms_require_measurements(w->client, SOME_MEASUREMENT, NULL, NULL),
+                     NOVAKMS_OK);
+    assert_true(novakms_status_start(w->client, NULL, w, keep) > 0);
+    struct novakms_result *r = wait_result(w);
+    assert_result(r, NOVAKMS_UNAVAILABLE);
+    assert_true(w->servers[0].request_count <= 1);
+    novakms_free(&r);
+    close_world(w);
+}
+
 int main(void) {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_next_server_when_refused),
@@ -339,6 +467,11 @@ int main(void) {
         cmocka_unit_test(test_what_a_node_said_is_told),
         cmocka_unit_test(test_answered_unavailable_is_final),
         cmocka_unit_test(test_rate_limit_is_reported),
+        cmocka_unit_test(test_a_wallet_is_screened_once),
+        cmocka_unit_test(test_a_refused_wallet_is_screened_again_later),
+        cmocka_unit_test(test_measurements_apply_to_an_open_connection),
+        cmocka_unit_test(test_an_unscreened_server_cannot_end_a_call),
+        cmocka_unit_test(test_a_screening_times_out),
     };
     return cmocka_run_group_tests_name("client_failover", tests, NULL, NULL);
 }
