@@ -360,7 +360,8 @@ def test_who_gives_a_share_is_asked_first(cluster: Cluster, collector: LiveNode,
 
 
 def test_a_share_goes_only_to_a_verified_enclave(cluster: Cluster, collector: LiveNode,
-                                                 giving: tuple[Any, ...]) -> None:
+                                                 giving: tuple[Any, ...],
+                                                 tmp_path: pathlib.Path) -> None:
     collector.odyn.sim("attestation", fault="wallet")
     try:
         assert "is not verified" in ctl(cluster, "give", *giving, "--yes", code=4)
@@ -371,6 +372,14 @@ def test_a_share_goes_only_to_a_verified_enclave(cluster: Cluster, collector: Li
     other = "0x" + "ab" * 32
     assert "not in --measurement" in ctl(cluster, "give", *giving, "--yes", "--skip-attestation",
                                          "--measurement", other, code=4)
+    edited = tmp_path / "share.txt"
+    text = giving[0].with_suffix(".txt").read_text()
+    text = re.sub("(?m)^measurement.*\n", "", text) + "approval: on\n"
+    giving = *giving, "--text", edited
+    edited.write_text(text)
+    assert "add --measurement" in ctl(cluster, "give", *giving, "--yes", code=2)
+    edited.write_text(text + f"measurement: {other}\nmeasurement-tag: {other[2:]}\n")
+    assert "not the one in the share's text" in ctl(cluster, "give", *giving, "--yes", code=4)
     assert "enclave  verified" in ctl(cluster, "give", *giving, "--measurement", MEASUREMENT.hex(),
                                       code=1, typed="no\n")
     assert not recovery_of(collector).custodians[4].has_given

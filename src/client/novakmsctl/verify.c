@@ -21,7 +21,7 @@
 /* A client must be opened with a wallet to trust. Nobody has the key of this one. */
 #define NO_WALLET "0x0000000000000000000000000000000000000000"
 
-/* One node or file, with its findings. */
+/* One node or file, with its findings. About 8 KiB, so functions that have one are not inlined. */
 struct subject {
     const char *name;
     const struct ctl_evidence *evidence;
@@ -165,8 +165,8 @@ static enum ctl_exit report(const struct ctl_options *o, const struct subject *s
 
 /* ---- A stored document ---- */
 
-static enum ctl_exit check_stored(const struct ctl_options *o, const char *name,
-                                  const struct ctl_evidence *e) {
+__attribute__((noinline)) static enum ctl_exit
+check_stored(const struct ctl_options *o, const char *name, const struct ctl_evidence *e) {
     const struct ctl_expectation want = {
         .root = o->where.attestation_root,
         .measurements = o->where.measurements,
@@ -253,8 +253,10 @@ static enum ctl_exit open_nodes(const struct ctl_options *o, struct ctl_nodes *n
 }
 
 /* Sets *verdict to the node's exit code, and returns that of the output. registry may be closed. */
-static enum ctl_exit verify_node(const struct ctl_options *o, const struct client_members *registry,
-                                 const struct ctl_node *node, enum ctl_exit *verdict) {
+__attribute__((noinline)) static enum ctl_exit verify_node(const struct ctl_options *o,
+                                                           const struct client_members *registry,
+                                                           const struct ctl_node *node,
+                                                           enum ctl_exit *verdict) {
     struct ctl_evidence *e = node->evidence;
     struct ctl_registration registration = { 0 };
     struct ctl_expectation want = { .root = o->where.attestation_root,
