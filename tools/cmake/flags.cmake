@@ -101,7 +101,8 @@ elseif(NOVA_SANITIZE STREQUAL "")
     target_compile_options(nova_flags INTERFACE -ftrivial-auto-var-init=pattern)
   endif()
   target_link_options(nova_flags INTERFACE
-    -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code,--as-needed,--build-id=sha1)
+    -Wl,-z,relro,-z,now,-z,noexecstack,--as-needed,--build-id=sha1
+    $<$<NOT:$<BOOL:$<TARGET_PROPERTY:NOVA_GOLD>>>:-Wl,-z,separate-code>)
 else()
   set(sanitizers ${NOVA_SANITIZE})
   if(NOVA_SANITIZE STREQUAL "address")
@@ -124,6 +125,23 @@ if(NOVA_FUZZ)
   # Coverage for libFuzzer in every module; only the fuzz targets link its driver.
   target_compile_options(nova_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
+
+# nova_link_quickly(<folder>): links the folder's programs with gold, if it is installed. gold takes a third of
+# the time, and implements --wrap as ld does. Only for programs that do not ship.
+function(nova_link_quickly folder)
+  find_program(NOVA_GOLD_PROGRAM ld.gold)
+  if(NOT NOVA_GOLD_PROGRAM OR NOVA_STATIC OR NOVA_SIMULATE OR NOT CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    return()
+  endif()
+  get_directory_property(targets DIRECTORY ${folder} BUILDSYSTEM_TARGETS)
+  foreach(target ${targets})
+    get_target_property(type ${target} TYPE)
+    if(type STREQUAL "EXECUTABLE")
+      set_target_properties(${target} PROPERTIES NOVA_GOLD ON)
+      target_link_options(${target} PRIVATE -fuse-ld=gold)
+    endif()
+  endforeach()
+endfunction()
 
 # nova_optimize_together(<program> <library>...): link-time optimization, in gcc's release build. The
 # libraries keep their ordinary code too, which the other programs link: that is much sooner done.
