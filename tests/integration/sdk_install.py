@@ -3,6 +3,7 @@
 so are not among those of tools/test."""
 import re
 from pathlib import Path
+from typing import Callable
 
 import pytest
 
@@ -59,7 +60,8 @@ def test_the_test_helper_in_other_runners(packages: Path, tmp_path: Path, runner
     assert re.search(r"Tests:? +1 passed", printed), printed
 
 
-def test_the_tutorial_and_the_whole_cookbook(node: Node, tmp_path: Path) -> None:
+def test_the_tutorial_and_the_whole_cookbook(make_node: Callable[[], Node], tmp_path: Path) -> None:
+    node = make_node()  # The READMEs' examples have already counted visits on the shared node.
     reader = manual.Reader(tmp_path, node)
     reader.run("PATH=/usr/bin:$PATH\n" + manual.INSTALL + blocks(manual.COOKBOOK, "sh")[0])
     reader.follow_tutorial()
