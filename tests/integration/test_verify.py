@@ -244,6 +244,22 @@ def test_the_agent_follows_the_wallet_at_an_address(chain: Chain, cluster: Clust
         gate.close()
 
 
+def test_a_relayed_document_proves_no_measurement(chain: Chain, cluster: Cluster) -> None:
+    odyn = Odyn()
+    odyn.sim("attestation", fault="wallet")
+    relay = LiveNode(chain, odyn, cluster.admit(odyn))
+    try:
+        relay.await_log(r"tls\.renew (done)")
+        words = "status", "--server", address(relay), "--server-wallet", odyn.wallet
+        run(*words)
+        said = eventually("the node has a document", lambda: [
+            done.stderr for done in [run(*words, "--measurement", FIRST, code=None)]
+            if done.returncode != UNAVAILABLE], every_s=0.2)[0]
+        assert "its attestation fails" in said and odyn.wallet in said
+    finally:
+        relay.close()
+
+
 # --- an older release -------------------------------------------------------------------------------
 
 # tools/rolling-upgrade --from 03c4a16 builds it.
