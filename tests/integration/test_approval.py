@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Approval of new code on a local chain. The tests hold the keys of the registry's administrator, the
-app's owner and KMSRegistry's owner. They share one cluster, which the last three tests change."""
+app's owner and KMSRegistry's owner. They share one cluster, which the last four tests change."""
 from __future__ import annotations
 
 import contextlib
@@ -21,8 +21,10 @@ from approvals import Custodians, Intruder, call, connect, ctl
 from cluster import QUORUM, Cluster
 from devnet_base import http
 from devnet_chain import ADMIN, KMS_APP_ID, cast
-from harness import (ABORTED, ALREADY_EXISTS, FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND,
-                     PERMISSION_DENIED, UNAVAILABLE, CallError, eventually, fails)
+from devnet_custody import other_host
+from harness import (ABORTED, ALREADY_EXISTS, DEADLINE_S, FAILED_PRECONDITION, INVALID_ARGUMENT,
+                     NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE, CallError, eventually, fails,
+                     plain_environment, program)
 from wallets import keccak256
 
 approval_pb = importlib.import_module("novakms.v1.approval_pb2")
@@ -235,21 +237,6 @@ def test_a_withdrawal_holds_on_a_partitioned_node(world: World) -> None:
     cluster.await_voters()
 
 
-def test_backups_have_no_approvals(world: World, tmp_path: pathlib.Path) -> None:
-    def size() -> int:
-        file = tmp_path / os.urandom(4).hex()
-        done = ctl(world.cluster.node(1), "backup", str(file), "--identity",
-                   str(world.cluster.net.dir / "owner.key"))
-        assert done.returncode == 0, done.stderr
-        return file.stat().st_size
-
-    size()  # The first backup adds records about itself.
-    before = size()
-    for _ in range(20):
-        world.submit(1, **world.respond(1, 3, world.decision(3, os.urandom(32), 0)))
-    assert size() - before < 20 * 100
-
-
 def test_a_shares_text_names_the_code_and_a_false_node_cannot_change_it(world: World,
                                                                         tmp_path: pathlib.Path) -> None:
     fetch = ("recovery", "fetch", "--identity", str(world.custodians.key(1)), "--out", str(tmp_path))
@@ -404,6 +391,43 @@ def test_a_leaked_old_generation_admits_nobody(world: World, tmp_path: pathlib.P
     cluster.net.remove_node(cluster.node(joiner))
 
 
+def test_a_lock_out_ends_with_a_recovery(world: World, tmp_path: pathlib.Path) -> None:
+    cluster, net = world.cluster, world.cluster.net
+    old, version = cluster.numbers, world.version_count() + 1
+    owner = "--identity", str(net.dir / "owner.key")
+    world.approve(1, world.measurement(HOSTILE), node=old[0])
+    assert ctl(cluster.node(old[0]), "backup", str(tmp_path / "backup"), *owner).returncode == 0
+    for number in 1, 2:
+        assert ctl(cluster.node(old[0]), "recovery", "fetch", "--out", str(tmp_path / str(number)),
+                   "--identity", str(world.custodians.key(number))).returncode == 0
+    for number in old:
+        cluster.kill(number)
+        net.remove_node(cluster.node(number))
+    net.enroll_version(KMS_APP_ID)
+    nodes = net.add_nodes(2, settings={"START_WAIT_SECONDS": "2"}, version=version)
+    for node in nodes:
+        net.await_node(node, DEADLINE_S, may_need_shares=True)
+
+    def give(number: int, *options: str) -> subprocess.CompletedProcess[str]:
+        share, = (tmp_path / str(number)).glob("*.age")
+        return subprocess.run(
+            [program("novakmsctl"), "recovery", "give", str(share), "--yes", "--identity",
+             str(world.custodians.key(number)), "--chain-rpc", net.state["rpc_url"], "--chain-rpc",
+             other_host(net.state["rpc_url"]), *options], env=plain_environment(), text=True,
+            capture_output=True, check=False)
+
+    assert "not the one in the share's text" in give(1).stderr
+    for number in 1, 2:
+        done = give(number, "--measurement", world.measurement(version))
+        assert done.returncode == 0, done.stderr
+    cluster.await_ready()
+    done = ctl(nodes[0], "restore", str(tmp_path / "backup"), "--yes", *owner)
+    assert done.returncode == 0, done.stderr
+    cluster.await_voters()
+    assert cluster.value(nodes[1]["number"], b"kept") == b"value"
+    assert world.approvals(nodes[1]["number"]) == {}
+
+
 def set_hash(cluster: Cluster, sender: str, secret_hash: bytes) -> None:
     """Resets the hash and sets another in the same block, before any node can."""
     chain, registry = cluster.net.chain, cluster.net.state["kms_registry"]
@@ -427,10 +451,8 @@ def test_whoever_supplies_another_secret_gets_nothing_of_the_former_one(world: W
             call(cluster, number, "NodeService/GetStatus").master_secret_hash == secret_hash
             for number in cluster.numbers), every_s=0.2)
 
-    version = ROTATED + 1
-    for _ in range(version - world.version_count()):
-        cluster.net.enroll_version(KMS_APP_ID)
-    with world.intruder(version) as intruder:
+    cluster.net.enroll_version(KMS_APP_ID)
+    with world.intruder(world.version_count()) as intruder:
         intruder.hash = keccak256(secret)
         intruder.offer(secret)
         set_hash(cluster, intruder.node["wallet"], intruder.hash)

@@ -367,6 +367,9 @@ RC share_text_read_lineage(struct span in, struct share_text *out, struct genera
     while (text_next_line(&text, &line)) {
         TRY(read_line(&r, line));
     }
+    if (!share_text_has_measurement(out)) {
+        memset(out->measurement_tag, 0, sizeof(out->measurement_tag));
+    }
     return check(&r);
 }
 

@@ -97,7 +97,7 @@ static void test_an_approval_expires(void **state) {
 
 static void test_a_withdrawal_concerns_one_custodian_and_one_measurement(void **state) {
     (void)state;
-    for (uint8_t custodian = ALICE; custodian <= CAROL; custodian++) {
+    for (uint8_t custodian = ALICE; custodian <= (uint8_t)CAROL; custodian++) {
         decide(custodian, NEW_CODE, 2000);
         decide(custodian, OTHER_CODE, 2000);
     }

@@ -55,6 +55,46 @@ static void test_an_empty_store(void **state) {
     file_free(f);
 }
 
+/* An older release copies all of the cluster's records into a file. */
+static void test_approvals_are_neither_taken_nor_restored(void **state) {
+    (void)state;
+    struct store *s = fixture_open(1);
+    struct store *back = fixture_open(2);
+    struct file *f = file_new(1);
+    const struct store_write write = { .app_id = AUTH_APP_ID_CLUSTER,
+                                       .key = SPAN_LIT("approval/d1"),
+                                       .ciphertext = SPAN_LIT("v"),
+                                       .now_unix_ms = NOW };
+    struct store_written written;
+    struct backup_take take;
+    struct status why;
+    uint8_t body[512];
+    assert_ok(store_put(s, &write, &written));
+    assert_ok(
+        backup_take_begin(&take, s, &(struct backup_cursor){ .version = version }, NOW, &why));
+    take.body = (struct writer){ body, 0, sizeof(body) };
+    assert_ok(backup_take_read(&take, s, NOW));
+    assert_true(take.is_ended);
+    assert_int_equal(take.body.len, 0);
+    struct backup_record record = { .app_id = write.app_id,
+                                    .key = write.key,
+                                    .ciphertext = write.ciphertext,
+                                    .stamp = written.stamp };
+    assert_ok(backup_record_write(&take.body, version, &record));
+    record.key = SPAN_LIT("other");
+    record.stamp.hlc++;
+    assert_ok(backup_record_write(&take.body, version, &record));
+    assert_ok(backup_take_seal(&take, &key, &f->header, &f->out));
+    finish(f);
+    bring_all(f, back, &all, NOW);
+    assert_ok(store_get(back, write.app_id, record.key, NOW, &(struct store_record){ 0 }));
+    assert_err(store_get(back, write.app_id, write.key, NOW, &(struct store_record){ 0 }),
+               NOT_FOUND);
+    store_close(&back);
+    store_close(&s);
+    file_free(f);
+}
+
 static void test_a_record_larger_than_a_chunk(void **state) {
     (void)state;
     struct store *s = fixture_open(1);
@@ -532,6 +572,7 @@ int main(void) {
         cmocka_unit_test(test_an_app_over_its_limit),
         cmocka_unit_test(test_no_room),
         cmocka_unit_test(test_changed_files),
+        cmocka_unit_test(test_approvals_are_neither_taken_nor_restored),
     };
     xaes_key_init(&key, (const uint8_t[XAES_KEY_BYTES]){ 7 });
     version = BACKUP_VERSION_1;
