@@ -118,6 +118,11 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
     rotation_settle(r);
 }
 
+void rotation_note_adopted(struct rotation *r) {
+    r->own.is_complete = false;
+    rotation_settle(r);
+}
+
 /* Returns true if the member has something that this node must hold before it is complete. */
 static bool is_required(const struct rotation *r, const struct rotation_held *theirs) {
     return rotation_report_holds(&r->own, theirs->entry.hash) == NULL &&

@@ -80,6 +80,10 @@ void rotation_close(struct rotation *r);
  * rotation_init. A cluster without the contract passes an empty list. */
 void rotation_note_chain(struct rotation *r, const struct generation_list *confirmed);
 
+/* Call it when the node begins to use the root. A node that was complete while it waited for the root may
+ * have missed a rotation since, so this decides again from the latest read of the chain. */
+void rotation_note_adopted(struct rotation *r);
+
 /* Merges a member's report. Ignores a report about another root. Call it again after each rotation_take. */
 void rotation_hear(struct rotation *r, const struct rotation_report *member);
 /* Returns the newest generation in the member's report that this node should fetch, or NULL. Borrowed

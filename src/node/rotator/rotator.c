@@ -140,6 +140,7 @@ void rotator_use_root(struct rotator *self, const uint8_t hash[static KEYS_HASH_
     self->order = (struct rotator_order){ 0 };
     struct rotation *r = rotator_locked_open(self);
     if (r != NULL) {
+        rotation_note_adopted(r);
         if (!r->has_chain && rotator_has_contract(self)) {
             locked_ask_read(self);
         } else if (!r->has_chain) {

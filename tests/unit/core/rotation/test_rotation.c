@@ -264,6 +264,18 @@ static void test_recovery(void **state) {
     assert_false(b.has[3]);
 }
 
+/* Node b waits for the root during a rotation, and then gets it from old shares. */
+static void test_rotation_before_the_adoption(void **state) {
+    (void)state;
+    rotation_note_chain(&b.r, &chain);
+    rotation_note_adopted(&a.r);
+    assert_true(a.r.own.is_complete);
+    rotate(&a, 1);
+    rotation_note_chain(&b.r, &chain);
+    rotation_note_adopted(&b.r);
+    assert_false(b.r.own.is_complete);
+}
+
 static void test_reorganization_drops_nothing(void **state) {
     (void)state;
     rotate(&a, 1);
@@ -312,6 +324,7 @@ int main(void) {
         cmocka_unit_test_setup(test_abandoned_secrets_are_bounded, setup),
         cmocka_unit_test_setup(test_the_last_generation, setup),
         cmocka_unit_test_setup(test_recovery, setup),
+        cmocka_unit_test_setup(test_rotation_before_the_adoption, setup),
         cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
         cmocka_unit_test_setup(test_another_root_is_ignored, setup),
