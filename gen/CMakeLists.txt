@@ -2,6 +2,7 @@
 add_library(gen_nanopb STATIC novakms/v1/frame.pb.c)
 add_library(gen_protobuf_c STATIC
   novakms/v1/approval.pb-c.c
+  novakms/v1/audit.pb-c.c
   novakms/v1/backup.pb-c.c novakms/v1/frame.pb-c.c novakms/v1/keys.pb-c.c novakms/v1/kms.pb-c.c
   novakms/v1/node.pb-c.c novakms/v1/owner.pb-c.c novakms/v1/peer.pb-c.c
   novakms/v1/recovery.pb-c.c novakms/v1/rotation.pb-c.c)

@@ -1275,6 +1275,27 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsGenerationsUnreadable",instance="a"}', value: 1 }
 
+  - name: NovaKmsAuditEventsDropped
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x60"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x60"
+      - series: 'nova_kms_audit_dropped_events_total{job="nova-kms",instance="a",lane="usage"}'
+        values: "0x10 5x50"
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsAuditEventsDropped"}', value: 1 }
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 40m
+        exp_samples: []
+
   - name: NovaKmsNoBackup
     interval: 1m
     input_series:

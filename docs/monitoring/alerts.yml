@@ -543,6 +543,14 @@ groups:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} calls a second"
           description: "The calls exceed a rate limit, a quota or another limit. The error messages name it."
           runbook: docs/operators/runbooks/calls-failing.md
+      - alert: NovaKmsAuditEventsDropped
+        expr: increase(nova_kms_audit_dropped_events_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} drops audit events of the lane {{ $labels.lane }}"
+          description: "The log has their number, but not their names or paths."
+          runbook: docs/operators/runbooks/audit-events-dropped.md
       - alert: NovaKmsCallsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)

@@ -637,6 +637,51 @@ void   novakms__v1__owner_enable_key_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__owner_enable_key_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__owner_read_audit_request__init
+                     (Novakms__V1__OwnerReadAuditRequest         *message)
+{
+  static const Novakms__V1__OwnerReadAuditRequest init_value = NOVAKMS__V1__OWNER_READ_AUDIT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__owner_read_audit_request__get_packed_size
+                     (const Novakms__V1__OwnerReadAuditRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_read_audit_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__owner_read_audit_request__pack
+                     (const Novakms__V1__OwnerReadAuditRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_read_audit_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__owner_read_audit_request__pack_to_buffer
+                     (const Novakms__V1__OwnerReadAuditRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__owner_read_audit_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__OwnerReadAuditRequest *
+       novakms__v1__owner_read_audit_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__OwnerReadAuditRequest *)
+     protobuf_c_message_unpack (&novakms__v1__owner_read_audit_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__owner_read_audit_request__free_unpacked
+                     (Novakms__V1__OwnerReadAuditRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__owner_read_audit_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor novakms__v1__owner_authorization__field_descriptors[5] =
 {
   {
@@ -1429,7 +1474,58 @@ const ProtobufCMessageDescriptor novakms__v1__owner_enable_key_response__descrip
   (ProtobufCMessageInit) novakms__v1__owner_enable_key_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__owner_service__method_descriptors[9] =
+static const ProtobufCFieldDescriptor novakms__v1__owner_read_audit_request__field_descriptors[2] =
+{
+  {
+    "authorization",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerReadAuditRequest, authorization),
+    &novakms__v1__owner_authorization__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__OwnerReadAuditRequest, request),
+    &novakms__v1__read_audit_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__owner_read_audit_request__field_indices_by_name[] = {
+  0,   /* field[0] = authorization */
+  1,   /* field[1] = request */
+};
+static const ProtobufCIntRange novakms__v1__owner_read_audit_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__owner_read_audit_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.OwnerReadAuditRequest",
+  "OwnerReadAuditRequest",
+  "Novakms__V1__OwnerReadAuditRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__OwnerReadAuditRequest),
+  2,
+  novakms__v1__owner_read_audit_request__field_descriptors,
+  novakms__v1__owner_read_audit_request__field_indices_by_name,
+  1,  novakms__v1__owner_read_audit_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__owner_read_audit_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor novakms__v1__owner_service__method_descriptors[10] =
 {
   { "GetOwner", &novakms__v1__get_owner_request__descriptor, &novakms__v1__get_owner_response__descriptor },
   { "SetSecret", &novakms__v1__owner_set_secret_request__descriptor, &novakms__v1__owner_set_secret_response__descriptor },
@@ -1440,6 +1536,7 @@ static const ProtobufCMethodDescriptor novakms__v1__owner_service__method_descri
   { "ListKeys", &novakms__v1__owner_list_keys_request__descriptor, &novakms__v1__list_keys_response__descriptor },
   { "DisableKey", &novakms__v1__owner_disable_key_request__descriptor, &novakms__v1__disable_key_response__descriptor },
   { "EnableKey", &novakms__v1__owner_enable_key_request__descriptor, &novakms__v1__owner_enable_key_response__descriptor },
+  { "ReadAudit", &novakms__v1__owner_read_audit_request__descriptor, &novakms__v1__read_audit_response__descriptor },
 };
 const unsigned novakms__v1__owner_service__method_indices_by_name[] = {
   4,        /* CreateKey */
@@ -1450,6 +1547,7 @@ const unsigned novakms__v1__owner_service__method_indices_by_name[] = {
   0,        /* GetOwner */
   6,        /* ListKeys */
   3,        /* ListSecrets */
+  9,        /* ReadAudit */
   1         /* SetSecret */
 };
 const ProtobufCServiceDescriptor novakms__v1__owner_service__descriptor =
@@ -1459,7 +1557,7 @@ const ProtobufCServiceDescriptor novakms__v1__owner_service__descriptor =
   "OwnerService",
   "Novakms__V1__OwnerService",
   "novakms.v1",
-  9,
+  10,
   novakms__v1__owner_service__method_descriptors,
   novakms__v1__owner_service__method_indices_by_name
 };
@@ -1534,6 +1632,14 @@ void novakms__v1__owner_service__enable_key(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__owner_service__descriptor);
   service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__owner_service__read_audit(ProtobufCService *service,
+                                            const Novakms__V1__OwnerReadAuditRequest *input,
+                                            Novakms__V1__ReadAuditResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__owner_service__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__owner_service__init (Novakms__V1__OwnerService_Service *service,
                                        Novakms__V1__OwnerService_ServiceDestroy destroy)

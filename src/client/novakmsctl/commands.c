@@ -11,6 +11,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "novakmsctl/approve.h"
+#include "novakmsctl/audit.h"
 #include "novakmsctl/backup.h"
 #include "novakmsctl/batch.h"
 #include "novakmsctl/certificate.h"
@@ -496,6 +497,7 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_BACKUP] = { ctl_backup, IDENTITY_SIGNS },
     [CTL_RESTORE] = { ctl_restore, IDENTITY_SIGNS },
     [CTL_PERMIT] = { ctl_permit, IDENTITY_SIGNS },
+    [CTL_AUDIT] = { ctl_audit, IDENTITY_SIGNS },
 };
 
 /* With --app-id, some commands do not run as the application. */
@@ -578,6 +580,9 @@ static enum ctl_exit run_recovery(const struct ctl_options *o, recovery_fn run) 
 
 enum ctl_exit ctl_run(const struct ctl_options *o) {
     const struct remote *remote = remote_of(o);
+    if (o->command == CTL_AUDIT && o->file != NULL) {
+        return ctl_audit_file(o);
+    }
     if (o->where.measurements != NULL && o->where.attestation_root != NULL && remote->run != NULL) {
         ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
     }

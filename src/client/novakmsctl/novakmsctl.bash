@@ -15,7 +15,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --withdraw | --skip-attestation | --yes | --help | --) ;;
+        --json | --follow | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --withdraw | --skip-attestation | --yes | --help | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         key | recovery | secret) first="${COMP_WORDS[i]} " ;; # And its second word.
@@ -84,6 +84,10 @@ _novakmsctl() {
             return
         fi
         ;;
+    --as)
+        mapfile -t COMPREPLY < <(compgen -W "cluster owner app" -- "$word")
+        return
+        ;;
     --scope)
         mapfile -t COMPREPLY < <(compgen -W "secrets keys secrets,keys audit rotation" -- "$word")
         return
@@ -95,7 +99,7 @@ _novakmsctl() {
     --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
         --prefix | --limit | --lifetime | --app-id | --nonce | --skip | --until | --signature | --recipient | --chain-rpc | permit | \
         --version | --from-version | --expected-public-key | --associated-data | --issued | --salt | --signer | --name | \
-        --measurement | --attestation-root | --at)
+        --measurement | --attestation-root | --at | --since | --before | --kind)
         return
         ;;
     esac
@@ -104,7 +108,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
         local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit rotate recovery"
-        commands+=" approve verify key public-key verify-statement sign encrypt decrypt rewrap secret"
+        commands+=" approve audit verify key public-key verify-statement sign encrypt decrypt rewrap secret"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

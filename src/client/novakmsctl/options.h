@@ -57,6 +57,7 @@ enum ctl_command {
     CTL_PERMIT,
     CTL_ROTATE,
     CTL_APPROVE,
+    CTL_AUDIT,
     CTL_RECOVERY_STATUS,
     CTL_RECOVERY_FETCH,
     CTL_RECOVERY_GIVE,
@@ -163,6 +164,18 @@ struct ctl_options {
     uint64_t at_unix_ms; /* 0: not given. */
     const char *save;
     bool skips_attestation;
+
+    /* For audit. */
+    uint64_t since_unix_ms;
+    uint64_t before_unix_ms;
+    const char *kinds;
+    enum ctl_reader {
+        CTL_READER_DEFAULT,
+        CTL_READER_CLUSTER,
+        CTL_READER_OWNER,
+        CTL_READER_APP
+    } reader;
+    bool follow;
 
     /* For an application's owner. */
     const char *env_file;

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "novakmsctl/backup_call.h"
 #include "novakmsctl/output.h"
 
 /* How long a text is valid if this program signs it, and if another does. The node's clock may be a minute
@@ -113,9 +114,20 @@ enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,
     return code;
 }
 
+enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out) {
+    struct backup_claim claim = { 0 };
+    enum ctl_exit code = ctl_claim_begin(client, &claim);
+    *out = (struct ctl_app){ .kms_registry = claim.kms_registry };
+    return code;
+}
+
 void ctl_app_show_text(const struct ctl_app *app, const char *text) {
     char owner[WALLET_TEXT_BYTES];
     char signer[96];
+    if (app->id == 0) {
+        ctl_show_text_to_sign("KMSRegistry", text);
+        return;
+    }
     (void)snprintf(signer, sizeof(signer), "app %" PRIu64 " (%s)", app->id,
                    wallet_format(&app->owner, owner));
     ctl_show_text_to_sign(signer, text);
@@ -146,9 +158,9 @@ static enum ctl_exit show_text(const struct ctl_owner *owner, const struct ctl_a
         hex_encode((struct span){ owner->salt, OWNER_SALT_BYTES }, salt);
     }
     if (owner->o->json) {
-        return ctl_json_print(json_pack("{s:s,s:o,s:o,s:s*}", "text", text, "owner",
-                                        ctl_json_wallet(app->owner.bytes), "issued",
-                                        ctl_json_u64(owner->claim.issued_unix_ms), "salt",
+        return ctl_json_print(json_pack("{s:s,s:o*,s:o,s:s*}", "text", text, "owner",
+                                        app->id == 0 ? NULL : ctl_json_wallet(app->owner.bytes),
+                                        "issued", ctl_json_u64(owner->claim.issued_unix_ms), "salt",
                                         salt[0] == '\0' ? NULL : salt));
     }
     ctl_app_show_text(app, text);
@@ -195,7 +207,8 @@ bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code) {
         (o->permission != NULL && !ctl_read_permission(o->permission, true, &owner->permission))) {
         return false;
     }
-    *code = ctl_app_find(o, owner->client, &app);
+    *code = owner->is_cluster ? ctl_cluster_find(owner->client, &app)
+                              : ctl_app_find(o, owner->client, &app);
     *code = *code == CTL_DONE ? sign_claim(owner, &app) : *code;
     novakms__v1__owner_authorization__init(out);
     out->app_id = app.id;

@@ -23,6 +23,8 @@ struct ctl_app {
 /* Looks up --app-id or, with only --dev-dir, the sample application. Prints any error. */
 enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,
                            struct ctl_app *out);
+/* The same for the cluster: the id is 0, and the owner is not known. */
+enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out);
 /* Shows a text that the application's owner signs with another program. */
 void ctl_app_show_text(const struct ctl_app *app, const char *text);
 
@@ -31,6 +33,7 @@ struct ctl_owner {
     const struct ctl_options *o;
     struct novakms *client;
     struct owner_claim claim;
+    bool is_cluster;     /* KMSRegistry's owner signs, for the app id 0. */
     const uint8_t *salt; /* Of OWNER_SET_SECRETS; otherwise NULL. */
     struct ctl_signed pass;
     struct ctl_signed permission;

@@ -97,11 +97,7 @@ static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_app
         return ctl_json_print(
             json_pack("{s:s,s:o}", "text", text, "until", ctl_json_u64(until_unix_s)));
     }
-    if (app->id == 0) {
-        ctl_show_text_to_sign("KMSRegistry", text);
-    } else {
-        ctl_app_show_text(app, text);
-    }
+    ctl_app_show_text(app, text);
     printf("Nothing is written yet. Repeat this command with --until %" PRIu64
            " --signature 0x... to write\nthe file for --permission. It holds the line \"%" PRIu64
            " %s%s0x...\".\n",
@@ -137,10 +133,7 @@ static enum ctl_exit find_subject(const struct ctl_options *o, struct novakms *c
     if (o->app_id != 0 || (o->scope & ~PERMISSION_OF_CLUSTER) != 0) {
         return ctl_app_find(o, client, out);
     }
-    struct backup_claim claim = { 0 };
-    enum ctl_exit code = ctl_claim_begin(client, &claim);
-    *out = (struct ctl_app){ .kms_registry = claim.kms_registry };
-    return code;
+    return ctl_cluster_find(client, out);
 }
 
 enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {

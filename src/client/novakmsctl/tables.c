@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "crypto/named_key_id.h"
 #include "formats/permission.h"
+#include "novakmsctl/audit.h"
 #include "novakmsctl/named_key_options.h"
 #include "novakmsctl/verify_input.h"
 
@@ -80,6 +81,7 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
     [CTL_APPROVE] = { "approve", "[MEASUREMENT]", 0, 1,
                       "As a custodian, let new code have the master secret; or list the "
                       "approvals." },
+    [CTL_AUDIT] = { "audit", "", 0, 0, "Show and verify the audit log, or an exported file." },
     [CTL_RECOVERY_STATUS] = { "recovery status", "", 0, 0,
                               "Show the custodians and the progress of a recovery." },
     [CTL_RECOVERY_FETCH] = { "recovery fetch", "", 0, 0,
@@ -214,7 +216,8 @@ const struct cli_option ctl_option_rows[] = {
       "How the input is read. Default raw; the format of a ciphertext is detected." },
     { "key-format", "hex|base64|raw", NULL, KEYED | BIT(RESTORE), parse_format, FIELD(key_format),
       "hex, base64 or raw", "How KEY and --prefix are read, and list writes keys. Default raw." },
-    { "json", NULL, NULL, EVERY, parse_flag, FIELD(json), "", "Write one JSON object." },
+    { "json", NULL, NULL, EVERY, parse_flag, FIELD(json), "",
+      "Write one JSON object; audit writes one for each event." },
     { "context", "TEXT", NULL, BIT(DERIVE), parse_any_text, FIELD(context), "a text",
       "Additional input to the derivation." },
     { "length", "N", NULL, BIT(DERIVE), parse_length, FIELD(length), "a number from 1 to 1024",
@@ -227,8 +230,8 @@ const struct cli_option ctl_option_rows[] = {
       FIELD(generation), "a number from 0 to 128",
       "The generation of the master secret. Default 0 for derive, and the newest for a named "
       "key. rotate: the generation to reach." },
-    { "file", "FILE", NULL, BIT(PUT) | KEY_USE | BIT(SECRET_SET), cli_parse_text, FIELD(file),
-      "a file", "Take the value, or the input, from FILE." },
+    { "file", "FILE", NULL, BIT(AUDIT) | BIT(PUT) | KEY_USE | BIT(SECRET_SET), cli_parse_text,
+      FIELD(file), "a file", "Take the value, the input, or an exported audit log from FILE." },
     { "env-file", "FILE", NULL, BIT(SECRET_SET), cli_parse_text, FIELD(env_file), "a file",
       "Store every entry of a .env file (- is standard input), with one signature." },
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT) | BIT(APPROVE), parse_ttl, FIELD(ttl_ms),
@@ -252,8 +255,8 @@ const struct cli_option ctl_option_rows[] = {
     { "consistent", NULL, NULL, BIT(GET) | BIT(BATCH), parse_flag, FIELD(consistent), "",
       "Read the latest value from a majority of the cluster, and show its version." },
     { "out", "FILE|DIR", NULL,
-      BIT(GET) | KEY_USE | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH), parse_out,
-      FIELD(out), "a file",
+      BIT(AUDIT) | BIT(GET) | KEY_USE | BIT(CERTIFICATE) | BIT(PERMIT) | BIT(RECOVERY_FETCH),
+      parse_out, FIELD(out), "a file",
       "Write the result to FILE (mode 0600 when new; - is standard output), or a share or "
       "certificates into DIR." },
     { "type", "TYPE", NULL, BIT(KEY_CREATE), ctl_parse_key_type, FIELD(key_type),
@@ -276,7 +279,7 @@ const struct cli_option ctl_option_rows[] = {
       "For p256: the input is a SHA-256 digest, not the message." },
     { "der", NULL, NULL, BIT(SIGN), parse_flag, FIELD(der), "",
       "For p256 and secp256k1: encode the signature in DER, as OpenSSL and X.509 expect." },
-    { "signer", "0x...", NULL, BIT(VERIFY_STATEMENT), cli_parse_text, FIELD(signer),
+    { "signer", "0x...", NULL, BIT(AUDIT) | BIT(VERIFY_STATEMENT), cli_parse_text, FIELD(signer),
       "0x and 40 hex digits",
       "The cluster's statement signer, from a source that you trust. For several generations: "
       "0=0x...,1=0x..." },
@@ -288,24 +291,38 @@ const struct cli_option ctl_option_rows[] = {
       "Only keys that start with TEXT." },
     { "limit", "N", NULL, BIT(LIST), cli_parse_u64, FIELD(limit), "a number, 1 or more",
       "At most N keys. Default all." },
-    { "permission", "FILE", NULL, BIT(ROTATE) | BIT(BACKUP) | AS_OWNER, cli_parse_text,
+    { "permission", "FILE", NULL, BIT(AUDIT) | BIT(ROTATE) | BIT(BACKUP) | AS_OWNER, cli_parse_text,
       FIELD(permission), "a file", "The file that permit wrote for --identity's wallet." },
     { "check", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(check), "",
       "Take no backup; have a node verify FILE." },
     { "unproven", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(unproven), "",
       "For a last survivor: write FILE.unproven, which may lack acknowledged writes." },
     { "app-id", "N", NULL,
-      BIT(RESTORE) | BIT(PUBLIC_KEY) | BIT(VERIFY_STATEMENT) | BIT(PERMIT) | AS_OWNER,
+      BIT(AUDIT) | BIT(RESTORE) | BIT(PUBLIC_KEY) | BIT(VERIFY_STATEMENT) | BIT(PERMIT) | AS_OWNER,
       cli_parse_u64, FIELD(app_id), "a number from 1 to 18446744073709551615",
       "The application. restore: only its keys, in a cluster that serves data. public-key: its "
-      "published key, without an identity. key, secret, permit: act as its owner or a delegate." },
+      "published key, without an identity. key, secret, permit, audit: act as its owner or a "
+      "delegate." },
+    { "as", "cluster|owner|app", NULL, BIT(AUDIT), ctl_parse_reader, FIELD(reader),
+      "cluster, owner or app",
+      "Read as KMSRegistry's owner, as the owner of --app-id, or as the application of --identity. "
+      "Default: whichever the identity is." },
+    { "since", "TIME", NULL, BIT(AUDIT), ctl_parse_audit_time, FIELD(since_unix_ms),
+      CTL_AUDIT_TIME_RULE,
+      "Only events from TIME on: a date, an RFC 3339 time, or an age such as 2h." },
+    { "before", "TIME", NULL, BIT(AUDIT), ctl_parse_audit_time, FIELD(before_unix_ms),
+      CTL_AUDIT_TIME_RULE, "Only events before TIME." },
+    { "kind", "KIND,...", NULL, BIT(AUDIT), ctl_parse_audit_kinds, FIELD(kinds),
+      "kinds of events such as key.used, or their first words such as key, separated by commas",
+      "Only events of these kinds. A first word, such as key, stands for all its kinds." },
+    { "follow", NULL, NULL, BIT(AUDIT), parse_flag, FIELD(follow), "", "Keep showing new events." },
     { "scope", "SCOPE,...", NULL, BIT(PERMIT), parse_scope, FIELD(scope),
       "some of secrets, keys and audit, or some of audit and rotation",
       "What the wallet may do: secrets, keys or audit for --app-id; audit or rotation for the "
       "cluster. Without it, the wallet may take backups." },
-    { "show-text", NULL, NULL, BIT(ROTATE) | AS_OWNER, parse_flag, FIELD(show_text), "",
-      "Only show the text to sign with another program." },
-    { "issued", "N", NULL, AS_OWNER, cli_parse_u64, FIELD(issued_unix_ms),
+    { "show-text", NULL, NULL, BIT(AUDIT) | BIT(ROTATE) | AS_OWNER, parse_flag, FIELD(show_text),
+      "", "Only show the text to sign with another program." },
+    { "issued", "N", NULL, BIT(AUDIT) | AS_OWNER, cli_parse_u64, FIELD(issued_unix_ms),
       "a time in Unix milliseconds", "With --signature: the time that --show-text printed." },
     { "salt", "HEX", NULL, BIT(SECRET_SET), cli_parse_text, FIELD(salt), "32 hex digits",
       "With --signature: the salt that --show-text printed." },
@@ -346,8 +363,8 @@ const struct cli_option ctl_option_rows[] = {
     { "until", "N", NULL, BIT(ROTATE) | BIT(PERMIT), cli_parse_u64, FIELD(until_unix_s),
       "a time in Unix seconds", "The expiry in the text that --signature signs." },
     { "signature", "0x...", NULL,
-      BIT(ROTATE) | BIT(RESTORE) | BIT(PERMIT) | BIT(RECOVERY_RESUME) | AS_OWNER, cli_parse_text,
-      FIELD(signature), "0x and hex digits",
+      BIT(AUDIT) | BIT(ROTATE) | BIT(RESTORE) | BIT(PERMIT) | BIT(RECOVERY_RESUME) | AS_OWNER,
+      cli_parse_text, FIELD(signature), "0x and hex digits",
       "The owner's signature of the text that the command has shown." },
 };
 const size_t ctl_option_count = sizeof(ctl_option_rows) / sizeof(ctl_option_rows[0]);

@@ -20,7 +20,7 @@
 #define VERSIONED (BIT(KEY_DISABLE) | BIT(KEY_ENABLE) | BIT(PUBLIC_KEY) | BIT(SIGN) | BIT(DECRYPT))
 #define REMOTE                                                                                 \
     (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | \
-     BACKUPS | SECRETS)
+     BACKUPS | BIT(AUDIT) | SECRETS)
 /* recovery give has its own rules for finding and verifying nodes. */
 #define ASKING                                                                  \
     (REMOTE | BIT(VERIFY) | BIT(ROTATE) | BIT(APPROVE) | BIT(RECOVERY_STATUS) | \

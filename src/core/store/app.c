@@ -55,7 +55,8 @@ struct app *app_find(const struct store *s, uint64_t app_id) {
 }
 
 struct app *app_partner(const struct store *s, uint64_t app_id) {
-    bool has_partner = record_has_internal(app_id) || record_is_internal(app_id);
+    bool has_partner = (record_has_internal(app_id) || record_is_internal(app_id)) &&
+                       (app_id & ~RECORD_INTERNAL_BITS) != 0;
     return has_partner ? app_find(s, app_id ^ RECORD_INTERNAL_BITS) : NULL;
 }
 
@@ -93,6 +94,7 @@ RC app_open(struct store *s, uint64_t app_id, struct app **out) {
         app->partner->partner = app;
         s->pair_count++;
     }
+    s->audit = app_id == STORE_AUDIT_ID ? app : s->audit;
     s->app_count++;
     heap_add(s, app);
     *out = app;
@@ -115,6 +117,7 @@ void app_drop_if_empty(struct store *s, struct app *app) {
     }
     unlink_app(s, app);
     heap_remove(s, app);
+    s->audit = s->audit == app ? NULL : s->audit;
     index_close(&app->index);
     table_close(&app->table);
     free(app);

@@ -130,7 +130,8 @@ static RC join_record(struct store *s, const struct store_remote *r, uint64_t no
     struct record *here = app == NULL ? NULL : table_find(&app->table, hash, r->key);
     struct store_merged merged = { 0 };
     if (wins(s, r, here, &merged)) {
-        if (!change_fits(s, app, here, record_bytes(r->key.len, r->ciphertext.len))) {
+        if (r->app_id != STORE_AUDIT_ID &&
+            !change_fits(s, app, here, record_bytes(r->key.len, r->ciphertext.len))) {
             return refuse(s, out, STORE_REFUSED_HARD_BYTES, ERR(QUOTA));
         }
         struct change c = { .app_id = r->app_id,
@@ -148,7 +149,7 @@ static RC join_record(struct store *s, const struct store_remote *r, uint64_t no
             return refuse(s, out, refusal_of(r, rc.err), rc);
         }
     }
-    s->conflict_count += merged.conflict ? 1 : 0;
+    s->conflict_count += merged.conflict && r->app_id != STORE_AUDIT_ID ? 1 : 0;
     *out = merged;
     return OK;
 }

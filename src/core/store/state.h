@@ -3,6 +3,7 @@
  * terms. Internal to the store. */
 #pragma once
 
+#include "store/audit.h"
 #include "store/index.h"
 #include "store/log.h"
 #include "store/record.h"
@@ -65,6 +66,7 @@ struct store {
     struct app **heap; /* All apps: heap.c. */
     size_t heap_count_max;
     struct app *recent_app; /* Cache of the app changed last, or NULL. */
+    struct app *audit;      /* The namespace STORE_AUDIT_ID, or NULL. */
     uint64_t app_count;
     uint64_t pair_count; /* Applications that have both of their namespaces. */
     struct writers writers;
@@ -104,11 +106,16 @@ static inline uint64_t store_charge(const struct store *s, uint64_t bytes, uint6
     return bytes - (dead_bytes < free_bytes ? dead_bytes : free_bytes);
 }
 static inline uint64_t app_charge(const struct store *s, const struct app *app) {
-    return store_charge(s, app->sums.bytes, app->sums.dead_bytes);
+    return app == s->audit ? 0 : store_charge(s, app->sums.bytes, app->sums.dead_bytes);
+}
+/* Returns the number of namespaces without the audit log's. */
+static inline uint64_t store_app_count(const struct store *s) {
+    return s->app_count - (s->audit == NULL ? 0 : 1);
 }
 /* Returns the bytes charged against the total limits. */
 static inline uint64_t store_bytes(const struct store *s) {
-    return s->sums.bytes + s->app_count * STORE_NAMESPACE_BYTES;
+    const uint64_t audit_bytes = s->audit == NULL ? 0 : s->audit->sums.bytes;
+    return s->sums.bytes - audit_bytes + store_app_count(s) * STORE_NAMESPACE_BYTES;
 }
 
 /* ---- heap.c: the apps by charge ---- */

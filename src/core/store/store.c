@@ -141,7 +141,7 @@ static uint64_t shared_charge(const struct store *s, const struct app *app) {
 }
 
 void store_stats(const struct store *s, struct store_stats *out) {
-    *out = (struct store_stats){ .namespace_count = s->app_count - s->pair_count,
+    *out = (struct store_stats){ .namespace_count = store_app_count(s) - s->pair_count,
                                  .bytes = store_bytes(s),
                                  .app_bytes_peak =
                                      s->app_count == 0 ? 0 : shared_charge(s, s->heap[0]),
@@ -150,6 +150,11 @@ void store_stats(const struct store *s, struct store_stats *out) {
                                  .mixed_count = s->mixed_count,
                                  .removed_count = s->removed_count };
     show_sums(&s->sums, out);
+    if (s->audit != NULL) {
+        out->key_count -= s->audit->sums.key_count;
+        out->tombstone_count -= s->audit->sums.tombstone_count;
+        out->expired_count -= s->audit->sums.expired_count;
+    }
     memcpy(out->refused_counts, s->refused_counts, sizeof(out->refused_counts));
 }
 

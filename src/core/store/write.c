@@ -93,7 +93,8 @@ static RC check_bytes(struct store *s, const struct store_write *w, const struct
                       struct store_written *out) {
     uint64_t new_bytes = record_bytes(c->key.len, c->ciphertext.len);
     if (w->was_here) {
-        REFUSE_UNLESS(change_fits(s, c->app, c->record, new_bytes), HARD_BYTES, QUOTA);
+        REFUSE_UNLESS(c->app_id == STORE_AUDIT_ID || change_fits(s, c->app, c->record, new_bytes),
+                      HARD_BYTES, QUOTA);
         return OK;
     }
     enum store_refusal over = over_bytes(s, c, new_bytes);
@@ -104,7 +105,8 @@ static RC check_bytes(struct store *s, const struct store_write *w, const struct
 }
 
 static RC check_counts(const struct store *s, const struct change *c, struct store_written *out) {
-    REFUSE_UNLESS(c->app != NULL || s->app_count - s->pair_count < s->cfg.namespace_count_max ||
+    REFUSE_UNLESS(c->app != NULL ||
+                      store_app_count(s) - s->pair_count < s->cfg.namespace_count_max ||
                       app_partner(s, c->app_id) != NULL,
                   NAMESPACES, QUOTA);
     bool is_tombstone = c->record != NULL && (c->record->flags & RECORD_TOMBSTONE) != 0;

@@ -20,6 +20,7 @@ enum audit_lane { AUDIT_LANE_MAP(AUDIT_LANE_ENUM) AUDIT_LANE_COUNT };
     X(SECRET_GIVEN, "master-secret.given", CHANGES, false)         \
     X(SECRET_RECOVERED, "master-secret.recovered", CHANGES, false) \
     X(SHARE_FETCHED, "share.fetched", USAGE, true)                 \
+    X(SHARE_CONFIRMED, "share.confirmed", CHANGES, false)          \
     X(SHARE_SUBMITTED, "share.submitted", CHANGES, true)           \
     X(BACKUP_TAKEN, "backup.taken", ACCESS, false)                 \
     X(RESTORE_STARTED, "restore.started", CHANGES, false)          \

@@ -23,6 +23,7 @@ static const struct operation {
     [OWNER_LIST_KEYS] = { "ListKeys", PERMISSION_KEYS, 0 },
     [OWNER_DISABLE_KEY] = { "DisableKey", PERMISSION_KEYS, 1 },
     [OWNER_ENABLE_KEY] = { "EnableKey", 0, 1 },
+    [OWNER_READ_AUDIT] = { "ReadAudit", PERMISSION_AUDIT, 0 },
 };
 
 unsigned owner_claim_scope(enum owner_operation operation) {
@@ -118,6 +119,7 @@ static RC write_details(const struct owner_claim *claim, char out[static DETAILS
     case OWNER_LIST_SECRETS:
     case OWNER_SHOW_KEY:
     case OWNER_LIST_KEYS:
+    case OWNER_READ_AUDIT:
         break;
     }
     return OK;

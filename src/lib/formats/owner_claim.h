@@ -23,6 +23,7 @@ enum owner_operation {
     OWNER_LIST_KEYS,
     OWNER_DISABLE_KEY,
     OWNER_ENABLE_KEY,
+    OWNER_READ_AUDIT, /* With an app_id of 0, KMSRegistry's owner signs it. */
 };
 
 /* What is signed. The spans are borrowed. */

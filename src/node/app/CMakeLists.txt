@@ -40,7 +40,7 @@ else()
   list(APPEND build_sources legacy_none.c)
 endif()
 nova_module(app
-  SOURCES approvals.c args.c attestation.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
+  SOURCES approvals.c args.c attestation.c audit.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
     rotation.c watch.c ${build_sources}
   MODULES admission approval ${legacy_modules} pages platform http rotator recovery cluster service attest rpc net registry odyn identity backup keys audit auth rotation bootstrap consensus replica store
     crypto base
@@ -58,7 +58,7 @@ target_link_libraries(nova-kms PRIVATE app nova_warnings)
 nova_accelerate(nova-kms)
 # Link-time optimization for the modules that every call goes through. None of them may contain development
 # code: tools/production detects such code by its function names, which inlining would hide.
-nova_optimize_together(nova-kms base crypto wire store auth keys net rpc service)
+nova_optimize_together(nova-kms base crypto wire store auth audit keys net rpc service)
 nova_list_libraries(app nova-kms)
 install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
 install(FILES nova-kms.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT node)

@@ -8,6 +8,7 @@
 
 #include <utlist.h>
 
+#include "audit/audit.h"
 #include "auth/limiter.h"
 #include "base/log.h"
 #include "base/secret.h"
@@ -148,6 +149,11 @@ static bool ask(struct authority *authority, const struct wallet *wallet,
 
 /* ---- Sessions ---- */
 
+/* The reason must not depend on the caller, who could otherwise make every refusal a new event. */
+static void count_refusal(const struct authority *authority, const char *reason) {
+    audit_note(authority->cfg.audit, AUDIT_CALLER_REFUSED, NULL, "reason=\"%s\"", reason);
+}
+
 static void refuse(struct session *session, enum status_code code, const char *reason) {
     char wallet[WALLET_TEXT_BYTES];
     struct status why = { 0 };
@@ -241,6 +247,7 @@ static void judge(struct session *session) {
         admit(session, &decision);
         break;
     case AUTH_DENY:
+        count_refusal(authority, decision.reason);
         refuse(session, STATUS_PERMISSION_DENIED, decision.reason);
         break;
     case AUTH_UNREADABLE:
@@ -367,6 +374,7 @@ static bool check_tee_key(struct session *session, const struct rpc_call *call,
     if (!service_status_cfg(status)->requires_tee_key) {
         return true;
     }
+    count_refusal(session->authority, "no proof of the enclave key");
     status_set(why, STATUS_PERMISSION_DENIED,
                "this node requires proof of the enclave key (NODE_REQUIRE_TEE_KEY): %s", fault);
     return false;
@@ -397,6 +405,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
                (is_recheck ||
                 (is_peer_call ? check_peer_limit : check_limit)(session, why, retry_after_ms));
     case AUTH_DENY:
+        count_refusal(authority, decision.reason);
         status_set(why, STATUS_PERMISSION_DENIED, "%s", decision.reason);
         return false;
     case AUTH_UNREADABLE:

@@ -14,7 +14,8 @@
 struct authority; /* Opaque. */
 
 struct authority_cfg {
-    uv_loop_t *loop; /* The worker's. */
+    struct audit *audit; /* Counts the refused callers. May be NULL. */
+    uv_loop_t *loop;     /* The worker's. */
     uint32_t worker_idx;
     struct node_post *post; /* All pointers here are borrowed until authority_close. */
     struct registry_service *registry;

@@ -66,6 +66,10 @@ struct node_config {
     uint64_t start_wait_s;
     uint64_t takeover_settle_s;
 
+    bool has_audit_log;
+    uint64_t audit_period_s;
+    uint64_t audit_bytes_max;
+
     uint64_t chain_id;
     uint64_t kms_app_id;
     struct wallet nova_app_registry;

@@ -37,6 +37,13 @@ static const struct config_row rows[] = {
     { "TAKEOVER_SETTLE_SECONDS", CONFIG_NUMBER, FIELD(takeover_settle_s), "60", 1, 3600,
       "In a takeover, the minimum time between two identical snapshots of a stopped Python or Rust "
       "node, after which its enclave may be shut down." },
+    { "AUDIT_LOG", CONFIG_FLAG, FIELD(has_audit_log), "true", 0, 0,
+      "Whether the node writes the audit log. Turn it off only to measure its cost." },
+    { "AUDIT_PERIOD_SECONDS", CONFIG_NUMBER, FIELD(audit_period_s), "60", 1, 3600,
+      "How often the audit log gets the counts of repeated events." },
+    { "AUDIT_BYTES", CONFIG_NUMBER, FIELD(audit_bytes_max), "67108864", 65536, 1073741824,
+      "The memory for the audit log of the whole cluster, in bytes. It is not part of "
+      "MAX_STORE_BYTES." },
     { "RECOVERY_CUSTODIANS", CONFIG_PATH, FIELD(custodians_path), "", 0, 0,
       "The file that lists the custodians of the recovery shares, in the format of "
       "src/node/keys/custodians.txt. If unset, the build's list is used." },

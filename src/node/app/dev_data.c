@@ -15,12 +15,16 @@
 #include "formats/backup_file.h"
 #include "keys/backup.h"
 #include "service/backup.h"
+#include "store/audit.h"
 
 /* How often to check for changes. */
 #define LOOK_MS 2000u
 /* After a write, pause this many times its duration, so that a large store does not keep the
  * disk busy. */
 #define REST_FACTOR 20u
+/* Changes of the audit log alone are written this rarely, so that reads do not keep the disk busy. */
+#define AUDIT_REST_MS 60000u
+#define AUDIT_RECORD_COUNT_MAX 64u
 #define CHUNK_BYTES_MAX (2 * BACKUP_BODY_BYTES_MAX)
 
 struct dev_data {
@@ -30,9 +34,10 @@ struct dev_data {
     uv_loop_t *loop;
     uv_timer_t timer;
     uv_work_t work;
-    uint64_t written_last; /* The end of the store's log at the last write. */
-    uint64_t written_ms;   /* The duration of the last write. */
-    struct status why;     /* Of the last failed write. */
+    uint64_t written_last;  /* The end of the store's log at the last write. */
+    uint64_t written_ms;    /* The duration of the last write. */
+    uint64_t written_at_ms; /* Of the last write, or of the start. */
+    struct status why;      /* Of the last failed write. */
 };
 
 static uint64_t now_unix_ms(const struct dev_data *data) {
@@ -90,7 +95,8 @@ static RC write_changes(struct dev_data *data, struct status *why) {
     }
     uint64_t began_ms = clock_mono_ms();
     struct rc rc = write_file(data, why);
-    data->written_ms = clock_mono_ms() - began_ms;
+    data->written_at_ms = clock_mono_ms();
+    data->written_ms = data->written_at_ms - began_ms;
     if (rc.err != E_OK) {
         status_complete(why, rc);
         LOG(ERROR, "node.data", "not written: %s", why->text);
@@ -118,9 +124,26 @@ static void after_work_cb(uv_work_t *work, int status) {
     rest(work->data);
 }
 
+/* Returns true if only the audit log has changed, and the last write was recent. */
+static bool may_wait(const struct dev_data *data) {
+    struct store_record records[AUDIT_RECORD_COUNT_MAX];
+    struct store_log_page page = { 0 };
+    const struct store_log_query query = { .since = data->written_last,
+                                           .bytes_max = SIZE_MAX,
+                                           .record_count_max = AUDIT_RECORD_COUNT_MAX };
+    struct rc rc = store_log_read(service_kv_lock(data->shared->kv), &query, records, &page);
+    service_kv_unlock(data->shared->kv, false);
+    bool is_audit = rc.err == E_OK && page.count > 0 && !page.more;
+    for (size_t i = 0; i < page.count && is_audit; i++) {
+        is_audit = records[i].app_id == STORE_AUDIT_ID;
+    }
+    return is_audit && clock_mono_ms() - data->written_at_ms < AUDIT_REST_MS;
+}
+
 static void look_cb(uv_timer_t *timer) {
     struct dev_data *data = timer->data;
-    if (is_saved(data) || uv_queue_work(data->loop, &data->work, work_cb, after_work_cb) != 0) {
+    if (is_saved(data) || may_wait(data) ||
+        uv_queue_work(data->loop, &data->work, work_cb, after_work_cb) != 0) {
         rest(data);
     }
 }
@@ -269,6 +292,7 @@ RC dev_data_begin(struct dev_data *data, uv_loop_t *loop, const struct service_s
         return rc;
     }
     data->written_last = log_last(data);
+    data->written_at_ms = clock_mono_ms();
     data->work.data = data;
     ASSERT(uv_timer_init(loop, &data->timer) == 0);
     data->timer.data = data;

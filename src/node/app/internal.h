@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "admission/service.h"
+#include "app/audit.h"
 #include "app/authority.h"
 #include "app/driver.h"
 #include "app/node.h"
@@ -19,6 +20,7 @@
 #include "recovery/service.h"
 #include "rotator/service.h"
 #include "rpc/server.h"
+#include "service/audit_service.h"
 #include "service/backup_service.h"
 #include "service/kms.h"
 #include "service/node_service.h"
@@ -31,6 +33,8 @@ struct node_worker {
     struct peer_service *peer;
     struct authority *authority;
     struct owner_service owner;
+    struct audit_service audit;
+    atomic_uint *flush_count; /* The node's (app/audit.h). */
     struct service_node node_service;
     struct approval_service approval;
 };
@@ -61,6 +65,7 @@ struct node {
     struct rotator_service rotator_service;
     atomic_bool requires_generations;
     struct backup_service backup_service;
+    struct node_audit audit;
     atomic_bool is_data_held;
     struct registry_service *registry;
     uint32_t registry_refresh_ms;

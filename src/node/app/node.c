@@ -138,6 +138,7 @@ static RC make_parts(struct node *node, struct registry **source) {
         secret_close(node->cfg->master_secret);
     }
     TRY(make_status(node));
+    TRY(node_audit_init(node));
     TRY(node_make_admission(node));
     TRY(make_recovery(node));
     TRY(node_make_rotator(node));
@@ -213,6 +214,7 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
         .post = &node->post,
         .registry = node->registry,
         .status = node->status,
+        .audit = node->shared.audit,
         .unknown_urgency = is_plain ? REGISTRY_UNKNOWN_HTTP : REGISTRY_UNKNOWN,
         .readiness = &node->readiness,
         .kms_app_id = config->kms_app_id,
@@ -224,6 +226,7 @@ static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
     node->worker_count = worker_idx + 1;
     worker->loop = loop;
     TRY(service_kms_init(&worker->kms, &kms));
+    audit_service_init(&worker->audit, worker->kms, node->status);
     TRY(make_peer_service(node, worker_idx, loop));
     return authority_init(&worker->authority, &authority);
 }
@@ -245,6 +248,7 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
         { .service = service_kms_public_service(worker->kms), .is_public = true },
         node_make_approval_service(node, worker_idx),
         node_make_owner_service(node, worker_idx),
+        { .service = &node->workers[worker_idx].audit.service.base },
     };
     _Static_assert(sizeof(services) <= sizeof(out->services), "raise RPC_SERVICE_COUNT_MAX");
     memcpy(out->services, services, sizeof(services));
@@ -380,7 +384,7 @@ static void drain_cb(uv_timer_t *timer) {
     uint64_t spent_ms = clock_mono_ms() - node->drain_at_ms;
     uint64_t timeout_ms = node->cfg->config->drain_timeout_s * 1000 / 2;
     bool is_over = spent_ms >= (timeout_ms < HAND_OVER_MS_MAX ? timeout_ms : HAND_OVER_MS_MAX);
-    if (!is_over && !is_handed_over(node)) {
+    if (!is_over && !(node_audit_flush(node) && is_handed_over(node))) {
         return;
     }
     LOG(INFO, "node.handed_over", "complete=%d spent_ms=%" PRIu64, (int)is_handed_over(node),
@@ -454,6 +458,7 @@ static RC start(struct node *node, struct registry **source) {
     TRY(make_server(node));
     node_watch_start(node);
     node_collect_start(node);
+    node_audit_start(node);
     return node->cfg->is_on_chain ? node_on_chain_start(node) : OK;
 }
 
@@ -521,12 +526,14 @@ static struct rc close_node(struct node *node) {
     node_on_chain_stop(node);
     close_loop(node);
     close_server(node);
+    node_audit_finish(node);
     end_data(node);
     http_recent_close(&node->http.status_page);
     backup_service_close(&node->backup_service);
     rotator_close(&node->rotator);
     recovery_close(&node->recovery);
     admission_close(&node->admission);
+    node_audit_close(node);
     service_status_close(&node->status);
     consensus_close(&node->consensus);
     replica_close(&node->replica);

@@ -47,7 +47,10 @@ struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_id
     struct node_worker *worker = &node->workers[worker_idx];
     struct owner_service_cfg cfg = { .shared = &node->shared,
                                      .registry = node->registry,
-                                     .kms = worker->kms };
+                                     .kms = worker->kms,
+                                     .status = node->status,
+                                     .check_registry_owner = check_owner_cb,
+                                     .ctx = node };
     if (!node->cfg->is_on_chain) {
         cfg.default_owner = node->wallet;
     }

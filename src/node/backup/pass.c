@@ -2,14 +2,14 @@
 /* Verifies the signatures that authorize taking and restoring backups (pass.h). */
 #include "backup/pass.h"
 
-RC backup_pass_take(const struct pass *pass, const struct pass_judge *judge, struct status *why) {
+RC backup_pass_take(const struct pass *pass, const struct pass_judge *judge,
+                    struct wallet *delegate, struct status *why) {
     const struct backup_claim claim = { .right = BACKUP_TAKE,
                                         .chain_id = judge->chain_id,
                                         .kms_registry = judge->kms_registry,
                                         .until_unix_s = pass->own.until_unix_s };
     char text[BACKUP_CLAIM_BYTES];
-    struct wallet delegate;
-    return pass_check(pass, span_str(backup_claim_text(&claim, text)), judge, &delegate, why);
+    return pass_check(pass, span_str(backup_claim_text(&claim, text)), judge, delegate, why);
 }
 
 RC backup_pass_restore(const struct pass_signed *given, const struct pass_judge *judge,

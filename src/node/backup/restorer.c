@@ -13,6 +13,7 @@
 #include "crypto/random.h"
 #include "crypto/sha256.h"
 #include "keys/wallets.h"
+#include "store/audit.h"
 
 /* A tombstone in the cluster's namespace, written before and after a full restore. */
 #define PROGRESS_KEY "restore/progress"
@@ -259,6 +260,9 @@ static RC stage_record(struct backup_restorer *restorer, const struct backup_ope
                                ? step->now_unix_ms
                                : restorer->end.unix_ms;
     rc = rc.err == E_OK ? store_merge(restorer->staged, &remote, now_unix_ms, &merged) : rc;
+    if (record->app_id == STORE_AUDIT_ID && merged.refusal == STORE_REFUSED_SEALED) {
+        return OK; /* A lower MAX_VALUE_SIZE leaves a gap in the audit log, which its readers see. */
+    }
     restorer->staged_hlc =
         remote.stamp.hlc > restorer->staged_hlc ? remote.stamp.hlc : restorer->staged_hlc;
     return explain(rc, record->app_id, merged.refusal, why);
@@ -374,6 +378,9 @@ static RC check_record(struct backup_restorer *restorer, const struct store *s,
     bool is_written = is_merge(restorer, step)
                           ? store_stamp_compare(&record->stamp, &here.stamp) > 0
                           : is_live(record, step->now_unix_ms);
+    if (record->app_id == STORE_AUDIT_ID) {
+        return OK; /* It counts against no limit, and must not prevent a restore. */
+    }
     if (is_written && bytes_of(record) > bytes_of(&here)) {
         restorer->growth_bytes += bytes_of(record) - bytes_of(&here);
     }
@@ -439,7 +446,8 @@ void backup_restorer_commit(struct backup_restorer *restorer, struct store_stamp
 /* ---- Applying ---- */
 
 static void count(const struct store_record *record, uint64_t *counter) {
-    *counter += record->app_id != AUTH_APP_ID_CLUSTER && record->ciphertext.len > 0 ? 1 : 0;
+    const bool is_own = record->app_id == AUTH_APP_ID_CLUSTER || record->app_id == STORE_AUDIT_ID;
+    *counter += !is_own && record->ciphertext.len > 0 ? 1 : 0;
 }
 
 static RC merge(struct backup_restorer *restorer, struct store *s,
@@ -455,7 +463,7 @@ static RC merge(struct backup_restorer *restorer, struct store *s,
     struct store_merged merged;
     struct rc rc = store_merge(s, &remote, now_unix_ms, &merged);
     TRY(explain(rc, record->app_id, merged.refusal, why));
-    if (merged.outcome == STORE_MERGE_STALE) {
+    if (merged.outcome == STORE_MERGE_STALE && record->app_id != STORE_AUDIT_ID) {
         TRY(check_not_shortened(s, record, now_unix_ms, why));
     }
     bool is_here = merged.outcome == STORE_MERGE_APPLIED || merged.outcome == STORE_MERGE_SAME;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PeerService.FetchMasterSecret on the worker: validates and rate-limits the request, and waits for
  * the thread that checks the registry and encrypts the secret (share.h). */
+#include "audit/audit.h"
+#include "base/hex.h"
 #include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "service/moment.h"
@@ -103,6 +105,19 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
     rpc_call_on_end(call, ended_cb, wait);
 }
 
+static void log_given(const struct service_shared *shared, const struct share_wait *wait) {
+    const struct service_caller *caller = rpc_call_context(wait->call);
+    char detail[sizeof("hash=0x") - 1 + HEX_TEXT_BYTES(REPLICA_HASH_BYTES)] = "hash=0x";
+    hex_encode((struct span){ wait->wanted_hash, REPLICA_HASH_BYTES }, detail + strlen(detail));
+    const struct audit_event event = { .kind = AUDIT_SECRET_GIVEN,
+                                       .wallet = caller->wallet,
+                                       .instance_id = caller->instance_id,
+                                       .version_id = caller->version_id,
+                                       .detail = span_str(detail) };
+    audit_add(shared->audit, &event);
+    audit_commit(shared->audit);
+}
+
 /* The response is sent before this returns, because its bytes are borrowed. */
 static void answer(struct peer_service *peer, struct share_wait *wait,
                    const struct share_answer *answer) {
@@ -125,6 +140,7 @@ static void answer(struct peer_service *peer, struct share_wait *wait,
         (ProtobufCBinaryData){ sizeof(copy.sender_public_key), copy.sender_public_key };
     out.seal_nonce = (ProtobufCBinaryData){ sizeof(copy.seal_nonce), copy.seal_nonce };
     out.sealed = (ProtobufCBinaryData){ copy.sealed_len, copy.sealed };
+    log_given(shared, wait);
     wait->closure(&out.base, wait->call);
 }
 

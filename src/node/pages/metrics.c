@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "pages/approvals.h"
 #include "pages/attestation.h"
+#include "pages/audit.h"
 #include "pages/backups.h"
 #include "pages/custody.h"
 #include "pages/generations.h"
@@ -233,6 +234,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
         node->legacy_metrics(node->ctx, body);
     }
     http_write_replication(node, body);
+    http_write_audit(node->shared, body);
     http_write_recovery(&recovery, body);
     http_write_approval(node->admission, body);
     const struct service_last_backup backup = http_last_backup(node->shared, now);

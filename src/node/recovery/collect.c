@@ -3,6 +3,7 @@
  * is restored, or when KMSRegistry's owner signs that there is none. */
 #include <inttypes.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "keys/generations.h"
@@ -151,7 +152,14 @@ static RC keep(struct recovery *r, const struct recovery_submission *submission,
     return rc;
 }
 
-static void log_given(uint32_t number, uint32_t generation, const struct recovery_given *given) {
+static void log_given(const struct recovery *r, uint32_t number, uint32_t generation,
+                      const struct recovery_given *given) {
+    /* Anybody can submit an unlisted share, so nothing that they choose goes into the event. */
+    audit_note(r->cfg.shared->audit, AUDIT_SHARE_SUBMITTED, NULL, "custodian=%" PRIu32, number);
+    if (given->is_recovered) {
+        audit_note(r->cfg.shared->audit, AUDIT_SECRET_RECOVERED, NULL, "generation=%" PRIu32,
+                   generation);
+    }
     if (number != SHARE_SETS_UNLISTED || given->is_recovered) {
         LOG(WARN, "recovery.given",
             "custodian=%" PRIu32 " given=%" PRIu32 " needed=%" PRIu32
@@ -203,7 +211,7 @@ static bool locked_give(struct recovery *r, const struct recovery_submission *su
     r->refused &= ~bit;
     r->submitted |= bit;
     struct rc rc = keep(r, submission, &text, out);
-    log_given(submission->number, text.generation, out);
+    log_given(r, submission->number, text.generation, out);
     recovery_tell(r);
     return explain_join(rc, why);
 }
@@ -261,6 +269,7 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
     } else if (!is_ready) {
         status_lead(why, "this node is not ready for data yet, try again in a few seconds: ");
     } else {
+        audit_note(shared->audit, AUDIT_DATA_RESUMED, NULL, "reason=\"%s\"", reason);
         LOG(WARN, "recovery.resumed", "reason=\"%s\"", reason);
         if (r->cfg.changed != NULL) {
             r->cfg.changed(r->cfg.ctx);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "admission/admission.h"
+#include "audit/audit.h"
 #include "base/log.h"
 #include "recovery/internal.h"
 #include "recovery/marks.h"
@@ -185,6 +186,10 @@ bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_
     if (rc.err == E_NOT_FOUND && out->is_pending) {
         return fail_not_pending(why);
     }
+    if (rc.err == E_OK) {
+        audit_note(recovery->cfg.shared->audit, AUDIT_SHARE_FETCHED, NULL,
+                   "custodian=%" PRIu32 " generation=%" PRIu32, number, text.generation);
+    }
     return rc.err == E_OK || fail_internal(rc, why);
 }
 
@@ -241,6 +246,8 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *pr
                    err_text(rc.err));
         return false;
     }
+    audit_note(recovery->cfg.shared->audit, AUDIT_SHARE_CONFIRMED, NULL,
+               "custodian=%" PRIu32 " generation=%" PRIu32, proof->number, marks.generation);
     LOG(INFO, "recovery.fetched", "custodian=%" PRIu32 " generation=%" PRIu32, proof->number,
         marks.generation);
     return true;

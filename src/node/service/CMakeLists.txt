@@ -1,5 +1,6 @@
 nova_module(service
-  SOURCES absence.c attestation.c agreement.c backup.c backup_check.c backup_read.c backup_records.c own_records.c
+  SOURCES audit_calls.c audit_records.c audit_service.c audit_writer.c
+    absence.c attestation.c agreement.c backup.c backup_check.c backup_read.c backup_records.c own_records.c
     backup_restore.c backup_service.c
     batch.c checks.c clock.c conditional.c
     create.c data.c durability.c kms.c kms_methods.c kv.c moment.c node_service.c readiness.c restore.c restore_wallet.c seal.c

@@ -13,7 +13,9 @@
  * begin and end the file make it. */
 #include <inttypes.h>
 
+#include "audit/audit.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/secret.h"
 #include "keys/generations.h"
 #include "service/backup.h"
@@ -338,6 +340,17 @@ static RC begin_file(struct backup_call *c, const Novakms__V1__ReadBackupRequest
     return backup_call_new_file(c);
 }
 
+/* The event is in the store before the first chunk is read, so the file contains it. */
+static void log_backup(const struct backup_call *c) {
+    struct audit *audit = c->service->cfg.shared->audit;
+    char id[HEX_TEXT_BYTES(BACKUP_ID_BYTES)];
+    hex_encode((struct span){ c->header.id, sizeof(c->header.id) }, id);
+    audit_note(audit, AUDIT_BACKUP_TAKEN, &c->delegate, "by=%s id=%s%s",
+               wallet_is_zero(&c->delegate) ? "owner" : "delegate", id,
+               c->header.is_unproven ? " unproven=yes" : "");
+    audit_commit(audit);
+}
+
 static RC prepare(struct reading *r) {
     struct backup_call *c = &r->call;
     const Novakms__V1__ReadBackupRequest *in = r->in;
@@ -352,6 +365,9 @@ static RC prepare(struct reading *r) {
     /* Only a head authenticates a header: the caller must not choose the id of a new file. */
     if (in->header.len > 0 && in->head.len == 0 && c->header.version != BACKUP_VERSION_1) {
         return FAIL(&c->why, INVALID, "head: is required with a header");
+    }
+    if (in->head.len == 0) {
+        log_backup(c);
     }
     r->needs_proof = !c->header.is_unproven;
     return backup_call_position(c, in->head, &r->position);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* BackupService's lifecycle, and what its methods share: authorizing the caller and opening the
  * file's header. */
+#include "audit/audit.h"
 #include "backup/pass.h"
 #include "base/log.h"
 #include "crypto/random.h"
@@ -49,6 +50,14 @@ struct pass_signed service_signed_of(const Novakms__V1__SignedUntil *in) {
     return out;
 }
 
+static struct rc count_refusal(const struct backup_call *c, struct rc rc) {
+    if (rc.err == E_DENIED) {
+        audit_note(c->service->cfg.shared->audit, AUDIT_CALLER_REFUSED, NULL,
+                   "reason=\"no valid signature for backups\"");
+    }
+    return rc;
+}
+
 RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUntil *pass,
                              struct backup_claim *claim) {
     const struct pass_signed given = service_signed_of(pass);
@@ -59,7 +68,7 @@ RC backup_call_check_restore(struct backup_call *c, const Novakms__V1__SignedUnt
                     "signature: a text of version 1 cannot authorize a backup from before the last "
                     "rotation; upgrade novakmsctl");
     }
-    return backup_pass_restore(&given, &judge, claim, &c->why);
+    return count_refusal(c, backup_pass_restore(&given, &judge, claim, &c->why));
 }
 
 RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil *own,
@@ -67,7 +76,12 @@ RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil
     const struct pass pass = { .own = service_signed_of(own),
                                .permission = service_signed_of(permission) };
     const struct pass_judge judge = judge_of(c);
-    return backup_pass_take(&pass, &judge, &c->why);
+    TRY(count_refusal(c, backup_pass_take(&pass, &judge, &c->delegate, &c->why)));
+    if (!wallet_is_zero(&c->delegate)) {
+        audit_note(c->service->cfg.shared->audit, AUDIT_PERMISSION_USED, &c->delegate,
+                   "scope=backup");
+    }
+    return OK;
 }
 
 /* ---- The file ---- */

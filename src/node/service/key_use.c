@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "service/audit_calls.h"
 #include "service/checks.h"
 
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why) {
@@ -105,7 +106,11 @@ enum service_outcome key_use_derive(const struct key_use *use, const struct name
         return SERVICE_FAILED;
     }
     struct rc rc = keys_named_get(use->worker->named, id, out);
-    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(use->call, rc);
+    if (rc.err != E_OK) {
+        return service_fail_internal(use->call, rc);
+    }
+    service_audit_use(use->worker, use->call, AUDIT_KEY_USED, id->name, id->version);
+    return SERVICE_ANSWERED;
 }
 
 bool key_use_check_length(const char *field, size_t len, size_t bytes_max, struct status *why) {

@@ -6,9 +6,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "audit/queue.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "service/agreement.h"
+#include "service/audit_calls.h"
 
 /* The size of the largest response's struct. */
 #define RESPONSE_BYTES_MAX 256u
@@ -47,6 +49,7 @@ struct run {
     ProtobufCClosure closure;
     const struct service_caller *caller; /* Of service_kms_run. NULL: the connection's. */
     bool is_unauthenticated;
+    bool is_store_call;
     bool may_miss;
     bool is_over;
     bool is_unproven;
@@ -69,6 +72,7 @@ static void fill_call(const struct run *run, struct service_call *call) {
     const struct service_clock *clock = run->kms->worker.shared->clock;
     call->caller = run->caller != NULL ? run->caller : rpc_call_context(run->call);
     call->arena = rpc_call_arena(run->call);
+    call->method = run->method->name;
     call->now_unix_ms = service_clock_unix_ms(clock, uv_now(run->kms->cfg.worker.loop));
     call->deadline_at_ms = rpc_call_deadline_at_ms(run->call);
     call->answer_bytes_max = rpc_call_answer_bytes_max(run->call);
@@ -119,6 +123,9 @@ static struct rpc_error_details details_of(const struct service_call *call,
 
 static void fail(const struct run *run, struct service_call *call) {
     log_fault(run, call);
+    service_audit_use(&run->kms->worker, call,
+                      run->is_store_call ? AUDIT_STORE_CALLED : AUDIT_CALL_FAILED, SPAN_EMPTY, 0);
+    service_record_audit_unsettled(run->kms->worker.shared, call->records, &call->written);
     bool is_written = call->written.count > 0;
     if ((is_written || call->written.may_be_written) && call->why.code == STATUS_UNAVAILABLE) {
         call->why.code = STATUS_UNKNOWN; /* UNAVAILABLE would promise that nothing was written. */
@@ -138,6 +145,9 @@ static void answer(const struct run *run, const struct service_call *call,
                    const ProtobufCMessage *out) {
     if (call->written.count > 0 || call->written.may_be_written) {
         say_executed(run, call);
+    }
+    if (run->is_store_call) {
+        service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
     }
     run->closure(out, run->call);
 }
@@ -193,9 +203,19 @@ void service_kms_run(struct service_kms *kms, const struct service_request *requ
         status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");
         rpc_call_fail(run.call, &why, NULL);
     } else if (check_ready(&run, service_readiness_admits(kms->worker.shared->readiness))) {
-        *caller = (struct service_caller){ .app_id = request->app_id };
+        *caller = (struct service_caller){ .wallet = request->wallet, .app_id = request->app_id };
         run_method(&run);
     }
+}
+
+void service_kms_run_for_caller(struct service_kms *kms, const struct service_request *request) {
+    struct run run = { .kms = kms,
+                       .call = request->call,
+                       .method = request->method,
+                       .in = request->in,
+                       .closure = request->closure,
+                       .state = request->state };
+    run_method(&run);
 }
 
 /* ---- The generated services ---- */
@@ -213,6 +233,13 @@ SERVICE_KEY_METHOD_MAP(METHOD)
 SERVICE_PUBLIC_METHOD_MAP(METHOD)
 #undef METHOD
 
+/* Returns true for the methods of KmsService that the audit log counts as calls of the store. */
+static bool is_store_method(const ProtobufCServiceDescriptor *service,
+                            const struct service_method *method) {
+    return service == &novakms__v1__kms_service__descriptor && method != &method_derive &&
+           method != &method_batch_derive && method != &method_who_am_i;
+}
+
 /* Defines stub_<name>, which the generated service calls. `owner` finds the struct service_kms. */
 #define STUB(type, owner, name, request, response)                                           \
     static void stub_##name(Novakms__V1__##type##_Service *service,                          \
@@ -222,6 +249,8 @@ SERVICE_PUBLIC_METHOD_MAP(METHOD)
                            .call = rpc_call_from(closure_data),                              \
                            .method = &method_##name,                                         \
                            .in = in,                                                         \
+                           .is_store_call =                                                  \
+                               is_store_method(service->base.descriptor, &method_##name),    \
                            .closure = (ProtobufCClosure)closure };                           \
         run_method(&run);                                                                    \
     }
@@ -366,7 +395,9 @@ static void resume_cb(struct service_wait *wait, bool is_due) {
 }
 
 static void abandon_cb(struct service_wait *wait) {
-    end_agreement((struct run *)(void *)wait, false);
+    struct run *run = (struct run *)(void *)wait;
+    end_agreement(run, false);
+    service_record_audit_unsettled(run->kms->worker.shared, run->records, &run->written);
 }
 
 static uint64_t left_ms_of(const struct run *run, uint64_t now_ms) {
@@ -532,6 +563,9 @@ RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg)
     uint32_t key_count = cfg->key_count == 0 ? SERVICE_KEYS_PER_WORKER : cfg->key_count;
     struct rc rc = keys_apps_init(&kms->worker.keys, cfg->shared->keys, key_count);
     rc = rc.err == E_OK ? keys_named_init(&kms->worker.named, kms->worker.keys, key_count) : rc;
+    if (rc.err == E_OK && cfg->shared->audit != NULL) {
+        rc = audit_counter_init(&kms->worker.counter);
+    }
     if (rc.err == E_OK) {
         keys_apps_use(kms->worker.keys, cfg->shared->secret_hash);
         const struct service_waits_cfg waits = {
@@ -582,6 +616,12 @@ bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *
            service_seal_is_good(&keys->seal, record, scratch);
 }
 
+void service_kms_collect_audit(struct service_kms *kms, bool ends_period) {
+    if (kms->worker.counter != NULL) {
+        audit_collect(kms->worker.shared->audit, kms->worker.counter, ends_period);
+    }
+}
+
 void service_kms_stop(struct service_kms *kms) {
     service_waits_stop(&kms->waits);
     service_turns_stop(&kms->turns);
@@ -591,6 +631,8 @@ void service_kms_close(struct service_kms **kms) {
     if (*kms == NULL) {
         return;
     }
+    service_kms_collect_audit(*kms, true);
+    audit_counter_close(&(*kms)->worker.counter);
     keys_named_close(&(*kms)->worker.named);
     keys_apps_close(&(*kms)->worker.keys);
     free(*kms);

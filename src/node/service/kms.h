@@ -51,13 +51,18 @@ struct service_request {
     const struct service_method *method; /* Static. */
     const void *in;                      /* Borrowed until the call ends. */
     ProtobufCClosure closure;
-    uint64_t app_id;         /* Becomes the caller's; the rest of the caller is zero. */
+    uint64_t app_id; /* Becomes the caller's, like wallet. The rest of the caller is zero. */
+    struct wallet wallet;
     void *state;             /* Becomes the service_call's. */
     bool is_unauthenticated; /* Nobody has authorized the call, so it gets fewer resources. */
 };
 /* On the loop: runs the method as those of KmsService run, and ends the call now or later. The caller has
  * authorized the call. Fails it with UNAVAILABLE while the node is not ready. Copies *request. */
 void service_kms_run(struct service_kms *kms, const struct service_request *request);
+/* Likewise for a service that the authority guards: the caller is the connection's. */
+void service_kms_run_for_caller(struct service_kms *kms, const struct service_request *request);
+/* On the loop: queues the worker's new audit events, or with ends_period all of its counts. */
+void service_kms_collect_audit(struct service_kms *kms, bool ends_period);
 
 /* Returns the worker's waiting calls, which other services on that worker share. Borrowed until stop. */
 struct service_waits *service_kms_waits(struct service_kms *kms);
@@ -70,6 +75,6 @@ bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *
                             struct arena *arena);
 /* Closes the handles. Call it on the loop, or after the loop has stopped. */
 void service_kms_stop(struct service_kms *kms);
-/* Wipes the keys, frees *kms and sets it to NULL. Call it after the loop has closed its handles.
+/* Queues the last audit events, wipes the keys, frees *kms and sets it to NULL. Call it after the loop has closed its handles.
  * Accepts NULL in *kms. */
 void service_kms_close(struct service_kms **kms);

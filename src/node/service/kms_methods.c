@@ -4,6 +4,7 @@
 #include "service/kms_methods.h"
 
 #include "base/auth_rules.h"
+#include "service/audit_calls.h"
 #include "service/checks.h"
 #include "service/internal.h"
 
@@ -58,6 +59,7 @@ static RC derive_key(struct service_worker *worker, struct service_call *call,
     const struct kdf_input input = { service_span(in->path), service_span(in->context) };
     enum kdf_variant variant = in->kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2 ? KDF_NOVA_V2 : KDF_NOVA_V1;
     TRY(kdf_derive(app, variant, &input, bytes, len));
+    service_audit_use(worker, call, AUDIT_PATH_DERIVED, input.path, in->generation);
     *key = (ProtobufCBinaryData){ len, bytes };
     return OK;
 }

@@ -7,11 +7,11 @@
 
 #define CIPHERTEXT_BYTES (SERVICE_SEAL_BYTES + SERVICE_OWN_VALUE_BYTES_MAX)
 
-/* The caller closes *out after a success. */
-static RC derive_key(const struct service_own *own, struct xaes_key *out) {
+RC service_own_key(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                   uint64_t namespace_id, struct xaes_key *out) {
     struct kdf_app derive;
     uint8_t bytes[KDF_DATA_KEY_BYTES];
-    TRY(keys_ring_derive(own->shared->keys, own->secret_hash, AUTH_APP_ID_CLUSTER, &derive));
+    TRY(keys_ring_derive(ring, hash, namespace_id, &derive));
     struct rc rc = kdf_data_key(&derive, bytes);
     if (rc.err == E_OK) {
         xaes_key_init(out, bytes);
@@ -35,7 +35,7 @@ static RC encrypt(const struct service_own *own, const struct service_own_write 
                               .now_unix_ms = own->now_unix_ms,
                               .was_here = true };
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
-    TRY(derive_key(own, &data_key));
+    TRY(service_own_key(own->shared->keys, own->secret_hash, AUTH_APP_ID_CLUSTER, &data_key));
     struct rc rc = service_seal_encrypt(&seal, write->value, ciphertext);
     xaes_key_close(&data_key);
     return rc;
@@ -87,7 +87,7 @@ RC service_own_get(const struct service_own *own, struct span key, struct arena 
                    struct span *value) {
     struct xaes_key data_key;
     const struct service_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, key };
-    TRY(derive_key(own, &data_key));
+    TRY(service_own_key(own->shared->keys, own->secret_hash, AUTH_APP_ID_CLUSTER, &data_key));
     struct rc rc = service_own_read(own->shared->kv, &seal, own->now_unix_ms, arena, value);
     xaes_key_close(&data_key);
     return rc;

@@ -31,6 +31,10 @@ RC service_own_write(const struct service_own *own, const struct service_own_wri
 /* Reads a value; *value lives in the arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
 RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,
                    struct span *value);
+/* Derives a namespace's data key from the master secret with that hash. The caller closes *out after a
+ * success. NOT_FOUND, CRYPTO. */
+RC service_own_key(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],
+                   uint64_t namespace_id, struct xaes_key *out);
 /* Like service_own_get, for a record of any namespace whose data key the caller has. */
 RC service_own_read(struct service_kv *kv, const struct service_seal *seal, uint64_t now_unix_ms,
                     struct arena *arena, struct span *value);

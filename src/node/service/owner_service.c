@@ -4,10 +4,13 @@
 #include "service/owner_service.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
+#include "audit/audit.h"
 #include "base/auth_rules.h"
 #include "base/secret.h"
 #include "formats/owner_claim.h"
+#include "service/audit_service.h"
 #include "service/backup_service.h"
 #include "service/checks.h"
 #include "service/named_keys.h"
@@ -18,6 +21,7 @@ struct owner_call {
     const struct owner_service_cfg *cfg;
     struct rpc_call *call;
     struct registry_app app;
+    bool is_cluster; /* KMSRegistry's owner signs. Its wallet is not in `app`. */
     struct wallet signer;
     struct status why;
 };
@@ -28,6 +32,7 @@ struct authorized {
     struct wallet signer;
     struct wallet owner;
     bool is_value_checked;
+    struct service_status *status;
 };
 
 /* The request for `serve`, in a function that has `method` and `closure`. */
@@ -42,6 +47,10 @@ static struct owner_call begin(const Novakms__V1__OwnerService_Service *service,
 }
 
 static void fail(struct owner_call *c, struct rc rc) {
+    if (rc.err == E_DENIED) {
+        audit_note(c->cfg->shared->audit, AUDIT_CALLER_REFUSED, NULL,
+                   "reason=\"no valid signature of an owner\"");
+    }
     status_complete(&c->why, rc);
     c->why.code = rc.err == E_NOMEM ? STATUS_UNAVAILABLE : c->why.code;
     rpc_call_fail(c->call, &c->why, NULL);
@@ -49,13 +58,17 @@ static void fail(struct owner_call *c, struct rc rc) {
 
 /* ---- Authorization ---- */
 
+static RC check_ready(struct owner_call *c) {
+    return service_readiness_admits(c->cfg->shared->readiness)
+               ? OK
+               : FAIL(&c->why, UNAVAILABLE, "this node is not in service; try another node");
+}
+
 static RC find_app(struct owner_call *c, uint64_t app_id) {
     if (auth_app_is_reserved(app_id)) {
         return FAIL(&c->why, INVALID, "app_id: is %" PRIu64 ", which no app can use", app_id);
     }
-    if (!service_readiness_admits(c->cfg->shared->readiness)) {
-        return FAIL(&c->why, UNAVAILABLE, "this node is not in service; try another node");
-    }
+    TRY(check_ready(c));
     TRY(registry_service_app(c->cfg->registry, app_id, &c->app, &c->why));
     if (!c->app.is_found) {
         return FAIL(&c->why, NOT_FOUND, "app_id: the registry has no app %" PRIu64, app_id);
@@ -71,7 +84,9 @@ static RC find_app(struct owner_call *c, uint64_t app_id) {
 
 static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
     const struct owner_call *c = ctx;
-    return registry_service_verify(c->cfg->registry, &c->app.owner, text, signature, why);
+    return c->is_cluster
+               ? c->cfg->check_registry_owner(c->cfg->ctx, text, signature, why)
+               : registry_service_verify(c->cfg->registry, &c->app.owner, text, signature, why);
 }
 
 /* A text from the future would block later changes. One that outlived the record of a delete could
@@ -101,7 +116,15 @@ static RC check_signatures(struct owner_call *c, const Novakms__V1__OwnerAuthori
     if (scope == 0) {
         return FAIL(&c->why, DENIED, "only the app's owner can enable a key, never a delegate");
     }
-    return pass_check_scope(&pass, &c->signer, scope, &c->why);
+    TRY(pass_check_scope(&pass, &c->signer, scope, &c->why));
+    char detail[32];
+    (void)snprintf(detail, sizeof(detail), "scope=%s", permission_scope_name(scope));
+    const struct audit_event used = { .kind = AUDIT_PERMISSION_USED,
+                                      .app_id = in->app_id,
+                                      .wallet = c->signer,
+                                      .detail = span_str(detail) };
+    audit_add(c->cfg->shared->audit, &used);
+    return OK;
 }
 
 /* Completes the claim. The checks that need no read of the chain come first. */
@@ -127,7 +150,8 @@ static RC authorize(struct owner_call *c, const Novakms__V1__OwnerAuthorization 
     claim->until_unix_s = in->pass->until;
     TRY(owner_claim_text(claim, text, &c->why));
     TRY(check_issued(claim, now_unix_ms, &c->why));
-    TRY(find_app(c, in->app_id));
+    c->is_cluster = claim->operation == OWNER_READ_AUDIT && in->app_id == 0;
+    TRY(c->is_cluster ? check_ready(c) : find_app(c, in->app_id));
     return check_signatures(c, in, &judge, span_str(text), owner_claim_scope(claim->operation));
 }
 
@@ -143,9 +167,11 @@ static void serve(struct owner_call c, const Novakms__V1__OwnerAuthorization *au
     rpc_call_trust(c.call);
     *state = (struct authorized){ .issued_unix_ms = claim.issued_unix_ms,
                                   .signer = c.signer,
-                                  .owner = c.app.owner.wallet };
+                                  .owner = c.app.owner.wallet,
+                                  .status = c.cfg->status };
     request.call = c.call;
     request.app_id = claim.app_id;
+    request.wallet = c.signer;
     request.state = state;
     service_kms_run(c.cfg->kms, &request);
 }
@@ -392,6 +418,26 @@ static void enable_key(Novakms__V1__OwnerService_Service *service,
     serve(begin(service, closure_data), in->authorization, claim, REQUEST(in));
 }
 
+/* ---- The audit log ---- */
+
+static enum service_outcome run_read_audit(struct service_worker *worker, struct service_call *call,
+                                           const void *in, void *out) {
+    const struct authorized *state = call->state;
+    return service_read_audit(worker, call, state->status, in, out);
+}
+
+static void read_audit(Novakms__V1__OwnerService_Service *service,
+                       const Novakms__V1__OwnerReadAuditRequest *in,
+                       Novakms__V1__ReadAuditResponse_Closure closure, void *closure_data) {
+    static const Novakms__V1__ReadAuditRequest empty = NOVAKMS__V1__READ_AUDIT_REQUEST__INIT;
+    static const struct service_method method = { "owner_read_audit",
+                                                  &novakms__v1__read_audit_response__descriptor,
+                                                  run_read_audit };
+    const struct owner_claim claim = { .operation = OWNER_READ_AUDIT };
+    serve(begin(service, closure_data), in->authorization, claim,
+          REQUEST(in->request == NULL ? &empty : in->request));
+}
+
 void owner_service_init(struct owner_service *service, const struct owner_service_cfg *cfg) {
     service->cfg = *cfg;
     service->service = (Novakms__V1__OwnerService_Service){
@@ -405,5 +451,6 @@ void owner_service_init(struct owner_service *service, const struct owner_servic
         .list_keys = list_keys,
         .disable_key = disable_key,
         .enable_key = enable_key,
+        .read_audit = read_audit,
     };
 }

@@ -7,6 +7,7 @@
 
 #include "registry/service.h"
 #include "service/kms.h"
+#include "service/status.h"
 
 /* How far a text's time of issue may be ahead of the node's clock. */
 #define OWNER_ISSUED_AHEAD_MS_MAX 60000u
@@ -18,6 +19,11 @@ struct owner_service_cfg {
     struct service_kms *kms; /* Of the same worker. */
     /* Owns the apps for which the registry names no owner. Zero, except on a development node. */
     struct wallet default_owner;
+    struct service_status *status;
+    /* As check_owner in struct pass_judge, for KMSRegistry's owner. */
+    RC(*check_registry_owner)
+    (void *ctx, struct span text, struct span signature, struct status *why);
+    void *ctx;
 };
 
 /* Embedded. It needs no closing. */

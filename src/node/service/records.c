@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "service/audit_calls.h"
 #include "service/checks.h"
 
 #define KEY_BYTES_MAX (1 + NAMED_KEY_NAME_BYTES_MAX)
@@ -29,6 +30,8 @@ struct progress {
     struct service_value latest;
     struct consensus_call write;
     struct store_stamp stamp; /* Of the write; none until it is made. */
+    struct audit_event event; /* Of the write. */
+    bool has_event;           /* It is not logged yet. */
 };
 
 /* What a call keeps while it waits. In its arena. */
@@ -326,6 +329,7 @@ decide(struct service_call *call, const struct service_record_change *change, st
         .version = is_found ? at->latest.version : STORE_STAMP_NONE,
         .ignores_quota = change->ignores_quota,
     };
+    at->has_event = is_put && service_audit_change(call, change, &at->latest, next, &at->event);
     at->phase = is_put || (action == SERVICE_RECORD_DELETE && is_found) ? PHASE_WRITE : PHASE_DONE;
     return SERVICE_ANSWERED;
 }
@@ -335,6 +339,10 @@ static enum service_outcome write_next(struct service_worker *worker, struct ser
     struct service_value found = { 0 };
     bool is_written = false;
     SERVICE_TRY(agree(worker, call, &at->write, &found, &is_written));
+    if (is_written && at->has_event) {
+        audit_add(worker->shared->audit, &at->event);
+    }
+    at->has_event = false;
     if (is_written) {
         at->stamp = found.stamp;
         at->phase = PHASE_SETTLE;
@@ -406,4 +414,19 @@ enum service_outcome service_record_change(struct service_worker *worker, struct
         .plain = is_written ? at->write.ciphertext : at->latest.plain,
     };
     return SERVICE_ANSWERED;
+}
+
+void service_record_audit_unsettled(const struct service_shared *shared,
+                                    struct service_record_call *records,
+                                    const struct service_written *written) {
+    if (records == NULL || (written->count == 0 && !written->may_be_written)) {
+        return;
+    }
+    for (struct progress *at = records->changes; at != NULL; at = at->next) {
+        if (at->has_event) {
+            at->event.detail = SPAN_LIT("outcome=unknown");
+            audit_add(shared->audit, &at->event);
+            at->has_event = false;
+        }
+    }
 }

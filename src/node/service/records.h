@@ -72,3 +72,8 @@ struct service_record_changed {
 enum service_outcome service_record_change(struct service_worker *worker, struct service_call *call,
                                            const struct service_record_change *change,
                                            struct service_record_changed *out);
+/* A change is logged in the audit log once it is written. Call this when a call ends before that is known, so
+ * that a caller cannot hide a change by disconnecting. Accepts NULL for records. */
+void service_record_audit_unsettled(const struct service_shared *shared,
+                                    struct service_record_call *records,
+                                    const struct service_written *written);

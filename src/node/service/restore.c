@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "audit/audit.h"
 #include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/hex.h"
@@ -247,10 +248,26 @@ static RC finish(struct restore_job *job, const struct backup_step *step, struct
         " missing_chunks=%" PRIu64,
         tally->restored_count, tally->expired_count, tally->newer_count, tally->renamed_count,
         tally->missing_chunk_count);
+    audit_note(job->cfg->shared->audit, AUDIT_RESTORE_FINISHED, NULL, "records=%" PRIu64,
+               tally->restored_count);
     job->tally = *tally;
     backup_restorer_close(&job->restorer);
     keys_apps_close(&job->task.worker.keys);
     return OK;
+}
+
+/* After the mark, because a node that awaits a restore writes no event into an empty store. */
+static void log_start(const struct restore_job *job) {
+    const struct backup_terms *terms = &job->claim.terms;
+    char id[HEX_TEXT_BYTES(BACKUP_ID_BYTES)];
+    char app[24] = "all";
+    hex_encode((struct span){ terms->id, sizeof(terms->id) }, id);
+    if (!is_full(&job->claim)) {
+        (void)snprintf(app, sizeof(app), "%" PRIu64, terms->app_id);
+    }
+    audit_note(job->cfg->shared->audit, AUDIT_RESTORE_STARTED, NULL, "id=%s app=%s%s", id, app,
+               terms->is_salvage ? " salvage=yes" : "");
+    audit_commit(job->cfg->shared->audit);
 }
 
 static RC take_step(struct restore_job *job, const struct backup_step *step, struct status *why) {
@@ -261,6 +278,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
         return service_backup_restore_step(job->cfg->shared->kv, restorer, step, why);
     case BACKUP_CHECKED:
         TRY(run_task(job, mark_begun, AUTH_APP_ID_CLUSTER, step, why));
+        log_start(job);
         backup_restorer_commit(restorer, is_full(&job->claim) ? STORE_STAMP_NONE : job->begun);
         return OK;
     case BACKUP_WALLET:

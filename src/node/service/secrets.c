@@ -9,6 +9,7 @@
 
 #include "base/secret.h"
 #include "formats/permission.h"
+#include "service/audit_calls.h"
 #include "service/checks.h"
 #include "service/records.h"
 
@@ -169,6 +170,7 @@ enum service_outcome service_get_secret(struct service_worker *worker, struct se
                    in->name);
         return SERVICE_FAILED;
     }
+    service_audit_use(worker, call, AUDIT_SECRET_READ, id.name, 0);
     out->value = service_bytes(stored.value);
     return describe(call, id.name, &stored, &out->secret);
 }

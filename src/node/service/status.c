@@ -61,6 +61,13 @@ void service_status_set_members(struct service_status *status,
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
+struct wallet service_status_wallet(struct service_status *status) {
+    (void)pthread_mutex_lock(&status->mutex);
+    const struct wallet wallet = status->wallet;
+    (void)pthread_mutex_unlock(&status->mutex);
+    return wallet;
+}
+
 void service_status_set_wallet(struct service_status *status, const struct wallet *wallet) {
     (void)pthread_mutex_lock(&status->mutex);
     status->wallet = *wallet;

@@ -78,6 +78,8 @@ void service_status_set_members(struct service_status *status,
 /* Set the node's wallet as Odyn reports it, its URL in the registry (copied; at most
  * AUTH_URL_BYTES_MAX), and the hash of its master secret (zero for none). */
 void service_status_set_wallet(struct service_status *status, const struct wallet *wallet);
+/* Returns the node's wallet; zero until Odyn has reported it. */
+struct wallet service_status_wallet(struct service_status *status);
 void service_status_set_url(struct service_status *status, const char *url);
 void service_status_set_master_hash(struct service_status *status,
                                     const uint8_t hash[static SERVICE_HASH_BYTES]);

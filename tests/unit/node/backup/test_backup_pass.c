@@ -96,7 +96,7 @@ static void test_taking(void **state) {
     const struct pass_judge now = judge();
     struct status why = { 0 };
     check_count = 0;
-    struct rc rc = backup_pass_take(&pass, &now, &why);
+    struct rc rc = backup_pass_take(&pass, &now, &(struct wallet){ 0 }, &why);
     assert_true(row->why != NULL || check_count == 1);
     assert_int_equal(rc.err, row->why == NULL ? E_OK : E_DENIED);
     assert_true(row->why == NULL || strstr(why.text, row->why) != NULL);
@@ -160,8 +160,11 @@ static void test_restoring(void **state) {
     const struct pass pass = { .own = { NOW + DAY, { by_owner.bytes, ETH_SIGNATURE_BYTES } } };
     const struct pass_judge now = judge();
     struct status why;
-    assert_err(backup_pass_take(&pass, &now, &why), DENIED); /* Each text has one purpose. */
-    assert_err(backup_pass_take(&(struct pass){ .own.until_unix_s = NOW }, &now, &why), DENIED);
+    assert_err(backup_pass_take(&pass, &now, &(struct wallet){ 0 }, &why),
+               DENIED); /* Each text has one purpose. */
+    assert_err(backup_pass_take(&(struct pass){ .own.until_unix_s = NOW }, &now,
+                                &(struct wallet){ 0 }, &why),
+               DENIED);
 }
 
 /* docs/operators/backup.md has them, for other programs. */

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Verifies a read of the audit log (audit_log.h): the signatures of its pages, that no page or segment is
+ * missing, the hash chains and their signed heads. It reports every problem and continues, so that one fault does
+ * not hide the rest of the log. It remembers the chains, so a later read reports only new events. No I/O. One
+ * owner thread. */
+#pragma once
+
+#include "formats/audit_log.h"
+
+/* An export is this line, followed by a read. A read is its pages, each after its length in 4 bytes. */
+#define AUDIT_EXPORT_MAGIC "novakms-audit-v1\n"
+
+/* An event whose chain is intact. Its spans borrow from the read. */
+struct audit_seen {
+    uint64_t app_id;
+    struct wallet node;
+    uint8_t chain[AUDIT_ID_BYTES];
+    uint64_t number; /* In its chain, from 1. */
+    uint64_t unix_ms;
+    uint64_t count;
+    struct span kind;
+    bool has_body; /* Otherwise the reader may see only the count. */
+    struct audit_body body;
+};
+
+struct audit_verifier_cfg {
+    /* Must have signed the pages. Zero: whoever has signed the first page of each read. */
+    struct wallet signer;
+    /* Receives the events that match the signed filter. An error ends the verification. */
+    RC (*event)(void *ctx, const struct audit_seen *seen);
+    void (*problem)(void *ctx, const char *text);
+    void *ctx;
+};
+
+#define AUDIT_CHAIN_BUCKET_COUNT 256u
+
+/* Embedded. The caller sets cfg and zeroes the rest. */
+struct audit_verifier {
+    struct audit_verifier_cfg cfg;
+    struct audit_page first; /* Of the last read, from which it borrows. */
+    uint64_t problem_count;
+    uint64_t chain_count;
+    uint64_t shortened_count; /* Chains whose first events the node has not returned. */
+    struct audit_chain *chains[AUDIT_CHAIN_BUCKET_COUNT];
+};
+
+/* Verifies one read. A fault in it is a problem and no error. NOMEM, and the errors of cfg.event. */
+RC audit_verify(struct audit_verifier *verifier, struct span read);
+/* Forgets the chains and the counts, and keeps cfg. Accepts a zeroed verifier. */
+void audit_verifier_close(struct audit_verifier *verifier);

@@ -1,0 +1,230 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The audit log as its readers see it: on a development node, in exported files, and on a cluster."""
+import json
+import os
+import pathlib
+import re
+import select
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import harness
+from harness import Node, Wallet, eventually
+from test_lost_data import add_node, ctl, open_cluster
+from test_owner import OTHER, PERMISSION, USAGE, App, key_file, run
+
+Event = dict[str, Any]
+BUDGET_BYTES = 262144
+SECP256K1 = 2
+
+
+@pytest.fixture(scope="module")
+def audited(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    node = Node(tmp_path_factory.mktemp("audit"),
+                env={"AUDIT_PERIOD_SECONDS": "1", "AUDIT_BYTES": str(BUDGET_BYTES)})
+    yield node
+    node.stop()
+
+
+def events(*words: object) -> list[Event]:
+    return [json.loads(line) for line in run("audit", "--json", *words).stdout.splitlines()]
+
+
+def total(found: list[Event], kind: str, **fields: object) -> int:
+    return sum(e["count"] for e in found if e["kind"] == kind and fields.items() <= e.items())
+
+
+def as_owner(app: App) -> tuple[object, ...]:
+    return (*app.where, "--identity", app.key)
+
+
+def await_total(reader: tuple[object, ...], count: int, kind: str, **fields: object) -> list[Event]:
+    eventually(kind, lambda: total(events(*reader), kind, **fields) >= count, every_s=0.3)
+    found = events(*reader)
+    assert total(found, kind, **fields) == count
+    return found
+
+
+def metric(node: Node, name: str) -> int:
+    text = node.get("/metrics")[2].decode()
+    return int(re.findall("(?m)^nova_kms_" + re.escape(name) + r" (\d+)$", text)[0])
+
+
+def test_each_reader_sees_what_is_theirs(audited: Node, tmp_path: pathlib.Path) -> None:
+    app, other = App(audited, tmp_path), Wallet()
+    with app.conn:
+        app.conn.call("KeyService/CreateKey", name="orders", type=SECP256K1)
+        app.conn.call("KeyService/CreateKey", name="orders", type=SECP256K1)
+        app.conn.call("KeyService/RotateKey", name="orders")
+        app.conn.call("KeyService/DisableKey", name="orders", version=1)
+        app.ctl("key", "enable", "orders", "--version", 1)
+        app.ctl("secret", "set", "TOKEN", "tok-123")
+        app.conn.call("KeyService/GetSecret", name="TOKEN")
+        with harness.fails(harness.NOT_FOUND):
+            app.conn.call("KeyService/Sign", name="missing", input=bytes(32))
+        app.conn.call("Put", key=b"private-key", value=b"private-value")
+        app.conn.call("BatchDerive", items=[{"path": b"a b\n\x1b[2J\\"}] * 2)
+        for _ in range(3):
+            app.conn.call("Get", key=b"private-key")
+            app.conn.call("KeyService/Sign", name="orders", input=bytes(32))
+        instance = app.conn.call("WhoAmI")
+    found = await_total(as_owner(app), 3, "key.used", name="orders", method="sign", key_version=2,
+                        instance_id=instance.instance_id, version_id=instance.version_id)
+    assert [(e["kind"], e["name"], e.get("key_version")) for e in found if e["kind"] in (
+        "key.created", "key.rotated", "key.disabled", "key.enabled", "secret.set")] == [
+        ("key.created", "orders", 1), ("key.rotated", "orders", 2), ("key.disabled", "orders", 1),
+        ("key.enabled", "orders", 1), ("secret.set", "TOKEN", None)]
+    assert total(found, "secret.set", wallet=app.owner.text) == total(found, "secret.read") == 1
+    assert total(found, "path.derived", name="a b\\x0a\\x1b[2J\\x5c") == 2
+    assert total(found, "store.called", method="get") == 3
+    assert total(found, "call.failed", method="sign") == 1
+    assert not re.search("private-|tok-123", json.dumps(found))
+    assert "name=a\\x20b\\x0a\\x1b[2J\\x5c generation=0" in run("audit", *as_owner(app)).stdout
+
+    where = app.where[:4]
+    own = events(*where, "--identity", key_file(tmp_path / "app.key", app.instance), "--kind", "key")
+    assert own == [e for e in found if e["kind"].startswith("key.")]
+    cluster = "--dev-dir", audited.dir, "--app-id", app.id
+    assert total(events(*cluster), "key.used") == 3
+    run("audit", *cluster, "--out", tmp_path / "counts")
+    assert not re.search(b"orders|TOKEN", (tmp_path / "counts").read_bytes())
+    assert not events(*as_owner(app), "--before", "2020-02-29T10:00:00+01:00")
+    assert total(events(*as_owner(app), "--since", "1h"), "key.created") == 1
+    assert total(events(*as_owner(app), "--since", "2020-01-01"), "key.created") == 1
+
+    delegate = "--identity", key_file(tmp_path / "other.key", other)
+    run("audit", *app.where, *delegate, code=PERMISSION)
+    run("audit", *app.where[:5], 1001, "--identity", tmp_path / "app.key", code=PERMISSION)
+    for scope, code in ("keys", PERMISSION), ("audit", 0):
+        app.ctl("permit", other.text, "--scope", scope, "--out", tmp_path / scope)
+        run("audit", *app.where, *delegate, "--permission", tmp_path / scope, code=code)
+    run("audit", *where, *delegate, "--permission", tmp_path / "audit", code=PERMISSION)
+    for scope, code in ("rotation", PERMISSION), ("audit", 0):
+        run("permit", other.text, "--dev-dir", audited.dir, "--scope", scope, "--out", tmp_path / scope)
+        run("audit", *where, *delegate, "--permission", tmp_path / scope, code=code)
+    found = await_total(("--dev-dir", audited.dir), 1, "permission.used", wallet=other.text, app_id=0)
+    assert total(found, "caller.refused") > 0
+    for bad in ("--kind", "keys"), ("--since", "2026-02-30"), ("--file", "x"), ("--follow", "--out=x"):
+        run("audit", "--dev-dir", audited.dir, *bad, code=USAGE)
+
+
+def test_an_export_is_verified_offline(audited: Node, tmp_path: pathlib.Path) -> None:
+    app, path = App(audited, tmp_path), tmp_path / "export"
+    with app.conn:
+        app.conn.call("KeyService/CreateKey", name="first-key", type=SECP256K1)
+        app.conn.call("BatchDerive", items=[{"path": b"path-%03d" % i} for i in range(100)])
+    found = await_total((*as_owner(app), "--kind", "key,path"), 100, "path.derived")
+    signer = re.findall("0x[0-9a-f]{40}", run("audit", *as_owner(app), "--kind", "key,path",
+                                              "--out", path).stderr)[0]
+    assert signer in run("status", "--dev-dir", audited.dir).stdout.lower()
+    offline = "--file", path, "--signer", signer
+    assert events(*offline) == found
+    assert "is not signed by" in run("audit", *offline[:3], Wallet().text, code=OTHER).stderr
+
+    whole = path.read_bytes()
+    page = whole[21:]
+    starts = [m.start() for m in re.finditer(re.escape(b"\1" + app.id.to_bytes(8, "big")), page)]
+    usage = [at for at in starts if page[at + 9] == 2 and b"path.derived" in page[at + 199:at + 230]]
+    assert len(usage) >= 3
+
+    def problems(changed: bytes) -> str:
+        path.write_bytes(whole[:17] + len(changed).to_bytes(4, "big") + changed)
+        return run("audit", *offline, code=OTHER).stderr
+    assert re.search(r"events \d+ to \d+ of chain \w+ of app %d were altered" % app.id,
+                     problems(page.replace(b"path-050", b"path-051")))
+    assert "were removed" in problems(page[:usage[1]] + page[usage[2]:])
+    assert re.search("to 100 of chain .* were removed", problems(page[:usage[-1]]))
+    assert "has not signed" in problems(page + b"x")
+    path.write_bytes(whole[:-1])
+    assert "truncated" in run("audit", *offline, code=OTHER).stderr
+    path.write_bytes(whole[:17])
+    assert "the last page is missing" in run("audit", *offline, code=OTHER).stderr
+
+
+def test_a_flood_of_paths_pushes_out_only_its_own(audited: Node, tmp_path: pathlib.Path) -> None:
+    quiet = App(audited, tmp_path)
+    (tmp_path / "flood").mkdir()
+    flood = App(audited, tmp_path / "flood")
+    with quiet.conn, flood.conn:
+        quiet.conn.call("Derive", path=b"before")
+        flood.conn.call("KeyService/CreateKey", name="kept", type=SECP256K1)
+        records = metric(audited, "store_keys")
+
+        def is_trimmed() -> bool:
+            for _ in range(4):
+                flood.conn.call("BatchDerive", items=[{"path": os.urandom(40).hex().encode()}
+                                                      for _ in range(256)])
+            return "over the budget" in run("audit", *as_owner(flood)).stderr
+        eventually("the oldest events are deleted", is_trimmed, every_s=0.5)
+        quiet.conn.call("Derive", path=b"during")
+    found = await_total(as_owner(quiet), 2, "path.derived")
+    assert [e["name"] for e in found if e["kind"] == "path.derived"] == ["before", "during"]
+    assert total(found, "audit.dropped") == 0
+    found = events(*as_owner(flood))
+    assert total(found, "key.created") == 1 and total(found, "audit.dropped", method="batch_derive") > 0
+    assert metric(audited, 'audit_dropped_events_total{lane="usage"}') > 0
+    assert metric(audited, "audit_bytes") < 2 * BUDGET_BYTES
+    assert (metric(audited, "store_keys"), metric(audited, "store_tombstones")) == (records, 0)
+
+
+def test_follow_prints_each_event_once(audited: Node, tmp_path: pathlib.Path) -> None:
+    app = App(audited, tmp_path)
+    command = [harness.program("novakmsctl"), "audit", "--follow", "--json", "--kind", "path",
+               *map(str, as_owner(app))]
+    with app.conn, subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0,
+                                    env=harness.plain_environment()) as process:
+        assert process.stdout is not None
+        try:
+            for name in "one", "two":
+                app.conn.call("Derive", path=name.encode())
+                assert select.select([process.stdout], [], [], harness.DEADLINE_S)[0]
+                assert json.loads(process.stdout.readline())["name"] == name
+        finally:
+            process.terminate()
+
+
+def test_a_stop_keeps_the_counts(tmp_path: pathlib.Path) -> None:
+    node = Node(tmp_path / "node", env={"AUDIT_PERIOD_SECONDS": "3600"})
+    dev = "--dev-dir", node.dir
+    try:
+        run("put", "k", "v", *dev)
+        run("backup", tmp_path / "backup", *dev)
+        assert total(events(*dev), "backup.taken") == 1  # It was logged before it proceeded.
+        run("restore", tmp_path / "backup", "k", "--app-id", 1001, "--yes", *dev)
+        assert total(events(*dev), "restore.started") == 1
+        run("derive", "p", *dev)
+        await_total((*dev, "--as", "app"), 1, "path.derived")
+        run("derive", "p", *dev)
+        node.stop()
+        node.start()
+        assert total(events(*dev, "--as", "app"), "path.derived", name="p") == 2
+    finally:
+        node.stop()
+
+
+def test_a_member_keeps_the_events_of_a_node_that_has_stopped(tmp_path: pathlib.Path) -> None:
+    owner = Wallet()
+    key = key_file(tmp_path / "owner.key", owner)
+    with open_cluster(owner.text) as cluster:
+        old = add_node(cluster, AUDIT_PERIOD_SECONDS="3600")
+        old.await_ready()
+        new = add_node(cluster)
+        new.await_ready()
+
+        def read() -> list[Event]:
+            lines = ctl(new, "audit", "--json", "--identity", key).splitlines()
+            return [json.loads(line) for line in lines]
+        giver, joiner = old.odyn.wallet.lower(), new.odyn.wallet.lower()
+        with old.connect_known(cluster.caller) as kms:
+            kms.call("Derive", path=b"p")
+            new.eventually("the first use arrives", lambda: total(read(), "path.derived"))
+            for _ in range(4):
+                kms.call("Derive", path=b"p")
+        new.eventually("the voter is logged", lambda: total(read(), "voter.added", wallet=joiner))
+        old.stop()
+        found = read()
+        assert total(found, "master-secret.given", node=giver, wallet=joiner) == 1
+        assert total(found, "path.derived") == 5 and not any("name" in e for e in found)
