@@ -125,6 +125,7 @@ struct novakms_stamp {
 #define NOVAKMS_EXPLICIT_ZERO 256
 #define NOVAKMS_KDF_DEFAULT ((enum novakms_kdf)0)
 #define NOVAKMS_DURABILITY_DEFAULT ((enum novakms_durability)0)
+/* NOLINTBEGIN(readability-identifier-naming) These rename functions. */
 #define novakms_derive novakms_derive_with_defaults
 #define novakms_derive_start novakms_derive_with_defaults_start
 #define novakms_put novakms_put_with_defaults
@@ -137,6 +138,7 @@ struct novakms_stamp {
 #define novakms_batch_derive_start novakms_batch_derive_with_defaults_start
 #define novakms_batch_put novakms_batch_put_with_defaults
 #define novakms_batch_put_start novakms_batch_put_with_defaults_start
+/* NOLINTEND(readability-identifier-naming) */
 #else
 #define NOVAKMS_EXPLICIT_ZERO 0
 #endif
