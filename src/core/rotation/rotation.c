@@ -253,7 +253,7 @@ RC rotation_abandon(struct rotation *r, const uint8_t hash[static GENERATION_HAS
 
 RC rotation_skip(struct rotation *r, uint32_t number,
                  const uint8_t hash[static GENERATION_HASH_BYTES], struct status *why) {
-    if (number < 1 || number > r->chain.count ||
+    if (number < 1 || number > GENERATION_MAX || number > r->chain.count ||
         !generation_hash_equal(r->chain.at[number - 1].hash, hash)) {
         return FAIL(why, NOT_FOUND, "the confirmed chain has no entry %u with that hash", number);
     }

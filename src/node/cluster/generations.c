@@ -25,8 +25,8 @@ bool cluster_note_contract(struct peer *peer, ProtobufCBinaryData contract) {
 }
 
 bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state) {
-    return cluster_note_contract(peer, state == NULL ? (ProtobufCBinaryData){ 0 }
-                                                     : state->generations_contract);
+    const ProtobufCBinaryData none = { 0 };
+    return cluster_note_contract(peer, state == NULL ? none : state->generations_contract);
 }
 
 /* A GetStatus call, until its closure has run. */

@@ -36,8 +36,8 @@ static struct generation_entry prepare(uint8_t seed) {
     struct rotation *rotation = lock(&before);
     assert_ok(rotation_prepare(rotation, (uint32_t)chain.count + 1, secret, &why));
     const struct rotation_held *pending = rotation_pending(rotation);
-    const struct generation_entry entry =
-        pending == NULL ? (struct generation_entry){ 0 } : pending->entry;
+    const struct generation_entry none = { 0 };
+    const struct generation_entry entry = pending == NULL ? none : pending->entry;
     keys_rotation_unlock(before.f.shared.keys, rotation);
     return entry;
 }
