@@ -153,20 +153,25 @@ def test_a_flood_of_paths_pushes_out_only_its_own(audited: Node, tmp_path: pathl
         flood.conn.call("KeyService/CreateKey", name="kept", type=SECP256K1)
         records = metric(audited, "store_keys")
 
-        def is_trimmed() -> bool:
+        def send_paths() -> None:
             for _ in range(4):
                 flood.conn.call("BatchDerive", items=[{"path": os.urandom(40).hex().encode()}
                                                       for _ in range(256)])
+
+        def is_trimmed() -> bool:
+            send_paths()
             return "over the budget" in run("audit", *as_owner(flood)).stderr
+        send_paths()
+        eventually("the drops are counted", every_s=0.3, condition=lambda: total(
+            events(*as_owner(flood), "--kind", "audit"), "audit.dropped", method="batch_derive"))
         eventually("the oldest events are deleted", is_trimmed, every_s=0.5)
         quiet.conn.call("Derive", path=b"during")
     found = await_total(as_owner(quiet), 2, "path.derived")
     assert [e["name"] for e in found if e["kind"] == "path.derived"] == ["before", "during"]
     assert total(found, "audit.dropped") == 0
-    found = events(*as_owner(flood))
-    assert total(found, "key.created") == 1 and total(found, "audit.dropped", method="batch_derive") > 0
+    assert total(events(*as_owner(flood)), "key.created") == 1
     assert metric(audited, 'audit_dropped_events_total{lane="usage"}') > 0
-    assert metric(audited, "audit_bytes") < 2 * BUDGET_BYTES
+    eventually("the log is within its budget", lambda: metric(audited, "audit_bytes") < BUDGET_BYTES)
     assert (metric(audited, "store_keys"), metric(audited, "store_tombstones")) == (records, 0)
 
 

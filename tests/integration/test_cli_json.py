@@ -18,14 +18,14 @@ ARGUMENTS = {
     "derive": "db", "put": "key value", "get": "key", "list": "", "batch": "derive batch.json",
     "whoami": "", "status": "", "nodes": "", "identity": "new taker.key", "certificate": "--out tls",
     "backup": "backup", "delete": "key", "restore": "backup --app-id 1001 --yes",
-    "permit": "0x" + "12" * 20, "recovery status": "",
+    "permit": "0x" + "12" * 20, "audit": "--out log.audit", "recovery status": "",
     "recovery fetch": "--identity age.key --out shares",
     "recovery give": "shares/share-1.age --identity age.key", "recovery resume": "",
     "key create": "cards --type xaes-256-gcm", "encrypt": "cards --out card", "key rotate": "cards",
     "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
     "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
     "public-key": "tokens", "key enable": "cards --version 1", "secret set": "TOKEN value",
-    "verify": "", "secret list": "", "secret delete": "TOKEN", "rotate": "--yes",
+    "approve": "", "verify": "", "secret list": "", "secret delete": "TOKEN", "rotate": "--yes",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
 OFFLINE = {"verify-statement"}

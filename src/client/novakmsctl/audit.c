@@ -128,6 +128,10 @@ static enum ctl_exit conclude(const struct session *s) {
                       "budget, or are before --since.\n",
                       v->shortened_count);
     }
+    if (s->o->json && s->o->out != NULL) {
+        return ctl_json_print(json_pack("{s:o,s:s,s:o}", "file", ctl_json_text(s->o->out), "signer",
+                                        signer, "chains", ctl_json_u64(v->chain_count)));
+    }
     if (s->rows.has_counts) {
         (void)fprintf(stderr,
                       "Only an application and its owner see more than its counts: --app-id N.\n");
@@ -194,6 +198,7 @@ static void response_free(Novakms__V1__ReadAuditResponse **response) {
 static Novakms__V1__ReadAuditResponse *call(struct session *s,
                                             Novakms__V1__ReadAuditRequest *request) {
     Novakms__V1__OwnerReadAuditRequest as_owner = NOVAKMS__V1__OWNER_READ_AUDIT_REQUEST__INIT;
+    /* cppcheck-suppress unreadVariable ; It is sent through `base`. */
     as_owner.authorization = &s->owner.authorization;
     as_owner.request = request;
     const bool is_app = s->reader == CTL_READER_APP;

@@ -109,6 +109,7 @@ static RC tell_events(struct audit_verifier *v, const struct audit_summary *summ
         seen.has_body = audit_body_read(entry.body, &seen.body).err == E_OK;
         if (seen.number > known_end &&
             audit_filter_matches(&summary->filter, seen.app_id, &entry)) {
+            /* cppcheck-suppress returnDanglingLifetime ; A struct rc does not point to the argument. */
             TRY(v->cfg.event(v->cfg.ctx, &seen));
         }
     }
@@ -207,7 +208,6 @@ static bool is_same_read(const struct audit_summary *a, const struct audit_summa
 /* Returns false, after reporting why, if nothing in the page can be trusted. */
 static bool open_page(struct audit_verifier *v, struct span bytes, uint64_t number,
                       struct audit_page *out) {
-    char text[WALLET_TEXT_BYTES];
     if (audit_page_read(bytes, out).err != E_OK) {
         report(v, "page %" PRIu64 " was altered: its summary cannot be parsed", number);
         return false;
@@ -216,6 +216,7 @@ static bool open_page(struct audit_verifier *v, struct span bytes, uint64_t numb
     const struct wallet *signer =
         wallet_is_zero(&v->cfg.signer) ? &v->first.signer : &v->cfg.signer;
     if (!wallet_is_zero(signer) && !wallet_equal(signer, &out->signer)) {
+        char text[WALLET_TEXT_BYTES];
         report(v,
                "page %" PRIu64 " is not signed by %s: it was altered, or it is of another "
                "cluster or generation",

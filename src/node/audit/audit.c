@@ -19,8 +19,8 @@ struct stream {
     uint64_t app_id;
     enum audit_lane lane;
     struct audit_queued *first;
-    struct audit_queued *last;
-    size_t bytes; /* Including the events of a batch. */
+    struct audit_queued **end; /* Where the next event is linked. */
+    size_t bytes;              /* Including the events of a batch. */
     uint64_t dropped_count;
     struct audit_tail tail;
 };
@@ -55,18 +55,21 @@ static void unlock(struct audit *audit) {
 
 /* Returns NULL if there is no memory for a new stream. */
 static struct stream *open_stream(struct audit *audit, uint64_t app_id, enum audit_lane lane) {
-    struct stream **link = &audit->buckets[app_id % BUCKET_COUNT];
-    while (*link != NULL && ((*link)->app_id != app_id || (*link)->lane != lane)) {
-        link = &(*link)->chain;
-    }
-    if (*link == NULL && (app_id == 0 || audit->stream_count < AUDIT_STREAM_COUNT_MAX)) {
-        *link = calloc(1, sizeof(**link));
-        if (*link != NULL) {
-            **link = (struct stream){ .app_id = app_id, .lane = lane };
-            audit->stream_count++;
+    struct stream **bucket = &audit->buckets[app_id % BUCKET_COUNT];
+    for (struct stream *at = *bucket; at != NULL; at = at->chain) {
+        if (at->app_id == app_id && at->lane == lane) {
+            return at;
         }
     }
-    return *link;
+    const bool has_capacity = app_id == 0 || audit->stream_count < AUDIT_STREAM_COUNT_MAX;
+    struct stream *stream = has_capacity ? malloc(sizeof(*stream)) : NULL;
+    if (stream != NULL) {
+        *stream = (struct stream){ .chain = *bucket, .app_id = app_id, .lane = lane };
+        stream->end = &stream->first;
+        *bucket = stream;
+        audit->stream_count++;
+    }
+    return stream;
 }
 
 static void set_waiting(struct audit *audit, struct stream *stream) {
@@ -125,11 +128,12 @@ static void enqueue_cb(void *ctx, const struct audit_event *event, uint64_t coun
     }
     queued->unix_ms = audit->cfg.now_unix_ms(audit->cfg.ctx);
     queued->count = count;
-    *(stream->first == NULL ? &stream->first : &stream->last->next) = queued;
-    stream->last = queued;
     stream->bytes += bytes_of(event);
     audit->bytes += bytes_of(event);
     audit->stats.queued_count++;
+    struct audit_queued **link = stream->end;
+    stream->end = &queued->next;
+    *link = queued;
 }
 
 /* ---- Adding events ---- */
@@ -203,6 +207,7 @@ bool audit_batch_begin(struct audit *audit, bool is_cluster_only, struct audit_b
                                      stream->dropped_count, &stream->tail };
         stream->is_waiting = false;
         stream->first = NULL;
+        stream->end = &stream->first;
         stream->dropped_count = 0;
     }
     unlock(audit);
@@ -240,7 +245,7 @@ void audit_batch_end(struct audit *audit, struct audit_batch *batch) {
     lock(audit);
     if (last != NULL) {
         last->next = stream->first;
-        stream->last = stream->first == NULL ? last : stream->last;
+        stream->end = stream->first == NULL ? &last->next : stream->end;
         stream->first = batch->events;
     }
     stream->dropped_count += batch->dropped_count;

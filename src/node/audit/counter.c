@@ -107,14 +107,15 @@ static bool insert(struct audit_counter *counter, const struct audit_event *even
         return false;
     }
     struct entry *entry = calloc(1, bytes_of(event));
-    if (entry != NULL && *link == NULL) {
-        *link = calloc(1, sizeof(**link));
+    if (entry == NULL) {
+        return false;
     }
-    if (entry == NULL || *link == NULL) {
+    entry->budget = *link != NULL ? *link : calloc(1, sizeof(*entry->budget));
+    if (entry->budget == NULL) {
         free(entry);
         return false;
     }
-    entry->budget = *link;
+    *link = entry->budget;
     entry->budget->app_id = event->app_id;
     entry->budget->entry_count++;
     entry->budget->bytes[event->kind] += bytes_of(event);
