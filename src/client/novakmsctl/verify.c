@@ -154,7 +154,7 @@ static json_t *subject_json(const struct subject *s) {
                      "statement_signers", signers_json(s->status));
 }
 
-static enum ctl_exit print_subject(const struct ctl_options *o, const struct subject *s) {
+static enum ctl_exit output_subject(const struct ctl_options *o, const struct subject *s) {
     if (!o->json) {
         print_subject(s);
         return CTL_DONE;
@@ -176,7 +176,7 @@ check_stored(const struct ctl_options *o, const char *name, const struct ctl_evi
     struct subject s = { .name = name, .evidence = e };
     char date[CLOCK_TEXT_BYTES];
     ctl_evidence_check(e, &want, &s.findings);
-    const enum ctl_exit code = print_subject(o, &s);
+    const enum ctl_exit code = output_subject(o, &s);
     if (code != CTL_DONE || s.findings.code == CTL_DONE) {
         return code;
     }
@@ -275,7 +275,7 @@ __attribute__((noinline)) static enum ctl_exit verify_node(const struct ctl_opti
         ctl_warn("warning: %s did not tell its signing address: %s", node->server,
                  node->status.text);
     }
-    const enum ctl_exit code = print_subject(o, &s);
+    const enum ctl_exit code = output_subject(o, &s);
     if (code != CTL_DONE || o->save == NULL || e->document_len == 0) {
         return code;
     }
