@@ -29,8 +29,8 @@ ARGUMENTS = {
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
 OFFLINE = {"verify-statement"}
-# These succeed only on a chain. test_recovery.py and test_verify.py run them with --json.
-NEED_A_CHAIN = {"verify", "recovery give", "recovery resume"}
+# These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
+NEED_A_CHAIN = {"approve", "verify", "recovery give", "recovery resume"}
 
 
 def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:
