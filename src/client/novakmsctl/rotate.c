@@ -13,8 +13,9 @@
 #include "novakmsctl/rotate_request.h"
 #include "novakmsctl/rotate_show.h"
 
-/* The pause between polls doubles while nothing changes. */
-#define PAUSE_MS_MIN 125u
+/* The pause between polls doubles while nothing changes. A poll makes three calls, and a node allows 20 a
+ * second without a certificate. */
+#define PAUSE_MS_MIN 250u
 #define PAUSE_MS_MAX 2000u
 #define WAIT_MS_MAX (7ull * 86400 * 1000)
 /* Nodes may be replaced while the custodians take their time, so the registry is read again. */
