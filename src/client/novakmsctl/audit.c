@@ -88,11 +88,11 @@ static bool session_init(struct session *s, const struct ctl_options *o) {
 }
 
 /* Says what the node was asked for, because an export proves nothing about other events. */
-static void tell_scope(const struct audit_summary *summary) {
-    const struct audit_filter *filter = &summary->filter;
+static void tell_scope(const struct audit_verifier *v) {
+    const struct audit_filter *filter = &v->first.summary.filter;
     char date[CLOCK_TEXT_BYTES];
     char kinds[AUDIT_KINDS_BYTES_MAX + 1] = "";
-    (void)fprintf(stderr, "Read at %s", clock_text(summary->unix_ms / 1000, date));
+    (void)fprintf(stderr, "Read at %s", clock_text(v->read_unix_ms / 1000, date));
     if (filter->app_id != 0) {
         (void)fprintf(stderr, ", for app %" PRIu64, filter->app_id);
     }
@@ -118,7 +118,7 @@ static enum ctl_exit conclude(const struct session *s) {
                      v->problem_count);
         return CTL_OTHER;
     }
-    tell_scope(&v->first.summary);
+    tell_scope(v);
     (void)fprintf(stderr,
                   "Verified %" PRIu64 " chains, signed by %s. No event is missing or altered.\n",
                   v->chain_count, wallet_format(&v->first.signer, signer));
@@ -145,22 +145,22 @@ enum ctl_exit ctl_audit_file(const struct ctl_options *o) {
     if (!session_init(&s, o)) {
         return CTL_USAGE;
     }
-    if (!ctl_input_init(&input, strcmp(o->file, "-") == 0 ? NULL : o->file, "an audit log",
-                        READ_BYTES_MAX)) {
+    const bool is_read = ctl_input_init(&input, strcmp(o->file, "-") == 0 ? NULL : o->file,
+                                        "an audit log", READ_BYTES_MAX);
+    /* The session frees the buffer. The input would wipe it, and so touch READ_BYTES_MAX of memory. */
+    s.export = (struct writer){ input.bytes, input.len, input.len };
+    input.bytes = NULL;
+    if (!is_read) {
         return CTL_OTHER;
     }
-    if (!span_has_prefix((struct span){ input.bytes, input.len }, SPAN_LIT(AUDIT_EXPORT_MAGIC))) {
+    if (!span_has_prefix(writer_span(&s.export), SPAN_LIT(AUDIT_EXPORT_MAGIC))) {
         ctl_complain("%s is not a file that `novakmsctl audit --out` has written.", input.name);
         return CTL_OTHER;
     }
-    struct rc rc =
-        audit_verify(&s.verifier, (struct span){ input.bytes + MAGIC_LEN, input.len - MAGIC_LEN });
+    struct rc rc = audit_verify(
+        &s.verifier, (struct span){ s.export.ptr + MAGIC_LEN, s.export.len - MAGIC_LEN });
     if (rc.err != E_OK) {
         return fail_internal(rc);
-    }
-    if (s.verifier.first.summary.is_partial) {
-        ctl_complain("%s has only the changes since an earlier read.", input.name);
-        return CTL_OTHER;
     }
     enum ctl_exit code = ctl_audit_rows_print(&s.rows, o->json);
     return code == CTL_DONE ? conclude(&s) : code;
@@ -325,6 +325,7 @@ static enum ctl_exit follow(struct session *s) {
     enum ctl_exit code = CTL_DONE;
     uint64_t signed_at_ms = clock_mono_ms();
     bool is_waiting = false;
+    s->verifier.cfg.allows_partial = true;
     while (code == CTL_DONE) {
         (void)nanosleep(&(struct timespec){ .tv_sec = 1 }, NULL);
         struct rc rc = read_log(s, true);

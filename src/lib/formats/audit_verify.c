@@ -229,6 +229,13 @@ static bool open_page(struct audit_verifier *v, struct span bytes, uint64_t numb
         report(v, "page %" PRIu64 " belongs to another read of the log", number);
         return false;
     }
+    /* The reader chooses the read id, so pages with the same id may be of different requests and times. */
+    if (out->summary.is_partial && !v->cfg.allows_partial) {
+        report(v, "page %" PRIu64 " has only the changes since an earlier read", number);
+    }
+    if (is_first || out->summary.unix_ms < v->read_unix_ms) {
+        v->read_unix_ms = out->summary.unix_ms;
+    }
     return true;
 }
 

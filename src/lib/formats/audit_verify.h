@@ -26,6 +26,7 @@ struct audit_seen {
 struct audit_verifier_cfg {
     /* Must have signed the pages. Zero: whoever has signed the first page of each read. */
     struct wallet signer;
+    bool allows_partial; /* For a reader that follows the log, and has verified the rest before. */
     /* Receives the events that match the signed filter. An error ends the verification. */
     RC (*event)(void *ctx, const struct audit_seen *seen);
     void (*problem)(void *ctx, const char *text);
@@ -38,6 +39,7 @@ struct audit_verifier_cfg {
 struct audit_verifier {
     struct audit_verifier_cfg cfg;
     struct audit_page first; /* Of the last read, from which it borrows. */
+    uint64_t read_unix_ms;   /* Of its oldest page. The read proves nothing about later events. */
     uint64_t problem_count;
     uint64_t chain_count;
     uint64_t shortened_count; /* Chains whose first events the node has not returned. */
