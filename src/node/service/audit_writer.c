@@ -10,8 +10,13 @@
 /* A segment takes events for this long. */
 #define SEGMENT_MS 3600000u
 #define ARENA_BYTES ((size_t)8 * AUDIT_SEGMENT_BYTES_MAX)
-/* Tombstones and the writes between two trims exceed the budget. At this multiple of it, applications wait. */
-#define OVERDRAFT_FACTOR 2u
+#define DAY_MS 86400000u
+/* Tombstones and the writes between two trims exceed the budget. At the first multiple of it, the busy streams of
+ * applications wait, because their trimming leaves the tombstones. At the second, all applications wait. */
+#define OVERDRAFT_BUSY_FACTOR 2u
+#define OVERDRAFT_ALL_FACTOR 3u
+/* A stream is busy once this node has written this part of the budget to it in one day. */
+#define BUSY_PART 16u
 #define TRIM_PASS_COUNT_MAX 8u
 #define TRIM_DELETE_COUNT_MAX 4096u
 
@@ -159,6 +164,9 @@ static RC append(struct draft *draft, const struct audit_queued *queued) {
     if (is_first) {
         tail->segment_first = tail->event_count;
         tail->segment_unix_ms = entry.unix_ms;
+        const uint64_t day = draft->round->now_unix_ms / DAY_MS;
+        tail->day_segment_count = day == tail->day ? tail->day_segment_count + 1 : 1;
+        tail->day = day;
     }
     tail->event_count++;
     tail->last_unix_ms = entry.unix_ms;
@@ -235,6 +243,13 @@ static RC write_segment(const struct round *round, const struct audit_keys *keys
     return OK;
 }
 
+static bool must_wait(const struct round *round, const struct audit_batch *batch) {
+    const uint64_t bytes_max = round->writer->cfg.bytes_max;
+    return batch->app_id != 0 && round->stored_bytes > OVERDRAFT_BUSY_FACTOR * bytes_max &&
+           batch->tail->day == round->now_unix_ms / DAY_MS &&
+           batch->tail->day_segment_count * AUDIT_SEGMENT_BYTES > bytes_max / BUSY_PART;
+}
+
 /* The caller holds the writer's mutex. Writes the events of one stream. NOT_FOUND if none is waiting. */
 static RC write_stream(struct audit_writer *writer, bool is_cluster_only) {
     struct audit *audit = writer->cfg.shared->audit;
@@ -247,9 +262,13 @@ static RC write_stream(struct audit_writer *writer, bool is_cluster_only) {
         memcpy(writer->incarnation, round.incarnation, sizeof(writer->incarnation));
         writer->epoch++;
     }
-    const bool is_full = round.stored_bytes > OVERDRAFT_FACTOR * writer->cfg.bytes_max;
+    const bool is_full = round.stored_bytes > OVERDRAFT_ALL_FACTOR * writer->cfg.bytes_max;
     writer->has_grown = true;
     ENSURE(audit_batch_begin(audit, is_cluster_only || is_full, &batch), NOT_FOUND);
+    if (must_wait(&round, &batch)) {
+        audit_batch_end(audit, &batch);
+        return OK;
+    }
     struct rc rc = audit_keys_init(&keys, writer->cfg.shared, round.root);
     while (rc.err == E_OK && (batch.events != NULL || batch.dropped_count > 0)) {
         rc = write_segment(&round, &keys, &batch);
