@@ -191,6 +191,15 @@ def test_a_delayed_approval_does_not_undo_a_withdrawal(world: World) -> None:
     world.approve(1, text, "--ttl", "10m", node=3)
     assert world.approvals(2)[text] == [1]
 
+    def logged() -> list[str]:
+        done = ctl(world.cluster.node(1), "audit", "--json", "--kind", "approval", "--identity",
+                   str(world.cluster.net.dir / "owner.key"))
+        assert done.returncode == 0, done.stderr
+        return sorted(e["kind"] for e in map(json.loads, done.stdout.splitlines())
+                      if e["detail"].startswith("custodian=1 measurement=" + text))
+    eventually("the audit log has the two decisions that were accepted",
+               lambda: logged() == ["approval.given", "approval.withdrawn"], every_s=0.3)
+
 
 def test_an_approval_expires(world: World) -> None:
     text = "0x" + os.urandom(32).hex()

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 import harness
+from chain import Chain, LiveNode
 from harness import Node, Wallet, eventually
 from test_lost_data import add_node, ctl, open_cluster
 from test_owner import OTHER, PERMISSION, USAGE, App, key_file, run
@@ -46,6 +47,23 @@ def await_total(reader: tuple[object, ...], count: int, kind: str, **fields: obj
     found = events(*reader)
     assert total(found, kind, **fields) == count
     return found
+
+
+def await_cluster_events(chain: Chain, node: LiveNode, *kinds: str) -> list[Event]:
+    """Reads as KMSRegistry's owner, whose key only the chain has, until each kind has occurred."""
+    words = "audit", "--json", "--kind", ",".join(kinds)
+    shown = json.loads(ctl(node, *words, "--show-text"))
+    signature = chain.rpc("eth_sign", chain.owner, "0x" + shown["text"].encode().hex())
+
+    def read() -> list[Event]:
+        lines = ctl(node, *words, "--issued", shown["issued"], "--signature", signature).splitlines()
+        found = [json.loads(line) for line in lines]
+        return found if all(total(found, kind) for kind in kinds) else []
+    return list(eventually("the log has " + words[-1], read, every_s=0.3))
+
+
+def details(found: list[Event], kind: str) -> set[str]:
+    return {e["detail"] for e in found if e["kind"] == kind}
 
 
 def metric(node: Node, name: str) -> int:
@@ -191,7 +209,7 @@ def test_follow_prints_each_event_once(audited: Node, tmp_path: pathlib.Path) ->
             process.terminate()
 
 
-def test_a_stop_keeps_the_counts(tmp_path: pathlib.Path) -> None:
+def test_a_stop_and_a_rotation_keep_the_events(tmp_path: pathlib.Path) -> None:
     node = Node(tmp_path / "node", env={"AUDIT_PERIOD_SECONDS": "3600"})
     dev = "--dev-dir", node.dir
     try:
@@ -206,6 +224,10 @@ def test_a_stop_keeps_the_counts(tmp_path: pathlib.Path) -> None:
         node.stop()
         node.start()
         assert total(events(*dev, "--as", "app"), "path.derived", name="p") == 2
+
+        run("rotate", "--yes", *dev)
+        await_total(dev, 1, "rotation.switched", detail="generation=1")
+        assert total(events(*dev), "backup.taken") == 1  # Generation 0 has signed it.
     finally:
         node.stop()
 

@@ -17,6 +17,7 @@ import test_backup
 from chain import KMS_APP, SAMPLE_APP, Chain, Cluster, LiveNode
 from harness import (DEADLINE_S, PERMISSION_DENIED, UNAVAILABLE, CallError, fails, plain_environment,
                      program)
+from test_audit import await_cluster_events, details
 from test_recovery import Custodian, add_node, ctl, recovery_of
 from wallets import keccak256
 
@@ -55,7 +56,7 @@ class Site:
                               capture_output=True, timeout=DEADLINE_S, check=False,
                               env=plain_environment(self.cluster.host.env))
         assert done.returncode == code, done.stdout + done.stderr
-        return done.stdout + done.stderr
+        return done.stdout if "--json" in words else done.stdout + done.stderr
 
     def fetch(self, custodian: Custodian) -> Any:
         return ctl(self.cluster, "fetch", "--identity", custodian.key, "--out", custodian.files)
@@ -149,6 +150,10 @@ def test_custodians_keep_both_shares_until_the_switch(site: Site) -> None:
     site.switch(entry)
     assert sorted(site.fetch(second)["obsolete"]) == sorted(str(site.share(second, g)) for g in (0, 1))
     assert len(list(second.files.iterdir())) == 6
+    for kind in "share.fetched", "share.confirmed":
+        site.node.eventually(kind, lambda k=kind: details(await_cluster_events(
+            site.chain, site.node, k), k) == {
+                f"custodian={c} generation={g}" for c in (1, 2) for g in (0, 1, 2)})
 
 
 def test_the_text_alone_yields_every_generation(site: Site, tmp_path: pathlib.Path) -> None:
@@ -242,6 +247,10 @@ def test_the_newest_shares_and_the_backup_bring_everything_back(site: Site) -> N
         with node.connect_known(site.cluster.caller) as kms:
             assert kms.call("Get", key=b"key").value == VALUE
             assert kms.call("KeyService/GetSecret", name="TOKEN").value == SECRET.encode()
+    # The backup has the first kind. The new nodes have kept the others in memory until the restore.
+    found = await_cluster_events(site.chain, site.node, "share.confirmed", "share.submitted",
+                                 "master-secret.recovered", "restore.finished")
+    assert "custodian=1" in details(found, "share.submitted")
 
 
 def test_a_backup_of_generation_0_is_restored(site: Site) -> None:

@@ -18,6 +18,7 @@ from nova_enclave import TestEnclave, envelope_key
 from nova_runtime import (AVOID, Answer, Enclave, Failure, Http, Instance, Json, NotFound, Odyn,
                           Refused, Runtime, Transport, data_path, keccak256, message_digest, signer_of,
                           wallet_of)
+from test_audit import events
 
 VECTORS: Json = json.loads(
     (pathlib.Path(__file__).resolve().parents[1] / "vectors/nova-http-api.json").read_text())
@@ -38,7 +39,7 @@ class World:
         self.node = node
         self.http = Http()
         self.app, self.member = enclave_of("app"), TestEnclave()
-        self.spare = [TestEnclave() for _ in range(14)]
+        self.spare = [TestEnclave() for _ in range(15)]
         self.enrol(self.app, APP_ID)
         self.enrol(self.member, KMS_APP_ID)
         self.process = subprocess.Popen([harness.program("odyn-sim"), "--port", "0"],
@@ -160,6 +161,19 @@ def test_derive_fields(known: Runtime) -> None:
         with pytest.raises(Refused) as refused:
             known.call("POST", "kms/derive", fields)
         assert refused.value.status == 400 and "KMS HTTP 400" in refused.value.text, fields
+
+
+def test_derivations_are_in_the_audit_log(world: World, tmp_path: pathlib.Path) -> None:
+    enclave = world.spare.pop()
+    world.runtime(enclave).derive("over/http", "private-context", 32)
+    key = tmp_path / "app.key"
+    key.touch(0o600)
+    key.write_text(enclave.wallet.key.hex())
+    reader = "--server", world.node.info["rpc"], "--registry", world.node.registry_path
+    event, = eventually("it is logged", every_s=0.3, condition=lambda: events(
+        *reader, "--identity", key, "--as", "app", "--kind", "path"))
+    assert (event["name"], event["count"], event["wallet"]) == ("over/http", 1, enclave.address.lower())
+    assert "private-context" not in json.dumps(event)
 
 
 # --- data --------------------------------------------------------------------------------------------

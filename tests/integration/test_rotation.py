@@ -15,6 +15,7 @@ import harness
 from chain import B32, KMS_APP, Chain, Cluster, LiveNode, Odyn
 from harness import (CHAIN_ID, FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED,
                      UNAVAILABLE, CallError, Conn, Node, Wallet, eventually, fails)
+from test_audit import await_cluster_events, details
 from wallets import keccak256
 
 QUORUM = 2
@@ -315,6 +316,13 @@ def test_wrong_entries_are_reported_and_skipped(cluster: Cluster) -> None:
         skip(second, type(unknown)(generation=2, hash=parent))
     assert skip(second, unknown).skipped == [2]
     await_status(cluster.nodes, missing=None)
+
+    found = await_cluster_events(chain, first, "rotation.prepared", "rotation.switched",
+                                 "rotation.skipped", "permission.used")
+    assert f"generation=1 hash=0x{parent.hex()}" in details(found, "rotation.prepared")
+    assert f"generation=2 hash=0x{unknown.hash.hex()}" in details(found, "rotation.skipped")
+    assert details(found, "rotation.switched") == {"generation=1"}
+    assert details(found, "permission.used") == {"scope=rotation"}
 
     entry = prepare(third, 3)
     first.eventually("it is ready", lambda: state(first).pending.generation.is_ready)
