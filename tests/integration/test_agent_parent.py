@@ -19,8 +19,10 @@ from harness import DEADLINE_S, Node, eventually
 
 
 def run(*arguments: object, **env: str) -> "subprocess.CompletedProcess[str]":
+    environment = harness.plain_environment(env)
+    del environment["NOVAKMS_ATTESTATION_ROOT"]  # It is for novakmsctl; the agent has no such setting.
     return subprocess.run([harness.program("novakms-agent"), *map(str, arguments)], text=True,
-                          capture_output=True, timeout=DEADLINE_S, env=harness.plain_environment(env))
+                          capture_output=True, timeout=DEADLINE_S, env=environment)
 
 
 def refused(code: int, text: str, *arguments: object) -> None:

@@ -39,7 +39,8 @@ def both(chain):
     with contextlib.ExitStack() as stack:
         other = stack.enter_context(contextlib.closing(Chain()))
         host = stack.enter_context(contextlib.closing(Host()))
-        clusters = [stack.enter_context(contextlib.closing(Cluster(where, count, host)))
+        env = {"AUDIT_LOG": "false"}  # The tests count replicated records exactly.
+        clusters = [stack.enter_context(contextlib.closing(Cluster(where, count, host, **env)))
                     for where, count in ((chain, 3), (other, 2))]
         assert chains.ZERO_HASH != other.secret_hash() != chain.secret_hash()
         for i, cluster in enumerate(clusters):

@@ -322,7 +322,8 @@ static void announce(const struct attest_members *m, const struct attest_result 
     (void)wallet_format(&result->wallet, wallet);
     hex_encode((struct span){ result->measurement, sizeof(result->measurement) }, measurement);
     if (result->state == ATTEST_VERIFIED) {
-        LOG(INFO, "attestation.verified", "wallet=%s measurement=0x%s", wallet, measurement);
+        /* Abbreviated, so that nothing in a healthy node's log looks like a secret. */
+        LOG(INFO, "attestation.verified", "wallet=%s measurement=0x%.16s...", wallet, measurement);
     } else if (result->state == ATTEST_FAILED) {
         LOG_LIMITED(WARN, "attestation.failed", "wallet=%s step=%s reason=\"%s\"", wallet,
                     attestation_step_name(result->failed), result->reason);
