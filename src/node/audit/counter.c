@@ -9,6 +9,7 @@
 #include "crypto/random.h"
 
 #define BUCKET_BITS 12u
+#define FILTER_BITS 14u
 #define BUDGET_BUCKET_COUNT 256u
 #define GOLDEN UINT64_C(0x9e3779b97f4a7c15)
 
@@ -37,6 +38,10 @@ struct audit_counter {
     struct entry **end;      /* Of the list by age. */
     struct entry *first_new; /* It and all newer entries have never been reported. */
     size_t bytes;
+    struct entry *dropped; /* The latest AUDIT_DROPPED of an instance, or NULL. */
+    /* A bit for each prefix of the entries' hashes. It stays in the CPU's cache, unlike the buckets, so a
+     * flood of new names is cheap. */
+    uint64_t filter[(1u << FILTER_BITS) / 64];
     struct budget *budgets[BUDGET_BUCKET_COUNT];
     struct entry *buckets[1u << BUCKET_BITS];
 };
@@ -69,10 +74,21 @@ static struct entry **bucket_of(struct audit_counter *counter, uint64_t hash) {
     return &counter->buckets[hash >> (64 - BUCKET_BITS)];
 }
 
+static uint64_t *filter_word(struct audit_counter *counter, uint64_t hash) {
+    return &counter->filter[hash >> (64 - FILTER_BITS + 6)];
+}
+
+static uint64_t filter_bit(uint64_t hash) {
+    return UINT64_C(1) << (hash >> (64 - FILTER_BITS) & 63);
+}
+
+static bool is_same_caller(const struct audit_event *a, const struct audit_event *b) {
+    return a->method == b->method && a->app_id == b->app_id && a->instance_id == b->instance_id &&
+           a->version_id == b->version_id && wallet_equal(&a->wallet, &b->wallet);
+}
+
 static bool is_same(const struct audit_event *a, const struct audit_event *b) {
-    return a->kind == b->kind && a->method == b->method && a->app_id == b->app_id &&
-           a->instance_id == b->instance_id && a->version_id == b->version_id &&
-           a->number == b->number && wallet_equal(&a->wallet, &b->wallet) &&
+    return a->kind == b->kind && a->number == b->number && is_same_caller(a, b) &&
            span_equal(a->name, b->name) && span_equal(a->detail, b->detail);
 }
 
@@ -97,23 +113,23 @@ static struct span keep(struct span in, uint8_t *out) {
     return (struct span){ out, in.len };
 }
 
-static bool insert(struct audit_counter *counter, const struct audit_event *event, uint64_t hash,
-                   bool ignores_budget) {
+static struct entry *insert(struct audit_counter *counter, const struct audit_event *event,
+                            uint64_t hash, bool ignores_budget) {
     struct budget **link = find_budget(counter, event->app_id);
     const size_t used = *link == NULL ? 0 : (*link)->bytes[event->kind];
     const size_t share = counter->bytes < AUDIT_COUNTER_BYTES_MAX ? AUDIT_COUNTER_SHARE_BYTES
                                                                   : AUDIT_COUNTER_RESERVE_BYTES;
     if (used >= share && !ignores_budget) {
-        return false;
+        return NULL;
     }
     struct entry *entry = calloc(1, bytes_of(event));
     if (entry == NULL) {
-        return false;
+        return NULL;
     }
     entry->budget = *link != NULL ? *link : calloc(1, sizeof(*entry->budget));
     if (entry->budget == NULL) {
         free(entry);
-        return false;
+        return NULL;
     }
     *link = entry->budget;
     entry->budget->app_id = event->app_id;
@@ -127,28 +143,29 @@ static bool insert(struct audit_counter *counter, const struct audit_event *even
     entry->event.detail = keep(event->detail, entry->text + event->name.len);
     entry->chain = *bucket_of(counter, hash);
     *bucket_of(counter, hash) = entry;
+    *filter_word(counter, hash) |= filter_bit(hash);
     *counter->end = entry;
     counter->end = &entry->newer;
     counter->first_new = counter->first_new == NULL ? entry : counter->first_new;
-    return true;
+    return entry;
 }
 
-static bool count(struct audit_counter *counter, const struct audit_event *event,
-                  bool ignores_budget) {
+/* Returns the entry that has counted the event, or NULL. */
+static inline struct entry *count(struct audit_counter *counter, const struct audit_event *event,
+                                  bool ignores_budget) {
     const uint64_t hash = hash_of(counter, event);
-    for (struct entry *entry = *bucket_of(counter, hash); entry != NULL; entry = entry->chain) {
+    const bool may_exist = (*filter_word(counter, hash) & filter_bit(hash)) != 0;
+    for (struct entry *entry = may_exist ? *bucket_of(counter, hash) : NULL; entry != NULL;
+         entry = entry->chain) {
         if (entry->hash == hash && is_same(&entry->event, event)) {
             entry->count++;
-            return true;
+            return entry;
         }
     }
     return insert(counter, event, hash, ignores_budget);
 }
 
-bool audit_counter_add(struct audit_counter *counter, const struct audit_event *event) {
-    if (count(counter, event, false)) {
-        return true;
-    }
+static bool count_dropped(struct audit_counter *counter, const struct audit_event *event) {
     const struct audit_event of_instance = { .kind = AUDIT_DROPPED,
                                              .app_id = event->app_id,
                                              .wallet = event->wallet,
@@ -156,7 +173,19 @@ bool audit_counter_add(struct audit_counter *counter, const struct audit_event *
                                              .version_id = event->version_id,
                                              .method = event->method };
     const struct audit_event of_app = { .kind = AUDIT_DROPPED, .app_id = event->app_id };
-    return count(counter, &of_instance, false) || count(counter, &of_app, true);
+    counter->dropped = count(counter, &of_instance, false);
+    return counter->dropped != NULL || count(counter, &of_app, true) != NULL;
+}
+
+bool audit_counter_add(struct audit_counter *counter, const struct audit_event *event) {
+    if (count(counter, event, false) != NULL) {
+        return true;
+    }
+    if (counter->dropped != NULL && is_same_caller(&counter->dropped->event, event)) {
+        counter->dropped->count++;
+        return true;
+    }
+    return count_dropped(counter, event);
 }
 
 /* ---- Reporting ---- */
@@ -192,6 +221,8 @@ void audit_counter_report_new(struct audit_counter *counter, audit_counter_fn *r
 
 void audit_counter_report_all(struct audit_counter *counter, audit_counter_fn *report, void *ctx) {
     struct entry **link = &counter->oldest;
+    counter->dropped = NULL;
+    memset(counter->filter, 0, sizeof(counter->filter));
     while (*link != NULL) {
         struct entry *entry = *link;
         if (entry->count == 0 && !entry->was_reported) {
@@ -204,6 +235,7 @@ void audit_counter_report_all(struct audit_counter *counter, audit_counter_fn *r
         }
         entry->count = 0;
         entry->was_reported = false;
+        *filter_word(counter, entry->hash) |= filter_bit(entry->hash);
         link = &entry->newer;
     }
     counter->end = link;
