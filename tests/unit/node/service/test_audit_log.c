@@ -148,7 +148,13 @@ static RC event_cb(void *ctx, const struct audit_seen *seen) {
 static void problem_cb(void *ctx, const char *text) {
     const size_t len = strlen(found.problems);
     (void)ctx;
-    (void)snprintf(found.problems + len, sizeof(found.problems) - len, "%s\n", text);
+    const size_t text_len = strlen(text);
+    if (len + text_len + 2 > sizeof(found.problems)) {
+        fail_msg("too many problems: %s", found.problems);
+        return;
+    }
+    memcpy(found.problems + len, text, text_len);
+    memcpy(found.problems + len + text_len, "\n", 2);
 }
 
 /* Verifies an export of the pages that the digits name, against the newest generation's signer. */
