@@ -29,6 +29,7 @@ set_property(CACHE NOVA_SANITIZE PROPERTY STRINGS "" address thread memory)
 
 option(NOVA_ANALYZE "gcc's static analyzer instead of a usable build" OFF)
 option(NOVA_COVERAGE "Count executed lines, for tools/coverage (gcc)" OFF)
+option(NOVA_LINES_ONLY "Debug information for stack traces only, which compiles sooner" OFF)
 option(NOVA_SIMULATE "As fast as this machine can, without hardening, for tools/sim" OFF)
 
 # Warnings that depend on what the optimizer finds out: with sanitizers or the analyzer gcc finds out
@@ -64,7 +65,8 @@ elseif(NOVA_SIMULATE)
     -fno-delete-null-pointer-checks)
 elseif(NOVA_SANITIZE STREQUAL "")
   target_compile_options(nova_flags INTERFACE
-    -O2 -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection
+    -O2 $<IF:$<BOOL:${NOVA_LINES_ONLY}>,-g1,-g>
+    -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection
     -fno-strict-overflow -fno-strict-aliasing -fno-delete-null-pointer-checks -fno-common -fPIC
     -fvisibility=hidden -fno-plt
     # No path of this machine in the binary: it is the same wherever it is built (tools/production).
