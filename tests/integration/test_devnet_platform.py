@@ -119,7 +119,7 @@ def test_a_start_is_another_instance(net: Net) -> None:
     assert present["url"] == "https://386.devnet.test/"
     assert all(present[key] != former[key] for key in ("wallet", "tee_pubkey"))
     assert ask(net, former["url"] + "health")[0] == 502
-    assert ask(net, present["url"] + "health")[0] == 200
+    eventually("it serves", lambda: ask(net, present["url"] + "health")[0] == 200, every_s=0.2)
     assert net.instance(former["wallet"])[8] == 0  # ACTIVE
     net.do("stop-instance", "node-2.1")
     assert net.instance(former["wallet"])[8] == 1  # STOPPED

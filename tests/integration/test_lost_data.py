@@ -135,8 +135,9 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
             assert (again.created, again.key.generation) == (True, 0)
 
         # The backup has brought the old node's audit log, which the new generation vouches for.
-        logged = ctl(new, "audit", "--identity", key)
-        assert re.search("(?s)backup.taken.*restore.started.*rotation.prepared", logged)
+        new.eventually("the events are logged", lambda: re.search(
+            "(?s)backup.taken.*restore.started.*rotation.prepared",
+            ctl(new, "audit", "--identity", key)))
 
 
 def write_in_the_past(cluster: Cluster, node: LiveNode, **values: bytes | None) -> None:
@@ -206,5 +207,6 @@ def test_an_old_node_returns_after_the_restore_of_a_month_old_backup(
             with node.connect_known(cluster.caller) as kms:
                 seen = kms.call("Get", key=b"after").stamp
                 assert not kms.call("Get", key=b"same", seen=seen).may_miss
-        assert ctl(old, "audit", "--identity", key).count("share.submitted") == 2
+        old.eventually("the recovery's events arrive",
+                       lambda: ctl(old, "audit", "--identity", key).count("share.submitted") == 2)
         assert "replication.reset" in new.output() and "replication.reset" not in old.output()

@@ -3,6 +3,7 @@
 
 The tests share one cluster. Its first node runs version 1, and its second node version 2."""
 import base64
+import contextlib
 import datetime
 import json
 import os
@@ -218,7 +219,7 @@ def test_the_agent_follows_the_wallet_at_an_address(chain: Chain, cluster: Clust
     def lead_to(node: LiveNode) -> None:
         gate.target = "127.0.0.1", port_of(node)
         for sock in [gate.sockets.pop() for _ in list(gate.sockets)]:
-            if sock.fileno() >= 0:
+            with contextlib.suppress(OSError):  # The agent or the gate may have closed it.
                 sock.shutdown(socket.SHUT_RDWR)
 
     gate = Gate("http://" + address(cluster.nodes[0]))

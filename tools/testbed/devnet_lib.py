@@ -319,8 +319,10 @@ class Devnet:
 
         end = time.monotonic() + limit_s
         while (reason := self.unready(node)) is not None:
+            # A new node may wait for a moment although a member serves, until that member knows it.
             if (may_need_shares and collector(node)
-                    and len(set(map(collector, self.nodes)) - {None}) == 1):
+                    and len(set(map(collector, self.nodes)) - {None}) == 1
+                    and all(self.unready(other) is not None for other in self.nodes)):
                 say("%s is up: %s" % (node["name"], self.unready(node)))
                 return
             if not is_running(self.find_process(node["name"])) or time.monotonic() > end:
