@@ -16,7 +16,7 @@ struct backup_call {
     /* Set with the header. Stored values are encrypted under the root, whatever the file's generation. */
     uint8_t root[KEYS_HASH_BYTES];
     uint32_t generation;    /* Of the master secret that encrypts the file. */
-    struct wallet delegate; /* Who has used a permission; zero for the owner. */
+    struct wallet delegate; /* The permitted wallet; zero if the owner signed. */
     struct status why;
 };
 struct backup_call backup_call_begin(void *service, void *closure_data);
