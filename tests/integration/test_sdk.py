@@ -291,11 +291,65 @@ def test_the_generated_stubs_compile(node, sdk, pkg_config, tmp_path):
         assert int(run(program, node.dir, LD_LIBRARY_PATH=libdir).stdout) > 0
 
 
+# A request with the layout and the symbols of release 0.1.0, followed by what reads as generation 1.
+STUBS_OF_0_1 = r"""
+#include <novakms.h>
+#include <novakms/v1/kms.pb-c.h>
+#include <stdio.h>
+__asm__(".symver old_descriptor, novakms__v1__derive_request__descriptor@NOVAKMS_0");
+__asm__(".symver old_init, novakms__v1__derive_request__init@NOVAKMS_0");
+extern const ProtobufCMessageDescriptor old_descriptor;
+void old_init(void *request);
+static struct {
+    ProtobufCMessage base;
+    ProtobufCBinaryData path, context;
+    uint32_t length, kdf, beyond;
+} old = { .base = { &old_descriptor, 0, NULL }, .beyond = 1 };
+static void print(ProtobufCBinaryData key) {
+    for (size_t i = 0; i < key.len; i++) { printf("%02x", key.data[i]); }
+    puts("");
+}
+static void one(const Novakms__V1__DeriveResponse *out, void *data) {
+    if (out && !data) { print(out->key); }
+}
+static void all(const Novakms__V1__BatchDeriveResponse *out, void *data) {
+    if (out && !data) { print(out->items[0]->key); }
+}
+int main(int argc, char **argv) {
+    struct novakms_cfg cfg = { .dev_dir = argv[argc - 1] };
+    struct novakms *kms = NULL;
+    if (novakms_open(&cfg, &kms, NULL) != NOVAKMS_OK) { return 1; }
+    ProtobufCService *service = novakms_channel_service(kms, &novakms__v1__kms_service__descriptor);
+    Novakms__V1__DeriveRequest *request = (void *)&old;
+    Novakms__V1__BatchDeriveRequest batch = NOVAKMS__V1__BATCH_DERIVE_REQUEST__INIT;
+    batch.n_items = 1;
+    batch.items = &request;
+    for (int i = 0; i < 2; i++) {
+        old.path = (ProtobufCBinaryData){ 11, (uint8_t *)"signing-key" };
+        old.context = (ProtobufCBinaryData){ 8, (uint8_t *)"payments" };
+        old.kdf = NOVAKMS__V1__KDF__KDF_NOVA_V2;
+        novakms__v1__kms_service__derive(service, request, one, NULL);
+        novakms__v1__kms_service__batch_derive(service, &batch, all, NULL);
+        while (novakms_poll(kms, 1000) > 0) { }
+        old_init(&old);
+    }
+    novakms_close(&kms);
+    return old.beyond != 1;
+}
+"""
+
+
+def test_a_program_linked_with_the_stubs_of_0_1_gets_the_same_key(node, sdk, pkg_config, tmp_path):
+    program = compile_with(tmp_path, STUBS_OF_0_1, shared(pkg_config) + ["-lprotobuf-c"])
+    libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
+    assert run(program, node.dir, LD_LIBRARY_PATH=libdir).stdout.split() == 4 * [first_key(node)]
+
+
 def exported(nm_options, path):
     lines = run("nm", *nm_options, "--defined-only", path).stdout.splitlines()
     names = {line.split()[2].split("@")[0] for line in lines if len(line.split()) == 3}
     assert "novakms__v1__kms_service__derive" in names
-    return {n for n in names if not n.startswith(("novakms__v1__", "NOVAKMS_0"))}
+    return {n for n in names if not n.startswith(("novakms__v1__", "NOVAKMS_"))}
 
 
 def test_the_command_line_installs_with_its_pages(tmp_path):

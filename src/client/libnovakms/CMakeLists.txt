@@ -15,8 +15,12 @@ set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/novakms.symbols)
 set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
 list(JOIN names ";\n    " names)
-file(CONFIGURE OUTPUT ${map} @ONLY
-  CONTENT "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\n")
+# DeriveRequest has two layouts, and so two symbol versions (stubs_0_1.c).
+set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
+list(TRANSFORM grown PREPEND novakms__v1__derive_request__)
+list(JOIN grown ";\n    " grown)
+file(CONFIGURE OUTPUT ${map} @ONLY CONTENT
+  "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\nNOVAKMS_1 {\n    @grown@;\n} NOVAKMS_0;\n")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.
@@ -28,8 +32,8 @@ set_source_files_properties(${stubs} PROPERTIES COMPILE_OPTIONS "-w;-fvisibility
 target_include_directories(novakms_stubs PRIVATE ${CMAKE_SOURCE_DIR}/gen)
 target_link_libraries(novakms_stubs PRIVATE ProtobufC::ProtobufC)
 
-add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>)
-target_link_libraries(novakms PRIVATE libnovakms)
+add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs> stubs_0_1.c)
+target_link_libraries(novakms PRIVATE libnovakms nova_warnings)
 target_link_options(novakms PRIVATE -Wl,--version-script=${map})
 if(NOVA_SANITIZE STREQUAL "")
   target_link_options(novakms PRIVATE -Wl,-z,defs)
