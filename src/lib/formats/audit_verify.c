@@ -36,12 +36,16 @@ static void report_events(struct audit_verifier *v, const struct audit_head *hea
                           const char *fault) {
     char chain[HEX_TEXT_BYTES(AUDIT_ID_BYTES)];
     char owner[32] = "the cluster";
+    char end[32] = "and later";
+    if (head->end != 0) {
+        (void)snprintf(end, sizeof(end), "to %" PRIu64, head->end);
+    }
     hex_encode((struct span){ head->chain, sizeof(head->chain) }, chain);
     if (head->app_id != 0) {
         (void)snprintf(owner, sizeof(owner), "app %" PRIu64, head->app_id);
     }
-    report(v, "events %" PRIu64 " to %" PRIu64 " of chain %s of %s %s", head->first + 1, head->end,
-           chain, owner, fault);
+    report(v, "events %" PRIu64 " %s of chain %s of %s %s", head->first + 1, end, chain, owner,
+           fault);
 }
 
 /* ---- Segments ---- */
@@ -184,6 +188,10 @@ static RC verify_segments(struct audit_verifier *v, const struct audit_page *pag
         struct audit_segment segment = { 0 };
         struct reader rest = segments;
         TRY(audit_head_read(&heads, &head));
+        if (head.end == 0) {
+            report_events(v, &head, "are in a segment that the node cannot read");
+            continue;
+        }
         const bool is_here =
             audit_segment_read(&rest, &segment).err == E_OK &&
             (is_same_segment(&head, &segment.head) || !is_listed(heads, &segment.head));

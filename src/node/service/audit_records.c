@@ -23,6 +23,19 @@ struct audit_key audit_key_of(const struct audit_head *head, uint64_t first_unix
     return key;
 }
 
+RC audit_key_read_head(const struct audit_key *key, struct audit_head *out) {
+    struct reader r = { key->bytes, sizeof(key->bytes) };
+    struct span chain = SPAN_EMPTY;
+    uint64_t first_unix_ms = 0;
+    *out = (struct audit_head){ 0 };
+    TRY(read_u64(&r, &out->app_id));
+    TRY(read_u8(&r, &out->lane));
+    TRY(read_u64(&r, &first_unix_ms));
+    TRY(read_span(&r, sizeof(out->chain), &chain));
+    TRY(span_copy(chain, out->chain, sizeof(out->chain)));
+    return read_u64(&r, &out->first);
+}
+
 /* ---- Listing ---- */
 
 static RC describe(const struct store_record *record, struct audit_listed *out) {

@@ -19,6 +19,8 @@ struct audit_key {
     uint8_t bytes[AUDIT_KEY_BYTES];
 };
 struct audit_key audit_key_of(const struct audit_head *head, uint64_t first_unix_ms);
+/* Sets the fields of *out that a key has, and zeroes `end` and `hash`. Every key can be read. */
+RC audit_key_read_head(const struct audit_key *key, struct audit_head *out);
 static inline struct span audit_key_span(const struct audit_key *key) {
     return (struct span){ key->bytes, sizeof(key->bytes) };
 }

@@ -22,7 +22,8 @@
 struct paging {
     const struct audit_keys *keys;
     struct audit_summary summary;
-    uint64_t changed_after; /* A position in this node's log. */
+    uint64_t changed_after; /* Only segments between these positions in this node's log. */
+    uint64_t changed_until;
     uint64_t skew_ms;
     size_t read_bytes;
     struct writer signers;
@@ -95,6 +96,9 @@ static RC read_node(struct paging *p, const struct service_shared *shared,
     p->summary.domain = (struct audit_domain){ shared->chain_id, shared->kms_registry };
     const struct span incarnation = { state.incarnation, STORE_WRITER_BYTES };
     p->summary.is_partial = span_has_prefix(changed_after, incarnation);
+    /* The walk is no snapshot: it could see a new segment, but miss the last events of the one before. A reader
+     * that follows the log gets both with its next read. */
+    p->changed_until = p->summary.is_partial ? last : UINT64_MAX;
     if (p->summary.is_partial) {
         struct reader r = { changed_after.ptr + incarnation.len, 8 };
         TRY(read_u64(&r, &p->changed_after));
@@ -109,7 +113,7 @@ static RC read_node(struct paging *p, const struct service_shared *shared,
 /* Only segments at the two ends of a chain are outside the times, so what remains has no gaps. */
 static bool is_wanted(const struct paging *p, const struct audit_listed *listed) {
     const struct audit_filter *filter = &p->summary.filter;
-    return listed->position > p->changed_after &&
+    return listed->position > p->changed_after && listed->position <= p->changed_until &&
            listed->written_unix_ms + p->skew_ms >= filter->since_unix_ms &&
            (filter->until_unix_ms == 0 || listed->first_unix_ms < filter->until_unix_ms);
 }
@@ -145,7 +149,7 @@ static RC withhold(struct paging *p, struct audit_segment *segment) {
     return OK;
 }
 
-/* A segment that cannot be read is left out, so that the reader names the gap and still gets the rest. */
+/* Of a segment that cannot be read, the page has only a head with end 0. The reader reports it and gets the rest. */
 static RC add_segment(struct paging *p, const struct audit_listed *listed) {
     AUTO(arena_close) struct arena arena = { 0 };
     struct audit_segment segment;
@@ -153,8 +157,15 @@ static RC add_segment(struct paging *p, const struct audit_listed *listed) {
     p->read_bytes += listed->bytes;
     struct rc rc = audit_record_read(p->keys, &listed->key, p->walk.now_unix_ms, &arena, &segment);
     rc = rc.err == E_OK ? withhold(p, &segment) : rc;
+    if (rc.err == E_NOT_FOUND) {
+        return OK; /* Trimmed since it was listed. */
+    }
+    if (rc.err == E_NOMEM || rc.err == E_CRYPTO) {
+        return rc;
+    }
     if (rc.err != E_OK) {
-        return rc.err == E_NOMEM || rc.err == E_CRYPTO ? rc : OK;
+        TRY(audit_key_read_head(&listed->key, &segment.head));
+        return audit_head_write(&p->heads, &segment.head);
     }
     TRY(add_signer(p, segment.generation));
     TRY(audit_head_write(&p->heads, &segment.head));

@@ -80,6 +80,23 @@ static void log_events(uint64_t app_id, enum audit_kind kind, unsigned count) {
     audit_writer_write(&writer, false);
 }
 
+/* If set, the next walk over the log is interrupted after its first record by this many events of APP. */
+static unsigned interrupting_count;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier, readability-identifier-naming) */
+const struct audit_listed *__real_audit_walk_next(struct audit_walk *walk);
+const struct audit_listed *__wrap_audit_walk_next(struct audit_walk *walk);
+const struct audit_listed *__wrap_audit_walk_next(struct audit_walk *walk) {
+    const struct audit_listed *listed = __real_audit_walk_next(walk);
+    const unsigned count = interrupting_count;
+    interrupting_count = 0;
+    if (count > 0) {
+        log_events(APP, AUDIT_SECRET_SET, count);
+    }
+    return listed;
+}
+/* NOLINTEND(bugprone-reserved-identifier, readability-identifier-naming) */
+
 static uint64_t live_bytes(void) {
     struct audit_walk walk = { .kv = node.shared.kv, .now_unix_ms = now_cb(NULL) };
     uint64_t bytes = 0;
@@ -187,6 +204,18 @@ static void read_as(uint64_t app_id) {
     verify((struct span){ (const uint8_t *)"01234567", page_count });
 }
 
+/* Reads and verifies the changes since the last read, which had pages[0], as `audit --follow` does. */
+static void follow(void) {
+    static uint8_t bytes[160 * KIB];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    pages[0] = fetch(0, pages[0].position);
+    assert_int_equal(pages[0].next.len, 0);
+    assert_ok(write_u32(&w, (uint32_t)pages[0].page.len));
+    assert_ok(write_span(&w, (struct span){ pages[0].page.data, pages[0].page.len }));
+    found.verifier.cfg.allows_partial = true;
+    assert_ok(audit_verify(&found.verifier, writer_span(&w)));
+}
+
 static void read_intact_as(uint64_t app_id) {
     read_as(app_id);
     assert_string_equal(found.problems, "");
@@ -277,6 +306,46 @@ static void test_a_gap_in_the_store_is_named(void **state) {
     assert_problem("events 4 to 6 of chain ");
     assert_problem("of app 7 are missing: the node did not have them");
     assert_int_equal(found.counts[APP], 2 * PER_SEGMENT);
+}
+
+static void test_an_unreadable_last_segment_is_named(void **state) {
+    (void)state;
+    static const uint8_t garbage[64] = { 1 };
+    open_node(1024 * KIB);
+    log_events(APP, AUDIT_SECRET_SET, 2 * PER_SEGMENT);
+    struct audit_walk walk = { .kv = node.shared.kv, .now_unix_ms = now_cb(NULL) };
+    assert_non_null(audit_walk_next(&walk));
+    const struct audit_listed *last = audit_walk_next(&walk);
+    assert_non_null(last);
+    const struct store_write write = { .app_id = STORE_AUDIT_ID,
+                                       .key = audit_key_span(&last->key),
+                                       .ciphertext = { garbage, sizeof(garbage) },
+                                       .now_unix_ms = now_cb(NULL),
+                                       .was_here = true };
+    struct store_written written;
+    assert_ok(service_kv_put(node.shared.kv, &write, &written));
+    read_as(APP);
+    assert_int_equal(found.verifier.problem_count, 1);
+    assert_problem("events 4 and later of chain ");
+    assert_problem("of app 7 are in a segment that the node cannot read");
+    assert_int_equal(found.counts[APP], PER_SEGMENT);
+}
+
+/* The open segment is the last record of the walk's first step. It fills up, and another segment begins, before
+ * the second step. */
+static void test_following_misses_no_event_that_is_written_during_a_read(void **state) {
+    (void)state;
+    const unsigned before = (SERVICE_KV_LIST_STEP - 1) * PER_SEGMENT + 1;
+    open_node(8192 * KIB);
+    log_events(APP, AUDIT_SECRET_SET, before);
+    log_events(APP + 1, AUDIT_SECRET_SET, 1);
+    read_intact_as(0);
+    interrupting_count = PER_SEGMENT;
+    follow();
+    assert_int_equal(interrupting_count, 0);
+    follow();
+    assert_string_equal(found.problems, "");
+    assert_int_equal(found.counts[APP], before + PER_SEGMENT);
 }
 
 static void test_events_expire_by_their_lane(void **state) {
@@ -402,6 +471,8 @@ int main(void) {
         TEST(test_every_page_of_a_read_is_needed_in_order),
         TEST(test_an_exporter_cannot_hide_events_with_other_pages),
         TEST(test_a_gap_in_the_store_is_named),
+        TEST(test_an_unreadable_last_segment_is_named),
+        TEST(test_following_misses_no_event_that_is_written_during_a_read),
         TEST(test_events_expire_by_their_lane),
         TEST(test_a_full_log_shrinks_only_the_largest_applications),
         TEST(test_the_tombstones_of_a_flood_delay_only_the_flood),
