@@ -7,7 +7,7 @@ import re
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "docs/monitoring"
 RULES = FOLDER / "alerts.yml"
-TESTS = FOLDER / "alerts.test.yml"
+TESTS = sorted(FOLDER.glob("*.test.yml"))
 DASHBOARD = FOLDER / "dashboard.json"
 GUIDE = ROOT / "docs/operators/monitoring.md"
 TROUBLESHOOTING = ROOT / "docs/operators/troubleshooting.md"
