@@ -337,6 +337,7 @@ class Caller(threading.Thread):
     another node when one fails."""
 
     CALL_MS = 4000
+    PAUSE_S = 0.01  # Between calls, so that the callers leave CPU time for the nodes.
 
     def __init__(self, cluster, history, seed, **options):
         super().__init__(daemon=True)
@@ -344,7 +345,7 @@ class Caller(threading.Thread):
         self.random = random.Random(seed)
         self.name = "caller-%s" % seed
         self.keys = options.get("keys", 100)
-        self.pause_s = options.get("pause_s", 0.0)
+        self.pause_s = options.get("pause_s", self.PAUSE_S)
         self.must_read = options.get("must_read", False)  # A read must succeed on some node.
         self.has_session = options.get("has_session", True)  # It shows its stamps.
         self.visit = None       # A node that it is to go to next, on that node's side of its wire.

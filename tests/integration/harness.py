@@ -7,6 +7,7 @@ import datetime
 import functools
 import hashlib
 import importlib
+import itertools
 import json
 import os
 import pathlib
@@ -58,7 +59,7 @@ UNAVAILABLE, UNAUTHENTICATED = 14, 16
 @functools.lru_cache(None)
 def program(name):
     """The path of a built program."""
-    for path in sorted(BUILD.rglob(name)):
+    for path in itertools.chain([BUILD / "bin" / name], BUILD.rglob(name)):
         if path.is_file() and os.access(path, os.X_OK):
             return str(path)
     raise FileNotFoundError("%s is not built in %s (NOVA_BUILD_DIR)" % (name, BUILD))
@@ -93,14 +94,16 @@ def sanitized():
 
 
 def eventually(what, condition, deadline_s=None, every_s=0.02):
-    """Waits until condition() is true and gives its value; fails with `what` past the deadline."""
+    """Waits until condition() is true and returns its value; fails with `what` past the deadline.
+    A condition that costs much CPU time is polled less often than `every_s`, down to every 0.2 s."""
     end = time.monotonic() + (deadline_s or DEADLINE_S)
     while True:
+        before = time.thread_time()
         value = condition()
         if value:
             return value
         assert time.monotonic() < end, "not in time: " + what
-        time.sleep(every_s)
+        time.sleep(max(every_s, min(50 * (time.thread_time() - before), 0.2)))
 
 
 # --- messages ----------------------------------------------------------------------------------------
@@ -260,6 +263,10 @@ def tls_context(pem=None, alpn=(ALPN,), version=None):
     return context
 
 
+# Loading a certificate costs more than a handshake. Callers must not change these contexts.
+shared_tls_context = functools.lru_cache(64)(tls_context)
+
+
 class CarriedTls:
     """TLS within another stream, as far as the tests use an SSLSocket."""
 
@@ -303,7 +310,7 @@ class CarriedTls:
 
 def enter(sock: socket.socket, host: str) -> ssl.SSLSocket:
     """The way to a node whose TLS ends at a web server in front of it, by the host name of its URL."""
-    stream = tls_context(alpn=("http/1.1",)).wrap_socket(sock, server_hostname=host)
+    stream = shared_tls_context(alpn=("http/1.1",)).wrap_socket(sock, server_hostname=host)
     stream.sendall(b"GET /novakms HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\n"
                    b"Upgrade: novakms\r\n\r\n" % host.encode())
     head = b""
@@ -326,7 +333,7 @@ class Conn:
     def __init__(self, address, pem=None, context=None, timeout_s=None, host=None):
         self.sock = socket.create_connection(address, timeout=timeout_s or DEADLINE_S)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        context = context or tls_context(pem)
+        context = context or shared_tls_context(pem)
         try:
             if host:
                 self.tls = CarriedTls(enter(self.sock, host), context)
@@ -524,6 +531,26 @@ def check_end(process, output):
         assert sign not in log, log[-20000:]
 
 
+def add_instance(registry, wallet, app_id=None, **changes):
+    """Adds a wallet to the contents of a registry file, and returns its app id."""
+    ids = [int(a["id"]) for a in registry["apps"]]
+    if app_id is None:
+        app_id = max([1000] + [i for i in ids if i < 2 ** 32]) + 1
+    if app_id not in ids:
+        registry["apps"].append({"id": str(app_id), "status": "ACTIVE"})
+    version = [v for v in registry["versions"] if int(v["appId"]) == app_id]
+    if not version:
+        version = [{"id": str(max([int(v["id"]) for v in registry["versions"]] + [0]) + 1),
+                    "appId": str(app_id), "status": "ENROLLED"}]
+        registry["versions"] += version
+    instance = {"id": max([int(i["id"]) for i in registry["instances"]] + [0]) + 1,
+                "appId": str(app_id), "versionId": version[0]["id"],
+                "teeWalletAddress": wallet.text, "zkVerified": True, "status": "ACTIVE"}
+    instance.update(changes)
+    registry["instances"].append(instance)
+    return app_id
+
+
 class Node:
     """`nova-kms --dev` in a directory of its own. A new directory is prepared with a registry of
     APP_COUNT apps beside the node, for new_app(): a wallet that is enrolled while the node runs is
@@ -554,14 +581,14 @@ class Node:
             with open(os.open(self.dir / name, os.O_WRONLY | os.O_CREAT, 0o600), "w",
                       encoding="ascii") as file:
                 file.write(wallet.key.hex() + "\n")
-        self.write_registry(json.dumps({"kms_app_id": 49, "apps": [], "versions": [],
-                                        "instances": []}))
-        self.enrol(wallets[0], app_id=49)
-        self.enrol(wallets[1], app_id=1001)
+        registry = {"kms_app_id": 49, "apps": [], "versions": [], "instances": []}
+        add_instance(registry, wallets[0], app_id=49)
+        add_instance(registry, wallets[1], app_id=1001)
         for _ in range(self.APP_COUNT):
             wallet = Wallet()
-            wallet.app_id = self.enrol(wallet)
+            wallet.app_id = add_instance(registry, wallet)
             self.apps.append(wallet)
+        self.write_registry(json.dumps(registry, indent=1))
 
     def start(self, name="nova-kms"):
         info = self.dir / "node.json"
@@ -625,24 +652,9 @@ class Node:
         self.write_registry(json.dumps(registry, indent=1))
 
     def enrol(self, wallet, app_id=None, **changes):
-        """Registers a wallet (as a new app, unless app_id is given); gives its app id."""
+        """Registers a wallet (as a new app, unless app_id is given), and returns its app id."""
         with self.edit() as registry:
-            ids = [int(a["id"]) for a in registry["apps"]]
-            if app_id is None:
-                app_id = max([1000] + [i for i in ids if i < 2 ** 32]) + 1
-            if app_id not in ids:
-                registry["apps"].append({"id": str(app_id), "status": "ACTIVE"})
-            version = [v for v in registry["versions"] if int(v["appId"]) == app_id]
-            if not version:
-                version = [{"id": str(max([int(v["id"]) for v in registry["versions"]] + [0]) + 1),
-                            "appId": str(app_id), "status": "ENROLLED"}]
-                registry["versions"] += version
-            instance = {"id": max([int(i["id"]) for i in registry["instances"]] + [0]) + 1,
-                        "appId": str(app_id), "versionId": version[0]["id"],
-                        "teeWalletAddress": wallet.text, "zkVerified": True, "status": "ACTIVE"}
-            instance.update(changes)
-            registry["instances"].append(instance)
-        return app_id
+            return add_instance(registry, wallet, app_id, **changes)
 
     def change_instance(self, wallet, **changes):
         with self.edit() as registry:

@@ -4,6 +4,7 @@ HTTP on loopback."""
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -100,7 +101,8 @@ def listens(address: str) -> bool:
 
 
 def program(build: str, name: str) -> str:
-    for path in sorted(pathlib.Path(build).rglob(name)):
+    # Release 0.1.0 has no bin/.
+    for path in itertools.chain([pathlib.Path(build, "bin", name)], pathlib.Path(build).rglob(name)):
         if path.is_file() and os.access(path, os.X_OK):
             return str(path.resolve())
     raise Failure("%s is not built in %s: cmake -S . -B build -G Ninja && ninja -C build"
