@@ -22,18 +22,14 @@ target_link_libraries(sim_main PRIVATE sim_parts nova_warnings)
 add_executable(sim $<TARGET_OBJECTS:sim_main>)
 target_link_libraries(sim PRIVATE sim_parts)
 
-# A sanitizer is ten times slower, and one for threads has little to see here.
+# A sanitizer is ten times slower.
 set(seeds 2000)
-if(NOVA_SANITIZE STREQUAL "thread")
-  set(seeds 50)
-elseif(NOT NOVA_SANITIZE STREQUAL "" OR NOVA_COVERAGE)
+if(NOT NOVA_SANITIZE STREQUAL "" OR NOVA_COVERAGE)
   set(seeds 200)
 endif()
 add_test(NAME sim/seeds COMMAND sim --seeds ${seeds} --jobs 2 --quiet)
-if(NOT NOVA_SANITIZE STREQUAL "thread")
-  math(EXPR rotation_seeds "${seeds} / 2")
-  add_test(NAME sim/rotation COMMAND sim --rotation --seeds ${rotation_seeds} --jobs 1 --quiet)
-endif()
+math(EXPR rotation_seeds "${seeds} / 2")
+add_test(NAME sim/rotation COMMAND sim --rotation --seeds ${rotation_seeds} --jobs 1 --quiet)
 set_tests_properties(sim/seeds PROPERTIES TIMEOUT 600)
 
 # Each bugs/*.patch plants one bug in one file of the production code (or of what stands for the node

@@ -15,6 +15,10 @@ function(nova_test path)
   # Optimizing the tests' own code would take longer than running it. The modules keep their flags.
   set_source_files_properties(${folder}/test_${name}.c PROPERTIES COMPILE_OPTIONS
     "$<IF:$<BOOL:${NOVA_SANITIZE}>,-O0,-O1>;-g1")
+  if(NOVA_SANITIZE STREQUAL "address" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    # The same checks as calls, not inline, which compiles in two thirds of the time.
+    target_compile_options(test_${name} PRIVATE --param=asan-instrumentation-with-call-threshold=0)
+  endif()
   target_include_directories(test_${name} PRIVATE fixtures)
   target_link_libraries(test_${name}
     PRIVATE ${TEST_MODULES} ${TEST_LIBRARIES} Cmocka::Cmocka nova_warnings)
