@@ -21,10 +21,12 @@ extern "C" {
 #define NOVAKMS_GENERATION_MAX 128
 
 #ifdef NOVAKMS_USE_DEFAULTS
+/* NOLINTBEGIN(readability-identifier-naming) These rename functions. */
 #define novakms_derive_at novakms_derive_at_with_defaults
 #define novakms_derive_at_start novakms_derive_at_with_defaults_start
 #define novakms_batch_derive_at novakms_batch_derive_at_with_defaults
 #define novakms_batch_derive_at_start novakms_batch_derive_at_with_defaults_start
+/* NOLINTEND(readability-identifier-naming) */
 #endif
 
 /* As novakms_derive_args, with a generation. */

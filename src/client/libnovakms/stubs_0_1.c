@@ -14,8 +14,8 @@ struct derive_request_0 {
 };
 
 /* Declares a definition of this file, and exports it as novakms__v1__derive_request__SUFFIX@NOVAKMS_0. */
-#define EXPORT(suffix, declaration)                            \
-    __attribute__((visibility("default"))) extern declaration; \
+#define EXPORT(suffix, ...)                                    \
+    __attribute__((visibility("default"))) extern __VA_ARGS__; \
     __asm__(".symver stubs_0_" #suffix ", novakms__v1__derive_request__" #suffix "@NOVAKMS_0")
 
 EXPORT(descriptor, const ProtobufCMessageDescriptor stubs_0_descriptor);
