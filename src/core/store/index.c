@@ -223,6 +223,7 @@ static void descend(const struct index *index, struct span key,
         unsigned up_to = count_up_to(n, key);
         path[level] = (struct step){ n, up_to };
         if (n->is_leaf) {
+            ASSERT(level == index->height - 1);
             return;
         }
         path[level].idx = up_to == 0 ? 0 : up_to - 1;
