@@ -143,6 +143,14 @@ def test_a_wrong_entry_is_skipped(owner: Owner) -> None:
 def test_two_rotations_at_once_and_a_reorganization(owner: Owner) -> None:
     idle = owner.await_state("idle", 0)
     number = idle["generation"]
+
+    def is_current(server: str) -> bool:
+        """The cluster's state is that of the best-informed node; another may not have read the chain."""
+        state = owner.rotate("--status", "--server", server)
+        return (state["state"], state["generation"]) == ("idle", number)
+
+    eventually("each node has read the last entry",
+               lambda: all(is_current(node["server"]) for node in idle["nodes"]), every_s=0.4)
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for started in [pool.submit(owner.rotate, *owner.signs, "--server", node["server"])
                         for node in idle["nodes"]]:
