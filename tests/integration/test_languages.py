@@ -146,7 +146,8 @@ def test_a_held_lock_is_refused_to_others(callers: Any, name: str) -> None:
 
 
 def test_an_expired_lock_goes_to_the_next_holder(callers: Any, kms: harness.Conn) -> None:
-    tokens = {name: callers[name]("Acquire", key="brief/" + name, ttlMs=1001, skewMs=1)["token"]
+    # A node reads its clock when its loop wakes up, which can be before the SDK starts the lease.
+    tokens = {name: callers[name]("Acquire", key="brief/" + name, ttlMs=2000, skewMs=1000)["token"]
               for name in SDKS}
     for name, step in zip(SDKS, ["Renew", "Release"] * 2):
         key = b"brief/" + name.encode()
@@ -347,24 +348,38 @@ def test_named_keys_after_failures(sdk: Driver, scripted: Driver) -> None:
 
 def test_stock_clients_renew_under_load_and_outlive_a_node(shop: Workshop, make_node: Any,
                                                            tmp_path: Path) -> None:
-    def goes_on(driver: Driver) -> None:
+    def await_calls(driver: Driver) -> None:
         goal = driver.call("Count")["calls"] + 20
         eventually("more calls", lambda: driver.call("Count")["calls"] >= goal)
+
+    def goes_on(driver: Driver) -> None:
+        await_calls(driver)
         assert driver.call("Count")["failures"] == []
+
+    def start(name: str) -> Driver:
+        driver = stack.enter_context(shop.start(name, address, ROOT / "proto"))
+        driver.call("Count")  # Waits for the start, which must not use up a certificate's lifetime.
+        return driver
+
+    def start_and_renew(name: str) -> Driver | None:
+        """Returns None if the machine stalled, so that the first certificate expired before its
+        renewal. Calls must fail then."""
+        driver = start(name)
+        expiry = certify(driver, node, tmp_path, "10s")
+        driver.call("Load")
+        await_calls(driver)
+        certify(driver, node, tmp_path)
+        return driver if time.time() < expiry else None
 
     node = make_node()
     address = "%s:%d" % node.rpc
     with contextlib.ExitStack() as stack:
-        *drivers, unrenewed = [stack.enter_context(shop.start(name, address, ROOT / "proto"))
-                               for name in [*STOCK, "grpc-go"]]
-        for driver in drivers:
-            driver.call("Count")  # It has started: none of the certificate's time goes into that.
-            certify(driver, node, tmp_path, "10s")
-            driver.call("Load")
-            for _ in range(3):
-                goes_on(driver)
-                certify(driver, node, tmp_path)
-        # This identity ends last: when the node refuses it, the first ones of the others are over.
+        drivers = [eventually("a renewal", functools.partial(start_and_renew, name)) for name in STOCK]
+        for driver in drivers * 2:
+            goes_on(driver)
+            certify(driver, node, tmp_path)
+        # This certificate expires last. When the node refuses it, the others' first ones have expired.
+        unrenewed = start("grpc-go")
         end = certify(unrenewed, node, tmp_path, "10s")
         eventually("the end of an identity", every_s=0.2, condition=lambda: (
             time.time() > end and unrenewed.call("WhoAmI").get("code") == harness.UNAUTHENTICATED))
