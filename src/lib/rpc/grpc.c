@@ -268,6 +268,7 @@ static void take_message(struct grpc *g, struct stream *stream, struct span mess
 static RC read_message(struct grpc *g, struct stream *stream, struct span *out,
                        struct status *why) {
     struct reader in = { net_buffer_span(&stream->h2.in).ptr, stream->h2.in.len };
+    ASSERT(in.ptr != NULL || in.len == 0);
     uint8_t is_compressed = 0;
     uint32_t len = 0;
     ENSURE(read_u8(&in, &is_compressed).err == E_OK && read_u32(&in, &len).err == E_OK, AGAIN);

@@ -157,6 +157,7 @@ void cluster_pull(struct cluster *c, const struct replica_todo *todo) {
         cluster_pull_failed(c, todo->ticket, false, why);
         return;
     }
+    ASSERT(peer != NULL); /* An unknown peer is unreachable. */
     if (todo->ended != 0 && todo->ended == peer->pull_ticket) {
         rpc_channel_cancel(peer->channel, peer->pull_call);
     }
