@@ -242,13 +242,8 @@ static size_t pick(struct client_call *call) {
     if (idx == NOVAKMS_SERVER_COUNT_MAX) {
         idx = client_servers_pick(client, call->server_idx + 1, call->tried_mask);
     }
-    /* Allow two rounds: the rotation skips members that have a slot, so one round can miss a
-     * member. */
-    if (idx == NOVAKMS_SERVER_COUNT_MAX && client->finds_servers &&
-        call->tried_count < 2 * client->members.latest->count) {
-        uint32_t renewed_mask = client_servers_renew(client, call->server_idx, call->slow_mask);
-        call->tried_mask &= ~renewed_mask;
-        call->slow_mask &= ~renewed_mask;
+    if (idx == NOVAKMS_SERVER_COUNT_MAX) {
+        client_servers_renew(call);
         idx = client_servers_pick(client, call->server_idx + 1, call->tried_mask);
     }
     if (idx == NOVAKMS_SERVER_COUNT_MAX) {
@@ -399,7 +394,6 @@ static RC attempt(struct client_call *call, struct status *why) {
                            !rpc_channel_is_connected(channel);
     wait_ms = call->has_head_start ? wait_ms : try_ms;
     call->has_share = wait_ms < left_ms;
-    call->tried_count += (call->tried_mask >> call->server_idx & 1u) == 0 ? 1 : 0;
     call->tried_mask |= 1u << call->server_idx;
     call->attempt_count++;
     show_stamps(call);
@@ -429,6 +423,7 @@ static RC try_first(struct client_call *call, struct status *why) {
     call->tried_mask = 0;
     call->slow_mask = 0;
     call->again_mask = 0;
+    call->rotated_count = 0;
     call->server_idx = idx;
     return attempt(call, why);
 }

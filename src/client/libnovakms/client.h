@@ -225,7 +225,7 @@ struct client_call {
     bool maybe_executed; /* An earlier attempt of such a write had an unknown outcome. */
     bool has_waited;     /* Already waited for a new list after rejecting a server. */
     uint32_t attempt_count;
-    uint32_t tried_count; /* Distinct servers tried; a slow one gets two attempts. */
+    size_t rotated_count; /* Members that the rotation has passed since the first attempt. */
     uint32_t tried_mask;  /* Servers tried since the list was read. */
     uint32_t slow_mask;   /* Those still connecting when the next was tried. */
     uint32_t again_mask;  /* Those whose last failure allows another attempt. */
@@ -279,7 +279,7 @@ struct novakms {
     struct net_io *io;
     struct client_server servers[NOVAKMS_SERVER_COUNT_MAX];
     bool finds_servers;         /* Discovered in the registry, not named by the program. */
-    size_t turn;                /* Rotation offset when members outnumber the slots. */
+    size_t rotation_idx;        /* The next member to get a slot, counted from the newest. */
     size_t unusable_count;      /* Members without a usable URL. */
     struct status unusable_why; /* Why one of the other members cannot be called. */
     size_t preferred_idx;       /* The server that answered last. */
@@ -338,11 +338,12 @@ RC client_servers_name(struct novakms *client, const char *text, struct status *
 /* Applies the member list: new members get a channel, and former members get no more calls. */
 void client_servers_update(struct novakms *client);
 void client_servers_close(struct novakms *client);
-/* The registry may list more members than there are slots, and most may be dead nodes. This
- * reassigns the slots of unreachable servers, except used_idx, to the next members. Servers in
- * slow_mask may still connect, so they are replaced only if there are no others. Returns the mask
- * of reassigned slots, which is 0 if no member is waiting. */
-uint32_t client_servers_renew(struct novakms *client, size_t used_idx, uint32_t slow_mask);
+/* For a call that has tried every server. The registry may list more members than there are slots, and
+ * most may be dead nodes. This gives the slots of unreachable servers, except the call's current one,
+ * to the next members, and marks them as untried in the calls in progress. Servers that are still
+ * connecting are replaced only if there are no others. Does nothing once every member has had its
+ * turn during the call. */
+void client_servers_renew(struct client_call *call);
 /* Returns the first server from from_idx on, wrapping around, that is not in skip_mask;
  * NOVAKMS_SERVER_COUNT_MAX if there is none. */
 size_t client_servers_pick(const struct novakms *client, size_t from_idx, uint32_t skip_mask);

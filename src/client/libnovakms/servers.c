@@ -90,60 +90,43 @@ RC client_servers_name(struct novakms *client, const char *text, struct status *
 
 /* ---- From the registry ---- */
 
-/* Members that have no channel yet. */
-struct newcomers {
+/* Members can outnumber the slots, so they take turns. The rotation goes through the whole list in a
+ * fixed order, which begins with the most recently registered: they are the most likely to be alive. */
+struct rotation {
     size_t count;
-    struct newcomer {
-        uint16_t idx; /* In the list. */
+    struct turn {
+        uint16_t idx;      /* In the member list. */
+        uint16_t distance; /* How far the rotation advances when it takes this member. */
         uint64_t registered_unix_s;
     } at[REGISTRY_MEMBER_COUNT_MAX];
 };
 
-/* A Fisher-Yates shuffle. The bias of 16-bit random numbers does not matter for spreading load. */
-static void shuffle(struct newcomer *newcomers, size_t count) {
-    uint16_t chances[REGISTRY_MEMBER_COUNT_MAX] = { 0 };
-    /* Without randomness, keep the order. */
-    bool ok = random_bytes((uint8_t *)chances, sizeof(chances)).err == E_OK;
-    for (size_t i = count; ok && i > 1; i--) {
-        size_t other = chances[i - 1] % i;
-        struct newcomer newcomer = newcomers[i - 1];
-        newcomers[i - 1] = newcomers[other];
-        newcomers[other] = newcomer;
-    }
-}
-
 static int compare_ages(const void *a, const void *b) {
-    uint64_t x_s = ((const struct newcomer *)a)->registered_unix_s;
-    uint64_t y_s = ((const struct newcomer *)b)->registered_unix_s;
-    return (x_s < y_s) - (x_s > y_s);
-}
-
-/* If members outnumber the slots, the most recently registered go first, because they are the most
- * likely to be alive. */
-static void choose(struct novakms *client, struct newcomers *newcomers) {
-    size_t count = newcomers->count;
-    if (count > NOVAKMS_SERVER_COUNT_MAX) {
-        struct newcomers sorted = *newcomers;
-        qsort(sorted.at, count, sizeof(sorted.at[0]), compare_ages);
-        for (size_t i = 0; i < count; i++) {
-            newcomers->at[i] = sorted.at[(client->turn + i) % count];
-        }
-        count = NOVAKMS_SERVER_COUNT_MAX;
+    const struct turn *x = a;
+    const struct turn *y = b;
+    if (x->registered_unix_s != y->registered_unix_s) {
+        return x->registered_unix_s < y->registered_unix_s ? 1 : -1;
     }
-    shuffle(newcomers->at, count);
+    return x->idx - y->idx;
 }
 
-/* Marks the servers that the list has; collects the others. */
-static void compare(struct novakms *client, struct newcomers *newcomers) {
+/* Marks the servers that the list has, and collects the other members in the order of their turns. */
+static void find_waiting(struct novakms *client, struct rotation *waiting) {
     const struct registry_members *members = client->members.latest;
+    struct rotation all = { .count = members->count };
+    for (size_t i = 0; i < all.count; i++) {
+        all.at[i] = (struct turn){ (uint16_t)i, 0, members->at[i].registered_unix_s };
+    }
+    qsort(all.at, all.count, sizeof(all.at[0]), compare_ages);
     for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
         client->servers[i].is_listed = false;
     }
     client->unusable_count = 0;
     client->unusable_why.code = STATUS_OK;
-    for (size_t i = 0; i < members->count; i++) {
+    for (size_t i = 0; i < all.count; i++) {
+        struct turn turn = all.at[(client->rotation_idx + i) % all.count];
         char target[URL_TARGET_BYTES];
-        if (url_target(members->at[i].url, target).err != E_OK) {
+        if (url_target(members->at[turn.idx].url, target).err != E_OK) {
             client->unusable_count++;
             continue;
         }
@@ -151,44 +134,79 @@ static void compare(struct novakms *client, struct newcomers *newcomers) {
         if (server != NULL) {
             server->is_listed = true;
         } else {
-            newcomers->at[newcomers->count++] =
-                (struct newcomer){ (uint16_t)i, members->at[i].registered_unix_s };
+            turn.distance = (uint16_t)(i + 1);
+            waiting->at[waiting->count++] = turn;
         }
     }
 }
 
-/* Assigns free slots to newcomers and returns the mask of those slots. */
-static uint32_t add_newcomers(struct novakms *client, const struct newcomers *newcomers) {
-    uint32_t mask = 0;
-    size_t place = 0;
-    for (size_t i = 0; i < newcomers->count; i++) {
-        while (place < NOVAKMS_SERVER_COUNT_MAX && client->servers[place].channel != NULL) {
-            place++;
-        }
-        if (place == NOVAKMS_SERVER_COUNT_MAX) {
-            break;
-        }
-        char target[URL_TARGET_BYTES];
-        const struct auth_instance *member = &client->members.latest->at[newcomers->at[i].idx];
-        /* Members with the same address share a slot. */
-        if (url_target(member->url, target).err == E_OK && find(client, target) == NULL) {
-            struct status why = { 0 };
-            if (start(client, &client->servers[place], target, &why).err != E_OK) {
-                client->unusable_why = why;
-            } else {
-                mask |= 1u << place;
-            }
+/* A Fisher-Yates shuffle. The bias of 16-bit random numbers does not matter for spreading load. */
+static void shuffle(struct turn *turns, size_t count) {
+    uint16_t chances[NOVAKMS_SERVER_COUNT_MAX] = { 0 };
+    ASSERT(count <= NOVAKMS_SERVER_COUNT_MAX);
+    /* Without randomness, keep the order. */
+    bool ok = random_bytes((uint8_t *)chances, sizeof(chances)).err == E_OK;
+    for (size_t i = count; ok && i > 1; i--) {
+        size_t other = chances[i - 1] % i;
+        struct turn turn = turns[i - 1];
+        turns[i - 1] = turns[other];
+        turns[other] = turn;
+    }
+}
+
+/* Tells the calls in progress that the slots in mask have new servers. A call that has seen a whole
+ * rotation does not try them, or the searches of later calls could keep it from ending. */
+static void tell_calls(struct novakms *client, uint32_t mask, size_t distance) {
+    for (struct client_call *call = client->calls; call != NULL; call = call->next) {
+        call->slow_mask &= ~mask;
+        call->again_mask &= ~mask;
+        if (call->rotated_count < client->members.latest->count) {
+            call->rotated_count += distance;
+            call->tried_mask &= ~mask;
         }
     }
-    return mask;
+}
+
+/* Gives the free slots to the next waiting members, and advances the rotation past them. */
+static void fill_slots(struct novakms *client, struct rotation *waiting) {
+    const struct registry_members *members = client->members.latest;
+    size_t slots[NOVAKMS_SERVER_COUNT_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX && count < waiting->count; i++) {
+        if (client->servers[i].channel == NULL) {
+            slots[count++] = i;
+        }
+    }
+    if (count == 0) {
+        return;
+    }
+    const size_t distance = waiting->at[count - 1].distance;
+    client->rotation_idx = (client->rotation_idx + distance) % members->count;
+    shuffle(waiting->at, count);
+    uint32_t mask = 0;
+    for (size_t i = 0; i < count; i++) {
+        char target[URL_TARGET_BYTES];
+        struct status why = { 0 };
+        /* Members with the same address share a slot. */
+        if (url_target(members->at[waiting->at[i].idx].url, target).err != E_OK ||
+            find(client, target) != NULL) {
+            continue;
+        }
+        if (start(client, &client->servers[slots[i]], target, &why).err == E_OK) {
+            mask |= 1u << slots[i];
+        } else {
+            client->unusable_why = why;
+        }
+    }
+    tell_calls(client, mask, distance);
 }
 
 void client_servers_update(struct novakms *client) {
-    struct newcomers newcomers = { 0 };
+    struct rotation waiting = { 0 };
     if (!client->finds_servers || !client->members.has_list) {
         return;
     }
-    compare(client, &newcomers);
+    find_waiting(client, &waiting);
     for (size_t i = 0; i < NOVAKMS_SERVER_COUNT_MAX; i++) {
         struct client_server *server = &client->servers[i];
         /* A server with calls in progress is removed by a later update. */
@@ -197,8 +215,7 @@ void client_servers_update(struct novakms *client) {
             stop(client, server);
         }
     }
-    choose(client, &newcomers);
-    (void)add_newcomers(client, &newcomers);
+    fill_slots(client, &waiting);
 }
 
 /* Frees up to wanted_count slots of unreachable servers outside keep_mask. Returns how many. */
@@ -215,21 +232,23 @@ static size_t stop_unreached(struct novakms *client, uint32_t keep_mask, size_t 
     return count;
 }
 
-uint32_t client_servers_renew(struct novakms *client, size_t used_idx, uint32_t slow_mask) {
-    struct newcomers newcomers = { 0 };
-    const uint32_t used_mask = 1u << used_idx;
-    if (!client->finds_servers || !client->members.has_list) {
-        return 0;
+void client_servers_renew(struct client_call *call) {
+    struct novakms *client = call->client;
+    if (!client->finds_servers || !client->members.has_list ||
+        call->rotated_count >= client->members.latest->count) {
+        return;
     }
-    compare(client, &newcomers);
-    size_t count = stop_unreached(client, used_mask | slow_mask, newcomers.count);
-    count = count > 0 ? count : stop_unreached(client, used_mask, newcomers.count);
-    if (count == 0) {
-        return 0;
+    const uint32_t used_mask = 1u << call->server_idx;
+    uint32_t slow_mask = 0;
+    for (const struct client_call *other = client->calls; other != NULL; other = other->next) {
+        slow_mask |= other->slow_mask;
     }
-    choose(client, &newcomers);
-    client->turn += count;
-    return add_newcomers(client, &newcomers);
+    struct rotation waiting = { 0 };
+    find_waiting(client, &waiting);
+    if (stop_unreached(client, used_mask | slow_mask, waiting.count) == 0) {
+        (void)stop_unreached(client, used_mask, waiting.count);
+    }
+    fill_slots(client, &waiting);
 }
 
 /* ---- Choosing ---- */

@@ -223,25 +223,61 @@ static void test_more_nodes_than_places(void **state) {
     (void)close(fd);
 }
 
-/* Each start of a node is an instance that nobody stops: the living one is found among them, by the
- * first call, and later ones go to it at once. */
-static void test_one_living_node_among_past_ones(void **state) {
-    (void)state;
+/* Each start of a node registers an instance that nobody stops. Opens a client on `count` instances:
+ * server 0 is the one with living_id, and the others refuse connections at dead_port. A higher
+ * id is a later registration. */
+static struct world *open_among_dead(uint64_t count, uint64_t living_id, uint16_t dead_port) {
     struct world *w = make_chain_world();
     char url[64];
-    int fd = -1;
-    uint16_t port = hold_port(&fd);
-    url_of(&w->servers[0], url);
-    (void)add_node(1, FIRST_SEED, url); /* Registered before all others. */
-    for (uint64_t i = 0; i < 100; i++) {
-        (void)snprintf(url, sizeof(url), "https://127.0.0.%u:%u", 1 + (unsigned)i, port);
-        (void)add_node(i + 2, (uint8_t)(FIRST_SEED + 10 + i), url);
+    for (uint64_t id = 1; id <= count; id++) {
+        if (id == living_id) {
+            url_of(&w->servers[0], url);
+            (void)add_node(id, FIRST_SEED, url);
+        } else {
+            fake_lock(live.fake);
+            struct auth_instance *dead = &fake_add(live.fake, id, FAKE_KMS_APP)->facts;
+            (void)snprintf(dead->url, sizeof(dead->url), "https://127.0.0.%u:%u", (unsigned)id,
+                           dead_port);
+            fake_unlock(live.fake);
+        }
     }
     open_with(w, chain_cfg());
-    get_works(w);
-    get_works(w);
-    assert_int_equal(w->servers[0].request_count, 2);
-    assert_int_equal(w->servers[0].accept_count, 1);
+    return w;
+}
+
+/* The first call finds it, whenever it registered, and later calls go to it at once. */
+static void test_one_living_node_among_past_ones(void **state) {
+    (void)state;
+    int fd = -1;
+    uint16_t port = hold_port(&fd);
+    for (uint64_t living_id = 1; living_id <= 101; living_id += 5) {
+        struct world *w = open_among_dead(101, living_id, port);
+        get_works(w);
+        get_works(w);
+        assert_int_equal(w->servers[0].request_count, 2);
+        assert_int_equal(w->servers[0].accept_count, 1);
+        close_chain_world(w);
+    }
+    (void)close(fd);
+}
+
+static void count_success(void *data, struct novakms_result *result) {
+    assert_result(result, NOVAKMS_OK);
+    novakms_free(&result);
+    ((struct world *)data)->result_count++;
+}
+
+static void test_concurrent_calls_all_find_the_living_node(void **state) {
+    (void)state;
+    enum { CALL_COUNT = 20 };
+    int fd = -1;
+    uint16_t port = hold_port(&fd);
+    struct world *w = open_among_dead(101, 1, port);
+    struct novakms_get_args args = { .key = novakms_text("key") };
+    for (size_t i = 0; i < CALL_COUNT; i++) {
+        assert_true(novakms_get_start(w->client, &args, w, count_success) > 0);
+    }
+    RUN_UNTIL(w, w->result_count == CALL_COUNT);
     close_chain_world(w);
     (void)close(fd);
 }
@@ -613,6 +649,7 @@ int main(void) {
         cmocka_unit_test(test_bad_proxy),
         cmocka_unit_test(test_more_nodes_than_places),
         cmocka_unit_test(test_one_living_node_among_past_ones),
+        cmocka_unit_test(test_concurrent_calls_all_find_the_living_node),
         cmocka_unit_test(test_no_node),
         cmocka_unit_test(test_impostor_gets_nothing),
         cmocka_unit_test(test_named_server),
@@ -628,7 +665,7 @@ int main(void) {
         cmocka_unit_test(test_close_while_the_chain_hangs),
         cmocka_unit_test(test_registry_file_that_is_gone_for_a_while),
     };
-    size_t count = 21;
+    size_t count = 22;
     TEST_ADD_ROWS(tests, count, test_cfg, cfg_rows);
     return _cmocka_run_group_tests("client_chain", tests, count, NULL, NULL);
 }
