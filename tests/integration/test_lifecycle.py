@@ -89,7 +89,7 @@ def test_keys_and_values_survive(tmp_path):
 
 @pytest.mark.parametrize("fault, reason", [
     (lambda data: data[:-1], "is incomplete"),
-    (lambda data: data[:200] + b"?" + data[201:], "authentication failed"),
+    (lambda data: data[:200] + bytes([data[200] ^ 1]) + data[201:], "authentication failed"),
     (lambda data: b"", "is not a backup of Nova KMS"),
     (None, "with another master secret")], ids=["cut", "changed", "empty", "secret"])
 def test_a_data_file_that_cannot_be_read_is_kept(tmp_path, fault, reason):
