@@ -38,7 +38,7 @@ def run(*arguments, prefix=(), **env):
 
 def test_it_says_what_it_is():
     code, out, err = run("--version")
-    assert (code, out.splitlines()[0], err) == (0, "nova-kms 0.2.0 (production)", "")
+    assert (code, out.splitlines()[0], err) == (0, "nova-kms 0.3.0 (production)", "")
 
 
 @pytest.mark.parametrize("flag", [["--dev"], ["--dir", "/tmp"], ["--dev", "--dir", "/tmp"]])
