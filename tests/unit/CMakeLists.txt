@@ -5,7 +5,7 @@ function(nova_test path)
   cmake_path(GET path PARENT_PATH folder)
   cmake_path(GET path FILENAME name)
   cmake_parse_arguments(TEST "" "" "MODULES;LIBRARIES" ${ARGN})
-  if(NOVA_SANITIZE STREQUAL "thread" AND TEST_MODULES MATCHES "^(wire|store|voters|replica|consensus|bootstrap|rotation|approval|auth)$")
+  if(NOVA_SANITIZE STREQUAL "thread" AND TEST_MODULES MATCHES "^(wire|adoption|store|voters|replica|consensus|bootstrap|rotation|approval|auth)$")
     return() # A pure module has no threads.
   endif()
   if(NOT NOVA_KMS_LEGACY AND folder MATCHES "^node/legacy/")

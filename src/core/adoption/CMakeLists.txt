@@ -1,0 +1,3 @@
+nova_module(adoption
+  SOURCES adoption.c
+  MODULES crypto base)
