@@ -20,6 +20,8 @@
 #define PLUGIN_START "AGE-PLUGIN-"
 #define RECIPIENT_START "age1"
 #define DAMAGED "%s is damaged, or is not an encrypted share. Try another copy."
+#define POST_QUANTUM "a post-quantum age key, which is not supported"
+#define USE_X25519 "Custodians need an X25519 key, as age-keygen makes it without -pq."
 #define NONCE_START "NovaKMS:Nonce:1:" /* As recovery.proto has it. */
 
 /* ---- Files ---- */
@@ -123,6 +125,7 @@ static void read_comment(struct ctl_key *key, struct span line) {
     }
 }
 
+/* Skips post-quantum identities: the file may also contain the X25519 identity that is needed. */
 static bool read_identities(struct ctl_key *key, struct span text) {
     const char *why = "";
     if (text_read_document(text, &text, &why).err != E_OK) {
@@ -131,7 +134,7 @@ static bool read_identities(struct ctl_key *key, struct span text) {
     }
     struct span line = SPAN_EMPTY;
     while (text_next_line(&text, &line)) {
-        if (starts_with(line, IDENTITY_START)) {
+        if (starts_with(line, IDENTITY_START) && !starts_with(line, TEXT_AGE_PQ_KEY_START)) {
             if (!add_identity(key, line)) {
                 return false;
             }
@@ -146,6 +149,10 @@ static bool read_recipient(struct ctl_key *key, const char *text) {
     struct age_recipient recipient;
     if (text == NULL) {
         return true;
+    }
+    if (age_has_post_quantum_key(span_str(text))) {
+        ctl_complain("--recipient is " POST_QUANTUM ". " USE_X25519);
+        return false;
     }
     if (age_recipient_read(text_setting(text), &recipient).err != E_OK) {
         ctl_complain(
@@ -165,6 +172,10 @@ static bool check_kind(const struct ctl_key *key, struct span text) {
                         text_find(text, "BEGIN AGE ENCRYPTED FILE").len > 0;
     if (key->identity_count > 0 || is_encrypted || (is_plugin && key->recipient_count > 0)) {
         return true;
+    }
+    if (age_has_post_quantum_key(text)) {
+        ctl_complain("%s contains " POST_QUANTUM ". " USE_X25519, key->path);
+        return false;
     }
     if (is_plugin) {
         if (text_find(text, RECIPIENT_START).len == 0) {
@@ -231,19 +242,21 @@ bool ctl_key_is(const struct ctl_key *key, const char *recipient) {
 
 /* ---- Decrypting ---- */
 
-/* Returns false if the file is damaged, whichever key it is for. */
-static bool open_here(const struct ctl_key *key, struct span file, const struct secret *buffer,
-                      struct span *plain) {
+/* Returns the errors of age_open that do not depend on the key. *plain stays empty if the file is
+ * for another key. */
+static RC open_here(const struct ctl_key *key, struct span file, const struct secret *buffer,
+                    struct span *plain) {
+    ENSURE(file.len <= FILE_BYTES_MAX, TOO_BIG);
     for (size_t i = 0; i < key->identity_count; i++) {
         const uint8_t *identity = key->identities.ptr + i * AGE_KEY_BYTES;
         size_t len = 0;
         struct rc rc = age_open(identity, file, buffer->ptr, &len);
         if (rc.err != E_BAD_AUTH) {
             *plain = (struct span){ buffer->ptr, len };
-            return rc.err == E_OK;
+            return rc;
         }
     }
-    return true;
+    return OK;
 }
 
 /* Starts age, which prompts on the terminal for any PIN or passphrase. Sets *pid and returns 0, or
@@ -304,8 +317,13 @@ static int open_by_age(const struct ctl_key *key, struct span file, const struct
 static bool open_any(const struct ctl_key *key, struct span file, const char *what,
                      const struct secret *buffer, struct span *plain) {
     int error = 0;
-    if (file.len > FILE_BYTES_MAX ||
-        (key->identity_count > 0 && !open_here(key, file, buffer, plain))) {
+    struct rc rc = open_here(key, file, buffer, plain);
+    if (rc.err == E_INVALID) {
+        ctl_complain(
+            "%s is encrypted to " POST_QUANTUM ". Use the share as recovery fetch wrote it.", what);
+        return false;
+    }
+    if (rc.err != E_OK) {
         ctl_complain(DAMAGED, what);
         return false;
     }

@@ -179,7 +179,7 @@ RC file_replace(const char *path, struct span content) {
 const char *file_shown(const char *path, char out[static FILE_SHOWN_BYTES]) {
     static const char more[] = "...";
     size_t len = strlen(path);
-    if (text_find(span_str(path), TEXT_AGE_KEY_START).len > 0) {
+    if (text_has_age_key(span_str(path))) {
         return "(a private key, given in place of a path)";
     }
     if (len < FILE_SHOWN_BYTES) {

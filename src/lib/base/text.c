@@ -165,6 +165,11 @@ RC text_write_list(const char *list, struct writer *out) {
     return OK;
 }
 
+bool text_has_age_key(struct span text) {
+    return text_find(text, TEXT_AGE_KEY_START).len > 0 ||
+           text_find(text, TEXT_AGE_PQ_KEY_START).len > 0;
+}
+
 bool text_has_0x(struct span text) {
     return span_has_prefix(text, SPAN_LIT("0x")) || span_has_prefix(text, SPAN_LIT("0X"));
 }

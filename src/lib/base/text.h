@@ -54,8 +54,11 @@ bool text_next_line(struct span *document, struct span *line);
 /* Returns the rest of text from the first occurrence of word, in any letter case; empty if there is
  * none. */
 struct span text_find(struct span text, const char *word);
-/* The start of a private key of age, which no message may repeat. */
+/* The start of a private key of age, X25519 or post-quantum, which no message may repeat. */
 #define TEXT_AGE_KEY_START "AGE-SECRET-KEY-1"
+#define TEXT_AGE_PQ_KEY_START "AGE-SECRET-KEY-PQ-1"
+/* Returns true if text contains either of them. */
+bool text_has_age_key(struct span text);
 /* Returns true if text starts with 0x or 0X. */
 bool text_has_0x(struct span text);
 /* Reads an Ethereum address: 0x and 40 hex digits, in any letter case. MALFORMED. */

@@ -25,6 +25,7 @@
 #define RECIPIENT_START "-> "
 #define HEADER_END "---"
 #define KIND "X25519"
+#define POST_QUANTUM_KIND "mlkem768x25519"
 
 #define FILE_KEY_BYTES 16
 #define TAG_BYTES CHACHA_POLY1305_DIGEST_SIZE
@@ -56,6 +57,10 @@ void age_recipient_write(const struct age_recipient *recipient,
 
 RC age_identity_read(struct span text, uint8_t identity[static AGE_KEY_BYTES]) {
     return bech32_read(text_trim(text), "age-secret-key-", identity);
+}
+
+bool age_has_post_quantum_key(struct span text) {
+    return text_find(text, "age1pq1").len > 0 || text_find(text, TEXT_AGE_PQ_KEY_START).len > 0;
 }
 
 RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct age_recipient *out) {
@@ -307,15 +312,23 @@ static RC read_header(struct reader *r, struct header *out) {
 
 /* ---- Decrypting a file ---- */
 
+static uint32_t count_stanzas(const struct header *header, struct span kind) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < header->recipient_count; i++) {
+        count += span_equal(header->recipients[i].kind, kind) ? 1u : 0u;
+    }
+    return count;
+}
+
 /* The age specification requires an scrypt stanza to be the only one. A reader assumes that such a
  * file comes from somebody who knows the passphrase, and any other recipient could forge it. */
 static bool has_misused_scrypt(const struct header *header) {
-    bool has_passphrase = false;
-    for (uint32_t i = 0; i < header->recipient_count; i++) {
-        has_passphrase =
-            has_passphrase || span_equal(header->recipients[i].kind, SPAN_LIT("scrypt"));
-    }
-    return has_passphrase && header->recipient_count > 1;
+    return count_stanzas(header, SPAN_LIT("scrypt")) > 0 && header->recipient_count > 1;
+}
+
+static bool is_post_quantum(const struct header *header) {
+    return count_stanzas(header, SPAN_LIT(POST_QUANTUM_KIND)) > 0 &&
+           count_stanzas(header, SPAN_LIT(KIND)) == 0;
 }
 
 /* Unwraps the file key. BAD_AUTH if the stanza is for another recipient. */
@@ -340,6 +353,7 @@ static RC open_stanza(const uint8_t *identity, const struct stanza *stanza, stru
 
 static RC open_header(const uint8_t *identity, const struct header *header, struct keys *keys) {
     ENSURE(!has_misused_scrypt(header), MALFORMED);
+    ENSURE(!is_post_quantum(header), INVALID);
     struct rc rc = ERR(BAD_AUTH);
     for (uint32_t i = 0; i < header->recipient_count && rc.err == E_BAD_AUTH; i++) {
         rc = open_stanza(identity, &header->recipients[i], keys);

@@ -26,6 +26,9 @@ void age_recipient_write(const struct age_recipient *recipient,
                          char out[static AGE_RECIPIENT_TEXT_BYTES]);
 /* Parses "AGE-SECRET-KEY-1..." in the same way. identity is a secret. MALFORMED. */
 RC age_identity_read(struct span text, uint8_t identity[static AGE_KEY_BYTES]);
+/* Returns true if text contains a post-quantum recipient or identity, as "age-keygen -pq" makes
+ * them. This module supports neither. */
+bool age_has_post_quantum_key(struct span text);
 /* Computes the recipient (public key) of an identity. CRYPTO. */
 RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct age_recipient *out);
 
@@ -35,6 +38,7 @@ RC age_identity_recipient(const uint8_t identity[static AGE_KEY_BYTES], struct a
 RC age_seal(const struct age_recipient *recipient, struct span plain, uint8_t *out, size_t *len);
 /* Decrypts a binary or armored file with at most 16 recipients. out must hold
  * file.len bytes and must not be file.ptr; it is wiped on error. BAD_AUTH if no recipient stanza
- * matches the identity; MALFORMED if the file is damaged; TOO_BIG; CRYPTO. */
+ * matches the identity; INVALID if the file is only for post-quantum recipients; MALFORMED if it is
+ * damaged; TOO_BIG; CRYPTO. */
 RC age_open(const uint8_t identity[static AGE_KEY_BYTES], struct span file, uint8_t *out,
             size_t *len);

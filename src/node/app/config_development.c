@@ -2,6 +2,7 @@
 /* The settings that only a development build reads from the environment. A production build
  * links config_production.c instead. */
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "app/config.h"
@@ -70,13 +71,22 @@ bool config_build_allows_rpc(const char *url) {
     return true;
 }
 
-#define CUSTODIANS_BYTES_MAX 8192
+/* Enough for a full list of post-quantum recipients, so that the error is about their kind. */
+#define CUSTODIANS_BYTES_MAX 65536
 
 static RC read_custodians(const char *path, struct custodians *out, struct status *why) {
-    uint8_t bytes[CUSTODIANS_BYTES_MAX];
+    uint8_t *bytes = malloc(CUSTODIANS_BYTES_MAX);
+    if (bytes == NULL) {
+        return FAIL(why, NOMEM, "could not be read: out of memory");
+    }
     struct span text = SPAN_EMPTY;
-    TRY(file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, why));
-    return custodians_read(text, out, why);
+    struct rc rc =
+        file_read_text(path, &(struct writer){ bytes, 0, CUSTODIANS_BYTES_MAX }, &text, why);
+    if (rc.err == E_OK) {
+        rc = custodians_read(text, out, why);
+    }
+    free(bytes);
+    return rc;
 }
 
 RC config_read_custodians(struct node_config *config, struct status *why) {

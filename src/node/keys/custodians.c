@@ -78,6 +78,11 @@ static bool next_recipient(struct span *text, struct span *word) {
 }
 
 static RC refuse_recipient(struct span word, struct status *why) {
+    if (age_has_post_quantum_key(word)) {
+        return FAIL(why, MALFORMED,
+                    "has a post-quantum age key, which is not supported; its owner must make an "
+                    "X25519 key, with age-keygen and without -pq");
+    }
     const struct span start = SPAN_LIT(RECIPIENT_START);
     /* The data of Bech32 has no "1", so a second one ends the name of a plugin. */
     bool is_plugin =
@@ -121,7 +126,7 @@ static RC read_custodian(struct span recipient, struct span name, struct custodi
 }
 
 static RC read_line(struct span line, struct custodians *out, struct status *why) {
-    if (text_find(line, TEXT_AGE_KEY_START).len > 0) {
+    if (text_has_age_key(line)) {
         return FAIL(
             why, MALFORMED,
             "has a private key; its owner must make a new key, and send only the public key");
@@ -141,6 +146,9 @@ static RC read_line(struct span line, struct custodians *out, struct status *why
 static RC check_comment(struct span line, struct custodians *listed, struct status *why) {
     struct span word = SPAN_EMPTY;
     while (next_recipient(&line, &word)) {
+        if (age_has_post_quantum_key(word)) {
+            return refuse_recipient(word, why);
+        }
         struct age_recipient recipient;
         if (age_recipient_read(word, &recipient).err != E_OK ||
             custodians_find(listed, &recipient) == 0) {

@@ -346,6 +346,10 @@ static enum service_outcome fail_age(struct service_call *call, struct rc rc) {
     } else if (rc.err == E_TOO_BIG) {
         status_set(&call->why, STATUS_INVALID_ARGUMENT,
                    "ciphertext: an age file may have at most 1 MiB of plaintext and 16 recipients");
+    } else if (rc.err == E_INVALID) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "ciphertext: is encrypted to a post-quantum age key, which is not supported; "
+                   "encrypt it to this key's recipient");
     } else if (rc.err == E_CRYPTO || rc.err == E_NOMEM) {
         return service_fail_internal(call, rc);
     } else {

@@ -66,6 +66,8 @@ static struct row {
     { "ssh_key", "ssh-ed25519 AAAA alice\n", 0, 0, "line 1 has an SSH key; " ONLY_X25519 },
     { "plugin", "age1yubikey1qre47yj6d3qedtkzph2z0hla2n5j766297cr0qhnp2utg4kh4a5eqdjl8d5\n", 0, 0,
       "line 1 has the recipient of an age plugin; " ONLY_X25519 },
+    { "post_quantum_private_key", "# AGE-SECRET-KEY-PQ-1QQQ\n", 0, 0,
+      "line 1 has a private key; its owner must make a new key, and send only the public key" },
     { "fewer_than_needed", "needed 3\n" ALICE "\n" BOB, 0, 0,
       "the threshold is 3, but only 2 custodians are listed" },
     { "nobody_needed", ALICE "\n" BOB, 0, 0,
