@@ -144,6 +144,14 @@ def test_the_registry_alone_gets_no_secret_no_data_and_no_vote(world: World, att
         intruder.leave()
 
 
+def test_an_unapproved_member_gets_nothing_of_an_application(world: World) -> None:
+    key = world.cluster.ask(1, lambda conn: conn.call("Derive", path=b"p").key)
+    with world.intruder(HOSTILE) as intruder, connect(world.cluster, 1, intruder.wallet.pem()) as conn:
+        assert conn.call("Derive", path=b"p").key != key
+        with fails(NOT_FOUND):
+            conn.call("Get", key=b"kept")
+
+
 def test_a_response_fits_one_decision_on_one_node_once(world: World) -> None:
     code, until = os.urandom(32), int(time.time()) + 600
     response = world.respond(1, 1, world.decision(1, code, until))

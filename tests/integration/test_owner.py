@@ -287,6 +287,40 @@ def test_the_owner_manages_keys(owned: App) -> None:
     assert not is_enabled(owned)
 
 
+def test_an_older_enable_does_not_undo_a_repeated_disable(owned: App) -> None:
+    owned.conn.call("KeyService/CreateKey", name="k", type="KEY_TYPE_ED25519")
+    owned.conn.call("KeyService/DisableKey", name="k", version=1)
+    enable = owned.presign("key", "enable", "k", "--version", 1)
+    owned.conn.call("KeyService/DisableKey", name="k", version=1)
+    assert "was disabled after" in run(*enable, code=CONDITION).stderr
+    assert not is_enabled(owned)
+    owned.ctl("key", "enable", "k", "--version", 1)
+    assert is_enabled(owned)
+
+
+def test_no_owner_has_the_powers_of_another(make_node: Any, tmp_path: pathlib.Path) -> None:
+    node, kms_owner = make_node(), Wallet()
+    with node.edit() as registry:
+        next(app for app in registry["apps"] if int(app["id"]) == KMS_APP)["owner"] = kms_owner.text
+    (tmp_path / "other").mkdir()
+    victim, other = App(node, tmp_path), App(node, tmp_path / "other")
+    app_owners = other.key, key_file(tmp_path / "kms.key", kms_owner)
+    registry_owner = node.dir / "node.key"  # On a development node.
+    where = "--server", node.info["rpc"], "--registry", node.registry_path
+    with victim.conn, other.conn:
+        victim.ctl("key", "create", "k", "--type", "ed25519")
+        for key in *app_owners, registry_owner:
+            for words in ("secret", "set", "A", "v"), ("key", "disable", "k", "--version", "1"):
+                done = run(*victim.where, "--identity", key, *words, code=PERMISSION)
+                assert "is not the app's owner" in done.stderr
+        assert victim.names() == [] and is_enabled(victim)
+    backup = "backup", tmp_path / "backup"
+    run(*where, "--identity", registry_owner, *backup)
+    for key in app_owners:
+        assert "KMSRegistry's owner" in run(*where, "--identity", key, *backup, code=PERMISSION).stderr
+        run(*where, "--identity", key, "derive", "p", code=PERMISSION)
+
+
 def test_a_delegate_has_a_scope_and_loses_it_with_the_owner(owned: App) -> None:
     delegate = Wallet()
     key = key_file(owned.dir / "delegate.key", delegate)

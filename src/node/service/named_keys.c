@@ -380,19 +380,27 @@ static enum service_outcome fail_no_version(struct service_call *call) {
     return SERVICE_FAILED;
 }
 
+/* A request records its time even if it changes no version, so that an older request of the
+ * opposite kind cannot take effect afterwards. */
+static enum service_record_action note_issued(const struct edit *edit, bool changes_versions,
+                                              uint64_t *last_unix_ms) {
+    const bool is_repeated = !changes_versions && edit->issued_unix_ms <= *last_unix_ms;
+    *last_unix_ms = later(*last_unix_ms, edit->issued_unix_ms);
+    return is_repeated ? SERVICE_RECORD_KEEP : SERVICE_RECORD_PUT;
+}
+
 static enum service_record_action disable(const struct edit *edit, struct key_record *record,
                                           struct status *why) {
     if (!key_use_check_exists(record, edit->version, why)) {
         return SERVICE_RECORD_REFUSE;
     }
-    if (edit->version < record->lowest_enabled_version) {
-        return SERVICE_RECORD_KEEP;
+    const bool changes_versions = edit->version >= record->lowest_enabled_version;
+    if (changes_versions) {
+        record->lowest_enabled_version = edit->version + 1;
+        /* It follows the last enable, even if that signer's clock was ahead. */
+        record->disabled_unix_ms = later(record->enabled_unix_ms, record->disabled_unix_ms);
     }
-    record->lowest_enabled_version = edit->version + 1;
-    /* It follows the last enable, even if that signer's clock was ahead. */
-    record->disabled_unix_ms =
-        later(later(edit->issued_unix_ms, record->enabled_unix_ms), record->disabled_unix_ms);
-    return SERVICE_RECORD_PUT;
+    return note_issued(edit, changes_versions, &record->disabled_unix_ms);
 }
 
 enum service_outcome service_disable_key(struct service_worker *worker, struct service_call *call,
@@ -403,15 +411,6 @@ enum service_outcome service_disable_key(struct service_worker *worker, struct s
                                .issued_unix_ms = call->now_unix_ms,
                                .apply = disable };
     return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, &out->key);
-}
-
-/* The owner's requests record their time even if they change no version, so that an older request of the
- * opposite kind cannot take effect afterwards. */
-static enum service_record_action note_issued(const struct edit *edit, bool changes_versions,
-                                              uint64_t *last_unix_ms) {
-    const bool is_repeated = !changes_versions && edit->issued_unix_ms <= *last_unix_ms;
-    *last_unix_ms = later(*last_unix_ms, edit->issued_unix_ms);
-    return is_repeated ? SERVICE_RECORD_KEEP : SERVICE_RECORD_PUT;
 }
 
 static enum service_record_action refuse_outdated(const char *change, struct status *why) {
