@@ -71,11 +71,14 @@ ARG NOVA_KMS_GENERATIONS=
 ARG NOVA_KMS_ODYN_URL=http://127.0.0.1:18000
 # OFF leaves out the HTTP API and the takeover from Python and Rust nodes.
 ARG NOVA_KMS_LEGACY=ON
+# OFF leaves out only the takeover, which a new cluster never needs. Empty follows NOVA_KMS_LEGACY.
+ARG NOVA_KMS_TAKEOVER=
 RUN cmake -S . -B build -G Ninja -DNOVA_STATIC=ON -DNOVA_TESTS=OFF -DNOVA_KMS_PRODUCTION=ON \
     -DNOVA_KMS_CHAIN_ID="${NOVA_KMS_CHAIN_ID}" -DNOVA_KMS_APP_ID="${NOVA_KMS_APP_ID}" \
     -DNOVA_KMS_APP_REGISTRY="${NOVA_KMS_APP_REGISTRY}" -DNOVA_KMS_REGISTRY="${NOVA_KMS_REGISTRY}" \
     -DNOVA_KMS_GENERATIONS="${NOVA_KMS_GENERATIONS}" \
     -DNOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}" -DNOVA_KMS_LEGACY="${NOVA_KMS_LEGACY}" \
+    -DNOVA_KMS_TAKEOVER="${NOVA_KMS_TAKEOVER}" \
     && tools/release/install --image build /image nova-kms
 
 FROM scratch

@@ -4,9 +4,12 @@ foreach(name wallclock mutenames dumpable)
   set_target_properties(${name} PROPERTIES PREFIX "" LINK_LIBRARIES nova_warnings POSITION_INDEPENDENT_CODE ON)
 endforeach()
 
-# The node as -DNOVA_KMS_LEGACY=OFF builds it, for the price of one more link: legacy_none.c defines the
-# hooks first, so the linker takes neither legacy.c nor the legacy modules from their libraries.
+# The node as -DNOVA_KMS_LEGACY=OFF and -DNOVA_KMS_TAKEOVER=OFF build it, for the price of one more link each: the
+# *_none.c files define the hooks first, so the linker takes neither the real hooks nor their modules.
 set(app ${CMAKE_SOURCE_DIR}/src/node/app)
-add_executable(nova-kms-no-legacy ${app}/main.c ${app}/legacy_none.c)
-target_compile_definitions(nova-kms-no-legacy PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
-target_link_libraries(nova-kms-no-legacy PRIVATE app nova_warnings)
+foreach(name nova-kms-no-legacy nova-kms-no-takeover)
+  add_executable(${name} ${app}/main.c ${app}/legacy_takeover_none.c)
+  target_compile_definitions(${name} PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}")
+  target_link_libraries(${name} PRIVATE app nova_warnings)
+endforeach()
+target_sources(nova-kms-no-legacy PRIVATE ${app}/legacy_none.c)

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node that is linked without the HTTP API and the takeover, as -DNOVA_KMS_LEGACY=OFF builds it."""
+"""A node that is linked without the HTTP API and the takeover, as -DNOVA_KMS_LEGACY=OFF builds it,
+and one without the takeover alone (-DNOVA_KMS_TAKEOVER=OFF)."""
 import json
+import pathlib
 import subprocess
 from typing import Any, Iterator
 
@@ -10,6 +12,7 @@ import harness
 from nova_runtime import Http
 
 PROGRAM = "nova-kms-no-legacy"
+NO_TAKEOVER = "nova-kms-no-takeover"
 
 
 def legacy_symbols(program: str) -> set[str]:
@@ -17,8 +20,8 @@ def legacy_symbols(program: str) -> set[str]:
     return {name for name in listed.split() if name.startswith(("http_api_", "takeover_"))}
 
 
-def check_config(**env: str) -> "subprocess.CompletedProcess[str]":
-    return subprocess.run([harness.program(PROGRAM), "--check-config"], capture_output=True, text=True,
+def check_config(program: str = PROGRAM, /, **env: str) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run([harness.program(program), "--check-config"], capture_output=True, text=True,
                           env=harness.plain_environment(env), timeout=harness.DEADLINE_S)
 
 
@@ -74,3 +77,28 @@ def test_its_pages_report_no_takeover(lean: Any) -> None:
 def test_the_paths_of_the_http_api_never_say_not_found(lean: Any, verb: str, path: str) -> None:
     answer = request(lean, verb, path)
     assert (answer.status, json.loads(answer.body)["code"]) == (503, "service_unavailable")
+
+
+def test_the_takeover_alone_can_be_left_out(tmp_path: pathlib.Path) -> None:
+    assert not [name for name in legacy_symbols(NO_TAKEOVER) if name.startswith("takeover_")]
+    done = check_config(NO_TAKEOVER, TAKEOVER_SETTLE_SECONDS="60")
+    assert done.returncode == 2 and "NOVA_KMS_TAKEOVER=OFF" in done.stderr
+    node = harness.Node(tmp_path / "node", start=False).start(NO_TAKEOVER)
+    try:
+        assert request(node, "GET", "/nonce").status == 200
+        assert json.loads(request(node, "GET", "/status").body)["takeover"] is None
+    finally:
+        node.stop()
+
+
+def test_the_takeover_follows_the_legacy_option_in_an_existing_build(tmp_path: pathlib.Path) -> None:
+    (tmp_path / "CMakeLists.txt").write_text(
+        'cmake_minimum_required(VERSION 3.20)\nproject(options NONE)\ninclude("%s")\n'
+        'message("takeover=${NOVA_HAS_TAKEOVER}")\n' % (harness.ROOT / "tools/cmake/legacy.cmake"))
+    for option, expected in [("LEGACY=ON", "takeover=ON"), ("LEGACY=OFF", "takeover=OFF"),
+                             ("TAKEOVER=ON", "not allowed"), ("LEGACY=ON", "takeover=ON"),
+                             ("TAKEOVER=off", "takeover=OFF"), ("TAKEOVER=OF", "not allowed"),
+                             ("TAKEOVER=", "takeover=ON")]:
+        done = subprocess.run(["cmake", "-G", "Ninja", "-B", "build", "-DNOVA_KMS_" + option],
+                              cwd=tmp_path, capture_output=True, text=True, timeout=harness.DEADLINE_S)
+        assert expected in done.stderr, option

@@ -410,9 +410,9 @@ static void check_legacy(const struct node_config *c, bool has_takeover_setting,
         add_error(errors, "NODE_HTTP_API=true: not allowed; this node was built without the HTTP "
                           "API (NOVA_KMS_LEGACY=OFF): unset it\n");
     }
-    if (has_takeover_setting && !legacy_is_built()) {
+    if (has_takeover_setting && !legacy_takeover_is_built()) {
         add_error(errors, "TAKEOVER_SETTLE_SECONDS: not allowed; this node was built without the "
-                          "takeover (NOVA_KMS_LEGACY=OFF): unset it\n");
+                          "takeover (NOVA_KMS_TAKEOVER=OFF or NOVA_KMS_LEGACY=OFF): unset it\n");
     }
 }
 

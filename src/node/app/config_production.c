@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The settings of a production build. Its trust roots are fixed at build time, because the
- * operator of an enclave controls its environment. */
+/* The settings of a production build. Its trust roots are fixed at build time, so that no variable can
+ * change them. The other settings (config.c) come from the environment, and several of them can weaken a
+ * check. The node trusts its environment, which must therefore be part of the measured image, as the
+ * Dockerfile's ENV lines are. docs/reference/security.md lists those settings. */
 #include <stddef.h>
 #include <string.h>
 

@@ -85,7 +85,8 @@ struct node {
     struct http_node http;
     struct http_site site;
 
-    struct legacy *legacy; /* app/legacy.h */
+    struct legacy *legacy;     /* app/legacy.h */
+    struct takeover *takeover; /* NULL on a development node, and in a build without it. */
 
     uv_loop_t loop; /* The controlling thread's. */
     bool loop_is_open;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The hooks through which a node uses the modules under node/legacy: the HTTP API, and the takeover
- * from a cluster of Python and Rust nodes. legacy.c implements them. A build with
- * -DNOVA_KMS_LEGACY=OFF links legacy_none.c instead, and contains neither module.
+ * from a cluster of Python and Rust nodes. legacy.c and legacy_takeover.c implement them. A build with
+ * -DNOVA_KMS_TAKEOVER=OFF links legacy_takeover_none.c instead of the latter. A build with
+ * -DNOVA_KMS_LEGACY=OFF also links legacy_none.c, and contains neither module.
  *
  * The lifecycle functions run on the controlling thread, in the order in which they are declared. The
  * last four accept a node whose start failed at any step. */
@@ -13,8 +14,10 @@
 
 struct node;
 
-/* Returns true if this build contains the legacy modules. Any thread. */
+/* Returns true if this build contains the HTTP API. Any thread. */
 bool legacy_is_built(void);
+/* Likewise for the takeover. */
+bool legacy_takeover_is_built(void);
 
 /* Adds the callbacks through which KMSRegistry's owner accepts a takeover's data loss. cfg->ctx must be
  * the node. */
@@ -46,3 +49,8 @@ void legacy_adopt(struct node *node, struct cluster_secret *secret);
 /* Writes the URL of the Python or Rust node that supplied the master secret, or "" if none did. Any
  * thread. */
 void legacy_secret_source(struct node *node, char url[static AUTH_URL_BYTES_MAX + 1]);
+
+/* The takeover's parts of legacy_init, legacy_serve and legacy_close, which call them. */
+RC legacy_takeover_init(struct node *node);
+void legacy_takeover_hook_pages(struct node *node);
+void legacy_takeover_close(struct node *node);

@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The hooks of app/legacy.h for a build without the HTTP API and the takeover. */
+/* The hooks of app/legacy.h for a build without the HTTP API. */
 #include "app/internal.h"
 #include "app/legacy.h"
 #include "platform/fields.h"
 
 bool legacy_is_built(void) {
     return false;
-}
-
-void legacy_hook_recovery(struct recovery_cfg *cfg) {
-    cfg->takeover_loss = NULL;
-    cfg->accept_loss = NULL;
 }
 
 RC legacy_init(struct node *node) {
@@ -41,19 +36,6 @@ RC legacy_serve(struct node *node) {
     return OK;
 }
 
-RC legacy_start(struct node *node, const struct cluster_questions **peers) {
-    *peers = cluster_peers(node->cluster);
-    return OK;
-}
-
-void legacy_cancel(struct node *node) {
-    (void)node;
-}
-
-void legacy_join(struct node *node) {
-    (void)node;
-}
-
 void legacy_stop_serving(struct node *node) {
     (void)node;
 }
@@ -62,21 +44,6 @@ void legacy_close(struct node *node) {
     (void)node;
 }
 
-void legacy_set_wallet(struct node *node, const struct wallet *wallet) {
-    (void)node;
-    (void)wallet;
-}
-
 void legacy_reconnect(struct node *node) {
     (void)node;
-}
-
-void legacy_adopt(struct node *node, struct cluster_secret *secret) {
-    (void)node;
-    (void)secret;
-}
-
-void legacy_secret_source(struct node *node, char url[static AUTH_URL_BYTES_MAX + 1]) {
-    (void)node;
-    url[0] = '\0';
 }

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Connects the takeover to the node (app/legacy.h). The takeover has its own thread, and exists only on
+ * chain. */
+#include "app/internal.h"
+#include "app/legacy.h"
+#include "takeover/takeover.h"
+
+bool legacy_takeover_is_built(void) {
+    return true;
+}
+
+static struct takeover *takeover_of(const struct node *node) {
+    return node->takeover;
+}
+
+static bool loss_cb(void *ctx, struct recovery_loss *out) {
+    struct takeover *takeover = takeover_of(ctx);
+    return takeover != NULL && takeover_loss(takeover, out->id, out->text, sizeof(out->text));
+}
+
+static bool accept_loss_cb(void *ctx, struct span id) {
+    struct takeover *takeover = takeover_of(ctx);
+    return takeover != NULL && takeover_accept(takeover, id);
+}
+
+void legacy_hook_recovery(struct recovery_cfg *cfg) {
+    cfg->takeover_loss = loss_cb;
+    cfg->accept_loss = accept_loss_cb;
+}
+
+static void changed_cb(void *ctx) {
+    const struct node *node = ctx;
+    cluster_wake(node->cluster);
+}
+
+RC legacy_takeover_init(struct node *node) {
+    if (!node->cfg->is_on_chain) {
+        return OK;
+    }
+    const struct node_config *config = node->cfg->config;
+    const struct takeover_cfg cfg = {
+        .shared = &node->shared,
+        .peers = cluster_peers(node->cluster),
+        .proxy = &config->proxy,
+        .odyn_url = config->odyn_url,
+        .patience_ms = (uint32_t)config->start_wait_s * 1000,
+        .settle_ms = (uint32_t)config->takeover_settle_s * 1000,
+        .requires_tee_key = config->requires_tee_key,
+        .changed = changed_cb,
+        .ctx = node,
+    };
+    return takeover_init(&node->takeover, &cfg);
+}
+
+RC legacy_start(struct node *node, const struct cluster_questions **peers) {
+    *peers = takeover_questions(node->takeover);
+    return takeover_start(node->takeover, node->registry);
+}
+
+void legacy_set_wallet(struct node *node, const struct wallet *wallet) {
+    takeover_set_wallet(node->takeover, wallet);
+}
+
+void legacy_adopt(struct node *node, struct cluster_secret *secret) {
+    takeover_adopt(node->takeover, secret);
+}
+
+void legacy_secret_source(struct node *node, char url[static AUTH_URL_BYTES_MAX + 1]) {
+    url[0] = '\0';
+    if (node->takeover != NULL) {
+        takeover_giver(node->takeover, url);
+    }
+}
+
+void legacy_cancel(struct node *node) {
+    if (node->takeover != NULL) {
+        takeover_cancel(node->takeover);
+    }
+}
+
+void legacy_join(struct node *node) {
+    if (node->takeover != NULL) {
+        takeover_stop(node->takeover);
+    }
+}
+
+static json_t *status_cb(void *ctx) {
+    return takeover_status(takeover_of(ctx));
+}
+
+static void metrics_cb(void *ctx, struct http_text *body) {
+    takeover_write_metrics(takeover_of(ctx), body);
+}
+
+void legacy_takeover_hook_pages(struct node *node) {
+    node->http.legacy_status = status_cb;
+    node->http.legacy_metrics = metrics_cb;
+}
+
+void legacy_takeover_close(struct node *node) {
+    takeover_close(&node->takeover);
+}
