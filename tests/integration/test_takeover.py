@@ -148,7 +148,7 @@ class World:
         said = self.chain.rpc("eth_call", {"to": self.chain.apps, "data": chains.calldata(
             "getActiveInstances(uint256)", chains.KMS_APP)}, "latest")[2:]
         wallets = ["0x" + said[at + 24:at + 64] for at in range(128, len(said), 64)]
-        return sorted((self.instances[w] for w in wallets), key=lambda i: i.url)
+        return sorted((self.instances[w] for w in wallets if w in self.instances), key=lambda i: i.url)
 
     def app(self, wallet: str) -> tuple[int, str]:
         return self.apps[wallet]
@@ -510,3 +510,28 @@ def test_nothing_is_lost_unless_the_owner_accepts_it(world: World, tmp_path: pat
     assert sorted(node.eventually("a list", list_keys)) == sorted(expected)
     assert {key: app.get(key) for key in expected} == expected
     assert "takeover.record app=%d reason=wallet_conflict" % APP in node.output()
+
+
+def test_a_takeover_with_approval_on(world: World, tmp_path: pathlib.Path) -> None:
+    world.chain.deploy_generations()
+    world.chain.begin_enroll(2)
+    old = world.start_earlier(FaultyNode)
+    world.set_hash(old)
+    old.store("kept", b"value")
+    key = world.runtime().derive("path")
+    custodians = tmp_path / "custodians.txt"
+    custodians.write_text(CUSTODIANS + "approval on\n")
+    nodes = [world.start_node(version=2, RECOVERY_CUSTODIANS=str(custodians)) for _ in range(2)]
+    for node in nodes:
+        node.eventually("a snapshot", lambda: entry_of(node, old).get("records") == 1)
+        assert takeover_of(node)["is_under_way"]
+    world.chain.stop_instance(old.enclave.address)
+    app = world.runtime()
+
+    def read() -> Any:
+        with contextlib.suppress(Failure):
+            return app.ask(world.instance(node), "GET", data_path("kept"))["value"]
+    for node in nodes:
+        assert base64.b64decode(node.eventually("it serves data", read)) == b"value"
+        node.eventually("admitted", lambda: node.page("/status")[1]["approval"]["admitted_count"] == 1)
+    assert app.derive("path") == key

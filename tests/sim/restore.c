@@ -4,6 +4,9 @@
 #include "backup/restorer.h"
 #include "sim.h"
 
+static const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,
+                                               .owner.names_wait = true };
+
 /* ---- Taking one ---- */
 
 static void take_copy(struct world *w) {
@@ -136,7 +139,7 @@ static bool end_hold(struct world *w, struct machine *m) {
         return false;
     }
     TRACE(w, "n%u serves data again", m->idx);
-    replica_end_hold(m->replica);
+    (void)replica_end_hold(m->replica, &by_owner);
     w->disaster.has_owner_acted = true;
     w->disaster.is_lost = false;
     node_hurry(w, m);

@@ -1,3 +1,3 @@
 nova_module(adoption
-  SOURCES adoption.c
+  SOURCES adoption.c data.c
   MODULES crypto base)

@@ -46,16 +46,38 @@ void replica_set_hold(struct replica *r, const uint8_t hash[static REPLICA_HASH_
     memcpy(hold->id, id, sizeof(hold->id));
 }
 
+void replica_refuse_takeover(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES]) {
+    uint8_t id[REPLICA_HOLD_BYTES];
+    if (read_hold(r, hash, id) && replica_hold_is_takeover(id)) {
+        memcpy(id, REPLICA_HOLD_SNAPSHOT, sizeof(REPLICA_HOLD_SNAPSHOT) - 1);
+        replica_set_hold(r, hash, id);
+    }
+}
+
 bool replica_is_held(const struct replica *r, uint8_t id[static REPLICA_HOLD_BYTES]) {
     memset(id, 0, REPLICA_HOLD_BYTES);
     return r->has_secret && read_hold(r, r->secret_hash, id);
 }
 
-void replica_end_hold(struct replica *r) {
+static enum adoption_wait wait_of(const uint8_t id[static REPLICA_HOLD_BYTES]) {
+    if (replica_hold_is_takeover(id)) {
+        return ADOPTION_WAIT_TAKEOVER;
+    }
+    return replica_hold_is_snapshot(id) ? ADOPTION_WAIT_COPY : ADOPTION_WAIT_RESTORE;
+}
+
+bool replica_end_hold(struct replica *r, const struct adoption_data *claim) {
     uint8_t id[REPLICA_HOLD_BYTES];
-    voters_note_recovery(r->voters, replica_is_held(r, id) && !replica_hold_is_takeover(id));
+    if (!replica_is_held(r, id) || !adoption_ends_wait(wait_of(id), claim)) {
+        return false;
+    }
+    /* A member's copy comes with that member's voter set. */
+    if (claim->source != ADOPTION_FROM_ADMITTED_MEMBER) {
+        voters_note_recovery(r->voters, !replica_hold_is_takeover(id));
+    }
     remove_hold(r, find_hold(r, r->secret_hash));
     r->source = r->source == SOURCE_NONE ? SOURCE_OWN : r->source;
+    return true;
 }
 
 void hold_tell(const struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES],
@@ -95,11 +117,14 @@ void hold_if_incomplete(struct replica *r) {
     }
 }
 
-/* After a recovery, a member that knows no holds has the secret from a held node, and no data. */
+/* The node pulls only from members that it admits. */
 void hold_update(struct replica *r) {
-    uint8_t id[REPLICA_HOLD_BYTES];
-    if (r->in_service && replica_is_held(r, id) &&
-        r->source >= (replica_hold_is_snapshot(id) ? SOURCE_MEMBER : SOURCE_SERVING)) {
-        remove_hold(r, find_hold(r, r->secret_hash));
+    const struct adoption_data claim = {
+        .source = ADOPTION_FROM_ADMITTED_MEMBER,
+        .member = { .is_copied = r->source >= SOURCE_MEMBER,
+                    .is_serving = r->source == SOURCE_SERVING },
+    };
+    if (r->in_service) {
+        (void)replica_end_hold(r, &claim);
     }
 }

@@ -17,6 +17,7 @@
  * several entries, and only the latest counts. */
 #pragma once
 
+#include "adoption/data.h"
 #include "base/status.h"
 #include "base/wallet.h"
 #include "store/store.h"
@@ -161,13 +162,17 @@ static inline bool replica_hold_is_snapshot(const uint8_t id[static REPLICA_HOLD
     return span_has_prefix((struct span){ id, REPLICA_HOLD_BYTES },
                            SPAN_LIT(REPLICA_HOLD_SNAPSHOT));
 }
+/* Call it before using a secret that has been rotated. Old nodes cannot rotate, so its cluster has none left,
+ * and its generation 0 may have leaked. If the secret came with a takeover, the node waits for a member's data
+ * instead. */
+void replica_refuse_takeover(struct replica *r, const uint8_t hash[static REPLICA_HASH_BYTES]);
 /* Returns true if the node awaits a restore for the secret in use. Fills id with the hold's id, or
  * with zeros. */
 bool replica_is_held(const struct replica *r, uint8_t id[static REPLICA_HOLD_BYTES]);
-/* Ends the hold: the data is restored, or the owner has declared that there is none. The other
+/* Ends the hold and returns true, if there is one and adoption_ends_wait accepts the claim. The other
  * members learn of it with their next pull. Except after a takeover, a node without a voter set
  * founds one, so that the lost nodes do not count. */
-void replica_end_hold(struct replica *r);
+bool replica_end_hold(struct replica *r, const struct adoption_data *claim);
 
 /* ---- Messages ---- */
 

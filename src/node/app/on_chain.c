@@ -87,6 +87,12 @@ static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct cluster_secret adopted = *secret;
     rotator_use_root(node->rotator, secret->hash);
     legacy_adopt(node, &adopted);
+    /* Not at the fetch, which can precede the hash on chain, and so the read of its generations. */
+    if (atomic_load(&node->requires_generations)) {
+        (void)service_kv_lock(node->shared.kv);
+        replica_refuse_takeover(node->shared.replica, adopted.hash);
+        service_kv_unlock(node->shared.kv, false);
+    }
     change_workers(node, secret->hash);
     cluster_adopt(node->cluster, &adopted);
     service_status_set_master_hash(node->status, secret->hash);

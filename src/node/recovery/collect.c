@@ -257,11 +257,11 @@ static bool end_hold(const struct recovery *r, struct span hold, const char *rea
     (void)service_lock_now(shared, &now);
     bool is_same =
         replica_is_held(shared->replica, id) && span_equal(hold, (struct span){ id, sizeof(id) });
-    bool is_ready = is_same && replica_in_service(shared->replica, why) &&
-                    replica_is_level(shared->replica, &now, why);
-    if (is_ready) {
-        replica_end_hold(shared->replica);
-    }
+    const struct adoption_data claim = { .source = ADOPTION_FROM_OWNER,
+                                         .owner.names_wait = is_same };
+    bool is_ready = replica_in_service(shared->replica, why) &&
+                    replica_is_level(shared->replica, &now, why) &&
+                    replica_end_hold(shared->replica, &claim);
     service_kv_unlock(shared->kv, false);
     if (!is_same) {
         status_set(why, STATUS_FAILED_PRECONDITION,

@@ -261,22 +261,21 @@ static RC begin(struct takeover_client *client, const struct auth_instance *memb
 
 /* ---- Requests ---- */
 
-static RC take_secret(struct takeover_client *client, struct span answer,
-                      const struct envelope_key *key, const uint8_t *hash, struct status *why) {
-    AUTO(secret_close) struct secret secret = { 0 };
+static RC open_secret(struct span answer, const struct envelope_key *key, const uint8_t *hash,
+                      struct secret *out, struct status *why) {
     uint8_t found[KEYS_HASH_BYTES];
-    TRY(secret_init(&secret, KDF_MASTER_BYTES));
-    TRY(takeover_open_secret(answer, key, secret.ptr));
-    keccak256((struct span){ secret.ptr, secret.len }, found);
+    TRY(secret_init(out, KDF_MASTER_BYTES));
+    TRY(takeover_open_secret(answer, key, out->ptr));
+    keccak256((struct span){ out->ptr, out->len }, found);
     if (!span_equal((struct span){ found, sizeof(found) }, (struct span){ hash, sizeof(found) })) {
         return FAIL(why, BAD_AUTH, "its master secret does not match the hash on chain");
     }
-    keys_ring_add(client->cfg.keys, secret.ptr, found);
     return OK;
 }
 
 RC takeover_client_fetch(struct takeover_client *client, const struct auth_instance *member,
-                         const uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
+                         const uint8_t hash[static KEYS_HASH_BYTES], struct secret *out,
+                         struct status *why) {
     AUTO(talk_close) struct talk talk;
     AUTO(envelope_key_close) struct envelope_key key = { 0 };
     char plain[TAKEOVER_REQUEST_BYTES];
@@ -287,7 +286,7 @@ RC takeover_client_fetch(struct takeover_client *client, const struct auth_insta
         (void)takeover_ask_secret(takeover_enclave_wallet(talk.enclave), &key.public_key, plain);
         rc = post(&talk, plain, NULL, &answer);
     }
-    rc = rc.err == E_OK ? take_secret(client, answer, &key, hash, why) : rc;
+    rc = rc.err == E_OK ? open_secret(answer, &key, hash, out, why) : rc;
     if (rc.err != E_OK) {
         status_complete(why, rc);
     }

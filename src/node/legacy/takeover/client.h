@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include "base/secret.h"
 #include "keys/ring.h"
 #include "net/proxy.h"
 #include "registry/registry.h"
@@ -49,9 +50,11 @@ void takeover_client_probe(struct takeover_client *client,
                            const struct auth_instance *const *members, size_t count,
                            struct takeover_about *about);
 
-/* Fetches the master secret with that hash from the member, and adds it to the key ring. */
+/* Fetches the master secret with that hash from the member. The caller passes a zeroed *out, and closes it on
+ * error too. BAD_AUTH: the member has another secret. */
 RC takeover_client_fetch(struct takeover_client *client, const struct auth_instance *member,
-                         const uint8_t hash[static KEYS_HASH_BYTES], struct status *why);
+                         const uint8_t hash[static KEYS_HASH_BYTES], struct secret *out,
+                         struct status *why);
 
 /* Writes the marker to the member. Only a later snapshot shows whether the member has stored it. *why may be
  * left empty. */

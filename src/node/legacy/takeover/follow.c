@@ -6,6 +6,19 @@
 #include "base/log.h"
 #include "takeover/internal.h"
 
+/* Any listed instance can produce an empty snapshot, or tombstones, because only values are encrypted under the
+ * master secret. The old protocol has one way to prove possession of that secret: to hand it over. */
+static RC check_secret(struct takeover_rounds *r, struct takeover_watched *watched,
+                       struct status *why) {
+    AUTO(secret_close) struct secret secret = { 0 };
+    if (!span_equal((struct span){ watched->proved_hash, KEYS_HASH_BYTES },
+                    (struct span){ r->hash, KEYS_HASH_BYTES })) {
+        TRY(takeover_client_fetch(r->client, &watched->member.instance, r->hash, &secret, why));
+        memcpy(watched->proved_hash, r->hash, KEYS_HASH_BYTES);
+    }
+    return OK;
+}
+
 /* Each marker costs one of the old node's rationed nonces. An active node therefore gets only one, which shows
  * before the point of no return that markers work. The snapshots that count are those after the stop. */
 static RC mark(struct takeover_rounds *r, struct takeover_watched *watched, struct status *why) {
@@ -25,6 +38,7 @@ static RC pull(struct takeover_rounds *r, struct takeover_watched *watched, bool
     struct takeover_source source = { .instance_id = member->instance.id, .marker = r->marker };
     struct takeover_staged staged;
     struct span text = SPAN_EMPTY;
+    TRY(check_secret(r, watched, why));
     TRY(mark(r, watched, why));
     source.marker.version.count = watched->marker_count;
     TRY(takeover_client_snapshot(r->client, &member->instance, r->hash, &text, why));

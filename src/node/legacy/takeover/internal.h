@@ -21,6 +21,7 @@ struct takeover_watched {
     struct takeover_member member;
     struct takeover_progress progress;
     struct takeover_about about;
+    uint8_t proved_hash[KEYS_HASH_BYTES]; /* Of the secret that it has supplied; zero: none. */
     uint64_t marker_count; /* Of the last marker that this node wrote there; 0: none. */
 };
 

@@ -197,27 +197,35 @@ static RC settle(struct takeover_rounds *r, struct status *why) {
     return OK;
 }
 
+static struct adoption_data claim_of(const struct takeover_book *book) {
+    struct adoption_data claim = {
+        .source = ADOPTION_FROM_OLD_NODE,
+        .old_nodes = { .count = book->count,
+                       .has_unknown = book->note[0] != '\0',
+                       .loses_records = book->loss.record_count > 0,
+                       .is_loss_accepted = book->loss.is_accepted,
+                       .is_settled = book->is_settled },
+    };
+    for (size_t i = 0; i < book->count; i++) {
+        claim.old_nodes.done_count += book->at[i].phase == TAKEOVER_DONE ? 1 : 0;
+        claim.old_nodes.lost_count += book->at[i].phase == TAKEOVER_LOST ? 1 : 0;
+    }
+    return claim;
+}
+
 /* This node serves data from now on. The others follow when they have pulled everything from it. */
 static void serve_data(struct takeover *t) {
     const struct service_shared *shared = t->cfg.shared;
+    const struct adoption_data claim = claim_of(&t->rounds->book);
     struct rc rc = takeover_stage_clear(&t->rounds->kept);
     if (rc.err != E_OK) {
         LOG(WARN, "takeover.end", "reason=\"staged records stay in memory\" err=%s",
             err_name(rc.err));
     }
     (void)service_kv_lock(shared->kv);
-    replica_end_hold(shared->replica);
+    (void)replica_end_hold(shared->replica, &claim); /* Another leader may have been first. */
     service_kv_unlock(shared->kv, true);
     t->cfg.changed(t->cfg.ctx);
-}
-
-/* Without any old node in the book, nothing shows that the data has arrived. */
-static bool may_finish(const struct takeover_book *book) {
-    bool may = book->count > 0 && book->note[0] == '\0' && !takeover_loss_is_open(&book->loss);
-    for (size_t i = 0; i < book->count; i++) {
-        may = may && takeover_phase_is_over(book->at[i].phase);
-    }
-    return may;
 }
 
 /* ---- A round ---- */
@@ -253,7 +261,8 @@ static RC lead(struct takeover *t, const char *note, struct status *why) {
         LOG(WARN, "takeover.loss", "records=%" PRIu64 " nodes=%" PRIu64, r->book.loss.record_count,
             r->book.loss.node_count);
     }
-    if (!r->book.is_settled && may_finish(&r->book)) {
+    const struct adoption_data claim = claim_of(&r->book);
+    if (!r->book.is_settled && adoption_ends_wait(ADOPTION_WAIT_TAKEOVER, &claim)) {
         TRY(settle(r, why));
         serve_data(t);
     }

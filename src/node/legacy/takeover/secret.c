@@ -8,10 +8,14 @@
 #include "crypto/random.h"
 #include "takeover/internal.h"
 
-/* Fills t->about for each member. Returns true if any of them is an old node. */
+/* Fills t->about for each member. Returns true if any of them is an old node. After a rotation none is,
+ * whatever it claims. */
 static bool probe(struct takeover *t, const struct registry_members *members) {
     const struct auth_instance *at[REGISTRY_MEMBER_COUNT_MAX];
     bool has_old = false;
+    if (atomic_load(t->cfg.shared->requires_generations)) {
+        return false;
+    }
     for (size_t i = 0; i < members->count; i++) {
         at[i] = &members->at[i];
     }
@@ -121,16 +125,21 @@ static bool is_first(const struct takeover *t, const struct registry_members *me
     return is_first;
 }
 
-/* Withholds data before the secret is fetched. Every node that gets the secret from this one
- * then also withholds data until the takeover has finished. */
-static RC hold_data(const struct takeover *t, const uint8_t *hash) {
+/* Takes the secret from an old node and enters the takeover, or does neither. Data is withheld before the secret
+ * is in the key ring, so every node that gets the secret from this one inherits the takeover. */
+static RC enter(const struct takeover *t, const struct auth_instance *giver, const uint8_t *hash,
+                struct status *why) {
+    AUTO(secret_close) struct secret secret = { 0 };
+    uint8_t added[KEYS_HASH_BYTES];
     uint8_t id[REPLICA_HOLD_BYTES] = REPLICA_HOLD_TAKEOVER;
     const size_t name_len = strlen(REPLICA_HOLD_TAKEOVER);
     const struct service_shared *shared = t->cfg.shared;
     TRY(random_bytes(id + name_len, sizeof(id) - name_len));
+    TRY(takeover_client_fetch(t->client, giver, hash, &secret, why));
     (void)service_kv_lock(shared->kv);
     replica_set_hold(shared->replica, hash, id);
     service_kv_unlock(shared->kv, false);
+    keys_ring_add(shared->keys, secret.ptr, added);
     return OK;
 }
 
@@ -157,8 +166,7 @@ static RC fetch_from_old_node(struct takeover *t, const struct registry_members 
         if (t->about[i].kind != TAKEOVER_OLD) {
             continue;
         }
-        TRY(hold_data(t, wanted->bytes));
-        rc = takeover_client_fetch(t->client, member, wanted->bytes, why);
+        rc = enter(t, member, wanted->bytes, why);
         (void)wallet_format(&member->wallet, wallet);
         if (rc.err == E_OK) {
             bool is_only = is_first(t, members, self);

@@ -32,7 +32,7 @@ void takeover_adopt(struct takeover *takeover, struct cluster_secret *secret) {
     const struct takeover_taken *taken = &takeover->taken;
     bool is_taken = span_equal((struct span){ taken->hash, sizeof(taken->hash) },
                                (struct span){ secret->hash, sizeof(secret->hash) });
-    if (is_taken) {
+    if (is_taken && !atomic_load(takeover->cfg.shared->requires_generations)) {
         secret->is_new = taken->is_first;
     } else {
         takeover->taken = (struct takeover_taken){ 0 };

@@ -2,6 +2,9 @@
 /* Data that is held back after a recovery: who holds it, and what ends that. */
 #include "replica_fixture.h"
 
+static const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,
+                                               .owner.names_wait = true };
+
 static const uint8_t hold[REPLICA_HOLD_BYTES] = { 0x40, 1 };
 static const uint8_t other_hash[REPLICA_HASH_BYTES] = { 8 };
 
@@ -55,7 +58,7 @@ static void test_it_is_of_one_secret(void **state) {
     assert_false(is_held(n));
     replica_set_secret(n->replica, fixture_hash, false);
     assert_true(is_held(n));
-    replica_end_hold(n->replica);
+    assert_true(replica_end_hold(n->replica, &by_owner));
     assert_false(is_held(n));
     cluster_close(&c);
 }
@@ -74,7 +77,7 @@ static void test_holds_of_other_secrets_do_not_replace_it(void **state) {
     replica_set_hold(n->replica, other_hash, hold);
     replica_set_secret(n->replica, other_hash, false);
     assert_true(is_held(n));
-    replica_end_hold(n->replica);
+    assert_true(replica_end_hold(n->replica, &by_owner));
     assert_false(is_held(n));
     replica_set_secret(n->replica, fixture_hash, false);
     assert_true(is_held(n));
@@ -103,7 +106,7 @@ static void test_a_member_that_holds_does_not(void **state) {
     assert_true(is_in_service(&c.nodes[1]));
     assert_true(is_held(&c.nodes[1]));
     /* Then its owner says that there is no backup. */
-    replica_end_hold(c.nodes[0].replica);
+    assert_true(replica_end_hold(c.nodes[0].replica, &by_owner));
     assert_true(is_held(&c.nodes[1]));
     pass_ms(FIXTURE_WAIT_MS);
     pull_round(&c, &c.nodes[1], 1);
@@ -120,7 +123,7 @@ static void test_a_page_counts_as_it_was_made(void **state) {
     pull_next(&pull, &c.nodes[1], &c.nodes[0]);
     assert_true(pull_serve(&pull, true));
     (void)fixture_put(c.nodes[0].store, "k", "v", 0, world.unix_ms);
-    replica_end_hold(c.nodes[0].replica);
+    assert_true(replica_end_hold(c.nodes[0].replica, &by_owner));
     pull_deliver(&pull, 0);
     (void)node_next(&c.nodes[1]);
     assert_true(is_in_service(&c.nodes[1]));
@@ -156,6 +159,25 @@ static void test_time_does_not_end_it(void **state) {
     cluster_close(&c);
 }
 
+static void test_old_nodes_end_only_a_takeover(void **state) {
+    (void)state;
+    static const uint8_t takeover[REPLICA_HOLD_BYTES] = REPLICA_HOLD_TAKEOVER;
+    const struct adoption_data done = { .source = ADOPTION_FROM_OLD_NODE,
+                                        .old_nodes = { .count = 1, .done_count = 1 } };
+    struct cluster c;
+    open_two(&c, false);
+    struct node *n = &c.nodes[1];
+    assert_false(replica_end_hold(n->replica, &done));
+    replica_set_hold(n->replica, fixture_hash, takeover);
+    replica_refuse_takeover(n->replica, fixture_hash);
+    assert_false(replica_end_hold(n->replica, &done));
+    assert_true(replica_end_hold(n->replica, &by_owner));
+    replica_set_hold(n->replica, fixture_hash, takeover);
+    assert_true(replica_end_hold(n->replica, &done));
+    assert_false(is_held(n));
+    cluster_close(&c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_travels_with_the_secret),
@@ -166,6 +188,7 @@ int main(void) {
         cmocka_unit_test(test_a_page_counts_as_it_was_made),
         cmocka_unit_test(test_who_knows_of_no_recovery_does_not_end_it),
         cmocka_unit_test(test_time_does_not_end_it),
+        cmocka_unit_test(test_old_nodes_end_only_a_takeover),
     };
     return cmocka_run_group_tests_name("replica_hold", tests, NULL, NULL);
 }

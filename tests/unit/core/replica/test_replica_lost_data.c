@@ -3,6 +3,9 @@
  * restore. */
 #include "voter_set_fixture.h"
 
+static const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,
+                                               .owner.names_wait = true };
+
 #define OLD 1U /* The founder, as a set for live(). */
 
 static const uint8_t recovery[REPLICA_HOLD_BYTES] = { 0x40 };
@@ -53,7 +56,7 @@ static void test_the_only_listed_node_awaits_the_owner(void **state) {
     live(~OLD, 1000);
     assert_true(is_in_service(&c.nodes[1]));
     assert_true(is_held(1));
-    replica_end_hold(c.nodes[1].replica);
+    assert_true(replica_end_hold(c.nodes[1].replica, &by_owner));
     wait_out_start(~OLD);
     assert_false(is_held(1));
     cluster_close(&c);
@@ -90,7 +93,7 @@ static void test_an_empty_node_that_was_away_is_accepted(void **state) {
     node_list(&c.nodes[1], c.listed, 3);
     live(~OLD, 10000);
     assert_true(is_held(1));
-    replica_end_hold(c.nodes[2].replica);
+    assert_true(replica_end_hold(c.nodes[2].replica, &by_owner));
     live(~OLD, 10000);
     assert_false(is_held(1));
     cluster_close(&c);
@@ -169,7 +172,7 @@ static void test_a_waiting_node_keeps_its_vector_whole(void **state) {
         (void)node_collect(&c.nodes[1]);
     }
     assert_false(store_covers(c.nodes[1].store, &old));
-    replica_end_hold(c.nodes[1].replica);
+    assert_true(replica_end_hold(c.nodes[1].replica, &by_owner));
     for (unsigned i = 0; i < 4; i++) {
         (void)node_collect(&c.nodes[1]);
     }
@@ -224,7 +227,7 @@ static struct store_stamp open_restored(void) {
     wait_out_start(~OLD);
     restore(fresh, "changed", &changed);
     restore(fresh, "deleted", &deleted);
-    replica_end_hold(fresh->replica);
+    assert_true(replica_end_hold(fresh->replica, &by_owner));
     return fixture_put(fresh->store, "new", "after the restore", 0, world.unix_ms).stamp;
 }
 

@@ -2,6 +2,9 @@
 /* Who counts for QUORUM: members that join, end, fall silent, come back, and vote on it. */
 #include "voter_set_fixture.h"
 
+static const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,
+                                               .owner.names_wait = true };
+
 static void test_members_join(void **state) {
     (void)state;
     open_cluster(4);
@@ -231,7 +234,7 @@ static void test_a_recovery(void **state) {
     assert_false(replica_can_agree(n->replica, &why));
     assert_string_equal(why.text, "only 1 of 4 voters respond; stop on chain those that have "
                                   "exited: instances 2 3 4");
-    replica_end_hold(n->replica);
+    assert_true(replica_end_hold(n->replica, &by_owner));
     live(5, 12000);
     expect_voters(5, "9 10 ");
     assert_true(is_acked(n, 5));
@@ -259,7 +262,7 @@ static void test_keys_are_served_through_a_recovery(void **state) {
     for (int i = 0; i < 240 && !is_in_service(&c.nodes[2]); i++) {
         live(5, 250);
     }
-    replica_end_hold(c.nodes[0].replica);
+    assert_true(replica_end_hold(c.nodes[0].replica, &by_owner));
     live_until(5, 12000, is_out_until_it_votes);
     expect_voters(5, "9 11 ");
     cluster_close(&c);

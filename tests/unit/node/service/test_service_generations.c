@@ -8,6 +8,9 @@
 #include "service_fixture.h"
 #include "vectors.h"
 
+static const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,
+                                               .owner.names_wait = true };
+
 #define DEFAULT UINT32_MAX /* The request names no generation. */
 #define XAES NOVAKMS__V1__KEY_TYPE__KEY_TYPE_XAES_256_GCM
 #define WALLET NOVAKMS__V1__KEY_TYPE__KEY_TYPE_SECP256K1
@@ -97,7 +100,7 @@ static void lose_data(struct fixture *f, const uint8_t hold[static REPLICA_HOLD_
     replica_set_hold(f->replica, f->master.hash, hold);
     assert_ok(
         service_history_renew(&(struct service_own){ &f->shared, f->master.hash, FIXTURE_NOW_MS }));
-    replica_end_hold(f->replica);
+    assert_true(replica_end_hold(f->replica, &by_owner));
 }
 
 static const uint8_t recovery[REPLICA_HOLD_BYTES] = "a recovery's id";
