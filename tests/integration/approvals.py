@@ -56,7 +56,7 @@ def connect(cluster: Cluster, number: int, pem: bytes | None = None) -> Conn:
     return Conn(parse_address(cluster.node(number)["listen"]), pem=pem)
 
 
-def call(cluster: Cluster, number: int, method: str, **fields: Any) -> Any:
+def call(cluster: Cluster, number: int, method: str, /, **fields: Any) -> Any:
     with connect(cluster, number) as conn:
         return conn.call(method, **fields)
 
@@ -71,6 +71,7 @@ class Intruder(Hostile):
         self.handlers: dict[str, Callable[[bytes], Any]] = {}
         self.node: dict[str, Any] = {}
         self.odyn_url = ""
+        self.names_generation = True  # Generation 0, which is on every branch.
         self.other_calls: list[str] = []
         self.lock = threading.Lock()
         super().__init__(types.SimpleNamespace(register=self.prepare), lambda *_: None, lambda *_: None)
@@ -82,6 +83,7 @@ class Intruder(Hostile):
     def state(self) -> Any:
         state = super().state()
         state.generations_contract = bytes.fromhex(self.cluster.net.state["kms_generations"][2:])
+        state.generation_hash = state.master_secret_hash if self.names_generation else b""
         return state
 
     def is_known(self, number: int) -> bool:

@@ -349,7 +349,8 @@ def test_an_upgrade_waits_for_approval_and_then_fails_no_call(world: World) -> N
     assert cluster.resets() == 0
 
 
-def rotate(world: World, directory: pathlib.Path) -> bytes:
+def rotate(world: World, directory: pathlib.Path,
+           revoked: tuple[int, ...] = (1, HOSTILE, WITHDRAWN)) -> bytes:
     """Rotates the master secret, and returns generation 0, as old shares yield it."""
     cluster, net = world.cluster, world.cluster.net
     node = cluster.node(cluster.numbers[0])
@@ -363,7 +364,7 @@ def rotate(world: World, directory: pathlib.Path) -> bytes:
     def state(*words: str) -> Any:
         return json.loads(ctl(node, "rotate", "--json", *words).stdout or "{}")
 
-    for version in 1, HOSTILE, WITHDRAWN:
+    for version in revoked:
         net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, version)
     eventually("the rotation starts", lambda: state(
         "--yes", "--identity", str(net.dir / "owner.key")).get("pending"), every_s=0.5)

@@ -109,7 +109,7 @@ class ProductionNode(LiveNode):
         return NODE
 
     def start(self):
-        for name in (*TRUST_ROOTS, "ATTESTATION_ROOT_SHA256"):
+        for name in (*TRUST_ROOTS, "PINNED_GENERATION_HASH", "ATTESTATION_ROOT_SHA256"):
             self.env.pop(name, None)
         super().start()
 

@@ -1,6 +1,6 @@
 # The simulator: the pure modules of a whole cluster in one process.
 set(sources chain.c check.c client.c conditional.c converge.c disaster.c driver.c fault.c hostile.c linear.c net.c
-  node.c peer.c queue.c reading.c restore.c rotate.c rotate_check.c rotate_node.c rotate_people.c survivor.c
+  node.c peer.c queue.c reading.c restore.c rotate.c rotate_attack.c rotate_check.c rotate_node.c rotate_people.c survivor.c
   tally.c vote.c world.c)
 
 # Two pieces of later modules that nodes' decisions need; they are as pure.

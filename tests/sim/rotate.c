@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One history of the rotation scenario: random steps with faults, then a healed cluster that must finish
- * one more rotation. */
+ * one more rotation, and then withstand its owner. */
 #include "rotate.h"
 
 #include <inttypes.h>
@@ -290,6 +290,7 @@ void rotate_run(uint64_t seed, FILE *trace, struct tallies *sum) {
     }
     heal(w);
     rotate_check_end(w);
+    rotate_attack(w);
     tally_add_seed(sum, &w->tallies, rng_mix(w->rng.state));
     free(w);
 }

@@ -64,6 +64,8 @@ struct rotate_world {
     /* Entries up to here have been confirmed at some time. After a reorganization, the owner appends the
      * same entries again; they are still in chain.at. */
     size_t final_count;
+    bool
+        is_attacked; /* rotate_attack has begun. Until then, no node refuses a generation in use. */
 };
 
 /* rotate.c */
@@ -100,6 +102,10 @@ void rotate_give_shares(struct rotate_node *node, size_t secret_idx);
 /* Submits the shares of each missing entry that has enough. */
 void rotate_give_missing(struct rotate_node *node);
 void rotate_give_forged(struct rotate_node *node);
+
+/* rotate_attack.c */
+/* Lets an owner who knows a retired generation attack the healed cluster, and checks each step. */
+void rotate_attack(struct rotate_world *w);
 
 /* rotate_check.c */
 _Noreturn void rotate_fail(const struct rotate_world *w, const char *what, uint32_t generation);

@@ -93,7 +93,8 @@ static void take_secret(struct rotate_node *node) {
         return;
     }
     struct rc rc = rotation_take(&node->rotation, &node->report, sent->bytes);
-    ASSERT(rc.err == E_OK || rc.err == E_QUOTA);
+    ASSERT(rc.err == E_OK || rc.err == E_QUOTA ||
+           (rc.err == E_DENIED && (w->is_attacked || !sent->was_used)));
     rotate_note(node, TALLY_ROTATE_FETCHED, sent->entry.number);
 }
 

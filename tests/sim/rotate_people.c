@@ -157,9 +157,10 @@ void rotate_give_shares(struct rotate_node *node, size_t secret_idx) {
     const bool has_text = !w->secrets[secret_idx].was_confirmed ||
                           w->chain.count < w->final_count || rng_once_in(&w->rng, 2);
     rotate_adopt_root(node);
-    struct rc rc = rotation_recover(&node->rotation, has_text ? &text : &w->chain,
-                                    w->secrets[secret_idx].bytes);
-    ASSERT(rc.err == E_OK || rc.err == E_QUOTA);
+    struct rc rc = rotation_recover(&node->rotation, ADOPTION_FROM_ANYONE,
+                                    has_text ? &text : &w->chain, w->secrets[secret_idx].bytes);
+    ASSERT(rc.err == E_OK || rc.err == E_QUOTA ||
+           (rc.err == E_DENIED && (w->is_attacked || !w->secrets[secret_idx].was_used)));
     w->secrets[secret_idx].was_ready = true;
     rotate_note(node, TALLY_ROTATE_SHARES_GIVEN, w->secrets[secret_idx].entry.number);
 }

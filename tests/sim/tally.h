@@ -174,6 +174,7 @@
     X(ROTATE_SHARES_GIVEN, "shares submitted", 500)                 \
     X(ROTATE_OLD_SHARES, "recovery with outdated shares", 100)      \
     X(ROTATE_FORGED, "forged generation submitted", 300)            \
+    X(ROTATE_DECEIVED, "joiner took the attacker's branch", 200)    \
     X(ROTATE_WRONG_SECRET, "member sent a wrong secret", 200)       \
     X(ROTATE_VAULT_FULL, "no space for a secret", 200)
 

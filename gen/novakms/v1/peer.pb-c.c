@@ -772,7 +772,7 @@ void   novakms__v1__vote_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__vote_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[11] =
+static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors[12] =
 {
   {
     "incarnation",
@@ -906,10 +906,23 @@ static const ProtobufCFieldDescriptor novakms__v1__peer_state__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "generation_hash",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__PeerState, generation_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__peer_state__field_indices_by_name[] = {
   5,   /* field[5] = clock_step_ms */
   6,   /* field[6] = council */
+  11,   /* field[11] = generation_hash */
   10,   /* field[10] = generations_contract */
   2,   /* field[2] = head_block */
   8,   /* field[8] = hold */
@@ -924,7 +937,7 @@ static const ProtobufCIntRange novakms__v1__peer_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 20, 10 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
 {
@@ -934,7 +947,7 @@ const ProtobufCMessageDescriptor novakms__v1__peer_state__descriptor =
   "Novakms__V1__PeerState",
   "novakms.v1",
   sizeof(Novakms__V1__PeerState),
-  11,
+  12,
   novakms__v1__peer_state__field_descriptors,
   novakms__v1__peer_state__field_indices_by_name,
   2,  novakms__v1__peer_state__number_ranges,

@@ -129,10 +129,15 @@ struct  Novakms__V1__PeerState
    * rotated its master secret, its nodes exchange nothing with a member that names another or none.
    */
   ProtobufCBinaryData generations_contract;
+  /*
+   * The hash of the sender's newest generation in use, 32 bytes. Nodes exchange nothing with a member on
+   * another branch. If it is empty, the sender's latest response to GetRotation counts.
+   */
+  ProtobufCBinaryData generation_hash;
 };
 #define NOVAKMS__V1__PEER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__peer_state__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL} }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, NULL, 0, {0,NULL}, 0, {0,NULL}, {0,NULL} }
 
 
 /*

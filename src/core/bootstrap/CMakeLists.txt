@@ -1,3 +1,3 @@
 nova_module(bootstrap
   SOURCES bootstrap.c facts.c goal.c kept.c
-  MODULES base)
+  MODULES adoption base)

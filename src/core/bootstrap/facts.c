@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Updates the node's knowledge from the results of tasks. */
+#include "adoption/generation.h"
 #include "bootstrap/internal.h"
 
 bool facts_are_fresh(const struct bootstrap *b, bool has, uint64_t as_of_ms) {
@@ -108,14 +109,24 @@ static void take_hashes(struct bootstrap *b, const struct bootstrap_hashes *hash
     }
 }
 
+bool facts_allow_use(const struct bootstrap *b, const struct bootstrap_hash *hash) {
+    /* A fetch does not say whether a member, an old node or shares supplied the secret. */
+    const struct adoption_generation offer = {
+        .source = ADOPTION_FROM_ANYONE,
+        .place = ADOPTION_PLACE_ROOT,
+        .is_confirmed = facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) &&
+                        bootstrap_hash_equal(hash, &b->hashes.confirmed),
+    };
+    return adoption_judge_generation(&offer) == ADOPTION_USE;
+}
+
 /* Returns true if a generated or fetched secret should become the held one. */
 static bool is_to_be_held(const struct bootstrap *b, enum bootstrap_task from,
                           const struct bootstrap_hash *hash) {
     if (from == BOOTSTRAP_GENERATE) {
         return bootstrap_hash_is_zero(&b->held) && b->state == BOOTSTRAP_GENERATING;
     }
-    return facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms) &&
-           bootstrap_hash_equal(hash, &b->hashes.confirmed) && kept_has_space(b);
+    return facts_allow_use(b, hash) && kept_has_space(b);
 }
 
 static void take_secret(struct bootstrap *b, enum bootstrap_task from,

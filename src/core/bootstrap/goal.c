@@ -81,7 +81,7 @@ static enum bootstrap_state find_state(const struct bootstrap *b) {
     if (bootstrap_hash_is_zero(&b->hashes.confirmed)) {
         return without_hash(b);
     }
-    if (!bootstrap_hash_equal(&b->held, &b->hashes.confirmed)) {
+    if (!facts_allow_use(b, &b->held)) {
         return BOOTSTRAP_FETCHING;
     }
     if (must_spread(b)) {

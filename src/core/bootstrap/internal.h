@@ -9,6 +9,8 @@ void facts_take(struct bootstrap *b, const struct bootstrap_event *event,
                 struct bootstrap_actions *out);
 /* Returns true if a fact exists (has) and is recent enough for serving. */
 bool facts_are_fresh(const struct bootstrap *b, bool has, uint64_t as_of_ms);
+/* Returns true if core/adoption lets the node serve with the secret that has this hash. */
+bool facts_allow_use(const struct bootstrap *b, const struct bootstrap_hash *hash);
 
 /* Replaces the held secret. action is ADOPT or RESTORE. */
 void kept_replace_held(struct bootstrap *b, struct bootstrap_action action,

@@ -82,8 +82,8 @@ static void restore_former(struct bootstrap *b, size_t at, struct bootstrap_acti
  * tells the node that generated it which members may have started serving
  * (docs/reference/replication-proof.md, section 11). */
 static bool is_next_due(const struct bootstrap *b) {
-    return bootstrap_hash_equal(&b->next, &b->hashes.confirmed) &&
-           b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES && kept_has_space(b);
+    return facts_allow_use(b, &b->next) && b->tasks[BOOTSTRAP_FETCH].failure_count >= FETCH_TRIES &&
+           kept_has_space(b);
 }
 
 void kept_follow(struct bootstrap *b, struct bootstrap_actions *out) {

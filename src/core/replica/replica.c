@@ -109,6 +109,9 @@ void replica_own_state(const struct replica *r, const struct store *s,
                                    .start_wait_ms = start_told_wait_ms(r, now->mono_ms) };
     memcpy(out->incarnation, store_writer(s), STORE_WRITER_BYTES);
     memcpy(out->secret_hash, r->secret_hash, REPLICA_HASH_BYTES);
+    if (r->cfg.generation_cb != NULL) {
+        r->cfg.generation_cb(r->cfg.ctx, r->secret_hash, out->generation_hash);
+    }
     voters_copy(r->voters, &out->voter_set);
     hold_tell(r, r->secret_hash, out);
 }

@@ -74,6 +74,9 @@ struct replica_cfg {
      * returned meanwhile (R3). 0: no limit, for members that never change. */
     uint32_t members_age_max_ms;
     struct wallet kms_generations; /* Only copied into struct replica_state. */
+    /* Writes replica_state.generation_hash for the secret with the hash `root`. May be NULL. */
+    void (*generation_cb)(void *ctx, const uint8_t *root, uint8_t *out);
+    void *ctx;
 };
 
 /* Creates a replica that the caller owns; *out is NULL on error. Copies cfg. The replica starts out
@@ -190,6 +193,8 @@ struct replica_state {
     bool tells_hold;                  /* In a message: the sender's release has holds. */
     uint8_t hold[REPLICA_HOLD_BYTES]; /* All zero: the sender serves data. */
     struct wallet kms_generations;    /* The sender's KMSGenerations contract; zero: none. */
+    /* Of the sender's newest generation in use. All zero: not reported. */
+    uint8_t generation_hash[REPLICA_HASH_BYTES];
 };
 
 /* Fills *out with this node's state, which every request and response carries. */

@@ -61,10 +61,9 @@ static RC take_vector(const struct replica *r, struct member *m, const struct re
     return OK;
 }
 
-/* Returns false, and sets *why, if the request is invalid. */
-static bool judge_request(const struct replica *r, const struct store *s,
-                          const struct replica_request *q, uint64_t now_unix_ms,
-                          struct status *why) {
+/* Returns false, and sets *why, unless the request is for the store's secret. That can change during a wait. */
+static bool judge_secret(const struct replica *r, const struct replica_request *q,
+                         struct status *why) {
     if (!r->has_secret) {
         refuse(why, STATUS_UNAVAILABLE, "this node holds no master secret yet");
         return false;
@@ -73,6 +72,13 @@ static bool judge_request(const struct replica *r, const struct store *s,
         refuse(why, STATUS_FAILED_PRECONDITION, "the two nodes hold different master secrets");
         return false;
     }
+    return true;
+}
+
+/* Returns false, and sets *why, if the request is invalid. */
+static bool judge_request(const struct replica *r, const struct store *s,
+                          const struct replica_request *q, uint64_t now_unix_ms,
+                          struct status *why) {
     const char *fault = request_fault(r, s, q, now_unix_ms);
     if (fault != NULL) {
         refuse(why, STATUS_INVALID_ARGUMENT, fault);
@@ -229,6 +235,9 @@ enum replica_answer replica_serve(struct replica *r, const struct store *s,
     struct member *m = member_find(r, serve->wallet);
     if (m == NULL) {
         refuse(why, STATUS_PERMISSION_DENIED, "the caller is not a member of this cluster");
+        return REPLICA_ANSWER_REFUSE;
+    }
+    if (!judge_secret(r, q, why)) {
         return REPLICA_ANSWER_REFUSE;
     }
     if (!serve->is_again &&

@@ -1,3 +1,3 @@
 nova_module(rotation
-  SOURCES held.c rotation.c take.c
-  MODULES crypto base)
+  SOURCES branch.c held.c rotation.c take.c
+  MODULES adoption crypto base)

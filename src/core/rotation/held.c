@@ -157,6 +157,7 @@ bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERA
 void rotation_report(const struct rotation *r, struct rotation_report *out) {
     memcpy(out->root, r->own.root, sizeof(out->root));
     memcpy(out->is_skipped, r->own.is_skipped, sizeof(out->is_skipped));
+    out->source = ADOPTION_FROM_ADMITTED_MEMBER;
     out->is_complete = r->own.is_complete;
     out->held_count = 0;
     for (size_t i = 0; i < r->own.held_count; i++) {

@@ -8,6 +8,11 @@ void rotation_init(struct rotation *r, const struct rotation_vault *vault,
     memset(r, 0, sizeof(*r));
     r->vault = *vault;
     memcpy(r->own.root, root, sizeof(r->own.root));
+    rotation_pin(r, root);
+}
+
+void rotation_pin(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    memcpy(r->pin, hash, sizeof(r->pin));
 }
 
 void rotation_close(struct rotation *r) {
@@ -42,22 +47,27 @@ bool rotation_is_viable(const struct rotation *r, const struct rotation_held *he
            generation_hash_equal(held->entry.parent_hash, rotation_hash(r, rotation_newest(r)));
 }
 
+static bool may_keep(const struct rotation *r, const struct rotation_held *held) {
+    return rotation_judge(r, held, NULL) != ADOPTION_REFUSE &&
+           (held->is_provisional || rotation_is_viable(r, held));
+}
+
 void rotation_settle(struct rotation *r) {
     for (size_t i = 0; i < r->own.held_count; i++) {
         struct rotation_held *held = &r->own.held[i];
-        if (!held->is_used && held->is_ready && rotation_is_on_chain(r, &held->entry) &&
+        if (!held->is_used && rotation_judge(r, held, NULL) == ADOPTION_USE &&
             is_used(r, held->entry.parent_hash) && rotation_hash(r, held->entry.number) == NULL) {
             held->is_used = true;
         }
     }
     for (size_t i = r->own.held_count; i > 0; i--) {
         const struct rotation_held *held = &r->own.held[i - 1];
-        if (!held->is_used && !held->is_provisional && !rotation_is_viable(r, held)) {
+        if (!held->is_used && !may_keep(r, held)) {
             rotation_remove(r, i - 1);
         }
     }
     if (!r->own.is_complete && r->has_chain && rotation_first_missing(r) == 0) {
-        r->own.is_complete = !has_provisional(r);
+        r->own.is_complete = !has_provisional(r) && rotation_has_pin(r);
     }
 }
 
@@ -108,11 +118,9 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
     memcpy(r->chain.at, confirmed->at, confirmed->count * sizeof(confirmed->at[0]));
     for (size_t i = r->own.held_count; i > 0; i--) {
         struct rotation_held *held = &r->own.held[i - 1];
-        if (held->is_provisional && rotation_is_on_chain(r, &held->entry)) {
+        if (held->is_provisional) {
             held->is_provisional = false;
             held->is_ready = true; /* The shares have just proved that it can be recovered. */
-        } else if (held->is_provisional) {
-            rotation_remove(r, i - 1);
         }
     }
     rotation_settle(r);
@@ -131,19 +139,21 @@ static bool is_required(const struct rotation *r, const struct rotation_held *th
 }
 
 void rotation_hear(struct rotation *r, const struct rotation_report *member) {
-    if (!generation_hash_equal(member->root, r->own.root)) {
+    if (!generation_hash_equal(member->root, r->own.root) || !rotation_shares_branch(r, member)) {
         return;
     }
-    bool has_all = true;
+    bool has_all = rotation_has_pin(r);
     for (size_t i = 0; i < member->held_count; i++) {
         const struct rotation_held *theirs = &member->held[i];
         struct rotation_held *ours = rotation_find(r, theirs->entry.hash);
         if (ours != NULL && generation_entry_equal(&ours->entry, &theirs->entry)) {
             ours->is_provisional = false;
+            ours->source = member->source;
             ours->is_ready = ours->is_ready || theirs->is_ready;
             ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
         }
-        has_all = has_all && !is_required(r, theirs);
+        has_all = has_all &&
+                  (!is_required(r, theirs) || rotation_judge(r, theirs, member) == ADOPTION_REFUSE);
     }
     for (size_t number = 1; number <= GENERATION_MAX; number++) {
         r->own.is_skipped[number] = r->own.is_skipped[number] || member->is_skipped[number];
@@ -159,8 +169,10 @@ const struct rotation_held *rotation_wanted(const struct rotation *r,
     }
     for (size_t i = member->held_count; i > 0; i--) {
         const struct rotation_held *theirs = &member->held[i - 1];
-        if (is_required(r, theirs) || (rotation_report_holds(&r->own, theirs->entry.hash) == NULL &&
-                                       !theirs->is_abandoned && rotation_is_viable(r, theirs))) {
+        const bool is_useful =
+            is_required(r, theirs) || (rotation_report_holds(&r->own, theirs->entry.hash) == NULL &&
+                                       !theirs->is_abandoned && rotation_is_viable(r, theirs));
+        if (is_useful && rotation_judge(r, theirs, member) != ADOPTION_REFUSE) {
             return theirs;
         }
     }
@@ -219,7 +231,7 @@ RC rotation_prepare(struct rotation *r, uint32_t number,
         return FAIL(why, INVALID, "generation %u is still pending; finish that rotation first",
                     pending->entry.number);
     }
-    struct rotation_held held = { 0 };
+    struct rotation_held held = { .source = ADOPTION_FROM_SELF };
     uint8_t parent[GENERATION_SECRET_BYTES];
     if (!r->vault.copy(r->vault.ctx, rotation_hash(r, rotation_newest(r)), parent)) {
         return FAIL(why, UNAVAILABLE, "this node does not hold the master secret");

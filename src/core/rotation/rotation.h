@@ -4,7 +4,7 @@
  * fetches secrets, in any order and with any delays, and passes the results to this module.
  *
  * The *root* is generation 0, on which core/bootstrap has agreed. These rules apply to the others:
- *  - A node holds a generation only if its secret unwraps down to the root.
+ *  - A node holds a generation only if its secret unwraps down to the root, and core/adoption accepts it.
  *  - A prepared generation becomes *ready* when all voters hold it and a threshold of custodians has
  *    fetched its shares. Members learn this from each other, and it is never withdrawn.
  *  - A node *uses* a generation once it is ready and the confirmed chain has exactly its entry. An entry
@@ -16,12 +16,13 @@
  *    the node does not hold it. A node cannot tell a wrong entry from a lost secret, so it reports it.
  *  - A node may serve only when it is *complete*: at some time nothing was missing, or it held everything
  *    that a complete member used. Old shares alone therefore never start a cluster that has rotated. Only
- *    the owner can declare an entry skipped.
+ *    the owner can declare an entry skipped. A node is never complete without its pinned generation.
  *
- * The caller serializes all calls. The state uses no heap and contains no secret. It has about 27 KiB,
- * and a report 14 KiB, so keep both off the stack. */
+ * The caller serializes all calls. The state uses no heap and contains no secret. It has about 28 KiB,
+ * and a report 15 KiB, so keep both off the stack. */
 #pragma once
 
+#include "adoption/adoption.h"
 #include "base/status.h"
 #include "crypto/generation.h"
 
@@ -49,11 +50,13 @@ struct rotation_held {
     bool is_abandoned;
     /* It came from custodians' shares, and the chain has not been read since. Reports omit it. */
     bool is_provisional;
+    enum adoption_source source; /* Only in the node's own table. */
 };
 
 /* What a node tells the other members. It contains no secret. */
 struct rotation_report {
     uint8_t root[GENERATION_HASH_BYTES];
+    enum adoption_source source; /* Set by the receiver. */
     bool is_complete;
     bool is_skipped[GENERATION_MAX + 1]; /* By number. */
     size_t held_count;
@@ -64,6 +67,7 @@ struct rotation_report {
 struct rotation {
     struct rotation_vault vault;
     struct rotation_report own;
+    uint8_t pin[GENERATION_HASH_BYTES]; /* The root, unless rotation_pin was called. */
     bool has_chain;
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
 };
@@ -71,6 +75,8 @@ struct rotation {
 /* Starts with the root alone, and not complete. Copies both arguments. */
 void rotation_init(struct rotation *r, const struct rotation_vault *vault,
                    const uint8_t root[static GENERATION_HASH_BYTES]);
+/* Accepts only the generation with that hash and its descendants as the newest. Call it before any event. */
+void rotation_pin(struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Drops all secrets from the vault. */
 void rotation_close(struct rotation *r);
 
@@ -84,20 +90,23 @@ void rotation_note_chain(struct rotation *r, const struct generation_list *confi
  * have missed a rotation since, so this decides again from the latest read of the chain. */
 void rotation_note_adopted(struct rotation *r);
 
-/* Merges a member's report. Ignores a report about another root. Call it again after each rotation_take. */
+/* Merges a member's report. Ignores a report about another root or branch. Call it again after each
+ * rotation_take. */
 void rotation_hear(struct rotation *r, const struct rotation_report *member);
 /* Returns the newest generation in the member's report that this node should fetch, or NULL. Borrowed
  * from the report. */
 const struct rotation_held *rotation_wanted(const struct rotation *r,
                                             const struct rotation_report *member);
 /* Adds a secret that the member has sent, and its ancestors. The caller wipes the secret. BAD_AUTH: it does
- * not unwrap down to the root through the report's entries. QUOTA, CRYPTO. On error nothing is added. */
+ * not unwrap down to the root through the report's entries. DENIED: core/adoption refuses it. QUOTA,
+ * CRYPTO. On error nothing is added. */
 RC rotation_take(struct rotation *r, const struct rotation_report *member,
                  const uint8_t secret[static GENERATION_SECRET_BYTES]);
 /* Like rotation_take, for a secret that custodians have recovered, with the entries from the chain or from
  * a share's text. Whoever knows an old secret can invent a successor, so the next rotation_note_chain uses
- * the generations that are on chain and drops the others. */
-RC rotation_recover(struct rotation *r, const struct generation_list *entries,
+ * the generations that are on chain and drops the others. `source` says who submitted the shares. */
+RC rotation_recover(struct rotation *r, enum adoption_source source,
+                    const struct generation_list *entries,
                     const uint8_t secret[static GENERATION_SECRET_BYTES]);
 
 /* How far the pending generation has spread. Both counts of voters include this node if it is one. */
@@ -149,7 +158,14 @@ uint32_t rotation_first_detached(const struct rotation *r);
  * Returns false if the node does not hold it. */
 bool rotation_lineage(const struct rotation *r, const uint8_t hash[static GENERATION_HASH_BYTES],
                       struct generation_list *out);
-/* Writes the node's report. */
+/* Returns true if the hash is that of the newest generation in use, of an ancestor, or of a held descendant. */
+bool rotation_is_on_branch(const struct rotation *r,
+                           const uint8_t hash[static GENERATION_HASH_BYTES]);
+/* Returns true if the newest generation in use is the pinned one, or descends from it. */
+bool rotation_has_pin(const struct rotation *r);
+/* Returns the hash of the report's newest generation in use, which may be the root. */
+const uint8_t *rotation_report_newest(const struct rotation_report *report);
+/* Writes the node's report, as a member that has admitted the node receives it. */
 void rotation_report(const struct rotation *r, struct rotation_report *out);
 /* Returns the report's generation with that hash, or NULL. */
 const struct rotation_held *rotation_report_holds(const struct rotation_report *report,

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds a secret and its ancestors, from a member or from custodians. Nothing is added unless the whole
- * lineage unwraps down to the root. */
+ * lineage unwraps down to the root, and core/adoption accepts the secret. */
 #include "base/secret.h"
 #include "crypto/keccak.h"
 #include "rotation/internal.h"
 
-/* Where the entries come from. Exactly one field is set. */
+/* Where the entries come from. Exactly one pointer is set. */
 struct source {
+    enum adoption_source who;
     const struct rotation_report *member;
     const struct generation_list *recovered;
 };
@@ -88,6 +89,7 @@ static RC add(struct rotation *r, const struct source *source, const uint8_t *se
         if (ours == NULL) {
             ENSURE(r->own.held_count < ROTATION_HELD_COUNT_MAX, QUOTA);
             ENSURE(r->vault.add(r->vault.ctx, child.secret), QUOTA);
+            held.source = source->who;
             rotation_insert(r, &held);
             memcpy(added[(*added_count)++], child.hash, GENERATION_HASH_BYTES);
         } else if (source->recovered != NULL && rotation_is_on_chain(r, &ours->entry)) {
@@ -97,6 +99,13 @@ static RC add(struct rotation *r, const struct source *source, const uint8_t *se
     return OK;
 }
 
+/* Judges the newest of the added generations. rotation_settle judges its ancestors. */
+static bool is_refused(const struct rotation *r, const struct source *source, const uint8_t *hash) {
+    const struct rotation_held *held = rotation_report_holds(&r->own, hash);
+    ASSERT(held != NULL);
+    return rotation_judge(r, held, source->member) == ADOPTION_REFUSE;
+}
+
 static RC take(struct rotation *r, const struct source *source, const uint8_t *secret) {
     size_t new_count = 0;
     TRY(verify(r, source, secret, &new_count));
@@ -104,6 +113,9 @@ static RC take(struct rotation *r, const struct source *source, const uint8_t *s
     uint8_t added[GENERATION_MAX][GENERATION_HASH_BYTES];
     size_t added_count = 0;
     struct rc rc = add(r, source, secret, added, &added_count);
+    if (rc.err == E_OK && added_count > 0 && is_refused(r, source, added[0])) {
+        rc = ERR(DENIED);
+    }
     for (size_t i = 0; rc.err != E_OK && i < added_count; i++) {
         rotation_remove(r, (size_t)(rotation_find(r, added[i]) - r->own.held));
     }
@@ -113,12 +125,13 @@ static RC take(struct rotation *r, const struct source *source, const uint8_t *s
 
 RC rotation_take(struct rotation *r, const struct rotation_report *member,
                  const uint8_t secret[static GENERATION_SECRET_BYTES]) {
-    const struct source source = { .member = member };
+    const struct source source = { .who = member->source, .member = member };
     return take(r, &source, secret);
 }
 
-RC rotation_recover(struct rotation *r, const struct generation_list *entries,
+RC rotation_recover(struct rotation *r, enum adoption_source source,
+                    const struct generation_list *entries,
                     const uint8_t secret[static GENERATION_SECRET_BYTES]) {
-    const struct source source = { .recovered = entries };
-    return take(r, &source, secret);
+    const struct source shares = { .who = source, .recovered = entries };
+    return take(r, &shares, secret);
 }

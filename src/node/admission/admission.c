@@ -129,7 +129,7 @@ void admission_note_gift(struct admission *admission, const struct admission_gif
     (void)pthread_mutex_unlock(&admission->mutex);
 }
 
-/* Writes the hash of the secret that a giver must have supplied. Returns false until the node has it. */
+/* Writes the hash of the secret that a giver must have supplied. Returns false until the node uses it. */
 static bool find_newest_on_chain(const struct service_shared *shared, const uint8_t *root,
                                  uint8_t out[static KEYS_HASH_BYTES]) {
     if (wallet_is_zero(&shared->kms_generations)) {
@@ -140,10 +140,10 @@ static bool find_newest_on_chain(const struct service_shared *shared, const uint
     if (rotation == NULL) {
         return false;
     }
-    memcpy(out, approval_newest_secret(&rotation->chain, root), KEYS_HASH_BYTES);
-    /* The owner can append any hash. Only a secret that unwraps down to the root is held. */
-    bool is_found = rotation->has_chain && (generation_hash_equal(out, root) ||
-                                            rotation_report_holds(&rotation->own, out) != NULL);
+    memcpy(out, approval_newest_secret(&rotation->chain, rotation->pin), KEYS_HASH_BYTES);
+    /* The owner can append any hash. Only a secret that the node has adopted counts. */
+    bool is_found = rotation->has_chain && rotation_has_pin(rotation) &&
+                    generation_hash_equal(out, rotation_report_newest(&rotation->own));
     keys_rotation_unlock(shared->keys, rotation);
     return is_found;
 }

@@ -4,6 +4,7 @@
  * everybody whom it admits, and admits approved code by itself. */
 #include "admission/internal.h"
 #include "base/log.h"
+#include "keys/generations.h"
 
 struct review {
     struct admission *admission;
@@ -16,7 +17,7 @@ struct review {
 };
 
 /* Before a rotation the owner stops the instances that may be compromised. Listing one again must not bring it
- * back. */
+ * back. No admission survives a switch to another branch. */
 static void forget_unlisted(struct admission *a, const struct admission_view *view,
                             const struct registry_members *members) {
     struct wallet listed[REGISTRY_MEMBER_COUNT_MAX];
@@ -25,6 +26,8 @@ static void forget_unlisted(struct admission *a, const struct admission_view *vi
     }
     bool has_rotated = generation_hash_equal(view->root, a->reviewed.root) &&
                        view->generation != a->reviewed.generation;
+    bool has_switched = has_rotated && !keys_generation_is_on_branch(
+                                           a->cfg.shared->keys, view->root, a->reviewed.newest);
     a->reviewed = *view;
     if (!has_rotated) {
         return;
@@ -33,7 +36,7 @@ static void forget_unlisted(struct admission *a, const struct admission_view *vi
         listed[i] = members->at[i].wallet;
     }
     (void)pthread_mutex_lock(&a->mutex);
-    approval_roll_keep(&a->roll, view->root, listed, members->count);
+    approval_roll_keep(&a->roll, view->root, listed, has_switched ? 0 : members->count);
     (void)pthread_mutex_unlock(&a->mutex);
 }
 

@@ -6,6 +6,8 @@ set(NOVA_KMS_APP_REGISTRY 0x0f68E6e699f2E972998a1EcC000c7ce103E64cc8 CACHE STRIN
 set(NOVA_KMS_REGISTRY 0x6a28D24c9AEcdceC9B021ee6960FdDE592796af7 CACHE STRING
   "KMSRegistry of a production build")
 set(NOVA_KMS_GENERATIONS "" CACHE STRING "KMSGenerations of a production build; empty for none")
+set(NOVA_KMS_PINNED_GENERATION "" CACHE STRING
+  "Hash of the generation that a production build pins; empty for none")
 set(NOVA_KMS_ODYN_URL http://127.0.0.1:18000 CACHE STRING "The enclave's Odyn, on loopback")
 
 # Checks an option now. An invalid value would otherwise show only when the node starts.
@@ -25,6 +27,14 @@ if("${NOVA_KMS_GENERATIONS}" STREQUAL "")
   set(NOVA_KMS_GENERATIONS 0x0000000000000000000000000000000000000000)
 endif()
 nova_require(NOVA_KMS_GENERATIONS "0x${address}" "0x and 40 hex digits, or empty")
+if("${NOVA_KMS_PINNED_GENERATION}" STREQUAL "")
+  string(REPEAT 0 64 NOVA_KMS_PINNED_GENERATION)
+elseif(NOVA_KMS_GENERATIONS MATCHES "^0x0+$")
+  message(FATAL_ERROR "NOVA_KMS_PINNED_GENERATION needs NOVA_KMS_GENERATIONS")
+endif()
+string(REPEAT "[0-9a-fA-F]" 64 hash)
+nova_require(NOVA_KMS_PINNED_GENERATION "(0x)?${hash}" "64 hex digits, or empty")
+string(REPLACE 0x "" NOVA_KMS_PINNED_GENERATION ${NOVA_KMS_PINNED_GENERATION})
 nova_require(NOVA_KMS_ODYN_URL "http://(127\\.0\\.0\\.1|\\[::1\\]|localhost):[0-9]+"
   "http:// and 127.0.0.1, [::1] or localhost, with a port")
 
@@ -55,6 +65,7 @@ if(NOVA_KMS_PRODUCTION)
   target_compile_definitions(app PUBLIC
     NOVA_KMS_CHAIN_ID=${NOVA_KMS_CHAIN_ID} NOVA_KMS_APP_ID=${NOVA_KMS_APP_ID}
     NOVA_KMS_APP_REGISTRY="${NOVA_KMS_APP_REGISTRY}" NOVA_KMS_REGISTRY="${NOVA_KMS_REGISTRY}"
+    NOVA_KMS_PINNED_GENERATION="${NOVA_KMS_PINNED_GENERATION}"
     NOVA_KMS_GENERATIONS="${NOVA_KMS_GENERATIONS}" NOVA_KMS_ODYN_URL="${NOVA_KMS_ODYN_URL}")
 endif()
 

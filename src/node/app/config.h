@@ -75,6 +75,7 @@ struct node_config {
     struct wallet nova_app_registry;
     struct wallet kms_registry;
     struct wallet kms_generations; /* Zero: none, and the master secret cannot be rotated. */
+    uint8_t pinned_generation[CONFIG_HASH_BYTES]; /* Zero: none. */
     uint8_t attestation_root[CONFIG_HASH_BYTES];
 
     char custodians_path[CONFIG_PATH_BYTES]; /* Empty when not set. */

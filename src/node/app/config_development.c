@@ -26,6 +26,10 @@ static const struct config_row rows[] = {
       "0x0000000000000000000000000000000000000000", 0, 0,
       "The contract that lists the generations of the master secret. With the zero address, the "
       "secret cannot be rotated." },
+    { "PINNED_GENERATION_HASH", CONFIG_HASH, FIELD(pinned_generation),
+      "0000000000000000000000000000000000000000000000000000000000000000", 0, 0,
+      "The hash of a confirmed generation of the master secret. The node accepts only it and its "
+      "descendants as the newest generation. Zero pins none." },
     { "ATTESTATION_ROOT_SHA256", CONFIG_HASH, FIELD(attestation_root), ATTESTATION_AWS_ROOT_HEX, 0,
       0,
       "The SHA-256 of the root certificate that attestation documents must chain to. The default "

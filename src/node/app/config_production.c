@@ -29,6 +29,10 @@ static const struct config_row fixed[] = {
     { "KMS_GENERATIONS_ADDRESS", CONFIG_WALLET, FIELD(kms_generations), NOVA_KMS_GENERATIONS, 0, 0,
       "The contract that lists the generations of the master secret. With the zero address, the "
       "secret cannot be rotated." },
+    { "PINNED_GENERATION_HASH", CONFIG_HASH, FIELD(pinned_generation), NOVA_KMS_PINNED_GENERATION,
+      0, 0,
+      "The hash of a confirmed generation of the master secret. The node accepts only it and its "
+      "descendants as the newest generation. Zero pins none." },
     { "ATTESTATION_ROOT_SHA256", CONFIG_HASH, FIELD(attestation_root), ATTESTATION_AWS_ROOT_HEX, 0,
       0, "The SHA-256 of the root certificate that attestation documents must chain to." },
     { "ODYN_URL", CONFIG_URL, FIELD(odyn_url), NOVA_KMS_ODYN_URL, 0, 0,

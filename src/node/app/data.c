@@ -2,6 +2,7 @@
 /* Creates the node's store, its replica and its consensus state, with limits derived from the settings. */
 #include "app/internal.h"
 #include "crypto/random.h"
+#include "keys/generations.h"
 
 #define WRITER_COUNT_MAX REPLICA_KNOWN_COUNT_MAX
 /* How many recent changes a digest can exclude: those written while a comparison with a member
@@ -65,6 +66,11 @@ static uint32_t silence_ms(uint64_t interval_ms) {
     return span_ms < VOTER_SILENCE_MS ? VOTER_SILENCE_MS : (uint32_t)span_ms;
 }
 
+static void generation_cb(void *ctx, const uint8_t *root, uint8_t *out) {
+    const bool is_used = keys_generation_hash(ctx, root, keys_generation_newest(ctx, root), out);
+    ASSERT(is_used);
+}
+
 static RC make_replica(struct node *node) {
     const struct node_config *config = node->cfg->config;
     uint64_t interval_ms = config->data_sync_interval_s * 1000;
@@ -83,6 +89,8 @@ static RC make_replica(struct node *node) {
         .silent_keep_ms = config->tombstone_retention_ms,
         .head_lag_max = HEAD_LAG_MAX,
         .kms_generations = config->kms_generations,
+        .generation_cb = generation_cb,
+        .ctx = node->keys,
         .compact_after_ms = config->tombstone_retention_ms + config->clock_skew_max_ms,
         .members_age_max_ms =
             node->cfg->is_on_chain ? (uint32_t)config->registry_cache_ttl_s * 1000 : 0,

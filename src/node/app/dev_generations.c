@@ -140,7 +140,7 @@ static RC load(const struct dev_generations *files, struct keys_ring *ring,
     TRY(read_all(files, l, list, why));
     struct rotation *r = keys_rotation_lock(ring, files->root);
     ENSURE(r != NULL, NOMEM);
-    const struct rc rc = rotation_recover(r, list, l->newest);
+    const struct rc rc = rotation_recover(r, ADOPTION_FROM_SELF, list, l->newest);
     rotation_note_chain(r, list);
     keys_rotation_unlock(ring, r);
     if (rc.err == E_OK && list->count > 0) {

@@ -6,9 +6,22 @@ static void reason_cb(void *ctx, const char *reason) {
     node_set_readiness(ctx, READINESS_CHECK_GENERATIONS, reason);
 }
 
+static bool shares_branch_cb(void *ctx, const struct wallet *member, const uint8_t *root,
+                             const uint8_t *newest) {
+    const struct node *node = ctx;
+    return rotator_shares_branch(node->rotator, member, root, newest);
+}
+
 /* A development node depends on no custodians, even if it lists some. */
 RC node_make_rotator(struct node *node) {
-    const struct rotator_cfg cfg = {
+    const uint8_t *pin = node->cfg->config->pinned_generation;
+    if (!span_is_zero((struct span){ pin, KEYS_HASH_BYTES }) &&
+        (!node->cfg->is_on_chain || wallet_is_zero(&node->shared.kms_generations))) {
+        return FAIL(node->why, BAD_CONFIG,
+                    "PINNED_GENERATION_HASH needs a node on chain with KMS_GENERATIONS_ADDRESS");
+    }
+    keys_generation_pin(node->keys, pin);
+    struct rotator_cfg cfg = {
         .shared = &node->shared,
         .status = node->status,
         .recovery = node->recovery,
@@ -18,7 +31,10 @@ RC node_make_rotator(struct node *node) {
         .store_cb = node->cfg->generation_cb,
         .store_ctx = node->cfg->ctx,
     };
+    memcpy(cfg.pin, pin, sizeof(cfg.pin));
     node->shared.requires_generations = &node->requires_generations;
+    node->shared.shares_branch_cb = shares_branch_cb;
+    node->shared.branch_ctx = node;
     TRY(rotator_init(&node->rotator, &cfg));
     rotator_service_init(&node->rotator_service, node->rotator);
     return OK;

@@ -38,14 +38,21 @@ bool peer_has_contract(const struct peer_service *peer, const struct replica_sta
     return wallet_equal(&sender->kms_generations, &peer->cfg.shared->kms_generations);
 }
 
-bool peer_pass_contract(const struct peer_service *peer, struct rpc_call *call,
-                        const struct replica_state *sender) {
-    const atomic_bool *is_required = peer->cfg.shared->requires_generations;
-    if (is_required == NULL || !atomic_load(is_required) || peer_has_contract(peer, sender)) {
+bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
+                           const struct replica_state *sender) {
+    const struct service_shared *shared = peer->cfg.shared;
+    const struct service_caller *caller = rpc_call_context(call);
+    const atomic_bool *is_required = shared->requires_generations;
+    struct status why;
+    if (is_required != NULL && atomic_load(is_required) && !peer_has_contract(peer, sender)) {
+        status_set(&why, STATUS_PERMISSION_DENIED, PEER_LACKS_CONTRACT);
+    } else if (shared->shares_branch_cb != NULL &&
+               !shared->shares_branch_cb(shared->branch_ctx, &caller->wallet, sender->secret_hash,
+                                         sender->generation_hash)) {
+        status_set(&why, STATUS_PERMISSION_DENIED, PEER_OTHER_BRANCH);
+    } else {
         return true;
     }
-    struct status why;
-    status_set(&why, STATUS_PERMISSION_DENIED, PEER_LACKS_CONTRACT);
     rpc_call_fail(call, &why, NULL);
     return false;
 }

@@ -119,7 +119,7 @@ void peer_get_digest(Novakms__V1__PeerService_Service *service,
         rpc_call_fail(call, &why, NULL);
         return;
     }
-    if (!peer_pass_contract(peer, call, &asker)) {
+    if (!peer_pass_generations(peer, call, &asker)) {
         return;
     }
     Novakms__V1__GetDigestResponse out = NOVAKMS__V1__GET_DIGEST_RESPONSE__INIT;

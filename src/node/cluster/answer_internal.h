@@ -28,9 +28,10 @@ struct peer_service {
 bool peer_pass(const struct peer_service *peer, struct rpc_call *call);
 /* Returns true if the request's sender has this node's KMSGenerations contract. */
 bool peer_has_contract(const struct peer_service *peer, const struct replica_state *sender);
-/* Returns true unless a rotated cluster must refuse the sender. Otherwise fails the call. */
-bool peer_pass_contract(const struct peer_service *peer, struct rpc_call *call,
-                        const struct replica_state *sender);
+/* Returns true unless a rotated cluster must refuse the sender for its contract or its branch. Otherwise
+ * fails the call. */
+bool peer_pass_generations(const struct peer_service *peer, struct rpc_call *call,
+                           const struct replica_state *sender);
 void peer_fail_nomem(struct rpc_call *call);
 /* Like peer_pass, for the methods that only admitted members may use. `state` is the request's. */
 bool peer_pass_admitted(const struct peer_service *peer, struct rpc_call *call,

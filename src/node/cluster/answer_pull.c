@@ -289,7 +289,7 @@ static bool look(struct pull *pull) {
 
 static void decide(struct pull *pull) {
     const struct peer_service *peer = pull->peer;
-    if (!peer_pass_contract(peer, pull->call, &pull->request.state)) { /* Also after a wait. */
+    if (!peer_pass_generations(peer, pull->call, &pull->request.state)) { /* Also after a wait. */
         return;
     }
     bool is_first = !pull->is_again;

@@ -81,7 +81,7 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
         rpc_call_fail(call, &why, NULL);
         return;
     }
-    if (!peer_pass_contract(peer, call, &state)) {
+    if (!peer_pass_generations(peer, call, &state)) {
         return;
     }
     struct share_wait *wait = arena_take(rpc_call_arena(call), sizeof(*wait));

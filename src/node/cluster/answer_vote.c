@@ -33,7 +33,7 @@ void peer_vote(Novakms__V1__PeerService_Service *service, const Novakms__V1__Vot
         rpc_call_fail(call, &why, NULL);
         return;
     }
-    if (!peer_pass_contract(peer, call, &incoming.request.state)) {
+    if (!peer_pass_generations(peer, call, &incoming.request.state)) {
         return;
     }
     struct consensus_response response;

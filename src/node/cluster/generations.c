@@ -29,6 +29,27 @@ bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state) 
     return cluster_note_contract(peer, state == NULL ? none : state->generations_contract);
 }
 
+/* ---- The branch ---- */
+
+bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState *state) {
+    static const uint8_t none[KEYS_HASH_BYTES];
+    const struct service_shared *shared = peer->cluster->cfg.shared;
+    const bool has_hash = state != NULL && state->generation_hash.len == KEYS_HASH_BYTES;
+    return shared->shares_branch_cb == NULL ||
+           shared->shares_branch_cb(shared->branch_ctx, &peer->wallet, peer->cluster->data_hash,
+                                    has_hash ? state->generation_hash.data : none);
+}
+
+const char *cluster_response_fault(struct peer *peer, const Novakms__V1__PeerState *state) {
+    if (!cluster_note_state(peer, state)) {
+        return PEER_LACKS_CONTRACT;
+    }
+    peer->was_off_branch = !cluster_shares_branch(peer, state);
+    return peer->was_off_branch ? PEER_OTHER_BRANCH : NULL;
+}
+
+/* ---- Probing ---- */
+
 /* A GetStatus call, until its closure has run. */
 struct probe {
     struct peer *peer;

@@ -30,6 +30,7 @@ struct peer {
     struct service_clock_witness date; /* Its wall clock at its last response; zero if none. */
     bool is_listed;
     bool has_contract;      /* Its last response named this node's KMSGenerations contract. */
+    bool was_off_branch;    /* Its last response failed cluster_shares_branch. */
     bool is_polled;         /* A request of cluster_poll_generations is open. */
     uint64_t kept_until_ms; /* An unlisted peer that was used recently is kept until then. */
 };
@@ -151,6 +152,10 @@ const char *cluster_excluded(const struct cluster *c, const struct peer *peer);
  * state may be NULL. */
 bool cluster_note_contract(struct peer *peer, ProtobufCBinaryData contract);
 bool cluster_note_state(struct peer *peer, const Novakms__V1__PeerState *state);
+/* Returns true if the peer uses this node's branch of generations. With NULL, its latest report counts. */
+bool cluster_shares_branch(const struct peer *peer, const Novakms__V1__PeerState *state);
+/* Like cluster_note_state, for a response with data or votes. Returns why it must be ignored, or NULL. */
+const char *cluster_response_fault(struct peer *peer, const Novakms__V1__PeerState *state);
 /* Asks a peer that has a channel for its contract, and then sends or fails the pull. Returns false if memory
  * is out. */
 bool cluster_probe(struct peer *peer, const struct replica_todo *todo);

@@ -72,6 +72,11 @@ bool peer_state_in(const Novakms__V1__PeerState *in, struct replica_state *out,
         return refuse_size("state.generations_contract", in->generations_contract.len, "0 or 20",
                            why);
     }
+    if (in->generation_hash.len == REPLICA_HASH_BYTES) {
+        memcpy(out->generation_hash, in->generation_hash.data, REPLICA_HASH_BYTES);
+    } else if (in->generation_hash.len != 0) {
+        return refuse_size("state.generation_hash", in->generation_hash.len, "0 or 32", why);
+    }
     return peer_voter_set_in(in->council, &out->voter_set, why);
 }
 
@@ -327,6 +332,9 @@ RC peer_state_out(const struct replica_state *state, struct arena *arena,
     if (!wallet_is_zero(&state->kms_generations)) {
         made->message.generations_contract =
             bytes_of(made->copy.kms_generations.bytes, WALLET_BYTES);
+    }
+    if (!span_is_zero((struct span){ state->generation_hash, REPLICA_HASH_BYTES })) {
+        made->message.generation_hash = bytes_of(made->copy.generation_hash, REPLICA_HASH_BYTES);
     }
     if (state->voter_set.is_told) {
         peer_voter_set_out(&made->copy.voter_set, &made->voter_set);

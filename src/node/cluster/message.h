@@ -18,6 +18,8 @@
 #define PEER_LACKS_CONTRACT                                                            \
     "the master secret was rotated, so every member needs a build with the cluster's " \
     "KMSGenerations contract"
+/* Why a node exchanges nothing with a member whose newest generation is outside its lineage. */
+#define PEER_OTHER_BRANCH "the two nodes are not known to use the same branch of generations"
 
 /* The size limit of a page, as the change log counts it. A larger record is sent alone. */
 #define PEER_PAGE_BYTES_MAX (1u << 20)

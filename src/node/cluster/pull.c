@@ -57,10 +57,11 @@ static bool says_starting(const struct rpc_outcome *outcome) {
 static void on_pull(const Novakms__V1__PullResponse *answer, void *closure_data) {
     struct op *op = closure_data;
     struct cluster *c = op->cluster;
-    if (answer != NULL && cluster_note_state(op->peer, answer->state)) {
+    const char *fault = answer == NULL ? NULL : cluster_response_fault(op->peer, answer->state);
+    if (answer != NULL && fault == NULL) {
         cluster_take_page(op->peer, op->ticket, answer);
     } else if (answer != NULL) {
-        cluster_pull_failed(c, op->ticket, false, PEER_LACKS_CONTRACT);
+        cluster_pull_failed(c, op->ticket, false, fault);
     } else {
         const struct rpc_outcome *outcome = rpc_channel_outcome(op->peer->channel);
         if (outcome->executed != RPC_ANSWERED && outcome->status.code != STATUS_CANCELLED) {
@@ -194,7 +195,7 @@ static void take_digests(struct cluster *c, uint32_t ticket,
 static void on_digest(const Novakms__V1__GetDigestResponse *answer, void *closure_data) {
     struct op *op = closure_data;
     struct cluster *c = op->cluster;
-    if (answer != NULL && cluster_note_state(op->peer, answer->state)) {
+    if (answer != NULL && cluster_response_fault(op->peer, answer->state) == NULL) {
         take_digests(c, op->ticket, answer);
         arena_reset(&c->in);
     } else {

@@ -39,7 +39,7 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
     const struct peer_vote_check check = { c->scratch_bytes, is_genuine_cb, c };
     struct consensus_response response;
     struct status why;
-    bool has_response = in != NULL && cluster_note_state(call->peer, in->state);
+    bool has_response = in != NULL && cluster_response_fault(call->peer, in->state) == NULL;
     bool is_good = has_response && peer_vote_response_in(in, &check, &c->in, &response, &why);
     if (has_response && !is_good) {
         LOG_LIMITED(WARN, "replication.vote", "url=%s reason=\"%s\"", call->peer->url, why.text);
@@ -53,6 +53,7 @@ static void on_vote(const Novakms__V1__VoteResponse *in, void *closure_data) {
 static RC send_request(struct cluster *c, const struct consensus_outgoing *outgoing) {
     struct peer *peer = cluster_find(c, &outgoing->to);
     ENSURE(cluster_unreachable(c, peer) == NULL, UNAVAILABLE);
+    ENSURE(!peer->was_off_branch || cluster_shares_branch(peer, NULL), UNAVAILABLE);
     Novakms__V1__VoteRequest request = NOVAKMS__V1__VOTE_REQUEST__INIT;
     TRY(peer_vote_request_out(&outgoing->request, &c->out, &request));
     ProtobufCService *service =

@@ -46,6 +46,10 @@ static size_t find_root(const struct keys_ring *ring, const uint8_t *root) {
     return KEYS_RING_COUNT_MAX;
 }
 
+void keys_generation_pin(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]) {
+    memcpy(ring->pin, hash, sizeof(ring->pin));
+}
+
 /* Under rotation_mutex. */
 static struct rotation *add_root(struct keys_ring *ring, const uint8_t *root) {
     const size_t count = atomic_load(&ring->root_count);
@@ -53,6 +57,9 @@ static struct rotation *add_root(struct keys_ring *ring, const uint8_t *root) {
     if (rotation != NULL) {
         const struct rotation_vault vault = { add_cb, drop_cb, copy_cb, ring };
         rotation_init(rotation, &vault, root);
+        if (!span_is_zero((struct span){ ring->pin, sizeof(ring->pin) })) {
+            rotation_pin(rotation, ring->pin);
+        }
         memcpy(ring->roots[count].hash, root, KEYS_HASH_BYTES);
         ring->roots[count].rotation = rotation;
         atomic_store_explicit(&ring->root_count, count + 1, memory_order_release);
@@ -115,6 +122,19 @@ bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS
         (void)pthread_mutex_unlock(&ring->rotation_mutex);
     }
     return *number != 0 || generation_hash_equal(hash, root);
+}
+
+bool keys_generation_is_on_branch(struct keys_ring *ring,
+                                  const uint8_t root[static KEYS_HASH_BYTES],
+                                  const uint8_t hash[static KEYS_HASH_BYTES]) {
+    const size_t idx = find_root(ring, root);
+    if (idx == KEYS_RING_COUNT_MAX || generation_hash_equal(hash, root)) {
+        return true;
+    }
+    (void)pthread_mutex_lock(&ring->rotation_mutex);
+    const bool is_on_branch = rotation_is_on_branch(ring->roots[idx].rotation, hash);
+    (void)pthread_mutex_unlock(&ring->rotation_mutex);
+    return is_on_branch;
 }
 
 bool keys_generation_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],

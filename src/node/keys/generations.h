@@ -8,6 +8,9 @@
 #include "keys/ring.h"
 #include "rotation/rotation.h"
 
+/* Applies rotation_pin to every root, unless the hash is zero. Call it before the ring is used. */
+void keys_generation_pin(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES]);
+
 /* Returns the newest generation in use; 0 if the secret was never rotated. Takes no lock. */
 uint32_t keys_generation_newest(const struct keys_ring *ring,
                                 const uint8_t root[static KEYS_HASH_BYTES]);
@@ -17,6 +20,10 @@ bool keys_generation_hash(struct keys_ring *ring, const uint8_t root[static KEYS
 /* Writes the number of the generation in use that has this hash, or returns false. */
 bool keys_generation_find(struct keys_ring *ring, const uint8_t root[static KEYS_HASH_BYTES],
                           const uint8_t hash[static KEYS_HASH_BYTES], uint32_t *number);
+/* rotation_is_on_branch for that root. True for an unknown root, of which the node has no generations. */
+bool keys_generation_is_on_branch(struct keys_ring *ring,
+                                  const uint8_t root[static KEYS_HASH_BYTES],
+                                  const uint8_t hash[static KEYS_HASH_BYTES]);
 /* Like keys_ring_copy. Also describes the secret in *held, whose number is 0 unless it is a later generation
  * of any root. */
 bool keys_generation_copy(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_BYTES],

@@ -4,11 +4,19 @@
 
 #include <inttypes.h>
 
+#include "base/hex.h"
 #include "pages/html.h"
 #include "pages/samples.h"
 
 static json_t *number_or_null(uint32_t number) {
     return number == 0 ? json_null() : json_integer(number);
+}
+
+static json_t *hash_or_null(const uint8_t hash[static KEYS_HASH_BYTES]) {
+    const struct span bytes = { hash, KEYS_HASH_BYTES };
+    char text[2 + HEX_TEXT_BYTES(KEYS_HASH_BYTES)] = "0x";
+    hex_encode(bytes, text + 2);
+    return span_is_zero(bytes) ? json_null() : json_string(text);
 }
 
 static json_t *pending_object(const struct rotator_view *view) {
@@ -29,12 +37,13 @@ json_t *http_rotation_object(struct rotator *rotator) {
     char contract[WALLET_TEXT_BYTES];
     rotator_view(rotator, &view);
     return json_pack(
-        "{s:s?,s:I,s:I,s:b,s:o,s:o,s:o,s:s?}", "contract",
+        "{s:s?,s:I,s:I,s:b,s:o,s:o,s:o,s:s?,s:o,s:o}", "contract",
         wallet_is_zero(&view.contract) ? NULL : wallet_format(&view.contract, contract),
         "generation", (json_int_t)view.newest, "entries", (json_int_t)view.entry_count,
         "is_complete", (int)view.is_complete, "pending", pending_object(&view), "missing",
         number_or_null(view.missing), "detached", number_or_null(view.detached), "error",
-        view.failure.text[0] == '\0' ? NULL : view.failure.text);
+        view.failure.text[0] == '\0' ? NULL : view.failure.text, "generation_hash",
+        hash_or_null(view.newest_hash), "pinned_hash", hash_or_null(view.pin));
 }
 
 void http_write_rotation(struct rotator *rotator, struct http_text *body) {

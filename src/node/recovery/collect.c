@@ -178,6 +178,11 @@ static bool explain_join(struct rc rc, struct status *why) {
             why, STATUS_FAILED_PRECONDITION,
             "the shares yield a secret that is not on chain, and no text leads from it to one "
             "that is; submit a share again with its complete text, or use other shares");
+    } else if (rc.err == E_DENIED) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "the shares' generation does not descend from this node's newest or pinned "
+                   "generation; submit newer shares. Another branch needs a threshold of this "
+                   "build's custodians, and a build whose pin allows it");
     } else if (rc.err != E_OK && rc.err != E_AGAIN) {
         status_set(why, STATUS_UNAVAILABLE,
                    "the node has kept the share but could not use it (%s); submit it again",

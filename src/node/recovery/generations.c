@@ -80,12 +80,12 @@ RC recovery_lacking_hashes(const struct recovery *r, struct writer *out) {
 
 /* Whoever knows an old secret can invent successors. They could fill the node's table, so only the entries on
  * chain are passed to core/rotation. The text's entries only lead down to them. */
-static RC recover(struct rotation *rotation, const struct generation_list *lineage,
-                  uint8_t *secret) {
-    struct rc rc = rotation_recover(rotation, &rotation->chain, secret);
+static RC recover(struct rotation *rotation, enum adoption_source source,
+                  const struct generation_list *lineage, uint8_t *secret) {
+    struct rc rc = rotation_recover(rotation, source, &rotation->chain, secret);
     for (size_t i = lineage == NULL ? 0 : lineage->count; i > 0 && rc.err == E_BAD_AUTH; i--) {
         TRY(generation_unwrap(&lineage->at[i - 1], secret, secret));
-        rc = rotation_recover(rotation, &rotation->chain, secret);
+        rc = rotation_recover(rotation, source, &rotation->chain, secret);
     }
     return rc;
 }
@@ -102,11 +102,11 @@ static RC descend(const struct rotation *rotation, struct generation_list *scrat
     return OK;
 }
 
-RC recovery_unwrap(struct recovery *r, const struct generation_list *lineage,
-                   uint8_t secret[static KDF_MASTER_BYTES]) {
+RC recovery_unwrap(struct recovery *r, enum adoption_source source,
+                   const struct generation_list *lineage, uint8_t secret[static KDF_MASTER_BYTES]) {
     struct rotation *rotation = lock(r, r->wanted);
     ENSURE(rotation != NULL, NOMEM);
-    struct rc rc = recover(rotation, lineage, secret);
+    struct rc rc = recover(rotation, source, lineage, secret);
     if (rc.err == E_OK && rotation->has_chain) {
         /* Use the generations at once. A later read that misses an entry could otherwise drop them. */
         r->scratch = rotation->chain;

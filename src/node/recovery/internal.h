@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "adoption/adoption.h"
 #include "base/auth_bucket.h"
 #include "recovery/challenge.h"
 #include "recovery/recovery.h"
@@ -94,9 +95,9 @@ RC recovery_lacking_hashes(const struct recovery *r, struct writer *out);
 /* Adds a recovered secret and its ancestors to the node's generations, as far as they are on chain, and
  * replaces *secret with generation 0. The lineage, which may be NULL, leads from a secret that is not on
  * chain to one that is. The caller holds the mutex, and wipes the secret. BAD_AUTH: nothing leads to the
- * wanted generation 0. QUOTA, NOMEM, CRYPTO. */
-RC recovery_unwrap(struct recovery *r, const struct generation_list *lineage,
-                   uint8_t secret[static KDF_MASTER_BYTES]);
+ * wanted generation 0. DENIED: core/adoption refuses it from this source. QUOTA, NOMEM, CRYPTO. */
+RC recovery_unwrap(struct recovery *r, enum adoption_source source,
+                   const struct generation_list *lineage, uint8_t secret[static KDF_MASTER_BYTES]);
 
 /* ---- join.c. The caller holds the mutex. ---- */
 

@@ -83,21 +83,44 @@ void recovery_prune(struct recovery *r) {
         }
     }
     r->wrong = 0;
-    r->submitted &= given->given | share_sets_submitters(&r->sets);
+    r->submitted &= given->given | share_sets_submitters(&r->sets, NULL);
 }
 
 /* ---- Combining ---- */
+
+/* Counts the listed custodians who have submitted a share of a secret in r->joined. A text's own threshold proves
+ * nothing. Nor does a combination, because one custodian can fit a share to another share that has leaked. */
+static enum adoption_source source_of(const struct recovery *r, const uint8_t *hash) {
+    const struct custodians *custodians = &r->cfg.custodians;
+    const struct shares_given *given = &r->vault->given;
+    uint32_t bits = share_sets_submitters(&r->sets, hash);
+    uint8_t made[SHARE_KEY_BYTES];
+    for (uint32_t i = 0; i < custodians->count; i++) {
+        if ((given->given >> i & 1U) != 0 &&
+            shares_make(r->joined, hash, custodians, i + 1, made).err == E_OK &&
+            secret_equal(made, given->at[i], sizeof(made))) {
+            bits |= 1U << i;
+        }
+    }
+    secret_wipe(made, sizeof(made));
+    return (uint32_t)__builtin_popcount(bits) >= custodians->needed ? ADOPTION_FROM_CUSTODIANS
+                                                                    : ADOPTION_FROM_ANYONE;
+}
 
 /* Uses the secret that shares_join has added to r->joined, and releases it there. */
 static RC use(struct recovery *r, const uint8_t *hash, const struct generation_list *lineage) {
     uint8_t secret[KDF_MASTER_BYTES];
     const bool is_there = keys_ring_copy(r->joined, hash, secret);
     ASSERT(is_there);
+    const enum adoption_source source = source_of(r, hash);
     keys_ring_drop(r->joined, hash);
     const bool needs_root = !recovery_has_root(r);
     struct rc rc = needs_root ? random_bytes(r->hold, sizeof(r->hold)) : OK;
     if (rc.err == E_OK && !generation_hash_equal(hash, r->wanted)) {
-        rc = recovery_unwrap(r, lineage, secret);
+        rc = recovery_unwrap(r, source, lineage, secret);
+    }
+    if (rc.err == E_DENIED) {
+        LOG_LIMITED(WARN, "rotation.refused", "source=%s", adoption_source_name(source));
     }
     if (rc.err == E_OK && needs_root) {
         uint8_t added[KEYS_HASH_BYTES];

@@ -89,10 +89,13 @@ void share_sets_drop(struct share_sets *sets, const uint8_t hash[static KEYS_HAS
     }
 }
 
-uint32_t share_sets_submitters(const struct share_sets *sets) {
+uint32_t share_sets_submitters(const struct share_sets *sets, const uint8_t *hash) {
     uint32_t bits = 0;
     for (size_t i = SHARE_SETS_PER_SUBMITTER; i < sets->count; i++) {
-        bits |= sets->at[i].text.count != 0 ? 1U << (i / SHARE_SETS_PER_SUBMITTER - 1) : 0;
+        const struct share_text *text = &sets->at[i].text;
+        const bool counts = text->count != 0 &&
+                            (hash == NULL || generation_hash_equal(share_text_secret(text), hash));
+        bits |= counts ? 1U << (i / SHARE_SETS_PER_SUBMITTER - 1) : 0;
     }
     return bits;
 }

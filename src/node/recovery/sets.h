@@ -50,8 +50,9 @@ void share_sets_add(struct share_sets *sets, uint32_t number,
                     const uint8_t share[static SHARE_KEY_BYTES]);
 /* Wipes the sets of the secret with that hash. */
 void share_sets_drop(struct share_sets *sets, const uint8_t hash[static KEYS_HASH_BYTES]);
-/* Returns a bit for each listed custodian who has opened a set that still exists. */
-uint32_t share_sets_submitters(const struct share_sets *sets);
+/* Returns a bit for each listed custodian who has opened a set that still exists. With a hash, only
+ * the sets of that secret count. */
+uint32_t share_sets_submitters(const struct share_sets *sets, const uint8_t *hash);
 /* Returns the incomplete set with the most shares, of listed custodians or of SHARE_SETS_UNLISTED; NULL if
  * there is none. */
 const struct share_set *share_sets_largest(const struct share_sets *sets, bool is_listed);

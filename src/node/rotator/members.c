@@ -71,6 +71,8 @@ void rotator_take_report(struct rotator *self, const struct cluster_report *repo
     fresh->heard_at_ms = clock_mono_ms();
     if (report->response != NULL && rotator_report_in(report->response, &fresh->report, &why)) {
         fresh->is_trusted = report->is_trusted && report->response->master_secret_hash.len != 0;
+        fresh->report.source =
+            fresh->is_trusted ? ADOPTION_FROM_ADMITTED_MEMBER : ADOPTION_FROM_MEMBER;
         fresh->entry_count = report->response->entry_count;
     } else if (report->response != NULL) {
         char wallet[WALLET_TEXT_BYTES];
@@ -96,6 +98,24 @@ void rotator_locked_hear(struct rotator *self) {
     keys_rotation_unlock(self->cfg.shared->keys, r);
 }
 
+bool rotator_shares_branch(struct rotator *self, const struct wallet *member,
+                           const uint8_t root[static KEYS_HASH_BYTES],
+                           const uint8_t newest[static KEYS_HASH_BYTES]) {
+    struct keys_ring *keys = self->cfg.shared->keys;
+    if (!span_is_zero((struct span){ newest, KEYS_HASH_BYTES })) {
+        return keys_generation_is_on_branch(keys, root, newest);
+    }
+    if (!atomic_load(self->cfg.shared->requires_generations)) {
+        return true; /* The chain has never shown an entry. */
+    }
+    (void)pthread_mutex_lock(&self->mutex);
+    const struct rotator_member *m = find(self, member);
+    const bool is_shared = keys_generation_is_on_branch(
+        keys, root, m == NULL ? newest : rotation_report_newest(&m->report));
+    (void)pthread_mutex_unlock(&self->mutex);
+    return is_shared;
+}
+
 /* ---- Fetching ---- */
 
 static const struct auth_instance *instance_of(const struct rotator *self,
@@ -109,16 +129,15 @@ static const struct auth_instance *instance_of(const struct rotator *self,
 }
 
 /* Writes to self->offer what this node may request from the member. A member of another version sends only
- * generations in use. An untrusted member could invent any generation that is not on chain. */
-static void make_offer(struct rotator *self, const struct rotation *r,
-                       const struct rotator_member *m, bool is_same_version) {
+ * generations in use. */
+static void make_offer(struct rotator *self, const struct rotator_member *m, bool is_same_version) {
     struct rotation_report *offer = &self->offer;
     memcpy(offer->root, m->report.root, sizeof(offer->root));
+    offer->source = m->report.source;
     offer->held_count = 0;
     for (size_t i = 0; i < m->report.held_count; i++) {
         const struct rotation_held *held = &m->report.held[i];
-        if ((is_same_version || held->is_used) &&
-            (m->is_trusted || rotation_is_on_chain(r, &held->entry))) {
+        if (is_same_version || held->is_used) {
             offer->held[offer->held_count++] = *held;
         }
     }
@@ -139,7 +158,7 @@ static const struct auth_instance *locked_choose(struct rotator *self,
         if (instance == NULL || m->fetch_at_ms > (best == NULL ? now_ms : best->fetch_at_ms)) {
             continue;
         }
-        make_offer(self, r, m, instance->version_id == self->version_id);
+        make_offer(self, m, instance->version_id == self->version_id);
         const struct rotation_held *held = rotation_wanted(r, &self->offer);
         if (held != NULL) {
             best = m;
@@ -148,7 +167,7 @@ static const struct auth_instance *locked_choose(struct rotator *self,
         }
     }
     if (best != NULL) {
-        make_offer(self, r, best, giver->version_id == self->version_id);
+        make_offer(self, best, giver->version_id == self->version_id);
     }
     keys_rotation_unlock(self->cfg.shared->keys, r);
     return giver;
@@ -166,6 +185,9 @@ static RC fetch(struct rotator *self, const struct auth_instance *giver,
     keys_rotation_unlock(self->cfg.shared->keys, r);
     if (rc.err == E_BAD_AUTH) {
         return FAIL(why, BAD_AUTH, "the secret does not unwrap down to generation 0");
+    }
+    if (rc.err == E_DENIED) {
+        return FAIL(why, DENIED, "the generation is on another branch, or is no longer on chain");
     }
     return rc;
 }

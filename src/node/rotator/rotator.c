@@ -27,6 +27,7 @@ struct rotation *rotator_locked_open(struct rotator *self) {
 
 struct summary {
     bool is_complete;
+    bool lacks_pin;
     uint32_t newest;
     uint32_t missing;
     uint32_t detached;
@@ -37,6 +38,7 @@ static struct summary summarize(struct rotator *self) {
     const struct rotation *r = rotator_locked_open(self);
     if (r != NULL) {
         out = (struct summary){ .is_complete = r->own.is_complete,
+                                .lacks_pin = !rotation_has_pin(r),
                                 .newest = rotation_newest(r),
                                 .missing = rotation_first_missing(r),
                                 .detached = rotation_first_detached(r) };
@@ -85,7 +87,14 @@ void rotator_locked_publish(struct rotator *self) {
     if (!rotator_has_contract(self)) {
         return;
     }
-    if (now.missing != 0) {
+    if (now.lacks_pin) {
+        char hash[HEX_TEXT_BYTES(KEYS_HASH_BYTES)];
+        hex_encode((struct span){ self->cfg.pin, KEYS_HASH_BYTES }, hash);
+        status_set(&why, STATUS_UNAVAILABLE,
+                   "waiting for the generation that this build pins, 0x%s, or a descendant: from a "
+                   "member, or from its custodians' shares",
+                   hash);
+    } else if (now.missing != 0) {
         status_set(&why, STATUS_UNAVAILABLE,
                    "waiting for generation %" PRIu32
                    " of the master secret: from a member, from its custodians' shares (novakmsctl "

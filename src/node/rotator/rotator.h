@@ -19,7 +19,8 @@ struct rotator_cfg {
     const struct service_shared *shared;
     struct service_status *status;
     struct recovery *recovery;
-    uint32_t threshold; /* Of custodians; 0 if the build lists none. */
+    uint32_t threshold;           /* Of custodians; 0 if the build lists none. */
+    uint8_t pin[KEYS_HASH_BYTES]; /* The hash of the build's pinned generation; all zero: none. */
     /* Reports why missing generations keep the node from serving, or NULL. It runs under this module's
      * lock. */
     void (*reason_cb)(void *ctx, const char *reason);
@@ -60,14 +61,22 @@ RC rotator_confirm_root(struct rotator *self, const uint8_t hash[static KEYS_HAS
 void rotator_use_root(struct rotator *self, const uint8_t hash[static KEYS_HASH_BYTES]);
 /* Takes the result of a poll (cluster_cfg.report_cb). Does not block. */
 void rotator_take_report(struct rotator *self, const struct cluster_report *report);
+/* Returns true if the member's newest generation of that root passes keys_generation_is_on_branch. Release 0.2.0
+ * does not name it in its messages; with a zero hash, the member's latest report must pass. The caller must not
+ * hold the store's lock. */
+bool rotator_shares_branch(struct rotator *self, const struct wallet *member,
+                           const uint8_t root[static KEYS_HASH_BYTES],
+                           const uint8_t newest[static KEYS_HASH_BYTES]);
 /* Returns this node's version in the registry, or 0 if it is not known. */
 uint64_t rotator_version_id(struct rotator *self);
 
-/* A summary for the pages. In the numbers, 0 means none. */
+/* A summary for the pages. In the numbers and hashes, 0 means none. */
 struct rotator_view {
     struct wallet contract; /* Zero: none. */
     bool is_complete;
     uint32_t newest;
+    uint8_t newest_hash[KEYS_HASH_BYTES];
+    uint8_t pin[KEYS_HASH_BYTES];
     uint32_t entry_count;
     uint32_t missing;  /* The lowest. */
     uint32_t detached; /* The lowest. */

@@ -87,6 +87,7 @@ void rotator_view(struct rotator *self, struct rotator_view *out) {
                                   .is_on_chain = pending.is_on_chain,
                                   .progress = pending.progress,
                                   .failure = self->failure };
+    memcpy(out->pin, self->cfg.pin, sizeof(out->pin));
     if (rotator_has_contract(self)) {
         out->contract = self->cfg.shared->kms_generations;
     }
@@ -94,6 +95,7 @@ void rotator_view(struct rotator *self, struct rotator_view *out) {
     if (r != NULL) {
         out->is_complete = r->own.is_complete;
         out->newest = rotation_newest(r);
+        memcpy(out->newest_hash, rotation_report_newest(&r->own), sizeof(out->newest_hash));
         out->entry_count = (uint32_t)r->chain.count;
         out->missing = rotation_first_missing(r);
         out->detached = rotation_first_detached(r);

@@ -58,6 +58,10 @@ struct service_shared {
     struct wallet kms_generations; /* The contract. Zero: none. */
     /* Members must have the same contract, because the cluster has or may have rotated. NULL: never. */
     atomic_bool *requires_generations;
+    /* rotator_shares_branch, with branch_ctx. NULL: every member does. */
+    bool (*shares_branch_cb)(void *ctx, const struct wallet *member, const uint8_t *root,
+                             const uint8_t *newest);
+    void *branch_ctx;
     uint64_t value_bytes_max;
     uint64_t read_wait_ms;
     struct service_durability_stats *durability_stats;

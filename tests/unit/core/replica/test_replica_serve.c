@@ -119,6 +119,19 @@ static void test_refuse(void **state) {
     pair_close(&p);
 }
 
+static void test_secret_changes_during_the_wait(void **state) {
+    (void)state;
+    struct pair p;
+    pair_open(&p);
+    pair_meet(&p);
+    assert_false(pull_serve(&p.pull, false));
+    replica_set_secret(p.a.replica, (const uint8_t[REPLICA_HASH_BYTES]){ 99 }, true);
+    assert_true(pull_serve(&p.pull, true));
+    assert_int_equal(p.pull.answer, REPLICA_ANSWER_REFUSE);
+    assert_non_null(strstr(p.pull.why.text, "different master secrets"));
+    pair_close(&p);
+}
+
 static void test_room(void **state) {
     (void)state;
     struct pair p;
@@ -500,6 +513,7 @@ static void test_sections(void **state) {
 int main(void) {
     struct CMUnitTest tests[TEST_ROWS(refuse_rows) + TEST_ROWS(section_rows) + 16];
     const struct CMUnitTest single[] = {
+        cmocka_unit_test(test_secret_changes_during_the_wait),
         cmocka_unit_test(test_room),
         cmocka_unit_test(test_without_secret),
         cmocka_unit_test(test_own_writes_are_told_at_once),

@@ -246,7 +246,7 @@ static void test_recovery(void **state) {
     (void)state;
     rotate(&a, 1);
     rotate(&a, 2);
-    assert_ok(rotation_recover(&b.r, &chain, secrets[1]));
+    assert_ok(rotation_recover(&b.r, ADOPTION_FROM_ANYONE, &chain, secrets[1]));
     rotation_note_chain(&b.r, &chain);
     assert_int_equal(rotation_newest(&b.r), 1);
     assert_false(b.r.own.is_complete);
@@ -254,8 +254,8 @@ static void test_recovery(void **state) {
     /* Shares of a generation that was never appended bring back only its ancestors. */
     assert_ok(rotation_prepare(&a.r, 3, secrets[3], &why));
     assert_true(rotation_lineage(&a.r, hashes[3], &lineage));
-    assert_err(rotation_recover(&b.r, &chain, secrets[3]), BAD_AUTH);
-    assert_ok(rotation_recover(&b.r, &lineage, secrets[3]));
+    assert_err(rotation_recover(&b.r, ADOPTION_FROM_ANYONE, &chain, secrets[3]), BAD_AUTH);
+    assert_ok(rotation_recover(&b.r, ADOPTION_FROM_ANYONE, &lineage, secrets[3]));
     rotation_report(&b.r, &report);
     assert_int_equal(report.held_count, 1);
     rotation_note_chain(&b.r, &chain);
@@ -297,9 +297,76 @@ static void test_skipped_generation_returns(void **state) {
     assert_ok(rotation_skip(&b.r, 1, hashes[1], &why));
     rotate(&b, 2);
     ask(&b, &a);
+    rotation_note_chain(&a.r, &chain);
+    ask(&a, &b);
+    assert_false(a.has[2] || b.has[1]);
+    assert_err(rotation_take(&a.r, &report, secrets[2]), DENIED);
+    assert_err(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]), DENIED);
+    assert_false(a.has[2]);
+    assert_false(rotation_is_on_branch(&a.r, hashes[2]));
+    assert_true(rotation_is_on_branch(&a.r, hashes[0]));
+    rotation_report(&a.r, &report);
+    assert_err(rotation_take(&b.r, &report, secrets[1]), DENIED);
+
+    /* Only custodians bring the two branches together. */
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[2]));
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_newest(&a.r), 2);
+    assert_false(rotation_is_on_branch(&a.r, hashes[1]));
+    ask(&b, &a);
     assert_non_null(rotation_hash(&b.r, 1));
     assert_int_equal(rotation_newest(&b.r), 2);
     assert_int_equal(rotation_first_detached(&b.r), 1);
+}
+
+static void append_child(size_t secret, size_t parent) {
+    assert_ok(generation_wrap((uint32_t)chain.count + 1, secrets[secret], secrets[parent],
+                              &chain.at[chain.count]));
+    chain.count++;
+}
+
+static void test_a_sibling_that_arrived_early_is_dropped(void **state) {
+    (void)state;
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    make_ready(&a, 1);
+    append(&a, 1);
+    append_child(2, 0);
+    assert_ok(rotation_recover(&a.r, ADOPTION_FROM_ANYONE, &chain, secrets[2]));
+    rotation_note_chain(&a.r, &chain);
+    assert_int_equal(rotation_newest(&a.r), 1);
+    assert_false(a.has[2]);
+}
+
+static void test_only_an_admitted_member_prepares(void **state) {
+    (void)state;
+    assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
+    rotation_note_chain(&b.r, &chain);
+    rotation_report(&a.r, &report);
+    report.source = ADOPTION_FROM_MEMBER;
+    assert_null(rotation_wanted(&b.r, &report));
+    assert_err(rotation_take(&b.r, &report, secrets[1]), DENIED);
+}
+
+static void test_pin(void **state) {
+    (void)state;
+    rotation_pin(&b.r, hashes[2]);
+    rotate(&a, 1);
+    rotation_note_chain(&b.r, &chain);
+    assert_ok(rotation_skip(&b.r, 1, hashes[1], &why));
+    ask(&b, &a);
+    assert_false(b.r.own.is_complete || b.has[1]);
+
+    rotate(&a, 2);
+    rotate(&a, 3);
+    append_child(4, 1);
+    rotation_note_chain(&b.r, &chain);
+    assert_err(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[4]), DENIED);
+    assert_int_equal(b.r.own.held_count, 0);
+    ask(&b, &a);
+    assert_true(b.r.own.is_complete);
+    assert_int_equal(rotation_newest(&b.r), 3);
+    assert_non_null(rotation_hash(&b.r, 1));
+    assert_err(rotation_recover(&b.r, ADOPTION_FROM_CUSTODIANS, &chain, secrets[4]), DENIED);
 }
 
 static void test_another_root_is_ignored(void **state) {
@@ -327,6 +394,9 @@ int main(void) {
         cmocka_unit_test_setup(test_rotation_before_the_adoption, setup),
         cmocka_unit_test_setup(test_reorganization_drops_nothing, setup),
         cmocka_unit_test_setup(test_skipped_generation_returns, setup),
+        cmocka_unit_test_setup(test_a_sibling_that_arrived_early_is_dropped, setup),
+        cmocka_unit_test_setup(test_only_an_admitted_member_prepares, setup),
+        cmocka_unit_test_setup(test_pin, setup),
         cmocka_unit_test_setup(test_another_root_is_ignored, setup),
     };
     return cmocka_run_group_tests_name("rotation", tests, NULL, NULL);

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides each adoption of a generation (generation.h). */
+#include "adoption/generation.h"
+
+enum adoption_verdict adoption_judge_generation(const struct adoption_generation *offer) {
+    const enum adoption_source source = offer->source;
+    /* The hash on chain identifies the cluster, whoever supplies its secret. */
+    if (offer->place == ADOPTION_PLACE_ROOT) {
+        return offer->is_confirmed ? ADOPTION_USE : ADOPTION_HOLD;
+    }
+    /* On the attacker's branch, a node would pass the cluster's real generations on. */
+    if (offer->is_from_other_branch) {
+        return ADOPTION_REFUSE;
+    }
+    if (offer->place == ADOPTION_PLACE_BRANCH && source != ADOPTION_FROM_CUSTODIANS) {
+        return ADOPTION_REFUSE;
+    }
+    if (offer->lacks_pin && offer->place != ADOPTION_PLACE_OLDER) {
+        return ADOPTION_REFUSE;
+    }
+    if (offer->is_confirmed) {
+        return offer->is_ready ? ADOPTION_USE : ADOPTION_HOLD;
+    }
+    /* Whoever knows an old secret can invent a successor, which the owner might then append. */
+    const bool may_prepare =
+        source == ADOPTION_FROM_SELF || source == ADOPTION_FROM_ADMITTED_MEMBER;
+    return may_prepare || offer->awaits_chain ? ADOPTION_HOLD : ADOPTION_REFUSE;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rule for adopting a generation of the master secret (docs/reference/generations.md). core/bootstrap
+ * applies it to generation 0, and core/rotation to the others.
+ *
+ * The chain alone proves little: an owner who knows a retired generation can append a child of it. Such an
+ * entry starts another *branch*, which is a lineage that lacks the node's newest generation. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "adoption/adoption.h"
+
+/* Where a generation lies, seen from the node's newest generation in use. */
+enum adoption_place {
+    ADOPTION_PLACE_BRANCH,     /* It would replace the newest, and does not descend from it. */
+    ADOPTION_PLACE_DESCENDANT, /* It descends from the newest. */
+    ADOPTION_PLACE_OLDER,      /* Its number is lower, so it can never become the newest. */
+    ADOPTION_PLACE_ROOT,       /* It is a generation 0. */
+};
+
+/* The evidence about a secret whose hash the caller has checked, and which unwraps down to generation 0. */
+struct adoption_generation {
+    enum adoption_source source;
+    enum adoption_place place;
+    bool is_confirmed; /* The confirmed chain has exactly its entry, or its hash if it is a root. */
+    bool awaits_chain; /* The chain has not been read since the secret arrived. */
+    bool is_ready;     /* One crash cannot lose it. */
+    bool lacks_pin;    /* The build pins a generation that is not in the offered lineage. */
+    bool is_from_other_branch; /* The member that offers it uses another branch. */
+};
+
+enum adoption_verdict {
+    ADOPTION_REFUSE, /* Wipe the secret. */
+    ADOPTION_HOLD, /* It may be kept, but nothing is derived from it. Ask again after each change. */
+    ADOPTION_USE,
+};
+
+/* Returns what the node may do with the secret. */
+enum adoption_verdict adoption_judge_generation(const struct adoption_generation *offer);

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares lineages, and collects the evidence on which core/adoption decides. Only held generations count,
+ * because an entry on chain can name any parent. */
+#include "rotation/internal.h"
+
+/* Returns true if `ancestor` is that hash, or the report's entries lead down to it. */
+static bool descends(const struct rotation_report *report, const uint8_t *hash,
+                     const uint8_t *ancestor) {
+    for (size_t i = report->held_count; i > 0 && !generation_hash_equal(hash, ancestor); i--) {
+        const struct generation_entry *entry = &report->held[i - 1].entry;
+        hash = generation_hash_equal(entry->hash, hash) ? entry->parent_hash : hash;
+    }
+    return generation_hash_equal(hash, ancestor);
+}
+
+const uint8_t *rotation_report_newest(const struct rotation_report *report) {
+    for (size_t i = report->held_count; i > 0; i--) {
+        if (report->held[i - 1].is_used) {
+            return report->held[i - 1].entry.hash;
+        }
+    }
+    return report->root;
+}
+
+bool rotation_is_on_branch(const struct rotation *r,
+                           const uint8_t hash[static GENERATION_HASH_BYTES]) {
+    const uint8_t *newest = rotation_report_newest(&r->own);
+    return descends(&r->own, newest, hash) || descends(&r->own, hash, newest);
+}
+
+bool rotation_shares_branch(const struct rotation *r, const struct rotation_report *member) {
+    const uint8_t *ours = rotation_report_newest(&r->own);
+    const uint8_t *theirs = rotation_report_newest(member);
+    return descends(&r->own, ours, theirs) || descends(member, theirs, ours);
+}
+
+bool rotation_has_pin(const struct rotation *r) {
+    return descends(&r->own, rotation_report_newest(&r->own), r->pin);
+}
+
+enum adoption_verdict rotation_judge(const struct rotation *r, const struct rotation_held *held,
+                                     const struct rotation_report *member) {
+    const struct rotation_report *table = member != NULL ? member : &r->own;
+    const uint8_t *hash = held->entry.hash;
+    struct adoption_generation offer = {
+        .source = member != NULL ? member->source : held->source,
+        .place = ADOPTION_PLACE_BRANCH,
+        .is_confirmed = rotation_is_on_chain(r, &held->entry),
+        .awaits_chain = held->is_provisional,
+        .is_ready = held->is_ready,
+        /* Only the pinned secret itself proves which generations are its ancestors. */
+        .lacks_pin = !descends(table, hash, r->pin) && !descends(&r->own, r->pin, hash),
+        .is_from_other_branch = member != NULL && !rotation_shares_branch(r, member),
+    };
+    if (descends(table, hash, rotation_report_newest(&r->own))) {
+        offer.place = ADOPTION_PLACE_DESCENDANT;
+    } else if (held->entry.number < rotation_newest(r)) {
+        offer.place = ADOPTION_PLACE_OLDER;
+    }
+    return adoption_judge_generation(&offer);
+}

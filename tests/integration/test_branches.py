@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""After a rotation, an owner who knows generation 0 appends a second child of it. The tests are one story on
+one cluster with approval on. NOVA_OLDER_NODE may name the nova-kms of 0.2.0, which then plays the deceived
+joiner."""
+import functools
+import hashlib
+import os
+import re
+import struct
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import harness
+from approvals import Custodians, call, ctl
+from cluster import QUORUM, Cluster
+from devnet_chain import KMS_APP_ID
+from harness import FAILED_PRECONDITION, NOT_FOUND, PERMISSION_DENIED, eventually, fails
+from test_approval import World, assert_shut_out, rotate
+from test_kdf import hkdf
+from wallets import keccak256
+
+OTHER_BRANCH = "not known to use the same branch"
+REFUSED = "does not descend from this node's newest or pinned generation"
+
+
+class Attack(World):
+    """Generation 1 is real, and `secret` is the attacker's generation 2."""
+
+    def __init__(self, cluster: Cluster, custodians: Custodians) -> None:
+        super().__init__(cluster, custodians)
+        leaked = rotate(self, custodians.directory, revoked=())
+        self.secret = os.urandom(32)
+        stream = hkdf(self.secret, b"nova-kms:generation:1", struct.pack(">I", 2) + self.hash, 32)
+        self.entry = {"hash": keccak256(self.secret), "parent_hash": self.hash,
+                      "encrypted_parent": bytes(a ^ b for a, b in zip(leaked, stream))}
+        cluster.net.append_generation(2, *("0x" + word.hex() for word in self.entry.values()))
+        eventually("the entry is read", lambda: self.state(1).entry_count == 2, every_s=0.2)
+
+    def state(self, node: int) -> Any:
+        return call(self.cluster, node, "RotationService/GetRotation")
+
+    def held(self, node: int) -> list[int]:
+        return [held.entry.generation for held in self.state(node).held]
+
+    def give(self, node: int, number: int, custodian: int = 0) -> None:
+        """Submits a share of the attacker's secret. Its polynomial is constant."""
+        net, digest = self.cluster.net.state, hashlib.sha256(self.secret).hexdigest()
+        text = (f"chain: {harness.CHAIN_ID}\nKMSRegistry: {net['kms_registry']}\n"
+                f"secret-keccak256: {self.hash.hex()}\nKMSGenerations: {net['kms_generations']}\n"
+                f"generation: 2\ngeneration-keccak256: {self.entry['hash'].hex()}\n"
+                f"number: {number}\nneeded: 2\ncount: 2\n"
+                f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n")
+        nonce = b""
+        if custodian:
+            asked = call(self.cluster, node, "RecoveryService/GetChallenge",
+                         recipient=self.custodians.recipients[custodian])
+            nonce = self.custodians.decrypt(custodian, asked.challenge)
+        call(self.cluster, node, "RecoveryService/GiveShare", share=self.secret, text=text,
+             share_number=number, number=custodian, nonce=nonce)
+
+    def add_isolated_joiner(self, **options: Any) -> int:
+        """The attacker controls the network, so the joiner finds no member and waits for shares."""
+        cluster = self.cluster
+        cluster.order(1, "cut")
+        node = cluster.net.add_nodes(**options)[0]
+        eventually("the joiner waits", lambda: "custodians" in (cluster.net.unready(node) or ""),
+                   every_s=0.2)
+        return int(node["number"])
+
+
+@pytest.fixture(scope="module", name="attack")
+def make_attack(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Attack]:
+    custodians = Custodians(tmp_path_factory.mktemp("custodians"))
+    with Cluster(1, {"RECOVERY_CUSTODIANS": str(custodians.file)}, direct=True,
+                 generations=True) as cluster:
+        cluster.await_voters()
+        cluster.ask(1, lambda conn: conn.call("Put", key=b"kept", value=b"value", durability=QUORUM))
+        yield Attack(cluster, custodians)
+
+
+def test_shares_without_a_threshold_of_custodians_switch_no_node(attack: Attack) -> None:
+    attack.give(1, 1)
+    for number, custodian in (2, 0), (1, 1), (2, 1):
+        with fails(FAILED_PRECONDITION, REFUSED):
+            attack.give(1, number, custodian)
+    assert attack.held(1) == [1] and attack.cluster.page(1)["rotation"]["missing"] == 2
+
+
+def test_an_instance_that_offers_another_branch_is_not_admitted(attack: Attack) -> None:
+    report, polls = attack.state(1), []
+    del report.held[:]
+    report.held.add(entry={"generation": 2, **attack.entry}, is_used=True)
+
+    def respond(request: bytes) -> Any:
+        polls.append(request)
+        return report
+
+    with attack.intruder(1, has_enclave=False) as intruder:
+        intruder.offer(attack.secret)
+        intruder.handlers = {**attack.relays("NodeService/GetStatus"), "GetRotation": respond}
+        eventually("the node has acted on a report", lambda: len(polls) >= 2, every_s=0.2)
+        assert attack.held(1) == [1]
+        assert_shut_out(intruder, 1)
+        intruder.names_generation = False  # Like 0.2.0, so that its report counts.
+        with fails(PERMISSION_DENIED, OTHER_BRANCH):
+            intruder.fetch(1, attack.state(1).held[0].entry.hash)
+
+
+def test_a_deceived_joiner_exchanges_nothing_with_the_cluster(attack: Attack) -> None:
+    cluster = attack.cluster
+    joiner = attack.add_isolated_joiner(
+        settings={"START_WAIT_SECONDS": "1"},
+        program=os.environ.get("NOVA_OLDER_NODE") or harness.program("nova-kms"))
+    for number in 1, 2:
+        attack.give(joiner, number)
+    cluster.await_ready(joiner)
+    resume = functools.partial(ctl, cluster.node(joiner), "recovery", "resume")
+    text = re.findall(r"NovaKMS:[\w:]+", resume().stdout)[0]
+    signature = harness.Wallet((cluster.net.dir / "owner.key").read_text()).sign(text.encode())
+    eventually("the owner resumes", lambda: resume("--signature", "0x" + signature.hex()).returncode == 0,
+               every_s=0.3)
+    cluster.ask(joiner, lambda conn: conn.call("Put", key=b"forged", value=b"v",
+                                               durability=harness.kms_pb.DURABILITY_LOCAL))
+    cluster.order(1, "heal")
+    eventually("the nodes have met", lambda: attack.held(1) != [1] or all(
+        OTHER_BRANCH in str(cluster.page(number)) for number in (1, joiner)), every_s=0.2)
+    assert (attack.held(1), attack.held(joiner)) == ([1], [2])
+    assert list(cluster.contents(joiner)) == [b"forged"]
+    with fails(NOT_FOUND):
+        cluster.ask(1, lambda conn: conn.call("Get", key=b"forged"))
+    cluster.net.remove_node(cluster.node(joiner))
+
+
+def test_a_joiner_with_a_pinned_generation_cannot_be_deceived(attack: Attack) -> None:
+    cluster, pin = attack.cluster, "0x" + attack.state(1).held[0].entry.hash.hex()
+    cluster.net.enroll_version(KMS_APP_ID)
+    for custodian in 1, 2:
+        attack.approve(custodian, attack.measurement(2))
+    joiner = attack.add_isolated_joiner(settings={"PINNED_GENERATION_HASH": pin}, version=2)
+    attack.give(joiner, 1, custodian=1)
+    with fails(FAILED_PRECONDITION, REFUSED):
+        attack.give(joiner, 2, custodian=2)
+    cluster.order(1, "heal")
+    cluster.await_ready(joiner)
+    assert cluster.value(joiner, b"kept") == b"value"
+    shown = [cluster.page(number)["rotation"] for number in (1, joiner)]
+    assert [(s["generation_hash"], s["pinned_hash"]) for s in shown] == [(pin, None), (pin, pin)]
+    keys = {cluster.ask(number, lambda conn: conn.call("Derive", path=b"p").key) for number in (1, joiner)}
+    assert len(keys) == 1
+
+
+def test_a_threshold_of_custodians_switches_a_node(attack: Attack) -> None:
+    """Custodian 1 has submitted a share in the first test."""
+    attack.give(1, 2, custodian=2)
+    state = attack.state(1)
+    assert (state.newest_generation, state.detached_generation) == (2, 1)
