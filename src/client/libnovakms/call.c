@@ -389,7 +389,7 @@ static RC attempt(struct client_call *call, struct status *why) {
     uint64_t left_ms = call->deadline_at_ms > now_ms ? call->deadline_at_ms - now_ms : 1;
     uint32_t untried_count = client_servers_count(client, call->tried_mask);
     uint32_t try_ms = client_policy_try_ms(left_ms, untried_count);
-    uint32_t wait_ms = client_policy_head_start_ms(call->head_start_count);
+    uint32_t wait_ms = client_policy_head_start_ms(client->head_start_ms, call->head_start_count);
     call->has_head_start = (untried_count > 1 || call->slow_mask != 0) && wait_ms < try_ms &&
                            !rpc_channel_is_connected(channel);
     wait_ms = call->has_head_start ? wait_ms : try_ms;

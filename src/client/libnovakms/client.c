@@ -179,6 +179,7 @@ static RC fill(struct novakms *client, const struct novakms_cfg *cfg, const char
     client->timeout_ms = cfg->timeout_ms == 0 ? NOVAKMS_TIMEOUT_DEFAULT_MS : cfg->timeout_ms;
     client->attempt_count_max =
         cfg->attempt_count_max == 0 ? CLIENT_ATTEMPT_COUNT_DEFAULT : cfg->attempt_count_max;
+    client->head_start_ms = CLIENT_HEAD_START_MS;
     client_proxy_init(&client->proxy, cfg);
     client->members.loop = client->loop;
     client->members.read_cb = on_members_read;

@@ -268,6 +268,7 @@ struct novakms {
     uint32_t timeout_ms;
     uint32_t attempt_count_max;
     uint32_t connect_timeout_ms;
+    uint32_t head_start_ms; /* CLIENT_HEAD_START_MS, except in tests. */
     uint32_t keepalive_ms;
     uint32_t default_kdf; /* Wire values (defaults.c). */
     uint32_t default_durability;

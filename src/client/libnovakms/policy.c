@@ -3,7 +3,6 @@
 #include "libnovakms/policy.h"
 
 /* The head start doubles, so that a slow network does not make a client connect to every node. */
-#define HEAD_START_MS 250u
 #define HEAD_START_DOUBLING_MAX 3u
 
 /* Returns true if the node responded that it cannot take the call, which another node may. */
@@ -39,8 +38,8 @@ uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count) {
     return share_ms < UINT32_MAX ? (uint32_t)share_ms : UINT32_MAX;
 }
 
-uint32_t client_policy_head_start_ms(uint32_t count) {
-    return HEAD_START_MS << (count < HEAD_START_DOUBLING_MAX ? count : HEAD_START_DOUBLING_MAX);
+uint32_t client_policy_head_start_ms(uint32_t first_ms, uint32_t count) {
+    return first_ms << (count < HEAD_START_DOUBLING_MAX ? count : HEAD_START_DOUBLING_MAX);
 }
 
 bool client_list_is_usable(const struct client_list_state *state) {

@@ -43,9 +43,10 @@ enum client_next client_policy_next(const struct client_try *failed);
  * remaining time. */
 uint32_t client_policy_try_ms(uint64_t left_ms, uint32_t untried_count);
 
-/* Returns how long a call waits for a connection before it tries the next server in parallel; count
- * is how often it has done so already. The first server to connect gets the call. */
-uint32_t client_policy_head_start_ms(uint32_t count);
+#define CLIENT_HEAD_START_MS 250u
+/* Returns how long a call waits for a connection before it tries the next server in parallel: first_ms
+ * at first, and longer once it has done so `count` times. The first server to connect gets the call. */
+uint32_t client_policy_head_start_ms(uint32_t first_ms, uint32_t count);
 
 /* ---- The member list ---- */
 

@@ -83,6 +83,7 @@ static void open_with(struct world *w, struct novakms_cfg cfg) {
     if (novakms_open_on(&w->loop, &cfg, &w->client, error) != NOVAKMS_OK) {
         fail_msg("%s", error);
     }
+    w->client->head_start_ms = RUN_MS_MAX; /* As in open_client. */
 }
 
 /* A world with both servers on the chain, and a client. */

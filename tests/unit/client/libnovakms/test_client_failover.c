@@ -162,10 +162,21 @@ static void test_next_write_leaves_a_silent_server(void **state) {
     close_world(w);
 }
 
+/* Its timeouts are long, so only the end of a head start moves a call to the next server. */
+static struct world *open_eager_world(void) {
+    struct world *w = make_world(2);
+    uint8_t key[NOVAKMS_KEY_BYTES];
+    memset(key, CLIENT_SEED, sizeof(key));
+    open_eager_client(w, (struct novakms_cfg){ .identity_key = key,
+                                               .timeout_ms = RUN_MS_MAX,
+                                               .connect_timeout_ms = RUN_MS_MAX });
+    return w;
+}
+
 /* Until it is sent, a write can go elsewhere: here the first server does not even shake hands. */
 static void test_write_that_was_not_sent_goes_on(void **state) {
     (void)state;
-    struct world *w = open_world(2);
+    struct world *w = open_eager_world();
     w->servers[0].is_mute = true;
     w->answer = answer_stored;
     struct novakms_put_args args = { .key = novakms_text("key"),
@@ -177,20 +188,9 @@ static void test_write_that_was_not_sent_goes_on(void **state) {
     close_world(w);
 }
 
-/* Patient with each: what is in time here comes from trying the next one beside it. */
-static struct world *open_patient_world(void) {
-    struct world *w = make_world(2);
-    uint8_t key[NOVAKMS_KEY_BYTES];
-    memset(key, CLIENT_SEED, sizeof(key));
-    open_client(w, (struct novakms_cfg){ .identity_key = key,
-                                         .timeout_ms = RUN_MS_MAX,
-                                         .connect_timeout_ms = RUN_MS_MAX });
-    return w;
-}
-
 static void test_next_server_starts_beside_one_that_hangs(void **state) {
     (void)state;
-    struct world *w = open_patient_world();
+    struct world *w = open_eager_world();
     struct novakms_get_args args = { .key = novakms_text("key") };
     uint64_t start_ms = clock_mono_ms();
     w->answer = answer_value;
@@ -206,7 +206,7 @@ static void test_next_server_starts_beside_one_that_hangs(void **state) {
 /* The first one is only slow, and the next one hangs. */
 static void test_call_returns_to_a_slow_server(void **state) {
     (void)state;
-    struct world *w = open_patient_world();
+    struct world *w = open_eager_world();
     struct novakms_get_args args = { .key = novakms_text("key") };
     uint64_t start_ms = clock_mono_ms();
     assert_int_equal(uv_poll_stop(&w->servers[0].accept_poll), 0);

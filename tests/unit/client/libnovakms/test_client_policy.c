@@ -91,10 +91,10 @@ static void test_writes_are_safe(void **state) {
 
 static void test_head_start(void **state) {
     (void)state;
-    assert_int_equal(client_policy_head_start_ms(0), 250);
-    assert_int_equal(client_policy_head_start_ms(1), 500);
-    assert_int_equal(client_policy_head_start_ms(3), 2000);
-    assert_int_equal(client_policy_head_start_ms(UINT32_MAX), 2000);
+    assert_int_equal(client_policy_head_start_ms(CLIENT_HEAD_START_MS, 0), 250);
+    assert_int_equal(client_policy_head_start_ms(CLIENT_HEAD_START_MS, 1), 500);
+    assert_int_equal(client_policy_head_start_ms(CLIENT_HEAD_START_MS, 3), 2000);
+    assert_int_equal(client_policy_head_start_ms(CLIENT_HEAD_START_MS, UINT32_MAX), 2000);
 }
 
 static void test_try_ms(void **state) {
