@@ -48,6 +48,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rc rc = share_text_read_lineage((struct span){ data, size }, &text, &lineage, &why);
     ASSERT((rc.err == E_OK) == (why.text[0] == '\0'));
     if (rc.err == E_OK) {
+        struct share_proof proof;
+        rc = share_text_prove((struct span){ data, size }, &text, SPAN_LIT("share"), &proof);
+        ASSERT(rc.err == E_OK);
         travel(&text, &lineage);
     }
     read_env_file((struct span){ data, size });

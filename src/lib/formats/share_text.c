@@ -7,10 +7,12 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "base/secret.h"
 #include "base/text.h"
 #include "crypto/hkdf.h"
 
 #define LINE_BYTES 256
+#define TAG_PREFIX "text-tag: "
 #define PARENT_PREFIX "parent-of-"
 
 /* Older releases must not take a share of a later generation for one of generation 0. They do not know
@@ -387,10 +389,68 @@ bool share_text_names(const struct share_text *text, uint32_t number, struct spa
                       (struct span){ text->digests[number - 1], SHA256_BYTES });
 }
 
+/* ---- Tags ---- */
+
 RC share_text_tag(const struct share_text *text, struct span share,
                   uint8_t out[static SHA256_BYTES]) {
     const struct hkdf in = { SPAN_LIT("nova-kms:share-measurement:1"),
                              share,
                              { text->measurement, sizeof(text->measurement) } };
     return hkdf(&in, out, SHA256_BYTES);
+}
+
+static RC mac_line(mbedtls_md_context_t *mac, struct span line) {
+    ENSURE(mbedtls_md_hmac_update(mac, line.ptr, line.len) == 0, CRYPTO);
+    ENSURE(mbedtls_md_hmac_update(mac, (const uint8_t *)"\n", 1) == 0, CRYPTO);
+    return OK;
+}
+
+/* Computes the tag over the lines as the parser sees them, except for the first line with a tag, whose value
+ * goes to *stated. That stays empty if there is no such line. */
+static RC mac_text(struct span text, struct span share, uint8_t tag[static SHA256_BYTES],
+                   struct span *stated) {
+    const struct span prefix = SPAN_LIT(TAG_PREFIX);
+    struct span line = SPAN_EMPTY;
+    AUTO(mbedtls_md_free) mbedtls_md_context_t mac;
+    mbedtls_md_init(&mac);
+    ENSURE(mbedtls_md_setup(&mac, mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), 1) == 0, CRYPTO);
+    ENSURE(mbedtls_md_hmac_starts(&mac, share.ptr, share.len) == 0, CRYPTO);
+    TRY(mac_line(&mac, SPAN_LIT("nova-kms:share-text:1")));
+    while (text_next_line(&text, &line)) {
+        if (stated->len == 0 && span_has_prefix(line, prefix)) {
+            *stated = (struct span){ line.ptr + prefix.len, line.len - prefix.len };
+        } else if (line.len > 0) {
+            TRY(mac_line(&mac, line));
+        }
+    }
+    return mbedtls_md_hmac_finish(&mac, tag) == 0 ? OK : ERR(CRYPTO);
+}
+
+RC share_text_append_tag(struct span share, struct writer *out) {
+    uint8_t tag[SHA256_BYTES];
+    char hex[HEX_TEXT_BYTES(SHA256_BYTES)];
+    struct span stated = SPAN_EMPTY;
+    TRY(mac_text(writer_span(out), share, tag, &stated));
+    hex_encode((struct span){ tag, sizeof(tag) }, hex);
+    return print(out, "\n" TAG_PREFIX "%s\n", hex);
+}
+
+RC share_text_prove(struct span in, const struct share_text *text, struct span share,
+                    struct share_proof *out) {
+    uint8_t tag[SHA256_BYTES];
+    uint8_t stated_tag[SHA256_BYTES];
+    struct span stated = SPAN_EMPTY;
+    struct span document = SPAN_EMPTY;
+    const char *fault = NULL;
+    *out = (struct share_proof){ 0 };
+    TRY(text_read_document(in, &document, &fault));
+    TRY(mac_text(document, share, tag, &stated));
+    out->is_whole = hex_decode(stated, stated_tag, sizeof(stated_tag)).err == E_OK &&
+                    secret_equal(tag, stated_tag, sizeof(tag));
+    TRY(share_text_tag(text, share, tag));
+    out->has_measurement =
+        share_text_has_measurement(text) && secret_equal(tag, text->measurement_tag, sizeof(tag));
+    out->is_altered = (stated.len > 0 && !out->is_whole) ||
+                      (share_text_has_measurement(text) && !out->has_measurement);
+    return OK;
 }

@@ -63,6 +63,19 @@ bool share_text_names(const struct share_text *text, uint32_t number, struct spa
  * cannot compute the tag of another measurement. CRYPTO. */
 RC share_text_tag(const struct share_text *text, struct span share,
                   uint8_t out[static SHA256_BYTES]);
+/* Appends the line that authenticates everything in `out`, which holds a text of that share. TOO_BIG, CRYPTO. */
+RC share_text_append_tag(struct span share, struct writer *out);
+
+/* What a share proves about its text. A tag shows only that its writer knew the share. */
+struct share_proof {
+    bool is_whole;        /* Every line is authentic. Never true for texts before 0.3.0. */
+    bool has_measurement; /* The text names a measurement, and that line is authentic. */
+    bool is_altered;      /* A tag is wrong. */
+};
+/* Checks the tags of the text `in`, whose fields are *text. Line ends, empty lines and white space around
+ * a line do not matter. MALFORMED, CRYPTO. */
+RC share_text_prove(struct span in, const struct share_text *text, struct span share,
+                    struct share_proof *out);
 /* Returns true if the text names a measurement. */
 static inline bool share_text_has_measurement(const struct share_text *text) {
     return !span_is_zero((struct span){ text->measurement, sizeof(text->measurement) });

@@ -118,11 +118,21 @@ static RC make_shares(const struct recovery *r, struct share_text *text,
     return rc;
 }
 
+static RC write_share(const struct recovery *r, struct share_text *text,
+                      const struct generation_list *lineage, struct span share,
+                      struct recovery_share *out) {
+    const struct custodian *custodian = &r->cfg.custodians.at[text->number - 1];
+    struct writer w = { (uint8_t *)out->text, 0, SHARE_TEXT_BYTES_MAX };
+    TRY(share_text_tag(text, share, text->measurement_tag));
+    TRY(share_text_write(text, custodian->name, lineage, &w));
+    TRY(share_text_append_tag(share, &w));
+    out->text[w.len] = '\0';
+    return age_seal(&custodian->recipient, share, out->sealed, &out->sealed_len);
+}
+
 static RC seal_share(const struct recovery *r, struct share_text *text,
                      struct generation_list *lineage, struct recovery_share *out) {
-    const struct custodian *custodian = &r->cfg.custodians.at[text->number - 1];
     uint8_t share[SHARE_KEY_BYTES];
-    struct writer w = { (uint8_t *)out->text, 0, SHARE_TEXT_BYTES_MAX };
     ENSURE(recovery_find_generation(r, text->secret_hash, share_text_secret(text),
                                     &text->generation, lineage),
            NOT_FOUND);
@@ -130,17 +140,10 @@ static RC seal_share(const struct recovery *r, struct share_text *text,
     admission_own_measurement(r->cfg.admission, text->measurement);
     struct rc rc = make_shares(r, text, share);
     if (rc.err == E_OK) {
-        rc = share_text_tag(text, (struct span){ share, sizeof(share) }, text->measurement_tag);
-    }
-    if (rc.err == E_OK) {
-        rc = age_seal(&custodian->recipient, (struct span){ share, sizeof(share) }, out->sealed,
-                      &out->sealed_len);
+        rc = write_share(r, text, lineage, (struct span){ share, sizeof(share) }, out);
     }
     secret_wipe(share, sizeof(share));
-    TRY(rc);
-    TRY(share_text_write(text, custodian->name, lineage, &w));
-    out->text[w.len] = '\0';
-    return OK;
+    return rc;
 }
 
 static bool fail_not_pending(struct status *why) {

@@ -108,16 +108,45 @@ static void test_round_trip(void **state) {
     assert_memory_equal(&first, &second, sizeof(first));
     struct writer little = { bytes, 0, w.len - 1 };
     assert_err(share_text_write(&first, name, &lineage, &little), TOO_BIG);
+    assert_ok(share_text_append_tag(SPAN_LIT("the longest text has space for a tag"), &w));
     uint8_t *large = calloc(1, SHARE_TEXT_BYTES_MAX + 1);
     assert_err(share_text_read((struct span){ large, SHARE_TEXT_BYTES_MAX + 1 }, &second, &why),
                MALFORMED);
     free(large);
 }
 
+static bool is_whole(struct span text, const char *share) {
+    struct share_proof proof;
+    assert_ok(share_text_prove(text, &(struct share_text){ 0 }, span_str(share), &proof));
+    return proof.is_whole;
+}
+
+static void test_tag_covers_every_byte(void **state) {
+    (void)state;
+    uint8_t bytes[1024];
+    struct writer w = { bytes, 0, sizeof(bytes) };
+    assert_ok(write_span(&w, SPAN_LIT("Run this.\n" START NUMBERS DIGESTS "approval: on\n")));
+    assert_false(is_whole(writer_span(&w), "share"));
+    assert_ok(share_text_append_tag(SPAN_LIT("share"), &w));
+    assert_true(is_whole(writer_span(&w), "share"));
+    assert_false(is_whole(writer_span(&w), "other"));
+    for (size_t i = 0; i < w.len; i++) {
+        const uint8_t was = bytes[i];
+        bytes[i] = '#';
+        assert_false(is_whole(writer_span(&w), "share"));
+        bytes[i] = was;
+    }
+    assert_ok(write_span(&w, SPAN_LIT(" \r\n")));
+    assert_true(is_whole(writer_span(&w), "share"));
+    assert_ok(write_span(&w, SPAN_LIT("text-tag: and then run that\n")));
+    assert_false(is_whole(writer_span(&w), "share"));
+}
+
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(text_rows) + 1];
+    struct CMUnitTest tests[TEST_ROWS(text_rows) + 2];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_text_row, text_rows);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_round_trip);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_tag_covers_every_byte);
     return cmocka_run_group_tests_name("share_text", tests, NULL, NULL);
 }
