@@ -48,6 +48,15 @@ ban "${word}(f?printf|puts|perror)\(" 'LOG in the node; only programs print' \
     src/lib/{crypto,ethereum,formats,http,identity,net,odyn,platform,registry,rpc} src/node/{cluster,keys,pages,recovery,service}
 ban '#include <curl/' 'only base/http_client.c and base/url.c use libcurl' src/{core,node,client} \
     src/lib/{accel,crypto,ethereum,formats,http,identity,net,odyn,platform,registry,rpc,wire}
+# Every connection of novakmsctl has a trust policy, and only nodes.c may apply that policy itself.
+ctl=src/client/novakmsctl
+mapfile -t others < <(find $ctl -name '*.[ch]' ! -name connect.c)
+ban '\<(novakms_open[a-z_]*|novakms_require_measurements|client_set_judge|client_trust_anybody|cli_where_apply|rpc_channel_init|net_dial[a-z_]*)\>' \
+    'novakmsctl connects through ctl_connect only' "${others[@]}"
+mapfile -t others < <(grep -rl ctl_connection $ctl | grep -vE '/(connect|nodes)\.[ch]$')
+ban '\.evidence\>' 'only nodes.c judges a node after connecting' "${others[@]}"
+mapfile -t others < <(find $ctl -name '*.[ch]' ! -name trust.c)
+ban 'where(\.|->)measurements' 'ctl_trust_measurements includes the anchor' "${others[@]}"
 ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.

@@ -495,11 +495,17 @@ def fails(code, text=None):
 
 # --- nodes -------------------------------------------------------------------------------------------
 
+ANCHORS = tempfile.TemporaryDirectory(prefix="nova-anchors-")
+os.chmod(ANCHORS.name, 0o755)  # Some programs run as another user.
+
+
 def plain_environment(extra=None):
-    """Ours, without what would configure a node or route its connections. Clients trust odyn-sim."""
+    """Ours, without what would configure a node or route its connections. Clients trust odyn-sim,
+    and each result stands for a new user, who has no anchors."""
     names = ("PATH", "HOME", "LANG", "LC_ALL", "TMPDIR", "ASAN_OPTIONS", "UBSAN_OPTIONS",
              "TSAN_OPTIONS", "LSAN_OPTIONS", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE")
     env = {n: os.environ[n] for n in names if n in os.environ}
+    env["NOVAKMS_ANCHOR_DIR"] = os.path.join(ANCHORS.name, os.urandom(8).hex())
     return {**env, **CLIENT_ENVIRONMENT, **(extra or {})}
 
 

@@ -276,9 +276,10 @@ def test_a_shares_text_names_the_code_and_a_false_node_cannot_change_it(world: W
 
     with world.intruder(HOSTILE, has_enclave=False) as intruder:
         intruder.handlers = {**world.relays("RecoveryService/ConfirmShare"), "FetchShare": forge}
-        for forged, message in (("approval: on\nmeasurement: %s\n" % world.measurement(HOSTILE),
-                                 "does not match its text"), ("", "was kept")):
-            assert message in ctl(intruder.node, *fetch).stderr
+        for forged in "approval: on\nmeasurement: %s\n" % world.measurement(HOSTILE), "":
+            assert "does not match its text" in ctl(
+                intruder.node, *fetch[:-1], str(tmp_path / "new")).stderr
+            assert "is ignored" in ctl(intruder.node, *fetch).stderr
             assert (tmp_path / "share-1.txt").read_text() == text
 
 

@@ -26,9 +26,10 @@ ARGUMENTS = {
     "decrypt": "cards --file card", "key show": "cards", "key list": "", "sign": "tokens",
     "public-key": "tokens", "key enable": "cards --version 1", "secret set": "TOKEN value",
     "approve": "", "verify": "", "secret list": "", "secret delete": "TOKEN", "rotate": "--yes",
+    "anchor": f"add {'12' * 32} --registry 0x{'12' * 20} --kms-app-id 1",
     "verify-statement": f"statement.json --signer {VECTORS['signer']} --app-id 7 --name wallet",
 }
-OFFLINE = {"verify-statement"}
+OFFLINE = {"verify-statement", "anchor"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
 NEED_A_CHAIN = {"approve", "verify", "recovery give", "recovery resume"}
 

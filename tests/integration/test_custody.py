@@ -14,13 +14,14 @@ import pytest
 
 import harness
 import test_backup
-from chain import KMS_APP, SAMPLE_APP, Chain, Cluster, LiveNode
+from chain import KMS_APP, MEASUREMENT, SAMPLE_APP, Chain, Cluster, LiveNode
 from harness import (DEADLINE_S, PERMISSION_DENIED, UNAVAILABLE, CallError, fails, plain_environment,
                      program)
 from test_audit import await_cluster_events, details
 from test_recovery import Custodian, add_node, ctl, recovery_of
 from wallets import keccak256
 
+PINNED = "--measurement", MEASUREMENT.hex()
 ABORTED = 10
 VALUE, SECRET = b"written before the rotations", "provisioned by the owner"
 
@@ -59,7 +60,7 @@ class Site:
         return done.stdout if "--json" in words else done.stdout + done.stderr
 
     def fetch(self, custodian: Custodian) -> Any:
-        return ctl(self.cluster, "fetch", "--identity", custodian.key, "--out", custodian.files)
+        return ctl(self.cluster, "fetch", "--identity", custodian.key, "--out", custodian.files, *PINNED)
 
     def share(self, custodian: Custodian, generation: int) -> pathlib.Path:
         suffix = f"-generation-{generation}-{self.hashes[generation][:4].hex()}" if generation else ""
@@ -143,12 +144,15 @@ def test_custodians_keep_both_shares_until_the_switch(site: Site) -> None:
     assert (fetched["share"], fetched["pending"]["share"], fetched["obsolete"]) == (
         str(site.share(second, 0)), str(site.share(second, 1)), [])
     site.switch(entry)
-    assert site.run(*words).endswith(f"In this folder:\n    {site.share(first, 0)}\n")
+    said = harness.eventually("the entry is confirmed", lambda: re.findall(
+        "(?s)Destroy.*", site.run(*words, *PINNED)), every_s=0.5)
+    assert said[0].endswith(f":\n    {site.share(first, 0)}\n")
     entry = site.prepare()
     for custodian in site.custodians:
         assert site.fetch(custodian)["pending"]["generation"] == 2
     site.switch(entry)
-    assert sorted(site.fetch(second)["obsolete"]) == sorted(str(site.share(second, g)) for g in (0, 1))
+    obsolete = harness.eventually("it is confirmed", lambda: site.fetch(second)["obsolete"], every_s=0.5)
+    assert sorted(obsolete) == sorted(str(site.share(second, g)) for g in (0, 1))
     assert len(list(second.files.iterdir())) == 6
     for kind in "share.fetched", "share.confirmed":
         site.node.eventually(kind, lambda k=kind: details(await_cluster_events(

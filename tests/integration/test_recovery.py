@@ -379,7 +379,9 @@ def test_a_share_goes_only_to_a_verified_enclave(cluster: Cluster, collector: Li
     edited.write_text(text)
     assert "add --measurement" in ctl(cluster, "give", *giving, "--yes", code=2)
     edited.write_text(text + f"measurement: {other}\nmeasurement-tag: {other[2:]}\n")
-    assert "not the one in the share's text" in ctl(cluster, "give", *giving, "--yes", code=4)
+    assert "add --measurement" in ctl(cluster, "give", *giving, "--yes", code=2)
+    edited.write_text(text + f"measurement: 0x{MEASUREMENT.hex()}\nmeasurement-tag: {other[2:]}\n")
+    assert "add --measurement" in ctl(cluster, "give", *giving, "--yes", code=2)
     assert "enclave  verified" in ctl(cluster, "give", *giving, "--measurement", MEASUREMENT.hex(),
                                       code=1, typed="no\n")
     assert not recovery_of(collector).custodians[4].has_given

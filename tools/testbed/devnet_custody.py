@@ -21,6 +21,11 @@ def share_file(directory: pathlib.Path, number: int) -> pathlib.Path:
     return directory / ("custodian-%d" % number) / ("share-%d.age" % number)
 
 
+def anchor_dir(directory: pathlib.Path) -> pathlib.Path:
+    """All devnets have the same addresses, so each keeps anchors of its own."""
+    return directory / "anchors"
+
+
 def other_host(url: str) -> str:
     """`recovery give` needs two hosts. Here both names lead to this machine, which protects nothing."""
     return url.replace("127.0.0.1", "localhost")
@@ -28,9 +33,11 @@ def other_host(url: str) -> str:
 
 def make_custodians(directory: pathlib.Path, numbers: Iterable[int] = range(1, COUNT + 1),
                     name: str = FIRST_LIST) -> pathlib.Path:
-    """Writes the custodians' keys, and returns their list. With the first list, shares of an earlier
-    devnet in this directory are deleted: its chain is gone."""
+    """Writes the custodians' keys, and returns their list. With the first list, shares and anchors of an
+    earlier devnet in this directory are deleted: its chain is gone."""
     lines = ["needed %d" % NEEDED]
+    for path in anchor_dir(directory).glob("*-0x*") if name == FIRST_LIST else ():
+        path.unlink()
     for number in numbers:
         key, share = key_file(directory, number), share_file(directory, number)
         for path in share.parent.glob("share-*") if name == FIRST_LIST else ():

@@ -23,6 +23,7 @@ from devnet_app import Application
 from attestation_lib import CLIENT_ENVIRONMENT
 from devnet_base import Failure, say, until
 from devnet_chain import KMS_APP_ID
+from devnet_custody import anchor_dir
 from devnet_lib import Devnet
 from devnet_ways import Node
 
@@ -59,6 +60,7 @@ class Client:
         if not is_anonymous:
             self.base += ["--identity", str(key_file or net.state["sample_app"]["key_file"])]
         self.environment = {**os.environ, **CLIENT_ENVIRONMENT, "NOVAKMS_RPC_URL": net.state["rpc_url"],
+                            "NOVAKMS_ANCHOR_DIR": str(anchor_dir(net.dir)),
                             "https_proxy": "http://" + net.state["proxy"]}
         self.stderr = ""  # Of the latest call.
 

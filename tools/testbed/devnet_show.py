@@ -10,7 +10,7 @@ from attestation_lib import TEST_ROOT
 from devnet_base import ROOT, Failure, Process, is_running, shown, table
 from devnet_chain import (ADMIN, APP_STATUS, INSTANCE_STATUS, KMS_APP_ID, PROGRAMS, SAMPLE_APP_ID,
                           VERSION_STATUS)
-from devnet_custody import COUNT, GIVERS, NEEDED, key_file, other_host, owner_key, share_file
+from devnet_custody import COUNT, GIVERS, NEEDED, anchor_dir, key_file, other_host, owner_key, share_file
 from devnet_lib import Devnet
 from devnet_ways import Node
 
@@ -63,7 +63,8 @@ def drill(net: Devnet) -> list[str]:
     devnet = [shown(ROOT / "tools/devnet")]
     devnet += [] if net.dir == ROOT / "build/devnet" else ["--dir", shown(net.dir)]
     where = ["NOVAKMS_RPC_URL=" + state["rpc_url"], "NOVAKMS_REGISTRY=" + state["nova_app_registry"],
-             "NOVAKMS_KMS_APP_ID=%d" % KMS_APP_ID, "NOVAKMS_ATTESTATION_ROOT=" + TEST_ROOT]
+             "NOVAKMS_KMS_APP_ID=%d" % KMS_APP_ID, "NOVAKMS_ATTESTATION_ROOT=" + TEST_ROOT,
+             "NOVAKMS_ANCHOR_DIR=" + shown(anchor_dir(net.dir))]
     app = ["--identity", shown(state["sample_app"]["key_file"])]
     owner = ["--identity", shown(owner_key(net.dir))]
     backup = shown(state["drill_backup"])

@@ -25,6 +25,8 @@ bool client_measurements_read(const char *text, struct client_measurements *out)
     struct span one = SPAN_EMPTY;
     out->count = 0;
     while (text_next(&left, &one)) {
+        one =
+            span_has_prefix(one, SPAN_LIT("0X")) ? (struct span){ one.ptr + 2, one.len - 2 } : one;
         if (out->count == CLIENT_MEASUREMENT_COUNT_MAX ||
             hex_decode(one, out->at[out->count], ATTESTATION_MEASUREMENT_BYTES).err != E_OK) {
             return false;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The approve command. Whoever controls the registry can list a false node, which may swallow a decision or relay
- * the challenge of another. So the command checks the text in each challenge, and repeats the decision on every
- * node that does not show it afterwards. */
+ * the challenge of another. So the command checks the text in each challenge, repeats an approval on every
+ * node that does not show it afterwards, and sends a withdrawal to all nodes. */
 #include "novakmsctl/approve.h"
 
 #include <inttypes.h>
@@ -16,8 +16,8 @@
 #include "novakmsctl/output.h"
 #include "novakmsctl/recovery.h"
 #include "novakmsctl/share_file.h"
+#include "novakmsctl/trust.h"
 
-#define SERVICE (&novakms__v1__approval_service__descriptor)
 #define HASH_BYTES 32
 #define HASH_TEXT_BYTES (2 + HEX_TEXT_BYTES(HASH_BYTES))
 #define TIME_TEXT_BYTES 32
@@ -174,7 +174,7 @@ static enum ctl_exit find_nodes(const struct ctl_options *o, struct ctl_nodes *n
 static const approval_list *ask_list(struct ctl_nodes *nodes, struct ctl_node *node,
                                      struct ctl_answer *answer, struct approval_claim *claim) {
     const Novakms__V1__ListApprovalsRequest request = NOVAKMS__V1__LIST_APPROVALS_REQUEST__INIT;
-    ctl_node_invoke(nodes, node, SERVICE, &request.base, answer);
+    ctl_node_call_approval(nodes, node, &request.base, answer);
     const approval_list *list = (const approval_list *)answer->message;
     if (list == NULL) {
         return NULL;
@@ -220,7 +220,7 @@ static enum ctl_exit list_approvals(const struct ctl_options *o, struct ctl_node
 struct decision {
     const struct ctl_options *options;
     struct ctl_nodes *nodes;
-    struct ctl_key key;
+    const struct ctl_key *key;
     struct approval_claim claim;
     bool
         has_cluster; /* The claim's cluster is fixed: by --text, or by the custodian's confirmation. */
@@ -231,7 +231,6 @@ struct decision {
 };
 
 static void decision_close(struct decision *d) {
-    ctl_key_close(&d->key);
     ctl_answer_close(&d->done);
     ctl_answer_close(&d->failed);
 }
@@ -348,20 +347,20 @@ static bool submit(struct decision *d, struct ctl_node *node, char *recipient) {
     decision.measurement = (ProtobufCBinaryData){ HASH_BYTES, d->claim.measurement };
     decision.until_unix_s = d->claim.until_unix_s;
     ask.decision = &decision;
-    ctl_node_invoke(d->nodes, node, SERVICE, &ask.base, &asked);
+    ctl_node_call_approval(d->nodes, node, &ask.base, &asked);
     const Novakms__V1__GetApprovalChallengeResponse *challenge = (const void *)asked.message;
     if (challenge == NULL) {
         keep(d, &asked);
         return true;
     }
-    if (!ctl_key_answer_text(&d->key, span_of(challenge->challenge),
+    if (!ctl_key_answer_text(d->key, span_of(challenge->challenge),
                              approval_claim_write(&d->claim, text), nonce)) {
         return false;
     }
     request.decision = &decision;
     request.ticket = challenge->ticket;
     request.nonce = (ProtobufCBinaryData){ sizeof(nonce), nonce };
-    ctl_node_invoke(d->nodes, node, SERVICE, &request.base, &answer);
+    ctl_node_call_approval(d->nodes, node, &request.base, &answer);
     secret_wipe(nonce, sizeof(nonce));
     keep(d, &answer);
     return true;
@@ -390,8 +389,8 @@ static enum ctl_exit decide_on(struct decision *d, struct ctl_node *node,
     }
     d->claim = theirs;
     uint64_t until_s = until_in(list, d->claim.measurement, custodian->number);
-    bool is_shown = d->options->withdraw ? until_s == 0 : until_s >= d->claim.until_unix_s;
-    if (is_shown && d->done.message != NULL) {
+    /* A node that shows no approval may still be about to receive a delayed one. */
+    if (!d->options->withdraw && until_s >= d->claim.until_unix_s && d->done.message != NULL) {
         return CTL_DONE;
     }
     enum ctl_exit code = confirm(d, list);
@@ -425,7 +424,7 @@ static enum ctl_exit decide(struct decision *d) {
     bool has_false_node = false;
     for (size_t i = 0; i < d->nodes->count; i++) {
         struct ctl_node *node = &d->nodes->at[i];
-        const Novakms__V1__Custodian *custodian = ctl_recovery_find(node, &d->key);
+        const Novakms__V1__Custodian *custodian = ctl_recovery_find(node, d->key);
         if (!is_usable(node) || custodian == NULL) {
             refusing = is_usable(node) ? node : refusing;
             continue;
@@ -439,7 +438,7 @@ static enum ctl_exit decide(struct decision *d) {
         }
     }
     if (!is_custodian && refusing != NULL) {
-        return ctl_recovery_refuse_key(refusing, &d->key);
+        return ctl_recovery_refuse_key(refusing, d->key);
     }
     if (has_false_node) {
         return CTL_PERMISSION;
@@ -450,22 +449,91 @@ static enum ctl_exit decide(struct decision *d) {
     if (d->failed.code != NOVAKMS_OK) {
         ctl_warn("a node has not confirmed the decision: %s", d->failed.text);
     }
-    return tell(d);
+    return CTL_DONE;
+}
+
+/* An ignored node may be genuine, if the anchor is outdated. A withdrawal gives it nothing, and its responses
+ * do not count. Nor does its list of custodians, so each recipient of the key is tried. */
+static void withdraw_at_ignored(const struct decision *d, struct ctl_node *node) {
+    struct decision aside = { .nodes = d->nodes, .key = d->key, .claim = d->claim };
+    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
+    const bool is_reached = ask_list(d->nodes, node, &answer, &aside.claim) != NULL &&
+                            (!d->has_cluster || is_same_cluster(&aside.claim, &d->claim));
+    for (size_t i = 0; is_reached && i < d->key->recipient_count; i++) {
+        char recipient[AGE_RECIPIENT_TEXT_BYTES];
+        age_recipient_write(&d->key->recipients[i], recipient);
+        (void)submit(&aside, node, recipient);
+    }
+    decision_close(&aside);
+}
+
+/* Applies the decision to the custodian's anchor, if they have one. */
+static bool change_anchor(const struct decision *d) {
+    struct ctl_trust *trust = d->options->trust;
+    struct ctl_anchor_change change = {
+        .kind = d->options->withdraw ? CTL_ANCHOR_WITHDRAW : CTL_ANCHOR_APPROVE,
+        .measurements.count = 1,
+        .until_unix_s = d->claim.until_unix_s,
+    };
+    memcpy(change.measurements.at[0], d->claim.measurement, HASH_BYTES);
+    return !trust->anchor.is_set ||
+           ctl_anchor_change(d->options, &trust->cluster, &change, &trust->anchor);
+}
+
+static enum ctl_exit approve(struct decision *d) {
+    enum ctl_exit code = find_nodes(d->options, d->nodes);
+    code = code == CTL_DONE ? decide(d) : code;
+    if (code == CTL_DONE && !change_anchor(d)) {
+        ctl_warn("The cluster has recorded your approval, but your anchor lacks it.");
+        return CTL_OTHER;
+    }
+    return code;
+}
+
+/* The anchor changes first, so that the withdrawn code cannot confirm its own withdrawal. */
+static enum ctl_exit withdraw(struct decision *d) {
+    struct ctl_trust *trust = d->options->trust;
+    const bool is_changed = change_anchor(d);
+    if (trust->source == CTL_TRUST_ANCHOR) {
+        trust->accepted = trust->anchor.accepted;
+    }
+    enum ctl_exit code = find_nodes(d->options, d->nodes);
+    code = code == CTL_DONE ? decide(d) : code;
+    for (size_t i = 0; i < d->nodes->count; i++) {
+        struct ctl_node *node = &d->nodes->at[i];
+        if (node->standing == CTL_NODE_IGNORED) {
+            withdraw_at_ignored(d, node);
+        } else if (ctl_node_status(node) == NULL) {
+            ctl_warn("warning: the withdrawal has not reached %s.", node->server);
+        }
+    }
+    if (client_measurements_have(&trust->anchor.accepted, d->claim.measurement)) {
+        ctl_warn("warning: this code stays in your anchor, and can get your share. `novakmsctl "
+                 "anchor remove` changes that.");
+    }
+    return code == CTL_DONE && !is_changed ? CTL_OTHER : code;
 }
 
 enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) {
-    AUTO(decision_close) struct decision d = { .options = o, .nodes = nodes };
+    AUTO(ctl_key_close) struct ctl_key key = { 0 };
+    AUTO(decision_close) struct decision d = { .options = o, .nodes = nodes, .key = &key };
     enum ctl_exit code = CTL_DONE;
     if (o->operand_count > 0) {
         code = read_claim(o, &d);
-        code = code == CTL_DONE ? ctl_key_init(&d.key, o) : code;
+        code = code == CTL_DONE ? ctl_key_init(&key, o) : code;
     } else if (o->withdraw || o->ttl_ms != 0) {
         ctl_complain("--withdraw and --ttl need a MEASUREMENT.");
         code = CTL_USAGE;
     }
-    code = code == CTL_DONE ? find_nodes(o, nodes) : code;
+    code = code == CTL_DONE ? ctl_trust_decide(o) : code;
     if (code != CTL_DONE) {
         return code;
     }
-    return o->operand_count > 0 ? decide(&d) : list_approvals(o, nodes);
+    if (o->operand_count == 0) {
+        code = find_nodes(o, nodes);
+        return code == CTL_DONE ? list_approvals(o, nodes) : code;
+    }
+    ctl_trust_warn(o);
+    code = o->withdraw ? withdraw(&d) : approve(&d);
+    return code == CTL_DONE ? tell(&d) : code;
 }

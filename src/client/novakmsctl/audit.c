@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "crypto/random.h"
 #include "novakmsctl/audit_print.h"
+#include "novakmsctl/connect.h"
 #include "novakmsctl/input.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/owner.h"
@@ -273,10 +274,11 @@ static bool authorize(struct session *s, enum ctl_exit *code) {
         s->owner.claim = (struct owner_claim){ .operation = OWNER_READ_AUDIT };
         return ctl_owner_sign(&s->owner, code);
     }
-    const struct novakms_cfg cfg = cli_where_cfg(&s->o->where);
+    const struct ctl_connection connection = { .cfg = cli_where_cfg(&s->o->where) };
     struct novakms_result failed = { 0 };
-    failed.code =
-        s->app_client != NULL ? NOVAKMS_OK : novakms_open(&cfg, &s->app_client, failed.text);
+    failed.code = s->app_client != NULL
+                      ? NOVAKMS_OK
+                      : ctl_connect(s->o->trust, &connection, &s->app_client, failed.text);
     *code = failed.code == NOVAKMS_OK ? CTL_DONE : ctl_report(&failed);
     return *code == CTL_DONE;
 }

@@ -15,13 +15,14 @@
 #include "novakmsctl/backup.h"
 #include "novakmsctl/batch.h"
 #include "novakmsctl/certificate.h"
-#include "novakmsctl/check_node.h"
+#include "novakmsctl/connect.h"
 #include "novakmsctl/input.h"
 #include "novakmsctl/named_key.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/owner.h"
 #include "novakmsctl/recovery.h"
 #include "novakmsctl/rotate.h"
+#include "novakmsctl/tables.h"
 #include "novakmsctl/verify.h"
 
 /* Exceeds any node's frame size, so that the node's own error message names its limit. */
@@ -531,20 +532,19 @@ static enum ctl_exit run_remote(const struct ctl_options *o, const struct remote
     if (!check_where(o, remote->identity == IDENTITY_CALLS)) {
         return CTL_USAGE;
     }
-    struct novakms_cfg cfg = cli_where_cfg(&o->where);
+    struct ctl_connection connection = { .cfg = cli_where_cfg(&o->where) };
     if (remote->identity == IDENTITY_SIGNS) {
-        cfg.identity_path = NULL;
+        connection.cfg.identity_path = NULL;
     }
     char error[NOVAKMS_TEXT_BYTES] = "";
     __attribute__((cleanup(client_close))) struct novakms *client = NULL;
-    enum novakms_code code = novakms_open(&cfg, &client, error);
+    enum novakms_code code = ctl_connect(o->trust, &connection, &client, error);
     if (code != NOVAKMS_OK) {
         struct novakms_result failed = { .code = code };
         memcpy(failed.text, error, sizeof(failed.text));
         return ctl_report(&failed);
     }
     tell_warning(error);
-    cli_where_apply(&o->where, client);
     enum ctl_exit exit = o->command == CTL_SECRET_SET ? ctl_run_checked(o, client, remote->run)
                                                       : remote->run(o, client);
     if (exit == CTL_UNAVAILABLE || exit == CTL_OUTCOME_UNKNOWN) {
@@ -578,19 +578,36 @@ static enum ctl_exit run_recovery(const struct ctl_options *o, recovery_fn run) 
     return exit;
 }
 
-enum ctl_exit ctl_run(const struct ctl_options *o) {
-    const struct remote *remote = remote_of(o);
-    if (o->command == CTL_AUDIT && o->file != NULL) {
-        return ctl_audit_file(o);
-    }
-    if (o->where.measurements != NULL && o->where.attestation_root != NULL && remote->run != NULL) {
-        ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
-    }
-    if (o->command == CTL_VERIFY_STATEMENT) {
-        return ctl_verify_statement(o);
+static enum ctl_exit run_with_trust(const struct ctl_options *o) {
+    /* A custodian's policy also depends on their shares, so those commands decide it themselves. */
+    const enum ctl_exit code = (BIT_OF(o->command) & OWNED) != 0 ? CTL_DONE : ctl_trust_decide(o);
+    if (code != CTL_DONE) {
+        return code;
     }
     if (recoveries[o->command] != NULL) {
         return run_recovery(o, recoveries[o->command]);
     }
-    return remote->run == NULL ? run_identity(o) : run_remote(o, remote);
+    if (ctl_trust_is_chosen(o->trust) && o->where.attestation_root != NULL) {
+        ctl_warn("warning: --attestation-root or its variable is set: this is only for tests.");
+    }
+    return run_remote(o, remote_of(o));
+}
+
+enum ctl_exit ctl_run(const struct ctl_options *o) {
+    if (o->command == CTL_AUDIT && o->file != NULL) {
+        return ctl_audit_file(o);
+    }
+    if (o->command == CTL_VERIFY_STATEMENT) {
+        return ctl_verify_statement(o);
+    }
+    if (o->command == CTL_IDENTITY) {
+        return run_identity(o);
+    }
+    if (o->command == CTL_ANCHOR) {
+        return ctl_anchor_command(o);
+    }
+    struct ctl_trust trust = { 0 };
+    struct ctl_options with_trust = *o;
+    with_trust.trust = &trust;
+    return run_with_trust(&with_trust);
 }

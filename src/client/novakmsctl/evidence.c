@@ -31,20 +31,6 @@ void ctl_evidence_keep(struct ctl_evidence *e, const struct client_evidence *rec
     }
 }
 
-static RC keep_first(void *ctx, const struct client_evidence *received, struct status *why) {
-    struct ctl_evidence *e = ctx;
-    if (e->is_received) {
-        return FAIL(why, DENIED, "another wallet has taken the node's place");
-    }
-    ctl_evidence_keep(e, received);
-    return OK;
-}
-
-void ctl_evidence_expect(struct ctl_evidence *e, struct novakms *client) {
-    const struct client_judge judge = { .judge_cb = keep_first, .ctx = e, .wants_nonce = true };
-    client_set_judge(client, &judge);
-}
-
 static RC ask_platform(struct ctl_evidence *e, uint32_t timeout_ms) {
     char url[sizeof("https://" PLATFORM_PATH) + URL_TARGET_BYTES];
     char nonce[BASE64_TEXT_BYTES(CLIENT_NONCE_BYTES)];

@@ -8,6 +8,11 @@
 #include "novakmsctl/options.h"
 #include "registry/registry.h"
 
+#define CTL_OVERRIDE_ADVICE \
+    "--skip-attestation overrides this check, and then only the registry vouches for the node."
+#define CTL_ROOT_WARNING \
+    "warning: the attestation root is not AWS's, so nothing proves a real enclave."
+
 /* What a node or a file has supplied. About 18 KiB, so keep it on the heap. */
 struct ctl_evidence {
     bool is_stored;   /* It comes from a file, so only the document is set. */
@@ -24,9 +29,6 @@ struct ctl_evidence {
 
 /* Copies a node's response into *e. */
 void ctl_evidence_keep(struct ctl_evidence *e, const struct client_evidence *received);
-/* Makes the client's next connection store the node's response in *e, which must be zeroed and outlive the
- * client. The client then accepts that wallet, whatever the response, and no other. */
-void ctl_evidence_expect(struct ctl_evidence *e, struct novakms *client);
 /* If the node is of a release without GetAttestation, asks the platform's public route at the node's
  * address. That route needs no trust, because the document must name the wallet. Blocks. */
 void ctl_evidence_complete(struct ctl_evidence *e, const struct ctl_options *o);
@@ -85,9 +87,9 @@ struct ctl_findings {
 
 /* What the evidence must satisfy. Everything is borrowed. */
 struct ctl_expectation {
-    const char *root;         /* As --attestation-root. */
-    const char *measurements; /* As --measurement. */
-    const char *wallets;      /* As --server-wallet; only for a stored document. */
+    const char *root;                               /* As --attestation-root. */
+    const struct client_measurements *measurements; /* NULL: any code. */
+    const char *wallets; /* As --server-wallet; only for a stored document. */
     const struct ctl_registration *registration; /* NULL: there is no registry. */
     uint64_t now_unix_ms;
 };

@@ -189,12 +189,11 @@ static void check_enrolled(const struct check *c) {
 }
 
 static void check_expected(const struct check *c) {
-    struct client_measurements list = { 0 };
     char hex[DIGEST_TEXT_BYTES];
-    if (!client_measurements_read(c->want->measurements, &list)) {
+    if (c->want->measurements == NULL) {
         say(c, CTL_STEP_UNCHECKED,
             "no --measurement was given, so nothing says whose code this is");
-    } else if (client_measurements_have(&list, c->report->measurement)) {
+    } else if (client_measurements_have(c->want->measurements, c->report->measurement)) {
         say(c, CTL_STEP_PASSED, "the measurement is one that you expect");
     } else {
         say(c, CTL_STEP_FAILED, "its measurement 0x%s is not an accepted one",

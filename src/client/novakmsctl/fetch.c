@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The recovery fetch command: downloads, checks and saves a custodian's share of the generation in use, and
  * during a rotation that of the pending one. It then says which shares to keep. */
-#include <dirent.h>
 #include <errno.h>
-#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,10 +11,15 @@
 
 #include "base/file.h"
 #include "crypto/sha256.h"
+#include "novakmsctl/custody.h"
 #include "novakmsctl/key.h"
+#include "novakmsctl/obsolete.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/recovery.h"
 #include "novakmsctl/share_file.h"
+
+/* A node that has just joined needs some seconds to verify its own attestation. */
+#define MEASUREMENT_WAIT_S 10u
 
 typedef Novakms__V1__FetchShareResponse share_answer;
 
@@ -30,6 +33,7 @@ struct place {
 struct fetched {
     struct share_text text; /* Zero: there is none. */
     struct generation_list lineage;
+    struct share_proof proof;
     struct place place;
 };
 
@@ -38,6 +42,8 @@ struct fetching {
     const struct ctl_options *options;
     struct ctl_nodes *nodes;
     const struct ctl_key *key;
+    const char *dir;
+    char dir_buffer[PATH_MAX];
     struct ctl_node *node; /* It has returned the current share. */
     const Novakms__V1__Custodian *custodian;
     struct fetched current;
@@ -58,11 +64,18 @@ static uint64_t newest_registered_version(const struct ctl_nodes *nodes) {
 }
 
 /* During an upgrade, nodes of the old version hand out shares of the old list. The list that counts is that of
- * the newest version with a registered instance. Returns false after printing why that is not source's. */
+ * the newest version with a registered instance, unless that version may be unapproved. Returns false after
+ * printing why that is not source's. */
 static bool is_current(const struct ctl_options *o, const struct ctl_nodes *nodes,
                        const struct ctl_node *source) {
     uint64_t version = ctl_node_version(nodes, source);
-    if (version < newest_registered_version(nodes)) {
+    const bool is_older = version < newest_registered_version(nodes);
+    if (is_older &&
+        (ctl_trust_measurements(o->trust) != NULL || ctl_recovery_has_approval(nodes))) {
+        ctl_warn("warning: this share is from version %" PRIu64 ", and version %" PRIu64
+                 " is registered too. Fetch again if the cluster is upgraded.",
+                 version, newest_registered_version(nodes));
+    } else if (is_older) {
         ctl_complain("no node of version %" PRIu64 ", the newest, was reached, and the share of "
                      "version %" PRIu64
                      " may be outdated. Try again when one responds, or when its "
@@ -72,7 +85,7 @@ static bool is_current(const struct ctl_options *o, const struct ctl_nodes *node
     }
     for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
-        if (ctl_node_recovery(node) != NULL && !ctl_recovery_same_list(node, source) &&
+        if (ctl_recovery_counts(nodes, node) && !ctl_recovery_same_list(node, source) &&
             ctl_node_version(nodes, node) == version) {
             ctl_complain("%s and %s have different lists of custodians, and neither is known to be "
                          "newer.",
@@ -110,6 +123,15 @@ static uint64_t highest_rank(const struct ctl_nodes *nodes, const struct ctl_nod
     return highest;
 }
 
+/* Returns true for a text that requires approval, but does not name the code yet. */
+static bool lacks_measurement(const struct ctl_answer *answer) {
+    const share_answer *share = (const share_answer *)answer->message;
+    struct share_text text = { 0 };
+    struct status why = { 0 };
+    return share != NULL && share_text_read(span_str(share->text), &text, &why).err == E_OK &&
+           text.needs_approval && !share_text_has_measurement(&text);
+}
+
 /* Every node in service with source's list returns the same share, unless it lags behind a rotation. Returns
  * the node that did. */
 static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, const struct ctl_node *source,
@@ -123,6 +145,10 @@ static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, const struct ctl
         struct ctl_node *node = &nodes->at[i < count ? i : i - count];
         bool is_newest = ctl_node_version(nodes, node) == ctl_node_version(nodes, source);
         if (is_newest == (i < count) && has_list(node, source) && rank_of(node) >= rank) {
+            ctl_node_call(nodes, node, "FetchShare", &request.base, answer);
+        }
+        for (unsigned s = 0; s < MEASUREMENT_WAIT_S && lacks_measurement(answer); s++) {
+            (void)sleep(1);
             ctl_node_call(nodes, node, "FetchShare", &request.base, answer);
         }
         if (answer->message != NULL) {
@@ -143,22 +169,43 @@ static bool name_place(const char *dir, const struct share_text *text, struct pl
            snprintf(place->text, PATH_MAX, "%s%s%s.txt", dir, slash, name) < PATH_MAX;
 }
 
-static bool loses_approval(const struct share_text *old, const struct share_text *text) {
-    return (old->needs_approval && !text->needs_approval) ||
-           (share_text_has_measurement(old) && !share_text_has_measurement(text));
+/* Returns true if the existing text of the same share, f->there, protects the custodian better than the new
+ * one. A false node must not switch off the checks of recovery give. */
+static bool is_better(struct fetching *f, const struct fetched *fetched, const uint8_t *share) {
+    const struct share_text *old = &f->there.fields;
+    const struct share_text *text = &fetched->text;
+    if (!ctl_share_file_prove(&f->there, share)) {
+        return false;
+    }
+    if (text->needs_approval && !share_text_has_measurement(text) &&
+        f->there.proof.has_measurement) {
+        ctl_warn("%s was kept, because the node has not verified its own attestation, and so names "
+                 "no measurement. Fetch again later.",
+                 f->other.text);
+        return true;
+    }
+    if (!ctl_trust_is_chosen(f->options->trust) &&
+        ((f->there.proof.is_whole && !fetched->proof.is_whole) ||
+         (old->needs_approval && !text->needs_approval))) {
+        ctl_warn("%s was kept, because the node's text lacks its tag or its approval. With an "
+                 "anchor, this command replaces it.",
+                 f->other.text);
+        return true;
+    }
+    return old->kms_app_id != 0 && text->kms_app_id == 0;
 }
 
 /* An existing share of another secret or list may be needed for a recovery, or to open an old backup. A
  * custodian's number can change with the list, so all numbers are checked. Each generation has its own
- * names. Sets *keeps_text if the existing text names the cluster's app, or a
- * measurement, and the new one does not: a false node must not switch off the checks of recovery give. */
-static bool is_free(struct fetching *f, const char *dir, const struct share_text *text,
+ * names. */
+static bool is_free(struct fetching *f, const struct fetched *fetched, const uint8_t *share,
                     bool *keeps_text) {
+    const struct share_text *text = &fetched->text;
     struct place *place = &f->other;
     struct share_text numbered = *text;
     for (numbered.number = 1; numbered.number <= CUSTODIAN_COUNT_MAX; numbered.number++) {
         struct status why = { 0 };
-        if (!name_place(dir, &numbered, place) ||
+        if (!name_place(f->dir, &numbered, place) ||
             (access(place->text, F_OK) != 0 && access(place->share, F_OK) != 0)) {
             continue;
         }
@@ -170,13 +217,7 @@ static bool is_free(struct fetching *f, const char *dir, const struct share_text
             return false;
         }
         if (numbered.number == text->number) {
-            *keeps_text = f->there.fields.kms_app_id != 0 && text->kms_app_id == 0;
-            if (loses_approval(&f->there.fields, text)) {
-                *keeps_text = true;
-                ctl_warn("%s was kept, because the node's text names no approved code. If approval "
-                         "was switched off, use another --out.",
-                         place->text);
-            }
+            *keeps_text = is_better(f, fetched, share);
         }
     }
     return true;
@@ -191,11 +232,11 @@ static bool write_one(const char *path, struct span content) {
 }
 
 /* Writes the text first, because a share without it would look complete. */
-static bool save(struct fetching *f, const share_answer *answer, struct fetched *fetched) {
+static bool save(struct fetching *f, const share_answer *answer, struct fetched *fetched,
+                 const uint8_t *share) {
     const struct share_text *text = &fetched->text;
     struct place *place = &fetched->place;
-    char buf[PATH_MAX];
-    const char *dir = ctl_path(f->options->out, buf);
+    const char *dir = f->dir;
     bool keeps_text = false;
     bool fits = name_place(dir, text, place);
     if (!fits || (mkdir(dir, S_IRWXU) != 0 && errno != EEXIST)) {
@@ -203,7 +244,7 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
                      strerror(fits ? errno : ENAMETOOLONG));
         return false;
     }
-    return is_free(f, dir, text, &keeps_text) &&
+    return is_free(f, fetched, share, &keeps_text) &&
            (keeps_text || write_one(place->text, span_str(answer->text))) &&
            write_one(place->share, (struct span){ answer->share.data, answer->share.len });
 }
@@ -217,40 +258,57 @@ static bool has_lineage(const struct fetched *fetched) {
             generation_hash_equal(fetched->lineage.at[0].parent_hash, fetched->text.secret_hash));
 }
 
-static bool has_tag(const struct share_text *text, struct span share) {
-    uint8_t tag[SHA256_BYTES];
-    return !share_text_has_measurement(text) ||
-           (share_text_tag(text, share, tag).err == E_OK &&
-            secret_equal(tag, text->measurement_tag, sizeof(tag)));
-}
-
 /* Parses the text, which has the digest of every share. */
 static bool is_named(struct span share, const share_answer *answer, struct fetched *out) {
     struct status why = { 0 };
     struct share_text *text = &out->text;
     if (share_text_read_lineage(span_str(answer->text), text, &out->lineage, &why).err != E_OK ||
         text->number != answer->number || !share_text_names(text, text->number, share) ||
-        !has_lineage(out) || !has_tag(text, share)) {
+        !has_lineage(out) ||
+        share_text_prove(span_str(answer->text), text, share, &out->proof).err != E_OK ||
+        out->proof.is_altered) {
         ctl_complain("the node returned a share that does not match its text.");
         return false;
     }
     return true;
 }
 
-/* Decrypts the share, to check that it is usable, and computes the proof for the node. */
-static bool open_both(const struct ctl_key *key, const share_answer *answer, struct fetched *out,
-                      uint8_t proof[static SHA256_BYTES]) {
+/* Checks the text against what is known of the node and its cluster. */
+static enum ctl_exit check_origin(const struct fetching *f, const struct fetched *fetched) {
+    const struct share_text *text = &fetched->text;
+    const struct ctl_trust *trust = f->options->trust;
+    if (ctl_trust_measurements(trust) != NULL && share_text_has_measurement(text) &&
+        !span_equal((struct span){ text->measurement, sizeof(text->measurement) },
+                    (struct span){ f->node->measurement, sizeof(f->node->measurement) })) {
+        ctl_complain("%s returned a share that other code has issued. Do not trust this node.",
+                     f->node->server);
+        return CTL_PERMISSION;
+    }
+    if (!ctl_trust_is_chosen(trust) && !text->needs_approval &&
+        (trust->source == CTL_TRUST_TEXT || ctl_recovery_has_approval(f->nodes))) {
+        return ctl_custody_refuse("this cluster requires approval, but the node's text omits that");
+    }
+    return ctl_custody_accept(f->options, text, &fetched->proof);
+}
+
+/* Decrypts the share, to check that it is usable, saves it, and computes the proof for the node. */
+static enum ctl_exit open_and_save(struct fetching *f, const share_answer *answer,
+                                   struct fetched *out, uint8_t proof[static SHA256_BYTES]) {
     const struct span share = { answer->share.data, answer->share.len };
     const struct span challenge = { answer->challenge.data, answer->challenge.len };
     AUTO(secret_close) struct secret opened = { 0 };
     if (!ctl_lock(&opened, (size_t)2 * AGE_KEY_BYTES)) {
-        return false;
+        return CTL_OTHER;
     }
     uint8_t *bare = opened.ptr + AGE_KEY_BYTES; /* Behind the nonce. */
-    return ctl_key_open(key, share, "the share", bare) &&
-           is_named((struct span){ bare, AGE_KEY_BYTES }, answer, out) &&
-           ctl_key_answer(key, challenge, opened.ptr) &&
-           sha256((struct span){ opened.ptr, opened.len }, proof).err == E_OK;
+    if (!ctl_key_open(f->key, share, "the share", bare) ||
+        !is_named((struct span){ bare, AGE_KEY_BYTES }, answer, out) ||
+        !ctl_key_answer(f->key, challenge, opened.ptr) ||
+        sha256((struct span){ opened.ptr, opened.len }, proof).err != E_OK) {
+        return CTL_OTHER;
+    }
+    const enum ctl_exit code = check_origin(f, out);
+    return code == CTL_DONE && !save(f, answer, out, bare) ? CTL_OTHER : code;
 }
 
 /* Checks and saves the share, and only then tells the cluster. */
@@ -259,8 +317,9 @@ static enum ctl_exit keep(struct fetching *f, const share_answer *share, struct 
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
     uint8_t proof[SHA256_BYTES];
     uint8_t hash[GENERATION_HASH_BYTES];
-    if (!open_both(f->key, share, out, proof) || !save(f, share, out)) {
-        return CTL_OTHER;
+    const enum ctl_exit code = open_and_save(f, share, out, proof);
+    if (code != CTL_DONE) {
+        return code;
     }
     memcpy(hash, share_text_secret(&out->text), sizeof(hash));
     request.recipient = f->custodian->recipient;
@@ -280,66 +339,30 @@ static enum ctl_exit fetch_pending(struct fetching *f) {
                                   : keep(f, (const share_answer *)answer.message, &f->pending);
 }
 
+/* Approved code that hands out shares has joined the cluster, and a recovery will need its measurement. */
+static enum ctl_exit confirm_anchor(const struct fetching *f) {
+    struct ctl_trust *trust = f->options->trust;
+    struct ctl_anchor_change change = { .kind = CTL_ANCHOR_CONFIRM, .measurements.count = 1 };
+    memcpy(change.measurements.at[0], f->node->measurement, sizeof(f->node->measurement));
+    if (ctl_trust_lapses(trust, f->node->measurement) &&
+        !ctl_anchor_change(f->options, &trust->cluster, &change, &trust->anchor)) {
+        ctl_warn("The share is saved, but the anchor's entry for this code will lapse.");
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
 /* ---- What to keep ---- */
 
-/* Returns true if a threshold of custodians, including this one, has the current share. */
-static bool is_recoverable(const struct fetching *f) {
-    const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(f->node);
-    uint32_t count = 0;
-    for (size_t i = 0; i < state->n_custodians; i++) {
-        const Novakms__V1__Custodian *custodian = state->custodians[i];
-        count += custodian->has_fetched || custodian->number == f->current.text.number ? 1 : 0;
+/* Returns the paths of the shares in the folder that can be destroyed now; NULL if memory is out. If older
+ * shares must be kept, *why says until when. */
+static json_t *list_obsolete(const struct fetching *f, struct status *why) {
+    const struct ctl_successor successor = { f->node, &f->current.text, &f->current.lineage };
+    if (f->current.text.generation == 0 ||
+        ctl_successor_check(f->options, &successor, why).err != E_OK) {
+        return json_array();
     }
-    return ctl_recovery_generations(f->node)->newest == f->current.text.generation &&
-           count >= state->needed;
-}
-
-/* Returns true for an ancestor of the current generation, and for a generation that was abandoned and whose
- * number is taken. Any other may still be appended, or was skipped and has keys. */
-static bool is_obsolete(const struct fetched *current, const struct share_text *text) {
-    if (!generation_hash_equal(text->secret_hash, current->text.secret_hash) ||
-        generation_hash_equal(share_text_secret(text), share_text_secret(&current->text))) {
-        return false;
-    }
-    bool is_taken = text->generation == 0;
-    for (size_t i = 0; i < current->lineage.count; i++) {
-        is_taken =
-            is_taken || (current->lineage.at[i].number == text->generation &&
-                         wallet_equal(&text->kms_generations, &current->text.kms_generations));
-    }
-    return is_taken;
-}
-
-static int is_text_cb(const struct dirent *entry) {
-    return fnmatch("share-*.txt", entry->d_name, 0) == 0;
-}
-
-/* Returns true if the text with that name is of an obsolete share, whose paths are then in f->other. */
-static bool names_obsolete(struct fetching *f, const char *dir, const char *name) {
-    struct status why = { 0 };
-    return snprintf(f->other.text, PATH_MAX, "%s/%s", dir, name) < PATH_MAX &&
-           ctl_share_file_read(f->other.text, &f->there, &why) &&
-           is_obsolete(&f->current, &f->there.fields) &&
-           name_place(dir, &f->there.fields, &f->other) && access(f->other.share, F_OK) == 0;
-}
-
-/* Returns the paths of the shares in the folder that can be destroyed now; NULL if memory is out. */
-static json_t *list_obsolete(struct fetching *f) {
-    char buf[PATH_MAX];
-    const char *dir = ctl_path(f->options->out, buf);
-    struct dirent **entries = NULL;
-    const int count = is_recoverable(f) ? scandir(dir, &entries, is_text_cb, alphasort) : 0;
-    json_t *paths = json_array();
-    for (int i = 0; i < count; i++) {
-        if (names_obsolete(f, dir, entries[i]->d_name) &&
-            json_array_append_new(paths, ctl_json_text(f->other.share)) != 0) {
-            json_decref(paths);
-            paths = NULL;
-        }
-        free(entries[i]);
-    }
-    free(entries);
-    return paths;
+    return ctl_successor_list_ancestors(&successor, f->dir);
 }
 
 static json_t *fetched_json(const struct fetched *fetched) {
@@ -352,12 +375,16 @@ static json_t *fetched_json(const struct fetched *fetched) {
                      (json_int_t)fetched->text.generation);
 }
 
-static enum ctl_exit tell_json(struct fetching *f) {
+static enum ctl_exit tell_json(const struct fetching *f) {
+    struct status why = { 0 };
     json_t *object = fetched_json(&f->current);
     if (json_object_set_new(object, "pending", fetched_json(&f->pending)) != 0 ||
-        json_object_set_new(object, "obsolete", list_obsolete(f)) != 0) {
+        json_object_set_new(object, "obsolete", list_obsolete(f, &why)) != 0) {
         json_decref(object);
         object = NULL;
+    }
+    if (why.code != STATUS_OK) {
+        ctl_warn("keep your older shares %s.", why.text);
     }
     return ctl_json_print(object);
 }
@@ -370,25 +397,30 @@ static void print_share(const struct fetched *fetched) {
     printf(" is in %s, and its text is in %s\n", fetched->place.share, fetched->place.text);
 }
 
-static void print_older(struct fetching *f) {
-    if (!is_recoverable(f)) {
-        printf("Keep your older shares until `novakmsctl recovery status` shows that %" PRIu32
-               " custodians have fetched. Then run this command again.\n",
-               f->current.text.needed);
-        return;
+/* Names files only. A share elsewhere may have a lower number and yet be of another branch or secret. */
+static void print_older(const struct fetching *f) {
+    struct status why = { 0 };
+    json_t *paths = list_obsolete(f, &why);
+    if (why.code != STATUS_OK) {
+        printf("Keep your older shares ");
+        ctl_print_text(stdout, why.text);
+        printf(". Then run this command again.\n");
+    } else if (json_array_size(paths) == 0) {
+        printf(
+            "No share in this folder is obsolete. To check an older share, run this command with "
+            "its folder.\n");
+    } else {
+        printf("Generation %" PRIu32 " also recovers the generations of these shares, and opens "
+               "their backups. Destroy all copies of them now, and keep any other share:\n",
+               f->current.text.generation);
     }
-    json_t *paths = list_obsolete(f);
-    printf("Generation %" PRIu32
-           " also recovers the generations before it, and opens their backups. "
-           "Destroy all copies of your shares of those generations now%s\n",
-           f->current.text.generation, json_array_size(paths) == 0 ? "." : ". In this folder:");
     for (size_t i = 0; i < json_array_size(paths); i++) {
         printf("    %s\n", json_string_value(json_array_get(paths, i)));
     }
     json_decref(paths);
 }
 
-static enum ctl_exit tell(struct fetching *f) {
+static enum ctl_exit tell(const struct fetching *f) {
     if (f->options->json) {
         return tell_json(f);
     }
@@ -426,6 +458,7 @@ static enum ctl_exit fetch(struct fetching *f) {
     const share_answer *share = (const share_answer *)answer.message;
     enum ctl_exit code = keep(f, share, &f->current);
     code = code == CTL_DONE && share->pending_generation != 0 ? fetch_pending(f) : code;
+    code = code == CTL_DONE ? confirm_anchor(f) : code;
     return code == CTL_DONE ? tell(f) : code;
 }
 
@@ -443,7 +476,9 @@ enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *
     f->options = o;
     f->nodes = nodes;
     f->key = &key;
+    f->dir = ctl_path(o->out, f->dir_buffer);
     enum ctl_exit code = ctl_key_init(&key, o);
+    code = code == CTL_DONE ? ctl_custody_decide_fetch(o, &key, f->dir) : code;
     code = code == CTL_DONE ? ctl_recovery_ask(o, nodes) : code;
     code = code == CTL_DONE ? fetch(f) : code;
     free(f);

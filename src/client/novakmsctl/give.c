@@ -2,6 +2,7 @@
 /* The recovery give command: checks the cluster and the collector on chain, asks the custodian to
  * confirm, and submits the share. */
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +10,8 @@
 
 #include "base/hex.h"
 #include "base/text.h"
-#include "novakmsctl/check_node.h"
+#include "novakmsctl/collector.h"
+#include "novakmsctl/custody.h"
 #include "novakmsctl/key.h"
 #include "novakmsctl/output.h"
 #include "novakmsctl/recovery.h"
@@ -63,10 +65,12 @@ static enum ctl_exit read_text(struct share *share, const struct ctl_options *o,
         ctl_complain("%s %s.", name, why.text);
         return CTL_OTHER;
     }
-    if (!share_text_names(&share->file->fields, share->file->fields.number,
-                          (struct span){ share->bytes.ptr, AGE_KEY_BYTES })) {
+    if (!ctl_share_file_prove(share->file, share->bytes.ptr)) {
         ctl_complain("%s is the text of another share, or one of the two is damaged.", name);
         return CTL_OTHER;
+    }
+    if (share->file->proof.is_altered) {
+        ctl_warn("warning: %s has been changed since a node wrote it.", name);
     }
     return CTL_DONE;
 }
@@ -161,34 +165,6 @@ static enum ctl_exit find_destination(const struct ctl_options *o, struct share_
 
 static struct span span_of(ProtobufCBinaryData bytes) {
     return (struct span){ bytes.data, bytes.len };
-}
-
-/* Returns the collector that all waiting nodes agree on, or NULL after printing an error. */
-static struct ctl_node *find_collector(struct ctl_nodes *nodes) {
-    const struct ctl_node *first = NULL;
-    struct ctl_node *collector = NULL;
-    for (size_t i = 0; i < nodes->count; i++) {
-        struct ctl_node *node = &nodes->at[i];
-        const recovery_state *state = ctl_node_recovery(node);
-        if (state == NULL || !state->is_waiting) {
-            continue;
-        }
-        if (first != NULL &&
-            !span_equal(span_of(ctl_node_recovery(first)->collector), span_of(state->collector))) {
-            ctl_complain("%s and %s disagree about which node collects the shares: try again when "
-                         "they have found each other.",
-                         first->server, node->server);
-            return NULL;
-        }
-        first = first == NULL ? node : first;
-        collector = ctl_node_is_collector(node) ? node : collector;
-    }
-    if (collector == NULL) {
-        ctl_complain(first == NULL
-                         ? "no node is waiting for shares; see `novakmsctl recovery status`."
-                         : "the node that collects the shares does not respond.");
-    }
-    return collector;
 }
 
 /* Returns true if the node's build knows the share's generation. */
@@ -420,6 +396,17 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     return tell(gift->options, gift->share, given);
 }
 
+/* A node can only make the rule stricter: the text may be older than the cluster's approval. */
+static bool is_approval_claimed(const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
+        if (state != NULL && state->requires_approval) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
@@ -428,9 +415,15 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
     if (holder != NULL && !ctl_recovery_is_incomplete(nodes, share->file->fields.generation)) {
         return tell_unneeded(o, share, holder);
     }
+    if (ctl_trust_measurements(o->trust) == NULL && is_approval_claimed(nodes)) {
+        return ctl_custody_refuse("a node of this cluster requires approval of its code");
+    }
     struct gift gift = { .options = o,
                          .share = share,
-                         .node = holder != NULL ? find_completer(nodes) : find_collector(nodes) };
+                         .node = holder != NULL
+                                     ? find_completer(nodes)
+                                     : ctl_collector_find(o->trust, nodes,
+                                                          share->file->fields.measurement) };
     if (gift.node == NULL) {
         return CTL_UNAVAILABLE;
     }
@@ -443,10 +436,7 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
     }
     enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift.node->wallet, &gift.testimony);
     if (code == CTL_DONE) {
-        code = ctl_check_share_code(o, &share->file->fields, gift.node, &gift.testimony);
-    }
-    if (code == CTL_DONE) {
-        code = ctl_check_node(o, nodes, gift.node, &gift.testimony, &gift.attestation);
+        code = ctl_collector_verify(o, gift.node, &gift.testimony, &gift.attestation);
     }
     if (code == CTL_DONE && !o->yes) {
         code = ask_terminal(&gift);
@@ -470,6 +460,15 @@ static enum ctl_exit check_cluster(const struct ctl_options *o, const struct sha
     return CTL_DONE;
 }
 
+static enum ctl_exit decide_trust(const struct ctl_options *o, const struct ctl_key *key,
+                                  const struct share *share) {
+    char path[PATH_MAX];
+    const char *inside = text_is(text_path(o->operands[0]), "-") ? o->text : o->operands[0];
+    text_copy(inside == NULL ? "" : inside, path, sizeof(path));
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): glibc's dirname has no state. */
+    return ctl_custody_decide_give(o, key, inside == NULL ? NULL : dirname(path), share->file);
+}
+
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes) {
     AUTO(ctl_key_close) struct ctl_key key = { 0 };
     AUTO(share_close) struct share share = { 0 };
@@ -482,7 +481,7 @@ enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *n
     code = code == CTL_DONE ? find_destination(o, &share.file->fields, &destination) : code;
     code = code == CTL_DONE ? check_cluster(to, &share) : code;
     code = code == CTL_DONE ? ctl_witnesses_init(&witnesses, to) : code;
-    code = code == CTL_DONE ? ctl_nodes_open_members(nodes, to, witnesses.members) : code;
-    code = code == CTL_DONE ? ctl_recovery_ask(to, nodes) : code;
+    code = code == CTL_DONE ? decide_trust(to, &key, &share) : code;
+    code = code == CTL_DONE ? ctl_collector_ask(to, nodes, &witnesses) : code;
     return code == CTL_DONE ? choose_and_give(to, nodes, &witnesses, &key, &share) : code;
 }

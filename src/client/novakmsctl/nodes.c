@@ -6,10 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "novakms/v1/approval.pb-c.h"
 #include "novakms/v1/rotation.pb-c.h"
-#include "novakmsctl/evidence.h"
+#include "novakmsctl/connect.h"
 #include "novakmsctl/output.h"
 
 #define STATUS_SERVICE &novakms__v1__node_service__descriptor
@@ -76,12 +78,65 @@ static void await(struct ctl_nodes *nodes, const struct ctl_answer *answer) {
     }
 }
 
-void ctl_nodes_ask(struct ctl_nodes *nodes) {
+/* ---- The policy ---- */
+
+void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node) {
+    if (!node->evidence->is_received) {
+        const bool is_refused = node->status.code == NOVAKMS_UNAUTHENTICATED;
+        status_set(&node->evidence->absence,
+                   is_refused ? STATUS_UNAUTHENTICATED : STATUS_UNAVAILABLE, "%s",
+                   node->status.text);
+    } else if (node->standing != CTL_NODE_IGNORED) { /* Otherwise that has been tried. */
+        ctl_evidence_complete(node->evidence, o);
+    }
+}
+
+void ctl_node_ignore(struct ctl_node *node, enum novakms_code code, const char *reason) {
+    node->standing = CTL_NODE_IGNORED;
+    ctl_answer_close(&node->status);
+    ctl_answer_close(&node->recovery);
+    node->status.code = code;
+    text_copy(reason, node->status.text, sizeof(node->status.text));
+}
+
+size_t ctl_nodes_ignored_count(const struct ctl_nodes *nodes) {
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        count += nodes->at[i].standing == CTL_NODE_IGNORED ? 1 : 0;
+    }
+    return count;
+}
+
+static void judge(const struct ctl_options *o, struct ctl_node *node) {
+    struct ctl_findings findings = { 0 };
+    ctl_node_complete_evidence(o, node);
+    const struct ctl_expectation want = { .root = o->trust->root,
+                                          .measurements = ctl_trust_measurements(o->trust),
+                                          .now_unix_ms = clock_unix_ms() };
+    ctl_evidence_check(node->evidence, &want, &findings);
+    if (findings.code == CTL_DONE) {
+        node->standing = CTL_NODE_ACCEPTED;
+        memcpy(node->measurement, findings.report.measurement, sizeof(node->measurement));
+        return;
+    }
+    struct status why = { 0 };
+    const bool is_other_code = findings.count == CTL_STEP_EXPECTED + 1;
+    status_set(&why, STATUS_UNAUTHENTICATED, "%s%s%s", ctl_findings_reason(&findings),
+               is_other_code ? ": it is not " : "",
+               is_other_code ? ctl_trust_origin(o->trust) : "");
+    ctl_node_ignore(
+        node, findings.code == CTL_UNAVAILABLE ? NOVAKMS_UNAVAILABLE : NOVAKMS_UNAUTHENTICATED,
+        why.text);
+}
+
+/* ---- Calls ---- */
+
+void ctl_nodes_ask(const struct ctl_options *o, struct ctl_nodes *nodes) {
     const Novakms__V1__GetStatusRequest status = NOVAKMS__V1__GET_STATUS_REQUEST__INIT;
     const Novakms__V1__GetRecoveryRequest recovery = NOVAKMS__V1__GET_RECOVERY_REQUEST__INIT;
     for (size_t i = 0; i < nodes->count; i++) {
         struct ctl_node *node = &nodes->at[i];
-        if (node->client != NULL) {
+        if (node->client != NULL && node->standing != CTL_NODE_IGNORED) {
             start(node, STATUS_SERVICE, "GetStatus", &status.base, &node->status);
             start(node, RECOVERY_SERVICE, "GetRecovery", &recovery.base, &node->recovery);
         }
@@ -89,6 +144,15 @@ void ctl_nodes_ask(struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
         await(nodes, &nodes->at[i].status);
         await(nodes, &nodes->at[i].recovery);
+    }
+    /* Only now, because judging may block, and one node must not make the others time out. */
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        if (node->standing == CTL_NODE_UNPROVEN && node->evidence->is_received) {
+            judge(o, node);
+        }
+        ASSERT(node->standing == CTL_NODE_ACCEPTED ||
+               (node->status.message == NULL && node->recovery.message == NULL));
     }
 }
 
@@ -108,15 +172,16 @@ void ctl_nodes_ask_rotation(struct ctl_nodes *nodes) {
 
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer) {
+    ASSERT(node->standing == CTL_NODE_ACCEPTED);
     const bool is_rotation =
         protobuf_c_service_descriptor_get_method_by_name(ROTATION_SERVICE, method) != NULL;
     start(node, is_rotation ? ROTATION_SERVICE : RECOVERY_SERVICE, method, request, answer);
     await(nodes, answer);
 }
 
-void ctl_node_invoke(struct ctl_nodes *nodes, const struct ctl_node *node,
-                     const ProtobufCServiceDescriptor *service, const ProtobufCMessage *request,
-                     struct ctl_answer *answer) {
+void ctl_node_call_approval(struct ctl_nodes *nodes, const struct ctl_node *node,
+                            const ProtobufCMessage *request, struct ctl_answer *answer) {
+    const ProtobufCServiceDescriptor *service = &novakms__v1__approval_service__descriptor;
     unsigned idx = 0;
     while (service->methods[idx].input != request->descriptor) {
         idx++;
@@ -150,7 +215,7 @@ uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *
             return nodes->members->at[i].version_id;
         }
     }
-    return 0;
+    return node->version_id;
 }
 
 bool ctl_node_is_collector(const struct ctl_node *node) {
@@ -159,32 +224,6 @@ bool ctl_node_is_collector(const struct ctl_node *node) {
     return state != NULL && state->is_waiting &&
            span_equal((struct span){ state->collector.data, state->collector.len },
                       wallet_span(&wallet));
-}
-
-/* ---- Attestation ---- */
-
-bool ctl_node_expect_evidence(struct ctl_node *node) {
-    ASSERT(node->evidence == NULL);
-    node->evidence = calloc(1, sizeof(*node->evidence));
-    if (node->evidence == NULL) {
-        ctl_complain("out of memory.");
-        return false;
-    }
-    if (node->client != NULL) {
-        ctl_evidence_expect(node->evidence, node->client);
-    }
-    return true;
-}
-
-void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node,
-                                const struct ctl_answer *answer) {
-    if (node->evidence->is_received) {
-        ctl_evidence_complete(node->evidence, o);
-        return;
-    }
-    const bool is_refused = answer->code == NOVAKMS_UNAUTHENTICATED;
-    status_set(&node->evidence->absence, is_refused ? STATUS_UNAUTHENTICATED : STATUS_UNAVAILABLE,
-               "%s", answer->text);
 }
 
 /* ---- The registry ---- */
@@ -239,7 +278,9 @@ enum ctl_exit ctl_registry_open(const struct ctl_options *o, struct client_membe
 
 static bool take(struct ctl_nodes *nodes, size_t count) {
     nodes->at = calloc(count + 1, sizeof(*nodes->at));
-    nodes->has_loop = nodes->at != NULL && uv_loop_init(&nodes->loop) == 0;
+    nodes->evidence = calloc(count + 1, sizeof(*nodes->evidence));
+    nodes->has_loop =
+        nodes->at != NULL && nodes->evidence != NULL && uv_loop_init(&nodes->loop) == 0;
     if (!nodes->has_loop) {
         ctl_complain("out of memory.");
     }
@@ -249,14 +290,19 @@ static bool take(struct ctl_nodes *nodes, size_t count) {
 /* Adds a node. If its client cannot be opened, the error becomes the node's status. */
 static struct ctl_node *add(struct ctl_nodes *nodes, const struct ctl_options *o,
                             struct novakms_cfg cfg) {
-    struct ctl_node *node = &nodes->at[nodes->count++];
+    const bool is_pinned = ctl_trust_measurements(o->trust) != NULL;
+    struct ctl_node *node = &nodes->at[nodes->count];
+    node->evidence = &nodes->evidence[nodes->count++];
+    node->standing = is_pinned ? CTL_NODE_UNPROVEN : CTL_NODE_ACCEPTED;
     cfg.chain_id = o->where.chain_id;
     cfg.timeout_ms = o->where.timeout_ms;
-    node->status.code = novakms_open_on(&nodes->loop, &cfg, &node->client, node->status.text);
-    /* recovery give checks its one node itself, so that a custodian can override a failure. */
-    if (node->client != NULL && o->command != CTL_RECOVERY_GIVE) {
-        cli_where_apply(&o->where, node->client);
-    }
+    const struct ctl_connection connection = {
+        .cfg = cfg,
+        .loop = &nodes->loop,
+        .evidence = is_pinned || nodes->wants_evidence ? node->evidence : NULL,
+        .accepts_any_wallet = nodes->accepts_any_wallet,
+    };
+    node->status.code = ctl_connect(o->trust, &connection, &node->client, node->status.text);
     return node;
 }
 
@@ -273,6 +319,7 @@ static void add_member(struct ctl_nodes *nodes, const struct ctl_options *o,
     (void)snprintf(node->server, sizeof(node->server), "%s", member->url);
     node->wallet = member->wallet;
     node->instance_id = member->id;
+    node->version_id = member->version_id;
 }
 
 enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_options *o,
@@ -380,9 +427,7 @@ void ctl_nodes_close(struct ctl_nodes *nodes) {
         (void)uv_run(&nodes->loop, UV_RUN_DEFAULT);
         (void)uv_loop_close(&nodes->loop);
     }
-    for (size_t i = 0; i < nodes->count; i++) {
-        free(nodes->at[i].evidence);
-    }
+    free(nodes->evidence);
     free(nodes->at);
     free(nodes->members);
     *nodes = (struct ctl_nodes){ 0 };

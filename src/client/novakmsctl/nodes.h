@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calls to specific nodes of a cluster, for recovery and rotation; libnovakms itself calls
  * whichever node responds. Each node gets its own connection, without a client certificate, and
- * must prove the wallet that is expected of it. One thread. */
+ * must prove the wallet that is expected of it. If the trust policy names measurements, a node that proves
+ * none of them is ignored: it appears not to have responded, and cannot be called. One thread. */
 #pragma once
 
 #include <uv.h>
@@ -27,18 +28,29 @@ struct ctl_node {
     char server[AUTH_URL_BYTES_MAX + 1]; /* From the registry or the command line. */
     struct wallet wallet;                /* Zero if --server may be one of several wallets. */
     uint64_t instance_id;                /* 0: not known. */
+    uint64_t version_id;                 /* Likewise; use ctl_node_version. */
     struct novakms *client;              /* NULL: it cannot be called. */
     struct ctl_answer status;            /* Novakms__V1__GetStatusResponse */
     struct ctl_answer recovery;          /* Novakms__V1__GetRecoveryResponse */
     struct ctl_answer rotation;          /* Novakms__V1__GetRotationResponse */
-    struct ctl_evidence *evidence;       /* Owned. NULL until ctl_node_expect_evidence. */
+    struct ctl_evidence *evidence;       /* Zeroed until the node has been asked for it. */
+    enum {
+        CTL_NODE_UNPROVEN, /* It has not been reached yet. */
+        CTL_NODE_ACCEPTED, /* It satisfies the policy. */
+        CTL_NODE_IGNORED,  /* `status` has the reason. */
+    } standing;
+    uint8_t measurement[ATTESTATION_MEASUREMENT_BYTES]; /* Zero unless the policy has checked it. */
 };
 
 /* A zeroed struct is closed. */
 struct ctl_nodes {
+    /* Set these before opening. */
+    bool wants_evidence;     /* Also if the policy accepts any code. */
+    bool accepts_any_wallet; /* Needs wants_evidence. */
     uv_loop_t loop;
     bool has_loop;
     struct ctl_node *at;
+    struct ctl_evidence *evidence; /* One for each node. */
     size_t count;
     struct registry_members *members; /* As ctl_nodes_open read them; NULL without a registry. */
 };
@@ -63,8 +75,12 @@ bool ctl_nodes_are_late(const struct ctl_nodes *nodes);
 /* Closes the clients and waits for their pending work. Accepts a closed struct. */
 void ctl_nodes_close(struct ctl_nodes *nodes);
 
-/* Calls GetStatus and GetRecovery on all nodes in parallel. */
-void ctl_nodes_ask(struct ctl_nodes *nodes);
+/* Calls GetStatus and GetRecovery on all nodes in parallel, and applies the policy to them. */
+void ctl_nodes_ask(const struct ctl_options *o, struct ctl_nodes *nodes);
+/* Ignores a node from now on. Copies the reason, a lowercase clause. */
+void ctl_node_ignore(struct ctl_node *node, enum novakms_code code, const char *reason);
+/* Returns how many nodes are ignored. */
+size_t ctl_nodes_ignored_count(const struct ctl_nodes *nodes);
 /* Calls GetRotation in parallel on the nodes that responded to ctl_nodes_ask. */
 void ctl_nodes_ask_rotation(struct ctl_nodes *nodes);
 /* Return the node's responses, or NULL if the call failed. */
@@ -78,17 +94,13 @@ uint64_t ctl_node_version(const struct ctl_nodes *nodes, const struct ctl_node *
 /* Returns true if the node is waiting for shares and considers itself the collector. */
 bool ctl_node_is_collector(const struct ctl_node *node);
 
-/* Makes the node's next call fetch its attestation document first, into node->evidence (evidence.h). Call it
- * at most once. Returns false after an error message. */
-bool ctl_node_expect_evidence(struct ctl_node *node);
-/* Completes node->evidence after that call, whose result is `answer`. May block. */
-void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node,
-                                const struct ctl_answer *answer);
+/* Completes node->evidence after ctl_nodes_ask, for a caller that checks it. May block. */
+void ctl_node_complete_evidence(const struct ctl_options *o, const struct ctl_node *node);
 
-/* Calls a method of RecoveryService or RotationService on one node, and waits. */
+/* Calls a method of RecoveryService or RotationService on an accepted node, and waits. */
 void ctl_node_call(struct ctl_nodes *nodes, struct ctl_node *node, const char *method,
                    const ProtobufCMessage *request, struct ctl_answer *answer);
-/* Likewise for any service: calls its method that takes this type of request. */
-void ctl_node_invoke(struct ctl_nodes *nodes, const struct ctl_node *node,
-                     const ProtobufCServiceDescriptor *service, const ProtobufCMessage *request,
-                     struct ctl_answer *answer);
+/* Likewise for ApprovalService: calls its method that takes this type of request. Only for a withdrawal may
+ * the node be an ignored one. */
+void ctl_node_call_approval(struct ctl_nodes *nodes, const struct ctl_node *node,
+                            const ProtobufCMessage *request, struct ctl_answer *answer);

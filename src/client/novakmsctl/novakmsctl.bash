@@ -60,12 +60,16 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
-    --dev-dir)
+    --dev-dir | --anchor-dir)
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
     batch)
         mapfile -t COMPREPLY < <(compgen -W "derive get put" -- "$word")
+        return
+        ;;
+    anchor)
+        mapfile -t COMPREPLY < <(compgen -W "add remove" -- "$word")
         return
         ;;
     identity)
@@ -108,7 +112,7 @@ _novakmsctl() {
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
         local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit rotate recovery"
-        commands+=" approve audit verify key public-key verify-statement sign encrypt decrypt rewrap secret"
+        commands+=" anchor approve audit verify key public-key verify-statement sign encrypt decrypt rewrap secret"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

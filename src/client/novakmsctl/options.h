@@ -56,6 +56,7 @@ enum ctl_command {
     CTL_RESTORE,
     CTL_PERMIT,
     CTL_ROTATE,
+    CTL_ANCHOR,
     CTL_APPROVE,
     CTL_AUDIT,
     CTL_RECOVERY_STATUS,
@@ -164,6 +165,9 @@ struct ctl_options {
     uint64_t at_unix_ms; /* 0: not given. */
     const char *save;
     bool skips_attestation;
+    const char *anchor_dir;
+    struct ctl_trust
+        *trust; /* Owned by ctl_run, and decided before the first connection (trust.h). */
 
     /* For audit. */
     uint64_t since_unix_ms;

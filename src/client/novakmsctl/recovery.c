@@ -8,8 +8,11 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "novakmsctl/collector.h"
 #include "novakmsctl/key.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/tables.h"
+#include "novakmsctl/trust.h"
 
 #define HOLD_BYTES 16
 #define TEXT_BYTES 128
@@ -35,17 +38,33 @@ enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *no
     if (code != CTL_DONE) {
         return code;
     }
+    ctl_nodes_ask(o, nodes);
+    return ctl_recovery_check_responses(o, nodes);
+}
+
+enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
+                                           const struct ctl_nodes *nodes) {
     if (nodes->count == 0) {
         ctl_complain("the registry lists no active, verified node.");
         return CTL_UNAVAILABLE;
     }
-    ctl_nodes_ask(nodes);
+    bool has_response = false;
     for (size_t i = 0; i < nodes->count; i++) {
-        if (ctl_node_status(&nodes->at[i]) != NULL) {
-            return CTL_DONE;
+        const struct ctl_node *node = &nodes->at[i];
+        has_response = has_response || ctl_node_status(node) != NULL;
+        /* The other commands list all nodes, or ask repeatedly. */
+        if (node->standing == CTL_NODE_IGNORED && (BIT_OF(o->command) & OWNED) != 0) {
+            ctl_warn("warning: %s is ignored: %s.", node->server, node->status.text);
         }
     }
-    return ctl_answer_report(worst_of(nodes));
+    if (has_response) {
+        return CTL_DONE;
+    }
+    const enum ctl_exit code = ctl_answer_report(worst_of(nodes));
+    if (ctl_nodes_ignored_count(nodes) > 0 && o->trust->source != CTL_TRUST_OPTION) {
+        ctl_warn("No node has proved code that you accept. " CTL_ANCHOR_ADVICE);
+    }
+    return code;
 }
 
 const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
@@ -90,11 +109,26 @@ static bool is_newer(const struct ctl_nodes *nodes, const struct ctl_node *a,
     return ctl_recovery_generations(a)->newest > ctl_recovery_generations(b)->newest;
 }
 
+bool ctl_recovery_has_approval(const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (ctl_recovery_has_root(node) && ctl_node_recovery(node)->requires_approval) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool ctl_recovery_counts(const struct ctl_nodes *nodes, const struct ctl_node *node) {
+    return ctl_node_recovery(node) != NULL &&
+           (ctl_recovery_has_root(node) || !ctl_recovery_has_approval(nodes));
+}
+
 struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes) {
     struct ctl_node *newest = NULL;
     for (size_t i = 0; i < nodes->count; i++) {
         struct ctl_node *node = &nodes->at[i];
-        if (ctl_node_recovery(node) != NULL && (newest == NULL || is_newer(nodes, node, newest))) {
+        if (ctl_recovery_counts(nodes, node) && (newest == NULL || is_newer(nodes, node, newest))) {
             newest = node;
         }
     }
@@ -216,12 +250,12 @@ static const char *reason_of(const struct ctl_node *node) {
 static json_t *node_json(const struct ctl_node *node) {
     const struct wallet wallet = ctl_node_wallet(node);
     const node_status *status = ctl_node_status(node);
-    return json_pack("{s:o,s:o,s:o,s:b,s:b,s:o,s:o}", "server", ctl_json_text(node->server),
-                     "wallet",
-                     wallet_is_zero(&wallet) ? json_null() : ctl_json_wallet(wallet.bytes),
-                     "instance_id", ctl_json_u64(node->instance_id), "answers", status != NULL,
-                     "serving", status != NULL && status->serving, "reason",
-                     ctl_json_text(reason_of(node)), "recovery", state_json(node));
+    return json_pack(
+        "{s:o,s:o,s:o,s:b,s:b,s:o,s:o,s:b}", "server", ctl_json_text(node->server), "wallet",
+        wallet_is_zero(&wallet) ? json_null() : ctl_json_wallet(wallet.bytes), "instance_id",
+        ctl_json_u64(node->instance_id), "answers", status != NULL, "serving",
+        status != NULL && status->serving, "reason", ctl_json_text(reason_of(node)), "recovery",
+        state_json(node), "ignored", node->standing == CTL_NODE_IGNORED);
 }
 
 static enum ctl_exit print_json(const struct ctl_nodes *nodes) {
@@ -236,7 +270,7 @@ static enum ctl_exit print_json(const struct ctl_nodes *nodes) {
     return ctl_json_print(json_pack("{s:o}", "nodes", list));
 }
 
-static void print_node(const struct ctl_node *node, const struct ctl_node *completer) {
+static void print_node(const struct ctl_node *node, bool is_collector) {
     char text[WALLET_TEXT_BYTES];
     const struct wallet wallet = ctl_node_wallet(node);
     const node_status *status = ctl_node_status(node);
@@ -248,10 +282,10 @@ static void print_node(const struct ctl_node *node, const struct ctl_node *compl
     const recovery_state *state = ctl_node_recovery(node);
     const char *serves =
         state != NULL && state->is_data_held ? "serves keys, but no data" : "serves";
-    printf("\n    %s", status == NULL ? "does not answer: " : status->serving ? serves : "");
+    const char *absent = node->standing == CTL_NODE_IGNORED ? "is ignored: " : "does not answer: ";
+    printf("\n    %s", status == NULL ? absent : status->serving ? serves : "");
     ctl_print_text(stdout, reason_of(node));
-    printf("%s\n",
-           ctl_node_is_collector(node) || node == completer ? " (collects the shares)" : "");
+    printf("%s\n", is_collector ? " (collects the shares)" : "");
 }
 
 static const char *custodian_text(const Novakms__V1__Custodian *c, bool is_collecting) {
@@ -309,17 +343,8 @@ static void print_generations(const struct ctl_node *node, bool is_collecting) {
 }
 
 /* The collector knows who has given a share. Otherwise the newest list counts. */
-static const struct ctl_node *choose_node(const struct ctl_nodes *nodes) {
-    for (size_t i = 0; i < nodes->count; i++) {
-        if (ctl_node_is_collector(&nodes->at[i])) {
-            return &nodes->at[i];
-        }
-    }
-    return ctl_recovery_newest(nodes);
-}
-
-static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *completer) {
-    const struct ctl_node *chosen = completer != NULL ? completer : choose_node(nodes);
+static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *collector) {
+    const struct ctl_node *chosen = collector != NULL ? collector : ctl_recovery_newest(nodes);
     if (chosen == NULL) {
         printf("these nodes are of a release that does not support recovery\n");
         return;
@@ -330,7 +355,7 @@ static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *
     print_generations(chosen, is_collecting);
     for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
-        if (ctl_node_recovery(node) != NULL && !ctl_recovery_same_list(node, chosen)) {
+        if (ctl_recovery_counts(nodes, node) && !ctl_recovery_same_list(node, chosen)) {
             ctl_print_text(stdout, node->server);
             printf(" has another list of custodians\n");
         }
@@ -342,15 +367,21 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
     if (o->json) {
         return code == CTL_DONE ? print_json(nodes) : code;
     }
-    const struct ctl_node *completer =
+    const struct ctl_node *collector =
         ctl_recovery_is_incomplete(nodes, 0) ? ctl_recovery_completer(nodes) : NULL;
+    collector = collector != NULL ? collector : ctl_collector_choose(o->trust, nodes, NULL);
     /* Also if no node responds: that list is the first thing to see in a disaster. */
     for (size_t i = 0; i < nodes->count; i++) {
-        print_node(&nodes->at[i], completer);
+        const struct ctl_node *node = &nodes->at[i];
+        print_node(node, node == collector || (collector != NULL && ctl_node_is_collector(node) &&
+                                               ctl_collector_is_peer(nodes, collector, node)));
     }
     if (code == CTL_DONE) {
         printf("\n");
-        print_summary(nodes, completer);
+        print_summary(nodes, collector);
+    } else if (ctl_nodes_ignored_count(nodes) > 0) {
+        printf("\nonly ignored nodes respond; they may have the master secret, so leave them "
+               "running\n");
     } else if (nodes->count > 0) {
         printf("\nno node responds; if all have stopped, follow docs/operators/recovery.md\n");
     }

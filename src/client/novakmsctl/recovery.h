@@ -16,6 +16,10 @@ enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes 
 /* Opens the nodes that the options name, unless they are open, and queries them. Fails if none
  * responds. */
 enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *nodes);
+/* Prints a warning for each ignored node. Returns CTL_DONE if another node has responded to ctl_nodes_ask, and
+ * otherwise prints an error. */
+enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
+                                           const struct ctl_nodes *nodes);
 struct ctl_key;
 /* Returns the custodian on the node's list who has this key, borrowed from the node; NULL if there is none. */
 const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
@@ -25,7 +29,12 @@ enum ctl_exit ctl_recovery_refuse_key(const struct ctl_node *node, const struct 
 /* Returns true if both nodes have the same threshold and the same recipients in the same order, and so hand
  * out the same shares. Both must have responded. */
 bool ctl_recovery_same_list(const struct ctl_node *a, const struct ctl_node *b);
-/* Returns a node of the newest version among those that responded; NULL if none did. */
+/* Returns true if a node that requires approval has the master secret. */
+bool ctl_recovery_has_approval(const struct ctl_nodes *nodes);
+/* Returns true if the node has responded, and its list of custodians counts. In a cluster with approval, that of
+ * a node without the secret does not: its code may never be approved. */
+bool ctl_recovery_counts(const struct ctl_nodes *nodes, const struct ctl_node *node);
+/* Returns a node of the newest version among those that count; NULL if there is none. */
 struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes);
 
 /* Returns the node's generations, borrowed from it. They are empty if it did not report any. */

@@ -78,6 +78,9 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
                      "Let a wallet take backups, or act for an owner, for 90 days at most." },
     [CTL_ROTATE] = { "rotate", "", 0, 0,
                      "Rotate the master secret, or continue a rotation, as KMSRegistry's owner." },
+    [CTL_ANCHOR] = { "anchor", "[(add | remove) MEASUREMENT]", 0, 2,
+                     "Show or change the code that you accept for a cluster. Commands then ignore "
+                     "all other nodes." },
     [CTL_APPROVE] = { "approve", "[MEASUREMENT]", 0, 1,
                       "As a custodian, let new code have the master secret; or list the "
                       "approvals." },
@@ -199,8 +202,10 @@ static bool parse_scope(const char *text, void *field) {
 #define FIELD(name) offsetof(struct ctl_options, name)
 
 const struct cli_option ctl_option_rows[] = {
-    CLI_WHERE_OPTIONS(ASKING, GIVING),
+    CLI_WHERE_OPTIONS(ASKING | BIT(ANCHOR), GIVING | BIT(ANCHOR)),
     CLI_ATTESTATION_OPTIONS(GIVING, "NOVAKMS_ATTESTATION_ROOT"),
+    { "anchor-dir", "DIR", "NOVAKMS_ANCHOR_DIR", GIVING | BIT(ANCHOR), cli_parse_text,
+      FIELD(anchor_dir), "a directory", "Where your anchors are. Default ~/.novakms/anchors." },
     CLI_IDENTITY_OPTION(REMOTE | BIT(ROTATE) | OWNED,
                         "The caller's key file; for a custodian, the age identity."),
     { "format", "hex|base64|raw", NULL,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* novakmsctl's tables of commands and options. An option has a mask of the commands that accept it. Only
- * options.c reads the tables. */
+ * options.c reads the rows. */
 #pragma once
 
 #include "novakmsctl/options.h"
@@ -27,7 +27,7 @@
      BIT(RECOVERY_FETCH) | BIT(RECOVERY_RESUME))
 #define GIVING (ASKING | BIT(RECOVERY_GIVE))
 #define OFFLINE (BIT(IDENTITY) | BIT(VERIFY_STATEMENT))
-#define EVERY (GIVING | OFFLINE)
+#define EVERY (GIVING | OFFLINE | BIT(ANCHOR))
 /* The commands whose --identity is a custodian's key. */
 #define OWNED (BIT(APPROVE) | BIT(RECOVERY_FETCH) | BIT(RECOVERY_GIVE))
 

@@ -12,6 +12,7 @@
 #include "novakmsctl/evidence.h"
 #include "novakmsctl/input.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/trust.h"
 #include "novakmsctl/verify_input.h"
 
 /* Enough for a document in hex, with a space after each byte and with line ends. */
@@ -169,7 +170,7 @@ __attribute__((noinline)) static enum ctl_exit
 check_stored(const struct ctl_options *o, const char *name, const struct ctl_evidence *e) {
     const struct ctl_expectation want = {
         .root = o->where.attestation_root,
-        .measurements = o->where.measurements,
+        .measurements = ctl_trust_measurements(o->trust),
         .wallets = o->where.server_wallet,
         .now_unix_ms = o->at_unix_ms != 0 ? o->at_unix_ms : clock_unix_ms(),
     };
@@ -230,16 +231,14 @@ static enum ctl_exit open_nodes(const struct ctl_options *o, struct ctl_nodes *n
     const bool trusts_anybody = is_named && o->where.server_wallet == NULL;
     named.where.registry = is_named ? NULL : o->where.registry;
     named.where.server_wallet = trusts_anybody ? NO_WALLET : o->where.server_wallet;
-    enum ctl_exit code = ctl_nodes_open(nodes, &named);
+    nodes->wants_evidence = true;
+    nodes->accepts_any_wallet = trusts_anybody;
+    const enum ctl_exit code = ctl_nodes_open(nodes, &named);
     for (size_t i = 0; code == CTL_DONE && i < nodes->count; i++) {
-        struct ctl_node *node = &nodes->at[i];
-        if (node->client != NULL && trusts_anybody) {
-            client_trust_anybody(node->client);
-        }
+        const struct ctl_node *node = &nodes->at[i];
         if (node->status.code == NOVAKMS_INVALID_ARGUMENT && is_named) {
             return ctl_answer_report(&node->status);
         }
-        code = ctl_node_expect_evidence(node) ? CTL_DONE : CTL_OTHER;
     }
     if (code == CTL_DONE && nodes->count == 0) {
         ctl_complain("the registry lists no active, verified node.");
@@ -260,9 +259,9 @@ __attribute__((noinline)) static enum ctl_exit verify_node(const struct ctl_opti
     struct ctl_evidence *e = node->evidence;
     struct ctl_registration registration = { 0 };
     struct ctl_expectation want = { .root = o->where.attestation_root,
-                                    .measurements = o->where.measurements };
+                                    .measurements = ctl_trust_measurements(o->trust) };
     struct subject s = { .name = node->server, .evidence = e };
-    ctl_node_complete_evidence(o, node, &node->status);
+    ctl_node_complete_evidence(o, node);
     if (e->absence.code == STATUS_OK && registry->source != NULL) {
         ctl_registration_read(registry, &e->wallet, &registration);
         want.registration = &registration;
@@ -290,7 +289,7 @@ static enum ctl_exit verify_nodes(const struct ctl_options *o, struct ctl_nodes 
     if (code != CTL_DONE) {
         return code;
     }
-    ctl_nodes_ask(nodes);
+    ctl_nodes_ask(o, nodes);
     size_t failed_count = 0;
     size_t open_count = 0;
     for (size_t i = 0; i < nodes->count && code == CTL_DONE; i++) {

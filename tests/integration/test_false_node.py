@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every command of novakmsctl beside a listed node that runs unapproved code. The commands come from the
+program's own table, so a new command fails here until it has a row in USES."""
+import importlib
+import json
+import shlex
+import subprocess
+
+import pytest
+
+from approvals import Intruder, connect
+from devnet_chain import KMS_APP_ID
+from harness import CallError, eventually, node_pb, program
+from test_approval import recovery_pb
+from users import User, small_world
+
+rotation_pb = importlib.import_module("novakms.v1.rotation_pb2")
+TABLE = json.loads(subprocess.run([program("novakmsctl"), "--help", "--json"], check=True,
+                                  capture_output=True).stdout)["commands"]
+OFFLINE = {"identity", "verify-statement", "anchor"}
+PUBLIC = {"GetAttestation", "GetStatus", "GetRecovery", "GetRotation"}  # Nodes ask for these too.
+WITHDRAWAL = {"ListApprovals", "GetApprovalChallenge", "SubmitApproval"}
+FORGED = "forged by the false node"
+CODE = "0x" + "c0" * 32
+# Each use can be repeated. With "=", it prints the same every time.
+USES = {
+    "derive": ["= disk {app}"],
+    "put": ["other value {app}"],
+    "get": ["= key {app}", "key --out value {app}"],
+    "delete": ["other {app}"],
+    "list": ["= --prefix key {app}"],
+    "batch": ["= derive batch.json {app}"],
+    "key create": ["signer --type ed25519 --public {app}", "signer --type ed25519 --public {app_owner}"],
+    "key rotate": ["spare {app}"],
+    "key disable": ["spare --version 1 {app}"],
+    "key enable": ["spare --version 1 {app_owner}"],
+    "key show": ["= signer {app}"],
+    "key list": ["= {app}"],
+    "public-key": ["= signer {app}", "= signer --app-id {app_id}"],
+    "sign": ["= signer --file batch.json {app}"],
+    "encrypt": ["cipher --file batch.json {app}"],
+    "decrypt": ["= cipher --file ciphertext {app}"],
+    "rewrap": ["cipher --file ciphertext {app}"],
+    "secret set": ["TOKEN value {app_owner}"],
+    "secret list": ["= {app_owner}"],
+    "secret delete": ["TOKEN {app_owner}"],
+    "whoami": ["{app}"],
+    "status": [""],
+    "nodes": ["="],
+    "verify": [""],
+    "certificate": ["--out tls {app}"],
+    "backup": ["new.backup {owner}", "--check kms.backup {owner}"],
+    "restore": ["kms.backup key --app-id {app_id} --nonce {nonce} --yes {owner}"],
+    "permit": ["0x" + "11" * 20 + " --out permission {owner}"],
+    "rotate": ["--status"],
+    "approve": ["", CODE + " --yes {custodian}", CODE + " --withdraw {custodian}"],
+    "audit": ["--out log {owner}", "--as app {app}"],
+    "recovery status": [""],
+    "recovery fetch": ["= --out shares {custodian}"],
+    "recovery give": ["= shares/share-1.age --yes {custodian} {witnesses}"],
+    "recovery resume": ["="],
+}
+STATUS = {"recovery resume": 1}  # No node awaits a restore.
+VERIFY_STATUS = {"omits": 5, "relays": 4, "alters": 4}  # Its purpose is to report such a node.
+
+
+class FalseNode(Intruder):
+    """`relays` passes on everything, including node 1's document. `omits` gives no document. `alters` proves
+    its own code, and claims to collect shares for other custodians without approval."""
+    conduct = "omits"
+    received = frozenset()
+
+    def _call(self, method, payload):
+        name = method.rsplit("/", 1)[1]
+        with self.lock:
+            self.received |= {name}
+        if name == "GetAttestation" and self.conduct != "relays":
+            return None if self.conduct == "omits" else super()._call(method, payload)
+        try:
+            with connect(self.cluster, 1) as conn:
+                response = conn.call_raw(method.removeprefix("novakms.v1."), payload)
+        except (CallError, OSError):
+            return None
+        if self.conduct == "alters" and name == "GetStatus":
+            response = node_pb.GetStatusResponse(reason=FORGED, version=FORGED, collecting=9,
+                                                 wallet=self.wallet.address)
+        if self.conduct == "alters" and name == "GetRecovery":
+            response = recovery_pb.GetRecoveryResponse.FromString(response)
+            response.is_waiting, response.requires_approval = True, False
+            response.collector, response.hold_id = self.wallet.address, bytes(16)
+            response.custodians[0].name = response.custodians[2].recipient = FORGED
+        if self.conduct == "alters" and name == "GetRotation":
+            response = rotation_pb.GetRotationResponse.FromString(response)
+            response.obstacle = FORGED
+        return response
+
+
+class Scene:
+    def __init__(self, world, directory):
+        self.world, self.nonce = world, 0
+        self.user = User(world, directory / "home")
+        for command, use in (("put", "key value {app}"), ("key create", USES["key create"][0]),
+                             ("key create", "spare --type ed25519 {app}"),
+                             ("key rotate", "spare {app}"),
+                             ("key create", "cipher --type xaes-256-gcm {app}"),
+                             ("encrypt", "cipher --out ciphertext {app}"),
+                             ("backup", "kms.backup {owner}"),
+                             ("recovery fetch", "--out shares {custodian}")):
+            self.run(command, use, [], code=0)
+        (self.user.home / "batch.json").write_text('[{"path": "disk"}]')
+        self.user.run("anchor", "add", world.measurement(1), "--anchor-dir", "anchored", code=None)
+        world.cluster.net.enroll_version(KMS_APP_ID)
+        self.false = FalseNode(world.cluster, 2, "version-2")
+        eventually("the node lists it", lambda: self.false.node["url"] in self.user.run(
+            "nodes", "--server", world.cluster.node(1)["url"]).stdout, every_s=0.2)
+
+    def run(self, command, use, nodes, *options, code):
+        """The nodes are tried in their order. recovery give always asks all listed nodes."""
+        net = self.world.cluster.net
+        app, owner = net.state["sample_app"], shlex.join(["--identity", str(net.dir / "owner.key")])
+        self.nonce += 1
+        words = shlex.split(use.lstrip("=").format(
+            app=shlex.join(["--identity", app["key_file"]]), app_id=app["app_id"], owner=owner,
+            app_owner=f"{owner} --app-id {app['app_id']}", custodian=shlex.join(self.user.key),
+            witnesses=shlex.join(self.user.witnesses), nonce=self.nonce))
+        if nodes and command != "recovery give":
+            words += ["--server", ",".join(node["url"] for node in nodes)]
+        return self.user.run(*command.split(), *words, *options, code=code)
+
+
+@pytest.fixture(scope="module")
+def scene(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("false-node")
+    with small_world(directory) as world:
+        world.cluster.await_conditional_writes()
+        world.cluster.ask(1, lambda conn: conn.call("Derive", path=b"disk"))
+        made = Scene(world, directory)
+        yield made
+        made.false.close()
+
+
+@pytest.mark.parametrize("policy", ["option", "anchor"])
+@pytest.mark.parametrize("command", [row["name"] for row in TABLE if row["name"] not in OFFLINE])
+def test_a_false_node_gets_nothing_and_changes_nothing(scene, command, policy):
+    false, real = scene.false, scene.world.cluster.node(1)
+    options = ("--measurement", scene.world.measurement(1)) if policy == "option" else (
+        "--anchor-dir", "anchored")
+    for use in USES[command]:
+        false.received = frozenset()
+        expected = scene.run(command, use, [real], *options, code=STATUS.get(command, 0))
+        text = (scene.user.shares / "share-1.txt").read_text()
+        for false.conduct in "omits", "relays", "alters":
+            status = VERIFY_STATUS[false.conduct] if command == "verify" else expected.returncode
+            done = scene.run(command, use, [false.node, real], *options, code=status)
+            assert FORGED not in done.stdout + done.stderr
+            assert done.stdout == expected.stdout or not use.startswith("=")
+            assert (scene.user.shares / "share-1.txt").read_text() == text
+        if command != "recovery give":
+            files = scene.user.files()
+            scene.run(command, use, [false.node], *options, code=4)
+            assert scene.user.files() == files
+        assert "GetAttestation" in false.received
+        assert false.received - PUBLIC == (WITHDRAWAL if "--withdraw" in use else set())
+
+
+def test_without_a_policy_the_false_node_is_believed(scene):
+    scene.false.conduct = "alters"
+    assert FORGED in scene.run("status", "", [scene.false.node], code=None).stdout
+
+
+def test_the_false_node_gets_no_share_when_it_is_the_only_collector(scene):
+    with connect(scene.world.cluster, 1) as conn:
+        state = conn.call("RecoveryService/GetRecovery")
+    state.is_waiting = True
+    with scene.world.intruder(2) as collector:
+        state.collector, collector.hash = collector.wallet.address, b""
+        collector.handlers = {"GetRecovery": lambda _: state}
+        scene.world.cluster.kill(1)
+        pinned = "--measurement", scene.world.measurement(1)
+        for options in (), pinned, ("--anchor-dir", "anchored"), (*pinned, "--skip-attestation"):
+            assert "is ignored" in scene.user.give(*options, code=4).stderr
+        assert set(collector.other_calls) <= PUBLIC
