@@ -76,3 +76,14 @@ def test_the_readme_lists_every_page(tracked: dict[str, str]) -> None:
     indexes = "README.md", "docs/operators/runbooks/README.md"
     listed = {os.path.normpath(path) for name in indexes for path in references(name, tracked[name])}
     assert {name for name in tracked if re.fullmatch(r"docs/.*\.md", name)} - listed == set()
+
+
+def test_each_claimed_protection_names_a_test_that_exists() -> None:
+    section = (ROOT / "docs/reference/security.md").read_text().split("## Who can still do what")[1]
+    claims, tests = section.split("\n## ")[0].split("| | Tests")
+    rows = dict(re.findall(r"(?m)^\| \[(\d+)\] (.*::.*)", tests))
+    assert set(re.findall(r"\[(\d+)\]", claims)) == set(rows)
+    for cell in claims.split("|")[1:]:
+        assert re.search(r"\[\d+\]", cell) or "cannot" not in cell.lower(), cell
+    for file, name in re.findall(r"`(\w+\.py)::(\w+)`", tests):
+        assert f"\ndef {name}(" in (ROOT / "tests/integration" / file).read_text(), name
