@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After a rotation, an owner who knows generation 0 appends a second child of it. The tests are one story on
-one cluster with approval on. NOVA_OLDER_NODE may name the nova-kms of 0.2.0, which then plays the deceived
-joiner."""
+"""After a rotation, an owner who knows generation 0 appends a second child of it. The tests are one
+story on one cluster with approval on. NOVA_OLDER_NODE may name the nova-kms of 0.2.0, which then
+plays the deceived joiner."""
 import functools
 import hashlib
 import os
@@ -33,8 +33,9 @@ class Attack(World):
         leaked = rotate(self, custodians.directory, revoked=())
         self.secret = os.urandom(32)
         stream = hkdf(self.secret, b"nova-kms:generation:1", struct.pack(">I", 2) + self.hash, 32)
-        self.entry = {"hash": keccak256(self.secret), "parent_hash": self.hash,
-                      "encrypted_parent": bytes(a ^ b for a, b in zip(leaked, stream))}
+        self.entry: dict[str, Any] = {
+            "hash": keccak256(self.secret), "parent_hash": self.hash,
+            "encrypted_parent": bytes(a ^ b for a, b in zip(leaked, stream))}
         cluster.net.append_generation(2, *("0x" + word.hex() for word in self.entry.values()))
         eventually("the entry is read", lambda: self.state(1).entry_count == 2, every_s=0.2)
 
@@ -119,8 +120,8 @@ def test_a_deceived_joiner_exchanges_nothing_with_the_cluster(attack: Attack) ->
     resume = functools.partial(ctl, cluster.node(joiner), "recovery", "resume")
     text = re.findall(r"NovaKMS:[\w:]+", resume().stdout)[0]
     signature = harness.Wallet((cluster.net.dir / "owner.key").read_text()).sign(text.encode())
-    eventually("the owner resumes", lambda: resume("--signature", "0x" + signature.hex()).returncode == 0,
-               every_s=0.3)
+    eventually("the owner resumes",
+               lambda: resume("--signature", "0x" + signature.hex()).returncode == 0, every_s=0.3)
     cluster.ask(joiner, lambda conn: conn.call("Put", key=b"forged", value=b"v",
                                                durability=harness.kms_pb.DURABILITY_LOCAL))
     cluster.order(1, "heal")
@@ -147,7 +148,8 @@ def test_a_joiner_with_a_pinned_generation_cannot_be_deceived(attack: Attack) ->
     assert cluster.value(joiner, b"kept") == b"value"
     shown = [cluster.page(number)["rotation"] for number in (1, joiner)]
     assert [(s["generation_hash"], s["pinned_hash"]) for s in shown] == [(pin, None), (pin, pin)]
-    keys = {cluster.ask(number, lambda conn: conn.call("Derive", path=b"p").key) for number in (1, joiner)}
+    keys = {cluster.ask(number, lambda conn: conn.call("Derive", path=b"p").key)
+            for number in (1, joiner)}
     assert len(keys) == 1
 
 

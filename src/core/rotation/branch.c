@@ -3,14 +3,14 @@
  * because an entry on chain can name any parent. */
 #include "rotation/internal.h"
 
-/* Returns true if `ancestor` is that hash, or the report's entries lead down to it. */
-static bool descends(const struct rotation_report *report, const uint8_t *hash,
+/* Returns true if `ancestor` is the hash `from`, or the report's entries lead down to it. */
+static bool descends(const struct rotation_report *report, const uint8_t *from,
                      const uint8_t *ancestor) {
-    for (size_t i = report->held_count; i > 0 && !generation_hash_equal(hash, ancestor); i--) {
+    for (size_t i = report->held_count; i > 0 && !generation_hash_equal(from, ancestor); i--) {
         const struct generation_entry *entry = &report->held[i - 1].entry;
-        hash = generation_hash_equal(entry->hash, hash) ? entry->parent_hash : hash;
+        from = generation_hash_equal(entry->hash, from) ? entry->parent_hash : from;
     }
-    return generation_hash_equal(hash, ancestor);
+    return generation_hash_equal(from, ancestor);
 }
 
 const uint8_t *rotation_report_newest(const struct rotation_report *report) {

@@ -342,6 +342,7 @@ static void test_only_an_admitted_member_prepares(void **state) {
     assert_ok(rotation_prepare(&a.r, 1, secrets[1], &why));
     rotation_note_chain(&b.r, &chain);
     rotation_report(&a.r, &report);
+    assert_string_equal(adoption_source_name(report.source), "admitted-member");
     report.source = ADOPTION_FROM_MEMBER;
     assert_null(rotation_wanted(&b.r, &report));
     assert_err(rotation_take(&b.r, &report, secrets[1]), DENIED);
