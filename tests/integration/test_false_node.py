@@ -65,8 +65,8 @@ VERIFY_STATUS = {"omits": 5, "relays": 4, "alters": 4}  # Its purpose is to repo
 
 
 class FalseNode(Intruder):
-    """`relays` passes on everything, including node 1's document. `omits` gives no document. `alters` proves
-    its own code, and claims to collect shares for other custodians without approval."""
+    """`relays` passes on everything, including node 1's document. `omits` gives no document.
+    `alters` proves its own code, and claims to collect shares for other custodians without approval."""
     conduct = "omits"
     received = frozenset()
 
