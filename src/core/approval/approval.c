@@ -225,7 +225,9 @@ const uint8_t *approval_newest_secret(const struct generation_list *chain,
         for (size_t k = 0; k < count && !descends; k++) {
             descends = is_equal(chain->at[i].parent_hash, descendants[k], GENERATION_HASH_BYTES);
         }
-        if (descends) {
+        /* The contract refuses a repeated hash, but does not know the root's. Such an entry would make a
+         * retired secret the newest. */
+        if (descends && !is_equal(chain->at[i].hash, root, GENERATION_HASH_BYTES)) {
             descendants[count++] = chain->at[i].hash;
         }
     }

@@ -261,6 +261,8 @@ static void test_the_newest_secret_descends_from_the_root(void **state) {
     chain.at[chain.count++] = (struct generation_entry){ 3, { 3 }, { 2 }, { 0 } };
     chain.at[chain.count++] = (struct generation_entry){ 4, { 7 }, { 8 }, { 0 } };
     assert_int_equal(approval_newest_secret(&chain, root)[0], 3);
+    chain.at[chain.count++] = (struct generation_entry){ 5, { 1 }, { 3 }, { 0 } };
+    assert_int_equal(approval_newest_secret(&chain, root)[0], 3);
 }
 
 /* ---- The roll ---- */
