@@ -292,6 +292,12 @@ def test_a_waiting_instance_does_not_block_a_recovery(world, pair, user):
     for number in 2, 3:
         await_reason(world, number, "waiting for 2 of 3")
     edit(pair[1].share(1), lambda text: "\ufeff" + text.replace("\n", " \r\n"))
+    shutil.copytree(pair[0].shares, user.shares)
+    edit(user.share(1), lambda text: text.replace("gfcombine", "curl"))
+    assert "has been changed" in user.give(generation=1, code=2).stderr
+    edit(user.share(1), lambda text: without("text-tag", text))
+    user.anchor("add", code(), "--kms-app-id", 7)
+    assert "for another cluster" in user.give(generation=1, code=2).stderr
     assert "1 of 2 given" in pair[0].give(generation=1).stdout
     status = user.run("recovery", "status").stdout
     assert status.count("collects the shares") == 1 and "has given  " in status and NOBODY not in status

@@ -5,8 +5,10 @@ plays the deceived joiner."""
 import functools
 import hashlib
 import os
+import pathlib
 import re
 import struct
+import subprocess
 from collections.abc import Iterator
 from typing import Any
 
@@ -19,6 +21,7 @@ from devnet_chain import KMS_APP_ID
 from harness import FAILED_PRECONDITION, NOT_FOUND, PERMISSION_DENIED, eventually, fails
 from test_approval import World, assert_shut_out, rotate
 from test_kdf import hkdf
+from users import User
 from wallets import keccak256
 
 OTHER_BRANCH = "not known to use the same branch"
@@ -45,15 +48,18 @@ class Attack(World):
     def held(self, node: int) -> list[int]:
         return [held.entry.generation for held in self.state(node).held]
 
-    def give(self, node: int, number: int, custodian: int = 0) -> None:
-        """Submits a share of the attacker's secret. Its polynomial is constant."""
+    def text(self, number: int) -> str:
+        """Returns the text of a share of the attacker's secret. Its polynomial is constant."""
         net, digest = self.cluster.net.state, hashlib.sha256(self.secret).hexdigest()
-        text = (f"chain: {harness.CHAIN_ID}\nKMSRegistry: {net['kms_registry']}\n"
+        return (f"chain: {harness.CHAIN_ID}\nKMSRegistry: {net['kms_registry']}\n"
                 f"secret-keccak256: {self.hash.hex()}\nKMSGenerations: {net['kms_generations']}\n"
                 f"generation: 2\ngeneration-keccak256: {self.entry['hash'].hex()}\n"
                 f"number: {number}\nneeded: 2\ncount: 2\n"
-                f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n")
-        nonce = b""
+                f"generation-share-1-sha256: {digest}\ngeneration-share-2-sha256: {digest}\n"
+                f"parent-of-2: {self.hash.hex()} {self.entry['encrypted_parent'].hex()}\n")
+
+    def give(self, node: int, number: int, custodian: int = 0) -> None:
+        text, nonce = self.text(number), b""
         if custodian:
             asked = call(self.cluster, node, "RecoveryService/GetChallenge",
                          recipient=self.custodians.recipients[custodian])
@@ -153,8 +159,19 @@ def test_a_joiner_with_a_pinned_generation_cannot_be_deceived(attack: Attack) ->
     assert len(keys) == 1
 
 
-def test_a_threshold_of_custodians_switches_a_node(attack: Attack) -> None:
-    """Custodian 1 has submitted a share in the first test."""
-    attack.give(1, 2, custodian=2)
+def test_a_threshold_of_custodians_switches_a_node(attack: Attack, tmp_path: pathlib.Path) -> None:
+    """Custodian 1 has submitted a share in the first test. Another node lacks no generation."""
+    user, pinned = User(attack, tmp_path, 2), ("--measurement", attack.measurement(1))
+    user.shares.mkdir()
+    subprocess.run(["age", "-r", attack.custodians.recipients[2], "-o", user.shares / "share-2.age"],
+                   input=attack.secret, check=True)
+    (user.shares / "share-2.txt").write_text(attack.text(2))
+    complete = call(attack.cluster, 1, "RecoveryService/GetRecovery")
+    complete.generations.newest, complete.generations.missing = 2, 0
+    with attack.intruder(1) as other:
+        other.handlers = {**attack.relays("NodeService/GetStatus"), "GetRecovery": lambda _: complete}
+        assert "--switch-branch" in user.give(*pinned, code=4).stderr
+        assert attack.held(1) == [1]
+        user.give(*pinned, "--switch-branch")
     state = attack.state(1)
     assert (state.newest_generation, state.detached_generation) == (2, 1)

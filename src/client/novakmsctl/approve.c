@@ -503,8 +503,8 @@ static enum ctl_exit withdraw(struct decision *d) {
         struct ctl_node *node = &d->nodes->at[i];
         if (node->standing == CTL_NODE_IGNORED) {
             withdraw_at_ignored(d, node);
-        } else if (ctl_node_status(node) == NULL) {
-            ctl_warn("warning: the withdrawal has not reached %s.", node->server);
+        } else if (!is_usable(node)) {
+            ctl_warn("warning: %s cannot record the withdrawal now.", node->server);
         }
     }
     if (client_measurements_have(&trust->anchor.accepted, d->claim.measurement)) {

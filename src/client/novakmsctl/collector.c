@@ -172,6 +172,24 @@ struct ctl_node *ctl_collector_find(const struct ctl_trust *trust, const struct 
     return collector;
 }
 
+struct ctl_node *ctl_collector_find_other_branch(const struct ctl_nodes *nodes,
+                                                 const struct generation_list *lineage) {
+    struct ctl_node *first = NULL;
+    for (size_t i = 0; lineage->count > 0 && i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        const Novakms__V1__RecoveryGenerations *own = ctl_recovery_generations(node);
+        bool is_other = own->collecting != 0 && own->newest != 0 &&
+                        own->missing == lineage->at[lineage->count - 1].number;
+        for (size_t k = 0; k < lineage->count; k++) {
+            is_other = is_other && lineage->at[k].number != own->newest;
+        }
+        if (is_other && (first == NULL || node->instance_id < first->instance_id)) {
+            first = node;
+        }
+    }
+    return first;
+}
+
 /* ---- Verifying ---- */
 
 enum ctl_exit ctl_collector_verify(const struct ctl_options *o, const struct ctl_node *node,

@@ -23,6 +23,10 @@ bool ctl_collector_is_peer(const struct ctl_nodes *nodes, const struct ctl_node 
 /* Like ctl_collector_choose, but its peers must agree. Returns NULL after printing an error. */
 struct ctl_node *ctl_collector_find(const struct ctl_trust *trust, const struct ctl_nodes *nodes,
                                     const uint8_t *running);
+/* Returns a node that lacks the last generation of a share's lineage, and uses one from which that does not
+ * descend; or NULL. No member can give it that generation. */
+struct ctl_node *ctl_collector_find_other_branch(const struct ctl_nodes *nodes,
+                                                 const struct generation_list *lineage);
 
 /* Runs the checks of the verify command on a node of ctl_collector_ask, against the witnesses' testimony.
  * With --skip-attestation a failure is only a warning. *summary is a static phrase for the user. Prints any

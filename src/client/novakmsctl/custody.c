@@ -142,22 +142,20 @@ enum ctl_exit ctl_custody_accept(const struct ctl_options *o, const struct share
 
 /* ---- Giving ---- */
 
-/* Decides whether a share whose text proves no measurement may go to any registered code. */
-static enum ctl_exit allow_any_code(const struct ctl_options *o,
-                                    const struct ctl_share_file *file) {
+/* Without an anchor for the cluster that the text names, the text itself must be credible. A false node or a
+ * caller could otherwise evade the real cluster's anchor, by naming an app of their own. */
+static enum ctl_exit check_text(const struct ctl_options *o, const struct share_proof *proof) {
     struct ctl_anchor_survey survey = { 0 };
-    if (file->proof.is_altered) {
+    if (proof->is_altered) {
         return ctl_custody_refuse("the share's text has been changed since a node wrote it");
     }
-    if (!file->proof.is_whole && !ctl_anchor_survey(o, &survey)) {
+    if (!proof->is_whole && !ctl_anchor_survey(o, &survey)) {
         return CTL_OTHER;
     }
-    /* A false node or a caller could otherwise evade the anchor by naming an app of their own. */
-    if (survey.file_count > 0) {
+    if ((proof->has_measurement ? survey.set_count : survey.file_count) > 0) {
         return ctl_custody_refuse("you require measurements for another cluster, and nothing "
                                   "proves that this share is not of that cluster");
     }
-    ctl_trust_warn(o);
     return CTL_DONE;
 }
 
@@ -183,7 +181,9 @@ enum ctl_exit ctl_custody_decide_give(const struct ctl_options *o, const struct 
     }
     if (file->proof.has_measurement) {
         pin_to_text(o->trust, text);
-        return CTL_DONE;
+    } else if (is_strict) {
+        return ctl_custody_refuse(APPROVAL_REASON);
     }
-    return is_strict ? ctl_custody_refuse(APPROVAL_REASON) : allow_any_code(o, file);
+    ctl_trust_warn(o);
+    return check_text(o, &file->proof);
 }

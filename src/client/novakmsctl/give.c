@@ -396,6 +396,33 @@ static enum ctl_exit give(struct ctl_nodes *nodes, const struct gift *gift) {
     return tell(gift->options, gift->share, given);
 }
 
+static enum ctl_exit verify_and_give(struct ctl_nodes *nodes, const struct ctl_witnesses *witnesses,
+                                     const struct ctl_key *key, struct gift *gift) {
+    const struct ctl_options *o = gift->options;
+    const struct share *share = gift->share;
+    gift->custodian = ctl_recovery_find(gift->node, key);
+    if (gift->custodian == NULL && !has_text(share)) {
+        return ctl_recovery_refuse_key(gift->node, key);
+    }
+    if (!check_node(gift)) {
+        return CTL_PERMISSION;
+    }
+    enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift->node->wallet, &gift->testimony);
+    if (code == CTL_DONE) {
+        code = ctl_collector_verify(o, gift->node, &gift->testimony, &gift->attestation);
+    }
+    if (code == CTL_DONE && !o->yes) {
+        code = ask_terminal(gift);
+    } else if (code == CTL_DONE && !o->json) {
+        describe(stdout, gift);
+    }
+    if (code == CTL_DONE && gift->custodian != NULL) {
+        code = answer_challenge(nodes, gift->node, key, gift->custodian->recipient,
+                                share->bytes.ptr + AGE_KEY_BYTES);
+    }
+    return code == CTL_DONE ? give(nodes, gift) : code;
+}
+
 /* A node can only make the rule stricter: the text may be older than the cluster's approval. */
 static bool is_approval_claimed(const struct ctl_nodes *nodes) {
     for (size_t i = 0; i < nodes->count; i++) {
@@ -412,42 +439,32 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
                                      const struct ctl_witnesses *witnesses,
                                      const struct ctl_key *key, struct share *share) {
     const struct ctl_node *holder = find_holder(nodes, &share->file->fields);
-    if (holder != NULL && !ctl_recovery_is_incomplete(nodes, share->file->fields.generation)) {
+    struct ctl_node *other = ctl_collector_find_other_branch(nodes, &share->file->lineage);
+    if (other == NULL && holder != NULL &&
+        !ctl_recovery_is_incomplete(nodes, share->file->fields.generation)) {
         return tell_unneeded(o, share, holder);
     }
     if (ctl_trust_measurements(o->trust) == NULL && is_approval_claimed(nodes)) {
         return ctl_custody_refuse("a node of this cluster requires approval of its code");
     }
-    struct gift gift = { .options = o,
-                         .share = share,
-                         .node = holder != NULL
-                                     ? find_completer(nodes)
-                                     : ctl_collector_find(o->trust, nodes,
-                                                          share->file->fields.measurement) };
+    struct gift gift = { .options = o, .share = share, .node = other };
+    if (other != NULL && !o->switches_branch) {
+        ctl_complain(
+            "%s uses generation %" PRIu32 ", from which this share does not descend. An "
+            "attacker may have made one of the two. Read docs/operators/runbooks/"
+            "generations.md, and add --switch-branch only if both are real. Nothing was given.",
+            other->server, ctl_recovery_generations(other)->newest);
+        return CTL_PERMISSION;
+    }
+    if (other == NULL) {
+        gift.node = holder != NULL
+                        ? find_completer(nodes)
+                        : ctl_collector_find(o->trust, nodes, share->file->fields.measurement);
+    }
     if (gift.node == NULL) {
         return CTL_UNAVAILABLE;
     }
-    gift.custodian = ctl_recovery_find(gift.node, key);
-    if (gift.custodian == NULL && !has_text(share)) {
-        return ctl_recovery_refuse_key(gift.node, key);
-    }
-    if (!check_node(&gift)) {
-        return CTL_PERMISSION;
-    }
-    enum ctl_exit code = ctl_witnesses_ask(witnesses, &gift.node->wallet, &gift.testimony);
-    if (code == CTL_DONE) {
-        code = ctl_collector_verify(o, gift.node, &gift.testimony, &gift.attestation);
-    }
-    if (code == CTL_DONE && !o->yes) {
-        code = ask_terminal(&gift);
-    } else if (code == CTL_DONE && !o->json) {
-        describe(stdout, &gift);
-    }
-    if (code == CTL_DONE && gift.custodian != NULL) {
-        code = answer_challenge(nodes, gift.node, key, gift.custodian->recipient,
-                                share->bytes.ptr + AGE_KEY_BYTES);
-    }
-    return code == CTL_DONE ? give(nodes, &gift) : code;
+    return verify_and_give(nodes, witnesses, key, &gift);
 }
 
 static enum ctl_exit check_cluster(const struct ctl_options *o, const struct share *share) {

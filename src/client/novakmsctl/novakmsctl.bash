@@ -15,7 +15,7 @@ _novakmsctl_command() { # The command among the words before the cursor, if ther
             continue
         fi
         case ${COMP_WORDS[i]} in
-        --json | --follow | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --withdraw | --skip-attestation | --yes | --help | --) ;;
+        --json | --follow | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --switch-branch | --withdraw | --skip-attestation | --yes | --help | --) ;;
         --*=*) ;;
         --*) skip=yes ;;
         key | recovery | secret) first="${COMP_WORDS[i]} " ;; # And its second word.

@@ -134,6 +134,7 @@ struct ctl_options {
     const char *recipient;
     const char *text;
     bool without_text;
+    bool switches_branch;
     const char *signature;
     uint64_t until_unix_s;
     uint64_t nonce;

@@ -351,6 +351,8 @@ const struct cli_option ctl_option_rows[] = {
       "The share's text, which names its cluster. Default for give: share-N.txt beside SHARE." },
     { "without-text", NULL, NULL, BIT(RECOVERY_GIVE), parse_flag, FIELD(without_text), "",
       "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
+    { "switch-branch", NULL, NULL, BIT(RECOVERY_GIVE), parse_flag, FIELD(switches_branch), "",
+      "Move a node to the share's generation, although that does not descend from the node's." },
     { "yes", NULL, NULL, BIT(APPROVE) | BIT(ROTATE) | BIT(RESTORE) | BIT(RECOVERY_GIVE), parse_flag,
       FIELD(yes), "", "Do not ask for confirmation." },
     { "status", NULL, NULL, BIT(ROTATE), parse_flag, FIELD(status_only), "",
