@@ -68,7 +68,7 @@ class FalseNode(Intruder):
     """`relays` passes on everything, including node 1's document. `omits` gives no document.
     `alters` proves its own code, and claims to collect shares for other custodians without approval."""
     conduct = "omits"
-    received = frozenset()
+    received: frozenset[str] = frozenset()
 
     def _call(self, method, payload):
         name = method.rsplit("/", 1)[1]
