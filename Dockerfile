@@ -23,10 +23,11 @@ FROM ${BASE} AS toolchain
 ARG SNAPSHOT=
 ARG DEBIAN_MIRROR=http://deb.debian.org/debian
 ARG SECURITY_MIRROR=http://deb.debian.org/debian-security
+ARG SNAPSHOT_MIRROR=http://snapshot.debian.org
 RUN main="${DEBIAN_MIRROR}" security="${SECURITY_MIRROR}" options="" \
     && if [ -n "${SNAPSHOT}" ]; then \
-        main="http://snapshot.debian.org/archive/debian/${SNAPSHOT}" \
-        security="http://snapshot.debian.org/archive/debian-security/${SNAPSHOT}" \
+        main="${SNAPSHOT_MIRROR}/archive/debian/${SNAPSHOT}" \
+        security="${SNAPSHOT_MIRROR}/archive/debian-security/${SNAPSHOT}" \
         options="[check-valid-until=no] "; \
     fi \
     && rm -f /etc/apt/sources.list.d/* \
@@ -39,12 +40,17 @@ RUN main="${DEBIAN_MIRROR}" security="${SECURITY_MIRROR}" options="" \
     && DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -y --allow-downgrades --no-install-recommends
 # Only tools/image uses ccache, and only tools/production uses cmocka.
 RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-    gcc libc6-dev cmake ninja-build pkgconf dpkg-dev ca-certificates ccache libcmocka-dev \
-    libmbedtls-dev nettle-dev libgmp-dev libsodium-dev libsecp256k1-dev libuv1-dev libnghttp2-dev libllhttp-dev \
+    gcc libc6-dev cmake ninja-build pkgconf dpkg-dev bzip2 ca-certificates ccache libcmocka-dev \
+    nettle-dev libgmp-dev libsodium-dev libsecp256k1-dev libuv1-dev libnghttp2-dev libllhttp-dev \
     libjansson-dev libprotobuf-c-dev libnanopb-dev uthash-dev
-COPY tools/release/libcurl /usr/local/src/libcurl
+# Debian's mbedTLS is not installed, so nothing can link it by mistake.
+ENV CMAKE_PREFIX_PATH=/opt/mbedtls:/opt/libcurl
+COPY tools/release/library.sh /usr/local/src/
+COPY tools/release/fetch /usr/local/src/
+COPY tools/release/mbedtls /usr/local/src/
+RUN /usr/local/src/mbedtls /opt/mbedtls
+COPY tools/release/libcurl /usr/local/src/
 RUN /usr/local/src/libcurl /opt/libcurl
-ENV PKG_CONFIG_PATH=/opt/libcurl/lib/pkgconfig
 WORKDIR /nova-kms
 
 FROM toolchain AS sources

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The static programs as tools/package packs them, in roots of other systems. tools/production names the
 packages, the image and two fresh Debian roots in the environment."""
+import contextlib
 import http.server
 import json
 import os
@@ -26,6 +27,8 @@ from harness import DEADLINE_S, Node
 PACKAGES = pathlib.Path(os.environ["NOVA_PACKAGES"])
 IMAGE = pathlib.Path(os.environ["NOVA_IMAGE"])
 CHROOT = shutil.which("chroot", path="/usr/sbin:/usr/bin") or "chroot"
+PINNED = dict(re.findall(r"^(version|sha256)=(.*)", (harness.ROOT / "tools/release/mbedtls").read_text(),
+                         re.M))
 # --version has the names of pkg-config, and the SBOM has those of Debian's source packages.
 SOURCES = {"libcurl": "curl", "libnghttp2": "nghttp2", "libprotobuf-c": "protobuf-c", "libuv": "libuv1",
            "llhttp": "node-undici"}
@@ -114,8 +117,18 @@ def test_version_and_sbom_agree(name: str, unpacked: pathlib.Path) -> None:
     for package in set(versions) & set(packages) - {"node-undici"}:  # Which contains llhttp.
         assert packages[package].split(":")[-1].startswith(versions[package]), package
     notice = (documents / "NOTICE").read_text()
+    assert packages.pop("mbedtls") == listed["mbedtls"] == PINNED["version"]
+    assert "pkg:generic/mbedtls@{version}?checksum=sha256:{sha256}".format(**PINNED) in [
+        component["purl"] for component in sbom["components"]]
+    assert "/mbedtls_{version}.orig.tar.bz2\n".format(**PINNED) in notice
     assert all(f"/{package}/{version}/" in notice for package, version in packages.items())
     assert "LESSER GENERAL PUBLIC" in (documents / "licenses/common-licenses/LGPL-3").read_text()
+
+
+def test_the_node_has_only_ecdhe_suites_with_aes_or_chacha() -> None:
+    suites = re.findall(rb"TLS-([A-Z-]+)-WITH-(\w+)", (IMAGE / "usr/local/bin/nova-kms").read_bytes())
+    assert {exchange for exchange, _ in suites} == {b"ECDHE-ECDSA", b"ECDHE-RSA"}
+    assert {cipher for _, cipher in suites} == {b"AES", b"CHACHA20"}
 
 
 class Chain(http.server.BaseHTTPRequestHandler):
@@ -128,8 +141,33 @@ class Chain(http.server.BaseHTTPRequestHandler):
         self.send_error(403)
 
 
-def self_signed(directory: pathlib.Path) -> pathlib.Path:
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+@contextlib.contextmanager
+def chain_server(directory: pathlib.Path,
+                 version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3) -> Iterator[int]:
+    """Serves with the directory's certificate, and yields the port."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.maximum_version = version
+    context.load_cert_chain(directory / "certificate", directory / "key")
+    Chain.requests.clear()
+    with http.server.HTTPServer(("127.0.0.1", 0), Chain) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        thread = threading.Thread(target=server.serve_forever, args=(0.02,))
+        thread.start()
+        try:
+            yield server.server_port
+        finally:
+            server.shutdown()
+            thread.join()
+
+
+def chain_options(host: str, port: int) -> list[str]:
+    return ["--identity", "/app.key", "--kms-app-id", "49", "--registry", "0x" + "11" * 20,
+            "--rpc-url", f"https://{host}:{port}/"]
+
+
+def self_signed(directory: pathlib.Path, kind: str = "ec") -> pathlib.Path:
+    size = {"ec": "ec_paramgen_curve:P-256", "rsa": "rsa_keygen_bits:2048"}[kind]
+    run("openssl", "req", "-x509", "-newkey", kind, "-pkeyopt", size, "-nodes",
         "-subj", "/CN=chain.test", "-addext", "subjectAltName=DNS:chain.test",
         "-keyout", directory / "key", "-out", directory / "certificate")
     return directory / "certificate"
@@ -158,22 +196,36 @@ def test_https_is_verified_with_the_systems_certificates(
         certificate = self_signed(tmp_path)
         if path:
             write(tmp_path / path, public + certificate.read_text())
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, tmp_path / "key")
-    Chain.requests.clear()
-    with http.server.HTTPServer(("127.0.0.1", 0), Chain) as server:
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        thread = threading.Thread(target=server.serve_forever, args=(0.02,))
-        thread.start()
-        try:
-            done = subprocess.run(
-                [CHROOT, tmp_path, "/novakmsctl", "whoami", "--identity", "/app.key",
-                 "--kms-app-id", "49", "--registry", "0x" + "11" * 20,
-                 "--rpc-url", f"https://{host}:{server.server_port}/"],
-                env=harness.plain_environment({"SSL_CERT_FILE": variable} if variable else {}),
-                capture_output=True, text=True, timeout=DEADLINE_S, check=False)
-        finally:
-            server.shutdown()
-            thread.join()
+    with chain_server(tmp_path) as port:
+        done = subprocess.run(
+            [CHROOT, tmp_path, "/novakmsctl", "whoami", *chain_options(host, port)],
+            env=harness.plain_environment({"SSL_CERT_FILE": variable} if variable else {}),
+            capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode > 0 and bool(Chain.requests) == is_trusted, done.stderr
     assert is_trusted or re.search(r"cert.*(file|CA|CN)", done.stderr), done.stderr
+
+
+@pytest.mark.parametrize("version", ["TLSv1_2", "TLSv1_3"])
+@pytest.mark.parametrize("kind", ["rsa", "ec"])
+@pytest.mark.parametrize("command", ["novakmsctl whoami", "novakms-agent --socket /s/agent.sock"],
+                         ids=["novakmsctl", "agent"])
+def test_https_reaches_common_servers(command: str, kind: str, version: str, unpacked: pathlib.Path,
+                                      node: Node, tmp_path: pathlib.Path) -> None:
+    """With an RSA certificate OpenSSL prefers RSA-PSS, which mbedTLS 3.6.6 rejects under TLS 1.2."""
+    name, *words = command.split()
+    shutil.copy(unpacked / "bin" / name, tmp_path)
+    shutil.copy(node.dir / "app.key", tmp_path)
+    write(tmp_path / "etc/hosts", "127.0.0.1 chain.test\n")
+    write(tmp_path / "etc/ssl/cert.pem", self_signed(tmp_path, kind).read_text())
+    log = tmp_path / "log"
+    with chain_server(tmp_path, ssl.TLSVersion[version]) as port, log.open("w") as output:
+        client = subprocess.Popen(
+            [CHROOT, tmp_path, "/" + name, *words, *chain_options("chain.test", port)],
+            stderr=output, env=harness.plain_environment())
+        try:
+            harness.eventually("the outcome of a request", lambda: client.poll() is not None or
+                               re.search("HTTP.* 403|handshake", log.read_text()))
+        finally:
+            client.kill()
+            client.wait()
+    assert Chain.requests and re.search("HTTP.* 403", log.read_text()), log.read_text()

@@ -47,14 +47,21 @@ set(archive ${CMAKE_CURRENT_BINARY_DIR}/libnovakms.a)
 set(modules rpc net registry ethereum odyn identity attestation formats wire crypto base gen_nanopb)
 set(module_files ${modules})
 list(TRANSFORM module_files REPLACE "(.+)" "$<TARGET_FILE:\\1>")
+# The release's mbedTLS (tools/release/mbedtls) has only archives, and its structs differ from the distribution's.
+# Both libraries then contain it.
+if(mbedtls_LIBRARY MATCHES "\\.a$")
+  set(mbedtls_archives ${mbedtls_LIBRARY} ${mbedx509_LIBRARY} ${mbedcrypto_LIBRARY})
+else()
+  set(mbedtls_flags "-lmbedtls -lmbedx509 -lmbedcrypto")
+endif()
 add_custom_command(OUTPUT ${archive}
   COMMAND ${CMAKE_LINKER} -r -o novakms.o $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>
-    --start-group ${module_files} $<TARGET_FILE:nanopb::protobuf-nanopb-static> --end-group
+    --start-group ${module_files} ${mbedtls_archives} $<TARGET_FILE:nanopb::protobuf-nanopb-static> --end-group
   COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbols=${symbols}
     --remove-section=.gnu.lto_* --remove-section=.gnu.debuglto_* novakms.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${archive}
   COMMAND ${CMAKE_AR} rcs ${archive} novakms.o
-  DEPENDS libnovakms novakms_stubs ${modules} ${symbols}
+  DEPENDS libnovakms novakms_stubs ${modules} ${mbedtls_archives} ${symbols}
   COMMENT "Linking libnovakms.a"
   COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(novakms_static ALL DEPENDS ${archive})

@@ -1,5 +1,5 @@
 # nova_accelerate(<program>...): links the programs with a static mbedTLS whose slowest primitives
-# this module replaces (accel.h). Everything else, including libnovakms, uses the shared libraries.
+# this module replaces (accel.h). Everything else, including libnovakms, uses mbedTLS alone.
 function(nova_accelerate)
   if(NOT NOVA_ACCELERATE)
     return()

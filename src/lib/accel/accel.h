@@ -2,11 +2,10 @@
 /* Replaces mbedTLS's slowest primitives with faster ones: AES-GCM from crypto/aes_gcm.h, and P-256
  * and X25519 from curves.h.
  *
- * A program opts in with nova_accelerate in CMakeLists.txt. It is then linked with the
- * distribution's unmodified static mbedTLS, and the linker (--wrap) redirects calls of the public
- * functions below to this module. mbedTLS's own hooks for alternative implementations would require
- * building it from source, and only replacing its whole curve module would cover the key share of
- * TLS 1.3.
+ * A program opts in with nova_accelerate in CMakeLists.txt. It is then linked with an unpatched
+ * static mbedTLS, and the linker (--wrap) redirects calls of the public functions below to this
+ * module. mbedTLS's own hooks for alternative implementations would not work with a distribution's
+ * library, and only replacing its whole curve module would cover the key share of TLS 1.3.
  *
  * No code calls this module directly. Each function keeps the contract in mbedTLS's header,
  * including thread safety and errors, except where noted here. */

@@ -46,8 +46,8 @@ static const int carrier_suites[] = {
 };
 
 #if MBEDTLS_VERSION_MAJOR >= 3
-/* mbedTLS supports RSA-PSS only under TLS 1.3, which forbids PKCS#1. Servers that honor this order
- * pick a scheme that works; the others must not be offered PSS with TLS 1.2. */
+/* mbedTLS 3.6.6 accepts RSA-PSS only under TLS 1.3, which forbids PKCS#1. Servers that honor this
+ * order pick a scheme that works; the others must not be offered PSS with TLS 1.2. */
 #define TLS12_SIGNATURES                                                                  \
     MBEDTLS_TLS1_3_SIG_ECDSA_SECP256R1_SHA256, MBEDTLS_TLS1_3_SIG_ECDSA_SECP384R1_SHA384, \
         MBEDTLS_TLS1_3_SIG_RSA_PKCS1_SHA256, MBEDTLS_TLS1_3_SIG_RSA_PKCS1_SHA384,         \
@@ -69,7 +69,9 @@ static void restrict_version(mbedtls_ssl_config *conf) {
     mbedtls_ssl_conf_min_version(conf, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3);
     mbedtls_ssl_conf_max_version(conf, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3);
 #endif
+#ifdef MBEDTLS_SSL_RENEGOTIATION /* The release's mbedTLS is built without it. */
     mbedtls_ssl_conf_renegotiation(conf, MBEDTLS_SSL_RENEGOTIATION_DISABLED);
+#endif
     mbedtls_ssl_conf_extended_master_secret(conf, MBEDTLS_SSL_EXTENDED_MS_ENABLED);
 }
 
@@ -161,7 +163,9 @@ static RC fill(struct tls_config *config, struct identity_credential *credential
     if (config->is_server) {
         mbedtls_ssl_conf_cert_req_ca_list(conf, MBEDTLS_SSL_CERT_REQ_CA_LIST_DISABLED);
     } else {
+#ifdef MBEDTLS_SSL_SESSION_TICKETS
         mbedtls_ssl_conf_session_tickets(conf, MBEDTLS_SSL_SESSION_TICKETS_DISABLED);
+#endif
     }
     /* mbedTLS 2 takes the list without const and does not write to it. */
     const char **list = NULL;
