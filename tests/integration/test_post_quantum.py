@@ -71,6 +71,7 @@ def test_a_misplaced_private_key_is_named_and_not_echoed() -> None:
     assert "line 3 has a private key" in check_list(KEY)
     assert "in place of a path" in check_list(IDENTITY)
     assert "not the key itself" in give(SHARE, IDENTITY)
+    assert "PQ-1***" in give(SHARE, X25519_KEY, "--text", IDENTITY)
 
 
 def test_a_file_for_a_named_key(node: Node) -> None:

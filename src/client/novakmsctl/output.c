@@ -44,17 +44,22 @@ void ctl_print_text(FILE *file, const char *text) {
     }
 }
 
-/* Messages repeat arguments, and a custodian may paste a private key in place of any of them. */
-static void hide_keys(char *text) {
+static void hide_after(char *text, const char *start) {
     size_t len = strlen(text);
-    size_t rest_len = text_find(span_str(text), TEXT_AGE_KEY_START).len;
+    size_t rest_len = text_find(span_str(text), start).len;
     while (rest_len > 0) {
-        char *at = text + len - rest_len + strlen(TEXT_AGE_KEY_START);
+        char *at = text + len - rest_len + strlen(start);
         for (; isalnum((unsigned char)*at); at++) {
             *at = '*';
         }
-        rest_len = text_find(span_str(at), TEXT_AGE_KEY_START).len;
+        rest_len = text_find(span_str(at), start).len;
     }
+}
+
+/* Messages repeat arguments, and a custodian may paste a private key in place of any of them. */
+static void hide_keys(char *text) {
+    hide_after(text, TEXT_AGE_KEY_START);
+    hide_after(text, TEXT_AGE_PQ_KEY_START);
 }
 
 void ctl_complain(const char *format, ...) {
