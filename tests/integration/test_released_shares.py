@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Shares that release 0.2.0 wrote, of a rotated cluster with approval, recover that cluster."""
+"""Shares that release 0.2.0 wrote, of a rotated cluster with approval, recover that cluster. Its
+only node then keeps its majority beside an instance that awaits approval."""
 import re
 import shutil
 import types
 
 from approvals import call
-from cluster import Cluster
-from harness import DEADLINE_S, ROOT, eventually
+from cluster import QUORUM, Cluster
+from devnet_chain import KMS_APP_ID
+from harness import DEADLINE_S, ROOT, Wallet, eventually
 from test_approval import set_hash
 from users import User
 
@@ -40,3 +42,13 @@ def test_the_shares_bring_back_both_generations(tmp_path):
                                             for g in (0, 1)]) == DERIVED
         user.fetch()
         assert "text-tag: " in user.share(1).with_suffix(".txt").read_text()
+
+        signed = re.findall(r"NovaKMS:[\w:]+", user.run("recovery", "resume").stdout)[0]
+        signature = Wallet((cluster.net.dir / "owner.key").read_text()).sign(signed.encode())
+        user.run("recovery", "resume", "--signature", "0x" + signature.hex())
+        cluster.net.enroll_version(KMS_APP_ID)
+        cluster.net.add_nodes(version=2)
+        eventually("it waits", lambda: cluster.page(1)["approval"]["waiting_count"], every_s=0.2)
+        with cluster.connect_known(1) as conn:
+            conn.call("Put", key=b"key", value=b"value", durability=QUORUM)
+        user.approve(cluster.net.measurement(KMS_APP_ID, 2))

@@ -179,7 +179,10 @@ struct voters_progress voters_step(struct voters *v, const struct voters_step *s
     if (!step->in_service || membership_has_left(ms)) {
         return progress;
     }
-    if (v->set.number == 0) {
+    /* A node that was alone while it awaited the restore has founded VOTER_SET_AMONG_LISTED. Under that
+     * set, a listed instance that never joins would cost it the majority. */
+    const bool is_own_first = v->set.number == VOTER_SET_AMONG_LISTED && quorum_own_idx(v) == 0;
+    if (v->set.number == 0 || (v->is_recovered && is_own_first)) {
         found_first(v, step);
     } else if (is_lost(v)) {
         progress.has_lost_quorum = replace_lost(v);

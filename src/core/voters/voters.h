@@ -30,7 +30,7 @@ void voters_begin(struct voters *v, const struct voter_set *set);
  * until another member confirms the set. */
 void voters_suspend(struct voters *v);
 /* If is_recovered, all earlier voters were lost in a disaster and the data is served again. A node
- * that knows no voter set then founds one in its next step. */
+ * that knows no voter set, or only its own first one, then founds one in its next step. */
 void voters_note_recovery(struct voters *v, bool is_recovered);
 
 /* The parts of a peer's request or response that concern voting. Borrowed for one call. */
