@@ -140,7 +140,8 @@ def test_an_approval_extends_an_anchor_until_it_lapses(world, user):
     user.approve(own)
     until = user.anchor()[new]
     assert until > time.time() + 80000 and user.anchor()[own] is None
-    user.approve(new, "--withdraw")
+    assert "had no approval" not in user.approve(new, "--withdraw").stderr
+    assert "had no approval" in user.approve(code(), "--withdraw").stderr
     assert "stays in your anchor" in user.approve(own, "--withdraw").stderr
     assert user.anchor() == {own: None}
     user.approve(new)
@@ -301,6 +302,7 @@ def test_a_waiting_instance_does_not_block_a_recovery(world, pair, user):
     assert "1 of 2 given" in pair[0].give(generation=1).stdout
     status = user.run("recovery", "status").stdout
     assert status.count("collects the shares") == 1 and "has given  " in status and NOBODY not in status
+    assert "only code that they accept" in status and "version 3" in status
     done = pair[1].give(generation=1)
     assert "the master secret is back" in done.stdout and "has been changed" not in done.stderr
     world.cluster.await_ready(3)

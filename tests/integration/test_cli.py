@@ -18,7 +18,8 @@ from harness import ROOT, program
 DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
-            "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "approve",
+            "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
+            "approve",
             "audit"]
 GROUPS = {"recovery": ["status", "fetch", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],

@@ -225,6 +225,7 @@ struct decision {
     bool
         has_cluster; /* The claim's cluster is fixed: by --text, or by the custodian's confirmation. */
     bool is_confirmed;
+    bool was_approved; /* A node has shown this custodian's approval of the measurement. */
     uint32_t threshold;
     struct ctl_answer done;   /* The last SubmitApproval that succeeded. */
     struct ctl_answer failed; /* The last call that failed. */
@@ -389,6 +390,7 @@ static enum ctl_exit decide_on(struct decision *d, struct ctl_node *node,
     }
     d->claim = theirs;
     uint64_t until_s = until_in(list, d->claim.measurement, custodian->number);
+    d->was_approved = d->was_approved || until_s != 0;
     /* A node that shows no approval may still be about to receive a delayed one. */
     if (!d->options->withdraw && until_s >= d->claim.until_unix_s && d->done.message != NULL) {
         return CTL_DONE;
@@ -506,6 +508,10 @@ static enum ctl_exit withdraw(struct decision *d) {
         } else if (!is_usable(node)) {
             ctl_warn("warning: %s cannot record the withdrawal now.", node->server);
         }
+    }
+    if (code == CTL_DONE && !d->was_approved) {
+        ctl_warn("warning: you had no approval of this measurement. Compare it with the approvals "
+                 "that `novakmsctl approve` lists.");
     }
     if (client_measurements_have(&trust->anchor.accepted, d->claim.measurement)) {
         ctl_warn("warning: this code stays in your anchor, and can get your share. `novakmsctl "

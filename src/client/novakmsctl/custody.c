@@ -9,7 +9,9 @@
 #define APPROVAL_REASON "this cluster has required approval of its code"
 
 enum ctl_exit ctl_custody_refuse(const char *reason) {
-    ctl_complain("%s, so the node must prove a measurement that you accept. " CTL_ANCHOR_ADVICE,
+    ctl_complain("%s, so the node must prove a measurement that you accept. Run `novakmsctl anchor "
+                 "add 0xMEASUREMENT`, or add --measurement for one call. Take the measurement from "
+                 "your own records, never from a caller or a node.",
                  reason);
     return CTL_USAGE;
 }

@@ -192,6 +192,10 @@ static bool is_better(struct fetching *f, const struct fetched *fetched, const u
                  f->other.text);
         return true;
     }
+    if (old->needs_approval && !text->needs_approval) {
+        ctl_warn(
+            "warning: this node's code does not require approval, unlike that of your last fetch.");
+    }
     return old->kms_app_id != 0 && text->kms_app_id == 0;
 }
 

@@ -50,21 +50,31 @@ enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
     }
     bool has_response = false;
     for (size_t i = 0; i < nodes->count; i++) {
+        has_response = has_response || ctl_node_status(&nodes->at[i]) != NULL;
+    }
+    /* The other commands list all nodes, or ask repeatedly. */
+    const bool warns = !has_response || (BIT_OF(o->command) & OWNED) != 0;
+    for (size_t i = 0; warns && i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
-        has_response = has_response || ctl_node_status(node) != NULL;
-        /* The other commands list all nodes, or ask repeatedly. */
-        if (node->standing == CTL_NODE_IGNORED && (BIT_OF(o->command) & OWNED) != 0) {
+        if (node->standing == CTL_NODE_IGNORED) {
             ctl_warn("warning: %s is ignored: %s.", node->server, node->status.text);
         }
     }
     if (has_response) {
         return CTL_DONE;
     }
-    const enum ctl_exit code = ctl_answer_report(worst_of(nodes));
-    if (ctl_nodes_ignored_count(nodes) > 0 && o->trust->source != CTL_TRUST_OPTION) {
-        ctl_warn("No node has proved code that you accept. " CTL_ANCHOR_ADVICE);
+    struct ctl_answer worst = *worst_of(nodes);
+    if (ctl_nodes_ignored_count(nodes) == 0) {
+        return ctl_answer_report(&worst);
     }
-    return code;
+    const bool is_option = o->trust->source == CTL_TRUST_OPTION;
+    text_copy(is_option
+                  ? "no node that responds proves a measurement of --measurement"
+                  : "no node that responds is accepted: the operator starts a version that you "
+                    "accept, or you change your anchor from your own records (`novakmsctl "
+                    "anchor --help`)",
+              worst.text, sizeof(worst.text));
+    return ctl_answer_report(&worst);
 }
 
 const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
@@ -277,7 +287,7 @@ static void print_node(const struct ctl_node *node, bool is_collector) {
     ctl_print_text(stdout, node->server);
     printf("  %s", wallet_is_zero(&wallet) ? "" : wallet_format(&wallet, text));
     if (node->instance_id != 0) {
-        printf("  instance %" PRIu64, node->instance_id);
+        printf("  instance %" PRIu64 "  version %" PRIu64, node->instance_id, node->version_id);
     }
     const recovery_state *state = ctl_node_recovery(node);
     const char *serves =
@@ -342,6 +352,11 @@ static void print_generations(const struct ctl_node *node, bool is_collecting) {
     printf("\n");
 }
 
+static bool is_serving(const struct ctl_node *node) {
+    const node_status *status = ctl_node_status(node);
+    return status != NULL && status->serving && ctl_node_recovery(node) != NULL;
+}
+
 /* The collector knows who has given a share. Otherwise the newest list counts. */
 static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *collector) {
     const struct ctl_node *chosen = collector != NULL ? collector : ctl_recovery_newest(nodes);
@@ -349,10 +364,20 @@ static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *
         printf("these nodes are of a release that does not support recovery\n");
         return;
     }
+    /* A node that is still joining does not know who has fetched. */
+    for (size_t i = 0; collector == NULL && !is_serving(chosen) && i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        chosen = is_serving(node) && ctl_recovery_same_list(node, chosen) ? node : chosen;
+    }
     const bool is_collecting =
         ctl_node_recovery(chosen)->is_waiting || ctl_recovery_is_incomplete(nodes, 0);
     print_custodians(ctl_node_recovery(chosen), is_collecting);
     print_generations(chosen, is_collecting);
+    if (is_collecting && ctl_node_recovery(chosen)->requires_approval) {
+        printf(
+            "approval is on, so custodians trust only code that they accept: unless the collector "
+            "is of the version that was serving, start nodes of that version\n");
+    }
     for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
         if (ctl_recovery_counts(nodes, node) && !ctl_recovery_same_list(node, chosen)) {

@@ -5,10 +5,6 @@
 
 #include "novakmsctl/anchor.h"
 
-#define CTL_ANCHOR_ADVICE                                                                     \
-    "Run `novakmsctl anchor add 0xMEASUREMENT`, or add --measurement for one call. Take the " \
-    "measurement from your own records, never from a caller or a node."
-
 struct ctl_trust {
     enum {
         CTL_TRUST_UNDECIDED, /* No connection can be opened. */
