@@ -1422,7 +1422,7 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__show_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_descriptors[5] =
 {
   {
     "summary",
@@ -1472,8 +1472,21 @@ static const ProtobufCFieldDescriptor novakms__v1__show_backup_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "files_apart_ms_max",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ShowBackupResponse, files_apart_ms_max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__show_backup_response__field_indices_by_name[] = {
+  4,   /* field[4] = files_apart_ms_max */
   2,   /* field[2] = hold_id */
   1,   /* field[1] = is_data_held */
   3,   /* field[3] = is_truncated */
@@ -1482,7 +1495,7 @@ static const unsigned novakms__v1__show_backup_response__field_indices_by_name[]
 static const ProtobufCIntRange novakms__v1__show_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
 {
@@ -1492,14 +1505,14 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
   "Novakms__V1__ShowBackupResponse",
   "novakms.v1",
   sizeof(Novakms__V1__ShowBackupResponse),
-  4,
+  5,
   novakms__v1__show_backup_response__field_descriptors,
   novakms__v1__show_backup_response__field_indices_by_name,
   1,  novakms__v1__show_backup_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__show_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descriptors[5] =
 {
   {
     "nonce",
@@ -1549,8 +1562,21 @@ static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_more",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreTerms, has_more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__restore_terms__field_indices_by_name[] = {
+  4,   /* field[4] = has_more */
   1,   /* field[1] = hold_id */
   0,   /* field[0] = nonce */
   2,   /* field[2] = salvage_parts */
@@ -1559,7 +1585,7 @@ static const unsigned novakms__v1__restore_terms__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__restore_terms__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__restore_terms__descriptor =
 {
@@ -1569,7 +1595,7 @@ const ProtobufCMessageDescriptor novakms__v1__restore_terms__descriptor =
   "Novakms__V1__RestoreTerms",
   "novakms.v1",
   sizeof(Novakms__V1__RestoreTerms),
-  4,
+  5,
   novakms__v1__restore_terms__field_descriptors,
   novakms__v1__restore_terms__field_indices_by_name,
   1,  novakms__v1__restore_terms__number_ranges,

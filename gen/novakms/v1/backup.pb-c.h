@@ -81,6 +81,7 @@ struct  Novakms__V1__ReadBackupRequest
   uint32_t version_max;
   /*
    * For a new file of version 2: skip the proof, and mark the file as unproven.
+   * A node that cannot read the chain, or is no longer a member, returns only such files.
    */
   protobuf_c_boolean unproven;
   /*
@@ -268,10 +269,14 @@ struct  Novakms__V1__ShowBackupResponse
    * The head is not the file's end, so the backup had more than the summary says.
    */
   protobuf_c_boolean is_truncated;
+  /*
+   * How far apart the dates of the files of one full restore may be. 0: the node accepts only one file.
+   */
+  uint64_t files_apart_ms_max;
 };
 #define NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__show_backup_response__descriptor) \
-    , NULL, 0, {0,NULL}, 0 }
+    , NULL, 0, {0,NULL}, 0, 0 }
 
 
 /*
@@ -297,10 +302,14 @@ struct  Novakms__V1__RestoreTerms
    * only checks the signature and raises the limit. Its response is empty.
    */
   Novakms__V1__SelectionDigest *selection;
+  /*
+   * For a full restore: another file follows, so the cluster keeps awaiting a restore.
+   */
+  protobuf_c_boolean has_more;
 };
 #define NOVAKMS__V1__RESTORE_TERMS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__restore_terms__descriptor) \
-    , 0, {0,NULL}, 0, NULL }
+    , 0, {0,NULL}, 0, NULL, 0 }
 
 
 /*

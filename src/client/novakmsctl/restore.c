@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to
- * a node from its last part to its first. The node keeps track of the progress. */
+ * a node from its last part to its first. The node keeps track of the progress. A full
+ * restore may have several files; the cluster serves after the last. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +34,8 @@ typedef Novakms__V1__RestoreBackupResponse restore_response;
 struct restoring {
     const struct ctl_options *o;
     struct novakms *client;
+    const char *path;
+    const char *signature;      /* This file's part of --signature, or NULL. */
     struct backup_file file;    /* Without --salvage. */
     struct ctl_salvage salvage; /* With it. */
     const struct backup_header *header;
@@ -43,9 +46,10 @@ struct restoring {
     struct span keys[CTL_OPERAND_COUNT_MAX];
     struct backup_wanted wanted;
 
-    bool is_old_node;  /* It knows only signatures of version 1. */
-    bool is_shown;     /* The summary is known. */
-    bool is_truncated; /* The file's end is lost. */
+    bool is_old_node;      /* It knows only signatures of version 1. */
+    bool is_shown;         /* The summary is known. */
+    bool is_truncated;     /* The file's end is lost. */
+    uint64_t apart_ms_max; /* 0: the node restores only one file. */
     Novakms__V1__BackupSummary summary;
     struct backup_claim claim;
     struct ctl_signed pass;
@@ -70,6 +74,25 @@ static const char *plural(uint64_t count) {
     return count == 1 ? "" : "s";
 }
 
+static bool has_several(const struct ctl_options *o) {
+    return o->app_id == 0 && o->operand_count > 1;
+}
+
+static void print_name(const struct restoring *r, FILE *out) {
+    if (has_several(r->o)) {
+        (void)fprintf(out, "%s: ", r->path);
+    }
+}
+
+/* Takes ownership of the object. */
+static enum ctl_exit print_json(const struct restoring *r, json_t *object) {
+    if (has_several(r->o) && json_object_set_new(object, "file", ctl_json_text(r->path)) != 0) {
+        json_decref(object);
+        object = NULL;
+    }
+    return ctl_json_print(object);
+}
+
 /* ---- The file and the selection ---- */
 
 static RC read_part(const struct restoring *r, size_t idx, struct arena *arena,
@@ -90,7 +113,7 @@ static RC read_end(struct restoring *r, size_t idx, struct status *why) {
 }
 
 static RC open_parts(struct restoring *r, struct status *why) {
-    const char *path = r->o->operands[0];
+    const char *path = r->path;
     if (r->o->salvage) {
         TRY(ctl_salvage_open(&r->salvage, path, why));
         r->header = &r->salvage.header;
@@ -138,11 +161,11 @@ static enum ctl_exit read_selection(struct restoring *r) {
     struct backup_wanted *wanted = &r->wanted;
     *wanted =
         (struct backup_wanted){ .is_all = o->app_id == 0, .app_id = o->app_id, .keys = r->keys };
-    if (wanted->is_all && (o->operand_count > 1 || o->prefix != NULL)) {
+    if (wanted->is_all && o->prefix != NULL) {
         ctl_complain("keys and --prefix need --app-id N, to name their application.");
         return CTL_USAGE;
     }
-    for (unsigned i = 1; i < o->operand_count; i++, wanted->key_count++) {
+    for (unsigned i = 1; !wanted->is_all && i < o->operand_count; i++, wanted->key_count++) {
         if (!read_name(o, "KEY", o->operands[i], &r->keys[i - 1])) {
             return CTL_USAGE;
         }
@@ -192,6 +215,7 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
     if (r->is_shown) {
         r->summary = *answer->summary; /* Only its numbers are used. */
     }
+    r->apart_ms_max = answer->files_apart_ms_max;
     r->is_truncated = answer->is_truncated != 0;
     *is_held = answer->is_data_held != 0;
     if (answer->hold_id.len == sizeof(terms->hold)) {
@@ -205,8 +229,9 @@ static enum ctl_exit report(const struct restoring *r, const struct novakms_resu
     enum ctl_exit code = ctl_report(result);
     if (strstr(result->text, "the backup is damaged") != NULL && !r->o->salvage &&
         !r->is_old_node) {
-        ctl_warn("nothing was restored. Use another backup, or --salvage to restore the intact "
-                 "chunks of this one.");
+        ctl_warn("nothing was restored%s. Use another backup, or --salvage to restore the intact "
+                 "chunks of this one.",
+                 has_several(r->o) ? " from this file" : "");
     }
     return code;
 }
@@ -217,6 +242,7 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
         ctl_complain("the node does not say what the backup holds: nothing was restored.");
         return CTL_OTHER;
     }
+    print_name(r, stderr);
     (void)fprintf(stderr, "%s\n", ctl_summary_text(&r->summary, text));
     if (r->summary.generation < r->summary.newest_generation) {
         ctl_warn(
@@ -232,10 +258,6 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
                              : "the cluster serves data: only a selective restore, with --app-id, "
                                "is possible.");
         return CTL_OTHER;
-    }
-    if (r->wanted.is_all) {
-        ctl_warn("warning: named keys and secrets return to their state in the backup. Versions "
-                 "that were disabled later are enabled again: tell the applications' owners.");
     }
     return CTL_DONE;
 }
@@ -285,6 +307,9 @@ static enum ctl_exit show(struct restoring *r) {
 
 /* A signature that was made yesterday has yesterday's expiry. */
 static enum ctl_exit show_on_old_node(struct restoring *r) {
+    if (!r->is_old_node) {
+        return CTL_DONE;
+    }
     struct novakms_result *result = NULL;
     bool is_held = false;
     bool is_answered = ask_summary(r, &result, &is_held);
@@ -299,21 +324,25 @@ static enum ctl_exit show_on_old_node(struct restoring *r) {
 
 /* ---- The owner's decision ---- */
 
-static enum ctl_exit show_text(const struct restoring *r) {
+static enum ctl_exit show_text(struct restoring *r) {
     char text[BACKUP_CLAIM_BYTES];
     (void)backup_claim_text(&r->claim, text);
     if (r->o->json && !r->is_shown) {
         return ctl_json_print(json_pack("{s:s}", "text", text));
     }
     if (r->o->json) {
-        return ctl_json_print(json_pack("{s:s,s:{s:o,s:o,s:o}}", "text", text, "backup", "unix_ms",
-                                        ctl_json_u64(r->summary.unix_ms), "apps",
-                                        ctl_json_u64(r->summary.apps), "records",
-                                        ctl_json_u64(r->summary.records)));
+        return print_json(r, json_pack("{s:s,s:{s:o,s:o,s:o}}", "text", text, "backup", "unix_ms",
+                                       ctl_json_u64(r->summary.unix_ms), "apps",
+                                       ctl_json_u64(r->summary.apps), "records",
+                                       ctl_json_u64(r->summary.records)));
     }
+    print_name(r, stdout);
     ctl_claim_show(&r->claim);
-    printf("Nothing is restored yet. Repeat this command with --signature 0x... to restore the "
-           "backup.\n");
+    if (!r->claim.terms.has_more) {
+        printf("Nothing is restored yet. Repeat this command with --signature %s.\n",
+               has_several(r->o) ? "0x...,0x..., in the order of these texts"
+                                 : "0x... to restore the backup");
+    }
     return CTL_DONE;
 }
 
@@ -329,7 +358,9 @@ static bool fill_random(uint8_t *bytes, size_t len) {
 static enum ctl_exit sign(struct restoring *r) {
     uint64_t *nonce = &r->claim.terms.nonce;
     if (r->o->signature != NULL) {
-        return ctl_signed_read(r->o, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
+        struct ctl_options own = *r->o;
+        own.signature = r->signature;
+        return ctl_signed_read(&own, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
     }
     if (*nonce == 0 && !fill_random((uint8_t *)nonce, sizeof(*nonce))) {
         return CTL_OTHER;
@@ -337,8 +368,8 @@ static enum ctl_exit sign(struct restoring *r) {
     return ctl_claim_sign(r->o, &r->claim, &r->pass);
 }
 
-static enum ctl_exit confirm(const struct restoring *r) {
-    const bool is_yes = r->o->yes || ctl_input_confirm("Restore it?", "nothing was restored");
+static enum ctl_exit confirm(const struct ctl_options *o) {
+    const bool is_yes = o->yes || ctl_input_confirm("Restore it?", "nothing was restored");
     return is_yes ? CTL_DONE : CTL_OTHER;
 }
 
@@ -352,7 +383,7 @@ static bool try_another_text(struct restoring *r) {
         r->pass.message.until -= DAY_S;
         return true;
     }
-    bool has_another = r->claim.right == BACKUP_RESTORE && !r->o->salvage;
+    bool has_another = r->claim.right == BACKUP_RESTORE && !r->o->salvage && !has_several(r->o);
     r->pass.message.until = r->claim.until_unix_s;
     r->claim.right = BACKUP_RESTORE_1;
     return has_another;
@@ -394,13 +425,15 @@ static void print_renamed(const restore_response *done) {
 
 static enum ctl_exit print_result(const struct restoring *r, const restore_response *done) {
     if (r->o->json) {
-        return ctl_json_print(json_pack(
-            "{s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o}", "records", ctl_json_u64(done->records), "expired",
-            ctl_json_u64(done->expired), "newer", ctl_json_u64(done->newer), "renamed",
-            ctl_json_u64(done->renamed), "missing", ctl_json_u64(done->missing), "missing_chunks",
-            ctl_json_u64(done->missing_chunks), "truncated", r->is_truncated ? 1 : 0,
-            "renamed_records", renamed_json(r->o, done)));
+        return print_json(
+            r, json_pack("{s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o}", "records",
+                         ctl_json_u64(done->records), "expired", ctl_json_u64(done->expired),
+                         "newer", ctl_json_u64(done->newer), "renamed", ctl_json_u64(done->renamed),
+                         "missing", ctl_json_u64(done->missing), "missing_chunks",
+                         ctl_json_u64(done->missing_chunks), "truncated", r->is_truncated ? 1 : 0,
+                         "renamed_records", renamed_json(r->o, done)));
     }
+    print_name(r, stdout);
     printf("%" PRIu64 " record%s restored\n", done->records, plural(done->records));
     if (done->expired > 0) {
         printf("%" PRIu64 " expired\n", done->expired);
@@ -448,6 +481,7 @@ static restore_response *send_part(struct restoring *r, const struct backup_chun
     for (size_t i = 0; i < r->wanted.key_count; i++) {
         keys[i] = ctl_backup_bytes(r->keys[i]);
     }
+    terms.has_more = r->claim.terms.has_more;
     terms.nonce = r->claim.terms.nonce;
     terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
     terms.salvage_parts = r->o->salvage ? r->part_count : 0;
@@ -563,20 +597,140 @@ static enum ctl_exit restore(struct restoring *r) {
     while (code == CTL_DONE && !p.is_done) {
         code = send_next(r, &p);
     }
+    if (code != CTL_DONE && has_several(r->o)) {
+        ctl_warn(
+            "The restore stopped at %s. Files that were restored before it stay merged: repeat "
+            "the command, with or without this file.",
+            r->path);
+    }
     return code;
 }
 
-enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
-    __attribute__((cleanup(restoring_close))) struct restoring r = { .o = o, .client = client };
-    enum ctl_exit code = read_selection(&r);
-    code = code == CTL_DONE ? open_file(&r) : code;
-    code = code == CTL_DONE ? begin_claim(&r) : code;
-    code = code == CTL_DONE ? show(&r) : code;
-    if (code == CTL_DONE && o->signature == NULL && !ctl_can_sign(o)) {
-        return show_text(&r);
+/* ---- The command ---- */
+
+/* The files of one command, in the order in which they are restored. */
+struct files {
+    struct restoring *at[CTL_OPERAND_COUNT_MAX];
+    size_t count;
+    char *signatures; /* A copy of --signature, split at its commas. */
+};
+
+static void files_close(struct files *files) {
+    for (size_t i = 0; i < files->count; i++) {
+        restoring_close(files->at[i]);
+        free(files->at[i]);
     }
-    code = code == CTL_DONE ? sign(&r) : code;
-    code = code == CTL_DONE && r.is_old_node ? show_on_old_node(&r) : code;
-    code = code == CTL_DONE ? confirm(&r) : code;
-    return code == CTL_DONE ? restore(&r) : code;
+    free(files->signatures);
+}
+
+static enum ctl_exit add_file(struct files *files, const struct ctl_options *o,
+                              struct novakms *client) {
+    struct restoring *r = calloc(1, sizeof(*r));
+    if (r == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    r->o = o;
+    r->client = client;
+    r->path = o->operands[files->count];
+    r->signature = o->signature;
+    files->at[files->count++] = r;
+    if (files->count > 1 && strcmp(r->path, "-") != 0 && access(r->path, F_OK) != 0) {
+        ctl_complain(
+            "%s is not a file; keys and --prefix need --app-id N, to name their application.",
+            r->path);
+        return CTL_USAGE;
+    }
+    const enum ctl_exit code = read_selection(r);
+    return code == CTL_DONE ? open_file(r) : code;
+}
+
+static enum ctl_exit for_each(const struct files *files,
+                              enum ctl_exit (*step)(struct restoring *r)) {
+    enum ctl_exit code = CTL_DONE;
+    for (size_t i = 0; i < files->count && code == CTL_DONE; i++) {
+        code = step(files->at[i]);
+    }
+    return code;
+}
+
+/* Newest first, because the first wallet that is restored under a name keeps it. */
+static int compare_files(const void *left, const void *right) {
+    const struct restoring *a = *(struct restoring *const *)left;
+    const struct restoring *b = *(struct restoring *const *)right;
+    if (a->summary.unix_ms != b->summary.unix_ms) {
+        return a->summary.unix_ms > b->summary.unix_ms ? -1 : 1;
+    }
+    return span_compare(a->encoded_header, b->encoded_header);
+}
+
+/* The node checks the same, but only after it has merged the earlier files. */
+static enum ctl_exit order_files(struct files *files) {
+    struct backup_series series = { 0 };
+    struct status why = { 0 };
+    qsort(files->at, files->count, sizeof(struct restoring *), compare_files);
+    for (size_t i = 0; i < files->count; i++) {
+        struct restoring *r = files->at[i];
+        if (r->apart_ms_max == 0) {
+            ctl_complain("this node is of an older release, which restores only one file.");
+            return CTL_OTHER;
+        }
+        if (backup_series_add(&series, r->header, r->summary.unix_ms, r->apart_ms_max, &why).err !=
+            E_OK) {
+            ctl_complain("%s: %s. Nothing was restored.", r->path, why.text);
+            return CTL_OTHER;
+        }
+        r->claim.terms.has_more = i + 1 < files->count;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit split_signatures(struct files *files, const char *list) {
+    files->signatures = strdup(list);
+    char *rest = files->signatures;
+    size_t count = 0;
+    for (; count < files->count && rest != NULL; count++) {
+        files->at[count]->signature = strsep(&rest, ",");
+    }
+    if (count < files->count || rest != NULL) {
+        ctl_complain(
+            "--signature needs %zu signatures, separated by commas, in the order of the texts.",
+            files->count);
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
+                             struct novakms *client) {
+    enum ctl_exit code = add_file(files, o, client);
+    while (code == CTL_DONE && has_several(o) && files->count < o->operand_count) {
+        code = add_file(files, o, client);
+    }
+    code = code == CTL_DONE ? for_each(files, begin_claim) : code;
+    code = code == CTL_DONE ? for_each(files, show) : code;
+    if (code != CTL_DONE || o->app_id != 0) {
+        return code;
+    }
+    ctl_warn("warning: named keys and secrets return to their state in the backup. Versions "
+             "that were disabled later are enabled again: tell the applications' owners.");
+    if (!has_several(o)) {
+        ctl_warn("If you have further files, such as FILE.unproven, name them all in this command: "
+                 "none can be added once the cluster serves.");
+        return CTL_DONE;
+    }
+    code = order_files(files);
+    return code == CTL_DONE && o->signature != NULL ? split_signatures(files, o->signature) : code;
+}
+
+enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
+    AUTO(files_close) struct files files = { 0 };
+    enum ctl_exit code = prepare(&files, o, client);
+    if (code == CTL_DONE && o->signature == NULL && !ctl_can_sign(o)) {
+        return for_each(&files, show_text);
+    }
+    code = code == CTL_DONE ? for_each(&files, sign) : code;
+    code = code == CTL_DONE ? for_each(&files, show_on_old_node) : code;
+    code = code == CTL_DONE ? confirm(o) : code;
+    return code == CTL_DONE ? for_each(&files, restore) : code;
 }

@@ -41,11 +41,41 @@ RC backup_terms_select(struct backup_terms *terms, const struct backup_wanted *w
     return OK;
 }
 
+RC backup_series_add(struct backup_series *series, const struct backup_header *header,
+                     uint64_t unix_ms, uint64_t retention_ms, struct status *why) {
+    struct backup_series next = *series;
+    const char *reason = NULL;
+    if (next.newest_unix_ms == 0) {
+        memcpy(next.history, header->history, sizeof(next.history));
+        next.oldest_unix_ms = unix_ms;
+    }
+    next.oldest_unix_ms = unix_ms < next.oldest_unix_ms ? unix_ms : next.oldest_unix_ms;
+    next.newest_unix_ms = unix_ms > next.newest_unix_ms ? unix_ms : next.newest_unix_ms;
+    if (header->version == BACKUP_VERSION_1) {
+        reason = "it has format version 1, without timestamps";
+    } else if (!span_equal((struct span){ next.history, sizeof(next.history) },
+                           (struct span){ header->history, sizeof(header->history) })) {
+        reason = "it is from another history of the cluster's data";
+    } else if (next.newest_unix_ms - next.oldest_unix_ms > retention_ms) {
+        reason = "they are further apart than TOMBSTONE_RETENTION_MS, so deleted keys could return";
+    }
+    if (reason != NULL) {
+        status_set(
+            why, STATUS_FAILED_PRECONDITION,
+            "the backup cannot be merged with the other files of this restore: %s; leave it out",
+            reason);
+        return ERR(DENIED);
+    }
+    *series = next;
+    return OK;
+}
+
 static void write_scope(const struct backup_terms *terms, char scope[static SCOPE_BYTES]) {
     char hex[HEX_TEXT_BYTES(BACKUP_HASH_BYTES)];
     if (terms->app_id == 0) {
         hex_encode((struct span){ terms->hold, sizeof(terms->hold) }, hex);
-        (void)snprintf(scope, SCOPE_BYTES, "app=all:hold=%s", hex);
+        (void)snprintf(scope, SCOPE_BYTES, "app=all:hold=%s%s", hex,
+                       terms->has_more ? ":more=yes" : "");
     } else if (terms->key_count == 0 && !terms->has_prefix) {
         (void)snprintf(scope, SCOPE_BYTES, "app=%" PRIu64 ":keys=all", terms->app_id);
     } else {

@@ -36,6 +36,7 @@ struct backup_terms {
     bool has_prefix;
     uint8_t selection[BACKUP_HASH_BYTES];
     uint8_t hold[BACKUP_HOLD_BYTES]; /* For a full restore: the id of the data loss. */
+    bool has_more;                   /* For a full restore: another file follows. */
     bool is_salvage;
     uint64_t nonce;
 };
@@ -44,6 +45,18 @@ RC backup_terms_set_file(struct backup_terms *terms, const struct backup_header 
                          struct span end);
 /* Sets app_id and the selection. TOO_BIG if a key or the prefix is longer than any key. CRYPTO. */
 RC backup_terms_select(struct backup_terms *terms, const struct backup_wanted *wanted);
+
+/* The files of one full restore. Zero: none yet. */
+struct backup_series {
+    uint8_t history[BACKUP_HISTORY_BYTES];
+    uint64_t oldest_unix_ms;
+    uint64_t newest_unix_ms;
+};
+/* Adds a file with that date, if it can be merged with the others by timestamp: it is of their history, and
+ * the newest file still has the tombstone of every key that was deleted after the oldest. Otherwise DENIED,
+ * with FAILED_PRECONDITION in *why. */
+RC backup_series_add(struct backup_series *series, const struct backup_header *header,
+                     uint64_t unix_ms, uint64_t retention_ms, struct status *why);
 
 /* What is signed. */
 struct backup_claim {

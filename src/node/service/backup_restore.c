@@ -74,6 +74,7 @@ void backup_show(Novakms__V1__BackupService_Service *service,
     uint8_t hold[REPLICA_HOLD_BYTES];
     backup_summary_fill(&c, &end, &summary);
     out.summary = &summary;
+    out.files_apart_ms_max = service_kv_cfg(c.service->cfg.shared->kv)->tombstone_retention_ms;
     out.is_truncated = !end.is_end;
     out.is_data_held = read_hold(&c, hold);
     out.hold_id = (ProtobufCBinaryData){ out.is_data_held ? sizeof(hold) : 0, hold };
@@ -129,6 +130,7 @@ static RC read_claim(struct backup_call *c, struct request *r) {
                       sizeof(terms->selection)));
     }
     terms->nonce = given->nonce;
+    terms->has_more = r->wanted.is_all && given->has_more != 0;
     terms->is_salvage = r->salvage_count > 0;
     if (r->wanted.is_all && given->hold_id.len != sizeof(terms->hold)) {
         return FAIL(&c->why, INVALID, "hold_id: has %zu bytes; it must have %d", given->hold_id.len,

@@ -5,7 +5,7 @@
  * cluster both marks are conditional writes, so only one restore can complete.
  *
  * A cluster that is awaiting a restore cannot make conditional writes. There the text names the hold, which
- * ends with the restore and never returns. Both marks are plain writes, made at the start. */
+ * ends with the last file and never returns. Both marks are plain writes, made at the start. */
 #include "service/restore.h"
 
 #include <inttypes.h>
@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "crypto/sha256.h"
 #include "service/backup.h"
+#include "service/own_records.h"
 
 /* Sections and wallets that one call handles. Its worker serves no other call meanwhile. */
 #define STEP_COUNT_MAX 128u
@@ -27,6 +28,9 @@
 /* A mark outlives its signature on every node's clock. */
 #define MARK_MARGIN_MS 86400000u
 #define MARK_KEY_BYTES 160
+/* The files that have been merged so far: the hold's id, and a struct backup_series. */
+#define SERIES_KEY "restore/series"
+#define SERIES_ARENA_BYTES 16384
 
 /* ---- Tasks ---- */
 
@@ -203,6 +207,45 @@ static enum service_outcome mark_done(struct restore_job *job) {
     return service_settle(&job->task.worker, call);
 }
 
+/* ---- Several files ---- */
+
+/* Leaves *out as it is, unless files were merged during this hold. */
+static RC read_series(const struct service_own *own, struct span hold, struct backup_series *out) {
+    struct span value = SPAN_EMPTY;
+    struct span history = SPAN_EMPTY;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, SERIES_ARENA_BYTES);
+    const struct rc rc = service_own_get(own, SPAN_LIT(SERIES_KEY), &arena, &value);
+    if (rc.err != E_OK || !span_has_prefix(value, hold)) {
+        return rc.err == E_NOT_FOUND ? OK : rc;
+    }
+    struct reader r = { value.ptr + hold.len, value.len - hold.len };
+    TRY(read_span(&r, sizeof(out->history), &history));
+    TRY(span_copy(history, out->history, sizeof(out->history)));
+    TRY(read_u64(&r, &out->oldest_unix_ms));
+    return read_u64(&r, &out->newest_unix_ms);
+}
+
+/* The record is replicated with the file's records, so the next file may go to any node. */
+static RC join_series(const struct restore_job *job, uint64_t now_unix_ms, struct status *why) {
+    const struct service_own own = { job->cfg->shared, job->root, now_unix_ms };
+    const struct span hold = { job->claim.terms.hold, sizeof(job->claim.terms.hold) };
+    struct backup_series series = { 0 };
+    uint8_t value[SERVICE_OWN_VALUE_BYTES_MAX];
+    struct writer w = { value, 0, sizeof(value) };
+    TRY(read_series(&own, hold, &series));
+    if (series.newest_unix_ms == 0 && !job->claim.terms.has_more) {
+        return OK;
+    }
+    TRY(backup_series_add(&series, &job->header, job->taken_unix_ms,
+                          service_kv_cfg(own.shared->kv)->tombstone_retention_ms, why));
+    TRY(write_span(&w, hold));
+    TRY(write_span(&w, (struct span){ series.history, sizeof(series.history) }));
+    TRY(write_u64(&w, series.oldest_unix_ms));
+    TRY(write_u64(&w, series.newest_unix_ms));
+    return service_own_put(&own, SPAN_LIT(SERIES_KEY), writer_span(&w));
+}
+
 /* ---- Steps ---- */
 
 static bool is_kept(const struct restore_job *job, const struct store *store) {
@@ -238,7 +281,7 @@ static RC await_replicas(const struct restore_job *job, struct status *why) {
 static RC finish(struct restore_job *job, const struct backup_step *step, struct status *why) {
     TRY(job->task.is_open ? OK : await_replicas(job, why));
     if (is_full(&job->claim)) {
-        ENSURE(job->cfg->serve_data(job->cfg->ctx, why), AGAIN);
+        ENSURE(job->claim.terms.has_more || job->cfg->serve_data(job->cfg->ctx, why), AGAIN);
     } else {
         TRY(run_task(job, mark_done, AUTH_APP_ID_CLUSTER, step, why));
     }
@@ -277,6 +320,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
     case BACKUP_APPLYING:
         return service_backup_restore_step(job->cfg->shared->kv, restorer, step, why);
     case BACKUP_CHECKED:
+        TRY(is_full(&job->claim) ? join_series(job, step->now_unix_ms, why) : OK);
         TRY(run_task(job, mark_begun, AUTH_APP_ID_CLUSTER, step, why));
         log_start(job);
         backup_restorer_commit(restorer, is_full(&job->claim) ? STORE_STAMP_NONE : job->begun);
@@ -311,6 +355,9 @@ RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *c
     AUTO(restore_job_close) struct restore_job *job = calloc(1, sizeof(*job));
     ENSURE(job != NULL, NOMEM);
     job->cfg = cfg;
+    memcpy(job->root, root, sizeof(job->root));
+    job->header = *restorer->header;
+    job->taken_unix_ms = restorer->end->unix_ms;
     job->salvage_count = restorer->salvage_count;
     job->task.worker.shared = cfg->shared;
     job->task.worker.is_for_node = true;

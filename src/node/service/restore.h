@@ -31,6 +31,9 @@ struct restore_job {
     const struct backup_service_cfg *cfg;
     struct backup_claim claim;    /* What the owner has signed. */
     uint8_t id[RESTORE_ID_BYTES]; /* The client's restore_id. */
+    uint8_t root[KEYS_HASH_BYTES];
+    struct backup_header header;
+    uint64_t taken_unix_ms;
     uint64_t salvage_count;
     uint64_t called_at_ms;            /* Monotonic: the latest call. */
     unsigned repeat_count;            /* Consecutive parts that were staged already. */

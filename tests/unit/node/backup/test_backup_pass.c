@@ -216,10 +216,30 @@ static void test_texts(void **state) {
     claim.terms.app_id = 0;
     assert_string_equal(backup_claim_text(&claim, text),
                         BEFORE ":app=all:hold=34000000000000000000000000000000" AFTER);
+    claim.terms.has_more = true;
+    assert_string_equal(backup_claim_text(&claim, text),
+                        BEFORE ":app=all:hold=34000000000000000000000000000000:more=yes" AFTER);
+}
+
+static void test_series(void **state) {
+    (void)state;
+    struct backup_series series = { 0 };
+    struct backup_header header = { .version = BACKUP_VERSION_1, .history = { 1 } };
+    struct status why = { 0 };
+    assert_err(backup_series_add(&series, &header, 1000, 100, &why), DENIED);
+    header.version = BACKUP_VERSION_2;
+    assert_ok(backup_series_add(&series, &header, 1000, 100, &why));
+    assert_ok(backup_series_add(&series, &header, 940, 100, &why));
+    assert_err(backup_series_add(&series, &header, 899, 100, &why), DENIED);
+    assert_err(backup_series_add(&series, &header, 1041, 100, &why), DENIED);
+    assert_non_null(strstr(why.text, "TOMBSTONE_RETENTION_MS"));
+    assert_ok(backup_series_add(&series, &header, 1040, 100, &why));
+    header.history[0] = 0;
+    assert_err(backup_series_add(&series, &header, 1000, 100, &why), DENIED);
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(rows) + 2];
+    struct CMUnitTest tests[TEST_ROWS(rows) + 3];
     size_t count = 0;
     for (enum who who = OWNER; who < WHO_COUNT; who++) {
         assert_ok(secret_init(&keys[who], ETH_KEY_BYTES));
@@ -229,5 +249,6 @@ int main(void) {
     TEST_ADD_ROWS(tests, count, test_taking, rows);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_restoring);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_texts);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_series);
     return cmocka_run_group_tests_name("backup_pass", tests, NULL, NULL);
 }
