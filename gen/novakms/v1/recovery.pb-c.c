@@ -817,7 +817,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_recovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[12] =
+static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[13] =
 {
   {
     "needed",
@@ -963,8 +963,21 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "can_hand_over",
+    50,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, can_hand_over),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[] = {
+  12,   /* field[12] = can_hand_over */
   4,   /* field[4] = collector */
   1,   /* field[1] = custodians */
   10,   /* field[10] = generations */
@@ -978,13 +991,14 @@ static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[
   11,   /* field[11] = requires_approval */
   8,   /* field[8] = takeover_loss */
 };
-static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[4 + 1] =
+static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 20, 8 },
   { 30, 10 },
   { 35, 11 },
-  { 0, 12 }
+  { 50, 12 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor =
 {
@@ -994,10 +1008,10 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   "Novakms__V1__GetRecoveryResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRecoveryResponse),
-  12,
+  13,
   novakms__v1__get_recovery_response__field_descriptors,
   novakms__v1__get_recovery_response__field_indices_by_name,
-  4,  novakms__v1__get_recovery_response__number_ranges,
+  5,  novakms__v1__get_recovery_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1180,7 +1194,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_challenge_response__descriptor
   (ProtobufCMessageInit) novakms__v1__get_challenge_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__fetch_share_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__fetch_share_request__field_descriptors[3] =
 {
   {
     "recipient",
@@ -1206,16 +1220,30 @@ static const ProtobufCFieldDescriptor novakms__v1__fetch_share_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "accepts_stranded",
+    50,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchShareRequest, accepts_stranded),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__fetch_share_request__field_indices_by_name[] = {
+  2,   /* field[2] = accepts_stranded */
   1,   /* field[1] = pending */
   0,   /* field[0] = recipient */
 };
-static const ProtobufCIntRange novakms__v1__fetch_share_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange novakms__v1__fetch_share_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 30, 1 },
-  { 0, 2 }
+  { 50, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor novakms__v1__fetch_share_request__descriptor =
 {
@@ -1225,10 +1253,10 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_share_request__descriptor =
   "Novakms__V1__FetchShareRequest",
   "novakms.v1",
   sizeof(Novakms__V1__FetchShareRequest),
-  2,
+  3,
   novakms__v1__fetch_share_request__field_descriptors,
   novakms__v1__fetch_share_request__field_indices_by_name,
-  2,  novakms__v1__fetch_share_request__number_ranges,
+  3,  novakms__v1__fetch_share_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__fetch_share_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -133,10 +133,14 @@ struct  Novakms__V1__GetRecoveryResponse
    * The node's build requires approval of new code (docs/operators/approval.md).
    */
   protobuf_c_boolean requires_approval;
+  /*
+   * The node reads the chain and is a member, so it can pass a secret on even before it serves.
+   */
+  protobuf_c_boolean can_hand_over;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0, 0 }
 
 
 /*
@@ -213,10 +217,15 @@ struct  Novakms__V1__FetchShareRequest
    * FAILED_PRECONDITION if there is none. Older releases ignore it, so check the text.
    */
   protobuf_c_boolean pending;
+  /*
+   * Also accept the share from a node that is out of service because it cannot read the chain. Such a
+   * node refuses ConfirmShare.
+   */
+  protobuf_c_boolean accepts_stranded;
 };
 #define NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__fetch_share_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Novakms__V1__FetchShareResponse

@@ -110,12 +110,26 @@ static bool has_list(const struct ctl_node *node, const struct ctl_node *source)
     return ctl_node_recovery(node) != NULL && ctl_recovery_same_list(node, source);
 }
 
+static bool serves(const struct ctl_node *node) {
+    const Novakms__V1__GetStatusResponse *status = ctl_node_status(node);
+    return status != NULL && status->serving;
+}
+
+/* Only then is a share taken from a node that cannot read the chain, and may be out of date. */
+static bool is_outage(const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (serves(&nodes->at[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static uint64_t highest_rank(const struct ctl_nodes *nodes, const struct ctl_node *source) {
     uint64_t highest = 0;
     for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
-        const Novakms__V1__GetStatusResponse *status = ctl_node_status(node);
-        if (has_list(node, source) && status != NULL && status->serving &&
+        if (has_list(node, source) && (serves(node) || is_outage(nodes)) &&
             rank_of(node) > highest) {
             highest = rank_of(node);
         }
@@ -139,6 +153,7 @@ static struct ctl_node *fetch_from_any(struct ctl_nodes *nodes, const struct ctl
     Novakms__V1__FetchShareRequest request = NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT;
     const uint64_t rank = highest_rank(nodes, source);
     request.recipient = recipient;
+    request.accepts_stranded = is_outage(nodes);
     const size_t count = nodes->count;
     /* Newest first: only newer nodes write the cluster's app into the text. */
     for (size_t i = 0; i < 2 * count; i++) {
@@ -330,6 +345,11 @@ static enum ctl_exit keep(struct fetching *f, const share_answer *share, struct 
     request.proof = (ProtobufCBinaryData){ sizeof(proof), proof };
     request.secret_hash = (ProtobufCBinaryData){ sizeof(hash), hash };
     ctl_node_call(f->nodes, f->node, "ConfirmShare", &request.base, &answer);
+    if (answer.code == NOVAKMS_FAILED_PRECONDITION && is_outage(f->nodes)) {
+        ctl_warn("warning: no node is in service, so the cluster has not recorded this fetch. Keep "
+                 "your other shares, and fetch again when it serves.");
+        return CTL_DONE;
+    }
     return answer.message == NULL ? ctl_answer_report(&answer) : CTL_DONE;
 }
 
@@ -338,6 +358,7 @@ static enum ctl_exit fetch_pending(struct fetching *f) {
     AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
     request.recipient = f->custodian->recipient;
     request.pending = true;
+    request.accepts_stranded = is_outage(f->nodes);
     ctl_node_call(f->nodes, f->node, "FetchShare", &request.base, &answer);
     return answer.message == NULL ? ctl_answer_report(&answer)
                                   : keep(f, (const share_answer *)answer.message, &f->pending);

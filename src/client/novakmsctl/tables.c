@@ -72,7 +72,7 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
                      "Write an encrypted backup of the cluster's data to FILE (- is standard "
                      "output)." },
     [CTL_RESTORE] = { "restore", "FILE [KEY]...", 1, CTL_OPERAND_COUNT_MAX,
-                      "Restore a whole backup after a recovery, or some or all KEYs of one "
+                      "Restore one or more FILEs after a recovery, or some or all KEYs of one "
                       "application." },
     [CTL_PERMIT] = { "permit", "WALLET", 1, 1,
                      "Let a wallet take backups, or act for an owner, for 90 days at most." },
@@ -301,7 +301,7 @@ const struct cli_option ctl_option_rows[] = {
     { "check", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(check), "",
       "Take no backup; have a node verify FILE." },
     { "unproven", NULL, NULL, BIT(BACKUP), parse_flag, FIELD(unproven), "",
-      "For a last survivor: write FILE.unproven, which may lack acknowledged writes." },
+      "For a last or stranded node: write FILE.unproven, which may lack acknowledged writes." },
     { "app-id", "N", NULL,
       BIT(AUDIT) | BIT(RESTORE) | BIT(PUBLIC_KEY) | BIT(VERIFY_STATEMENT) | BIT(PERMIT) | AS_OWNER,
       cli_parse_u64, FIELD(app_id), "a number from 1 to 18446744073709551615",

@@ -131,6 +131,16 @@ uint64_t bootstrap_next_at_ms(const struct bootstrap *b) {
     return at_ms;
 }
 
+bool bootstrap_is_blind(const struct bootstrap *b) {
+    return !facts_are_fresh(b, b->has_membership, b->membership_as_of_ms) ||
+           !facts_are_fresh(b, b->has_hashes, b->hashes.as_of_mono_ms);
+}
+
+bool bootstrap_has_data(const struct bootstrap *b) {
+    return b->is_synced && (bootstrap_hash_is_zero(&b->hashes.confirmed) ||
+                            bootstrap_hash_equal(&b->held, &b->hashes.confirmed));
+}
+
 void bootstrap_check(const struct bootstrap *b) {
     bool has_reason = b->why.text[0] != '\0';
     ASSERT(has_reason != bootstrap_is_serving(b));

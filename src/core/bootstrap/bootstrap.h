@@ -277,5 +277,11 @@ static inline const char *bootstrap_reason(const struct bootstrap *b) {
     return b->why.text;
 }
 
+/* Returns true if the node lacks a fresh read of its membership or of the hash. */
+bool bootstrap_is_blind(const struct bootstrap *b);
+/* Returns true if the node has copied the data of its secret, and the last read of the chain, however
+ * old, showed no other secret. */
+bool bootstrap_has_data(const struct bootstrap *b);
+
 /* Asserts the invariants that hold after every step. */
 void bootstrap_check(const struct bootstrap *b);

@@ -152,6 +152,9 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
             ours->is_ready = ours->is_ready || theirs->is_ready;
             ours->is_abandoned = ours->is_abandoned || theirs->is_abandoned;
         }
+        if (theirs->is_used && theirs->entry.number > r->heard_newest) {
+            r->heard_newest = theirs->entry.number;
+        }
         has_all = has_all &&
                   (!is_required(r, theirs) || rotation_judge(r, theirs, member) == ADOPTION_REFUSE);
     }
@@ -160,6 +163,11 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
     }
     r->own.is_complete = r->own.is_complete || (member->is_complete && r->has_chain && has_all);
     rotation_settle(r);
+}
+
+bool rotation_is_behind(const struct rotation *r) {
+    return rotation_first_missing(r) != 0 ||
+           (r->heard_newest > rotation_newest(r) && !r->own.is_skipped[r->heard_newest]);
 }
 
 const struct rotation_held *rotation_wanted(const struct rotation *r,

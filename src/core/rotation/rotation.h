@@ -70,6 +70,7 @@ struct rotation {
     uint8_t pin[GENERATION_HASH_BYTES]; /* The root, unless rotation_pin was called. */
     bool has_chain;
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
+    uint32_t heard_newest; /* The highest generation that a member of this branch has used. */
 };
 
 /* Starts with the root alone, and not complete. Copies both arguments. */
@@ -170,3 +171,6 @@ void rotation_report(const struct rotation *r, struct rotation_report *out);
 /* Returns the report's generation with that hash, or NULL. */
 const struct rotation_held *rotation_report_holds(const struct rotation_report *report,
                                                   const uint8_t hash[static GENERATION_HASH_BYTES]);
+/* Returns true if the chain or a member has shown a newer generation than this node uses, and the owner has
+ * not skipped it. */
+bool rotation_is_behind(const struct rotation *r);

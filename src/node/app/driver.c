@@ -194,6 +194,9 @@ static void step(struct driver *driver, struct bootstrap_event *event) {
     struct status why;
     const char *reason = find_reason(&driver->bootstrap, &why);
     bool is_serving = bootstrap_is_serving(&driver->bootstrap);
+    if (driver->cfg.stepped_cb != NULL) {
+        driver->cfg.stepped_cb(driver->cfg.ctx, &driver->bootstrap);
+    }
     if (!is_serving) {
         driver->cfg.reason_cb(driver->cfg.ctx, reason);
     }

@@ -35,6 +35,8 @@ struct driver_cfg {
     void (*adopt_cb)(void *ctx, const struct cluster_secret *secret);
     /* Called when the former or pending secrets change. bootstrap is borrowed during the call. */
     void (*kept_cb)(void *ctx, const struct bootstrap *bootstrap);
+    /* After each step, before its actions. May be NULL. */
+    void (*stepped_cb)(void *ctx, const struct bootstrap *bootstrap);
     void *ctx;
 };
 

@@ -9,10 +9,12 @@
 #include "app/legacy.h"
 #include "app/privileges.h"
 #include "app/start.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/url.h"
 #include "crypto/random.h"
 #include "registry/chain.h"
+#include "service/stranded.h"
 
 #define POST_RETRY_MS 10u
 /* A member makes two eth_calls in a row before it sends the master secret. This is for everything else. */
@@ -22,6 +24,17 @@
 
 static void reason_cb(void *ctx, const char *reason) {
     node_set_readiness(ctx, READINESS_CHECK_BOOTSTRAP, reason);
+}
+
+static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
+    struct node *node = ctx;
+    if (!service_is_stranded(&node->readiness)) {
+        service_clock_mark(&node->clock, clock_mono_ms());
+    }
+    atomic_store(&node->readiness.standing,
+                 (bootstrap_is_blind(bootstrap) ? STANDING_BLIND : 0U) |
+                     (bootstrap->is_member ? 0U : STANDING_EXCLUDED) |
+                     (bootstrap_has_data(bootstrap) ? STANDING_HAS_DATA : 0U));
 }
 
 static void wallet_cb(void *ctx, const struct wallet *wallet) {
@@ -80,7 +93,7 @@ static void change_workers(struct node *node, const uint8_t *hash) {
     (void)pthread_mutex_unlock(&node->chain_mutex);
 }
 
-/* The node is out of service, so no call begins. A call that was running has ended before its
+/* The node is out of service and not stranded, so no call begins. A call that was running has ended before its
  * worker switches. After that, nothing encrypted with the previous keys can reach the store. */
 static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct node *node = ctx;
@@ -267,6 +280,7 @@ RC node_on_chain_start(struct node *node) {
         .url_cb = url_cb,
         .adopt_cb = adopt_cb,
         .kept_cb = kept_cb,
+        .stepped_cb = stepped_cb,
         .ctx = node,
     };
     char http[CONFIG_ADDRESS_TEXT_BYTES];

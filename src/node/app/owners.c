@@ -8,6 +8,11 @@ static RC check_owner_cb(void *ctx, struct span text, struct span signature, str
     return recovery_check_owner(node->recovery, text, signature, why);
 }
 
+static RC check_taker_cb(void *ctx, struct span text, struct span signature, struct status *why) {
+    const struct node *node = ctx;
+    return recovery_check_taker(node->recovery, text, signature, why);
+}
+
 static bool serve_data_cb(void *ctx, struct status *why) {
     const struct node *node = ctx;
     return recovery_restored(node->recovery, why);
@@ -29,6 +34,7 @@ void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx))
         .shared = &node->shared,
         .status = node->status,
         .check_owner = check_owner_cb,
+        .check_taker = check_taker_cb,
         .serve_data = serve_data_cb,
         .waits = waits_cb,
         .ask_members = node->cfg->is_on_chain ? ask_members : NULL,

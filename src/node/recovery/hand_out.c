@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "recovery/internal.h"
 #include "recovery/marks.h"
+#include "service/stranded.h"
 
 /* A custodian's client makes only a few calls, and each encryption takes a worker under a
  * millisecond. */
@@ -90,11 +91,17 @@ bool recovery_check(const struct recovery *recovery, const struct recovery_proof
 
 /* ---- A share ---- */
 
-/* Returns the hash of the current master secret, which does not change during the call. */
-static bool find_secret(const struct recovery *r, uint8_t hash[static KEYS_HASH_BYTES],
-                        struct status *why) {
+/* Returns the hash of the current master secret, which does not change during the call. A node that knows
+ * that it is no member issues no shares, because revoking a version retires its list of custodians. */
+static bool find_secret(const struct recovery *r, bool accepts_stranded,
+                        uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
+    const struct service_readiness *readiness = r->cfg.shared->readiness;
+    const bool is_stranded = service_is_stranded(readiness);
     service_status_master_hash(r->cfg.status, hash);
-    if (service_readiness_admits(r->cfg.shared->readiness) && is_set(hash, KEYS_HASH_BYTES)) {
+    if (accepts_stranded && is_stranded && !service_has_standing(readiness, STANDING_EXCLUDED)) {
+        return service_stranded_check(r->cfg.shared, hash, why).err == E_OK;
+    }
+    if (service_readiness_admits(readiness) && is_set(hash, KEYS_HASH_BYTES)) {
         return true;
     }
     status_set(why, STATUS_FAILED_PRECONDITION, "this node is not in service; try another node");
@@ -179,7 +186,7 @@ bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_
                                .number = number,
                                .needed = recovery->cfg.custodians.needed,
                                .count = recovery->cfg.custodians.count };
-    if (!find_secret(recovery, text.secret_hash, why) ||
+    if (!find_secret(recovery, out->accepts_stranded, text.secret_hash, why) ||
         !choose_generation(recovery, out, &text, why)) {
         return false;
     }
@@ -216,7 +223,7 @@ bool recovery_confirm(struct recovery *recovery, const struct recovery_proof *pr
     const struct service_shared *shared = recovery->cfg.shared;
     uint8_t root[KEYS_HASH_BYTES];
     struct recovery_generations now;
-    if (!find_secret(recovery, root, why)) {
+    if (!find_secret(recovery, false, root, why)) {
         return false;
     }
     if (proof->secret_hash.len != 0 && proof->secret_hash.len != KEYS_HASH_BYTES) {

@@ -129,6 +129,7 @@ struct recovery_view {
     uint32_t collected_from;
     uint32_t unlisted_count; /* Shares here from people who are not on the list; unauthenticated. */
     bool is_taking_over;     /* Data is not served until a takeover ends. */
+    bool can_hand_over;      /* As in GetRecoveryResponse. */
     bool is_data_held;       /* Data is not served until it is restored. */
     uint8_t hold[REPLICA_HOLD_BYTES];
     uint8_t hash[KEYS_HASH_BYTES]; /* Of the secret in use or awaited; all zero if none. */
@@ -169,6 +170,7 @@ struct recovery_share {
     size_t sealed_len;
     char *text;      /* The caller provides SHARE_TEXT_BYTES_MAX + 1 bytes. */
     bool is_pending; /* Set by the caller: fetch the pending generation, not the newest in use. */
+    bool accepts_stranded;       /* Set by the caller, as in FetchShareRequest. */
     uint32_t pending_generation; /* 0: none. */
 };
 bool recovery_fetch(struct recovery *recovery, uint32_t number, struct recovery_share *out,
@@ -201,6 +203,10 @@ bool recovery_give(struct recovery *recovery, const struct recovery_submission *
 /* Checks a signature by KMSRegistry's owner, as registry_service_verify. Also UNAVAILABLE, with *why, if the
  * owner has not been read lately. */
 RC recovery_check_owner(struct recovery *recovery, struct span text, struct span signature,
+                        struct status *why);
+/* Like recovery_check_owner, for the right to take backups. A node that cannot read the chain uses the last
+ * known owner, and the signatures that this owner's contract last accepted. The caller checks the expiry. */
+RC recovery_check_taker(struct recovery *recovery, struct span text, struct span signature,
                         struct status *why);
 /* Counts the applications and records that this node would serve after recovery_resume. */
 void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count);

@@ -101,6 +101,7 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
                     (struct span){ none, sizeof(none) })) {
         out.master_secret_hash = (ProtobufCBinaryData){ sizeof(view.hash), view.hash };
     }
+    out.can_hand_over = view.can_hand_over;
     out.is_waiting = view.is_waiting;
     if (view.is_waiting) {
         out.collector = (ProtobufCBinaryData){ WALLET_BYTES, view.collector.bytes };
@@ -153,7 +154,8 @@ static void fetch_share(Novakms__V1__RecoveryService_Service *service,
     struct status why;
     struct recovery_proof proof = { .now_ms = now_ms_of(call) };
     struct recovery_share share = { .text = take(call, SHARE_TEXT_BYTES_MAX + 1),
-                                    .is_pending = in->pending != 0 };
+                                    .is_pending = in->pending != 0,
+                                    .accepts_stranded = in->accepts_stranded != 0 };
     uint8_t challenge[RECOVERY_CHALLENGE_BYTES_MAX];
     size_t len = 0;
     if (share.text == NULL) {

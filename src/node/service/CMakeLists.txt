@@ -6,6 +6,6 @@ nova_module(service
     create.c data.c durability.c kms.c kms_methods.c kv.c moment.c node_service.c readiness.c restore.c restore_wallet.c seal.c
     key_cipher.c key_record.c key_sign.c key_use.c lease.c named_keys.c owner_service.c
     records.c secrets.c turns.c
-    status.c token.c waits.c wallet.c
+    status.c stranded.c token.c waits.c wallet.c
   MODULES attest rpc net registry backup keys audit auth consensus replica store formats crypto base
   LIBRARIES gen_protobuf_c Uv::Uv Threads::Threads)

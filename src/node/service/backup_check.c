@@ -13,6 +13,7 @@ static RC check(struct backup_call *c, const Novakms__V1__CheckBackupRequest *in
                 struct backup_position *position) {
     const struct backup_chunk chunk = { { in->head.data, in->head.len },
                                         { in->body.data, in->body.len } };
+    c->stranded_files = BACKUP_STRANDED_ANY;
     TRY(backup_call_check_taker(c, in->pass, in->permission));
     rpc_call_trust(c->call);
     TRY(backup_call_read_header(c, in->header));

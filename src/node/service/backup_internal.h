@@ -6,11 +6,16 @@
 #include "rpc/server.h"
 #include "service/backup_service.h"
 
+/* The files for which a stranded node (service/stranded.h) accepts a call. */
+enum backup_stranded { BACKUP_STRANDED_NONE, BACKUP_STRANDED_UNPROVEN, BACKUP_STRANDED_ANY };
+
 /* One call. */
 struct backup_call {
     struct backup_service *service;
     struct rpc_call *call;
     uint64_t now_unix_ms;
+    bool is_stranded;
+    enum backup_stranded stranded_files;
     struct backup_header header; /* The file's header. */
     struct xaes_key key;         /* The file's key, which the call closes. */
     /* Set with the header. Stored values are encrypted under the root, whatever the file's generation. */

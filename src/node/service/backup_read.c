@@ -244,6 +244,10 @@ static RC take(struct reading *r) {
     r->backup = (struct service_backup){
         .key = &c->key, .header = &c->header, .now_unix_ms = c->now_unix_ms, .position = r->position
     };
+    /* The node may lack every later write. With today's date, the file would pass for a recent one. */
+    if (c->is_stranded) {
+        r->backup.now_unix_ms = service_clock_mark_unix_ms(shared_of(r)->clock);
+    }
     /* The chunk of an earlier attempt stays in the arena, which is large enough for both. */
     return service_backup_take(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
 }
@@ -354,6 +358,7 @@ static void log_backup(const struct backup_call *c) {
 static RC prepare(struct reading *r) {
     struct backup_call *c = &r->call;
     const Novakms__V1__ReadBackupRequest *in = r->in;
+    c->stranded_files = BACKUP_STRANDED_UNPROVEN;
     TRY(check_caller(r));
     rpc_call_trust(c->call);
     service_kv_writer(shared_of(r)->kv, r->incarnation);

@@ -12,6 +12,7 @@
 #include "service/checks.h"
 #include "service/internal.h"
 #include "service/restore.h"
+#include "service/stranded.h"
 
 struct backup_call backup_call_begin(void *service, void *closure_data) {
     struct backup_service *self = service;
@@ -19,6 +20,7 @@ struct backup_call backup_call_begin(void *service, void *closure_data) {
     return (struct backup_call){
         .service = self,
         .call = call,
+        .is_stranded = service_is_stranded(self->cfg.shared->readiness),
         .now_unix_ms = service_clock_unix_ms(self->cfg.shared->clock, uv_now(rpc_call_loop(call))),
     };
 }
@@ -75,7 +77,13 @@ RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil
                            const Novakms__V1__SignedUntil *permission) {
     const struct pass pass = { .own = service_signed_of(own),
                                .permission = service_signed_of(permission) };
-    const struct pass_judge judge = judge_of(c);
+    struct pass_judge judge = judge_of(c);
+    judge.check_owner = c->service->cfg.check_taker;
+    if (c->is_stranded) {
+        const uint64_t now_ms = uv_now(rpc_call_loop(c->call));
+        judge.now_unix_s =
+            service_clock_steady_unix_ms(c->service->cfg.shared->clock, now_ms) / 1000;
+    }
     TRY(count_refusal(c, backup_pass_take(&pass, &judge, &c->delegate, &c->why)));
     if (!wallet_is_zero(&c->delegate)) {
         audit_note(c->service->cfg.shared->audit, AUDIT_PERMISSION_USED, &c->delegate,
@@ -88,11 +96,21 @@ RC backup_call_check_taker(struct backup_call *c, const Novakms__V1__SignedUntil
 
 /* Sets c->root, which does not change during the call. */
 static RC find_root(struct backup_call *c) {
-    if (!service_readiness_admits(c->service->cfg.shared->readiness)) {
+    if (!c->is_stranded && !service_readiness_admits(c->service->cfg.shared->readiness)) {
         return FAIL(&c->why, UNAVAILABLE, "this node is not in service; try another node");
     }
     service_status_master_hash(c->service->cfg.status, c->root);
-    return OK;
+    if (!c->is_stranded) {
+        return OK;
+    }
+    TRY(service_stranded_check(c->service->cfg.shared, c->root, &c->why));
+    if (c->stranded_files == BACKUP_STRANDED_ANY ||
+        (c->stranded_files == BACKUP_STRANDED_UNPROVEN && c->header.is_unproven)) {
+        return OK;
+    }
+    return FAIL(&c->why, UNAVAILABLE,
+                "this node is not in service; try another node. If none serves, save this node's "
+                "data with backup --unproven");
 }
 
 uint32_t backup_call_newest(const struct backup_call *c) {

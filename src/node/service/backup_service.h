@@ -23,6 +23,8 @@ struct backup_service_cfg {
     struct service_status *status;
     /* As in struct pass_judge. */
     RC (*check_owner)(void *ctx, struct span text, struct span signature, struct status *why);
+    /* Likewise for taking and checking backups, which must work without the chain. */
+    RC (*check_taker)(void *ctx, struct span text, struct span signature, struct status *why);
     /* Ends the wait for a restore, so that data is served again. Returns false with *why if that is
      * not possible yet. */
     bool (*serve_data)(void *ctx, struct status *why);

@@ -10,6 +10,8 @@ void service_clock_init(struct service_clock *clock, uint64_t skew_max_ms, uint6
     clock->base_at_ms = mono_ms;
     clock->skew_max_ms = skew_max_ms;
     atomic_init(&clock->step_ms, 0);
+    atomic_init(&clock->mark_offset_ms, offset);
+    atomic_init(&clock->mark_unix_ms, unix_ms);
 }
 
 uint64_t service_clock_unix_ms(const struct service_clock *clock, uint64_t mono_ms) {
@@ -64,4 +66,19 @@ bool service_clock_is_confirmed(const struct service_clock *clock,
     int64_t lag = wall_offset(clock) - ((int64_t)witness->unix_ms - (int64_t)witness->mono_ms);
     int64_t skew = (int64_t)clock->skew_max_ms;
     return lag >= -skew && lag <= skew + (int64_t)witness->lag_max_ms;
+}
+
+void service_clock_mark(struct service_clock *clock, uint64_t mono_ms) {
+    atomic_store(&clock->mark_offset_ms, atomic_load(&clock->offset_ms));
+    atomic_store(&clock->mark_unix_ms, service_clock_unix_ms(clock, mono_ms));
+}
+
+uint64_t service_clock_mark_unix_ms(const struct service_clock *clock) {
+    return atomic_load(&clock->mark_unix_ms);
+}
+
+uint64_t service_clock_steady_unix_ms(const struct service_clock *clock, uint64_t mono_ms) {
+    uint64_t wall_ms = service_clock_unix_ms(clock, mono_ms);
+    uint64_t steady_ms = (uint64_t)((int64_t)mono_ms + atomic_load(&clock->mark_offset_ms));
+    return wall_ms > steady_ms ? wall_ms : steady_ms;
 }

@@ -23,6 +23,8 @@ struct service_clock {
     int64_t base_offset_ms;         /* offset_ms at the start of the window. */
     uint64_t base_at_ms;
     uint64_t skew_max_ms;
+    _Atomic int64_t mark_offset_ms; /* offset_ms at the last service_clock_mark. */
+    _Atomic uint64_t mark_unix_ms;
 };
 
 /* Accepts the current offset between the two clocks. */
@@ -50,3 +52,11 @@ struct service_clock_witness {
  * thread. */
 bool service_clock_is_confirmed(const struct service_clock *clock,
                                 const struct service_clock_witness *witness);
+
+/* Remembers the present, as the last moment at which the chain vouched for the time. Any one thread. */
+void service_clock_mark(struct service_clock *clock, uint64_t mono_ms);
+/* Returns the time of that mark. Any thread. */
+uint64_t service_clock_mark_unix_ms(const struct service_clock *clock);
+/* Like service_clock_unix_ms, but at least the mark plus the monotonic time since. A wall clock that is
+ * turned back in small steps therefore postpones no expiry. Any thread. */
+uint64_t service_clock_steady_unix_ms(const struct service_clock *clock, uint64_t mono_ms);

@@ -10,6 +10,7 @@ void service_readiness_init(struct service_readiness *readiness) {
     memset(readiness->reasons, 0, sizeof(readiness->reasons));
     ASSERT(pthread_mutex_init(&readiness->mutex, NULL) == 0);
     atomic_init(&readiness->closed, 1U << READINESS_CHECK_STARTING);
+    atomic_init(&readiness->standing, 0);
     atomic_init(&readiness->is_handing_over, false);
     text_copy("the node is starting", readiness->reasons[READINESS_CHECK_STARTING],
               STATUS_TEXT_BYTES);

@@ -33,6 +33,7 @@ struct service_readiness {
     pthread_mutex_t mutex;
     atomic_uint closed; /* Bit n is set if check n fails. */
     atomic_bool is_handing_over;
+    atomic_uint standing; /* The STANDING_ bits of service/stranded.h. */
     char reasons[READINESS_CHECK_COUNT][STATUS_TEXT_BYTES];
 };
 

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Custodians at one node: the parts that need no node, and a node that serves beside one that waits. */
 #define _GNU_SOURCE
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "crypto/eth.h"
 #include "formats/share_text.h"
+#include "keys/generations.h"
 #include "recovery/choose.h"
 #include "recovery/recovery.h"
 #include "recovery/resume.h"
 #include "recovery_fixture.h"
+#include "service/stranded.h"
 
 /* ---- The collector ---- */
 
@@ -147,6 +151,102 @@ static void test_resume_in_service(void **state) {
     read.until_ms = UINT64_MAX;
     recovery_set_owner(d.recovery, &read);
     assert_true(recovery_resume(d.recovery, hold, by_owner, &why));
+    desk_close(&d);
+}
+
+static enum err contract_verdict;
+
+static RC read_cb(struct registry *registry, const struct registry_reading *reading,
+                  struct status *why) {
+    (void)registry;
+    (void)reading;
+    return FAIL(why, UNAVAILABLE, "no members");
+}
+
+static void close_cb(struct registry *registry) {
+    (void)registry;
+}
+
+static RC contract_cb(struct registry *registry, const struct registry_signed *what,
+                      struct status *why) {
+    (void)registry;
+    (void)what;
+    (void)why;
+    return (struct rc){ .err = contract_verdict };
+}
+
+/* Each call has a new registry service, as if its cached results had expired. */
+static RC check_taker(const struct desk *d, struct recovery_owner owner, const char *text,
+                      const char *signature, enum err verdict) {
+    static const struct registry_ops ops = { .read = read_cb,
+                                             .close = close_cb,
+                                             .check_signature = contract_cb };
+    const struct registry_service_cfg cfg = { .refresh_count_max = 1,
+                                              .unknown_count_max = 1,
+                                              .reuse_ms = 1000,
+                                              .failure_hold_ms = 1000,
+                                              .members_ttl_ms = 60000 };
+    struct registry contract = { .ops = &ops, .kms_app_id = 1, .refresh_ms = 10000 };
+    struct registry *source = &contract;
+    struct status why = { 0 };
+    const uint64_t deadline_at_ms = clock_mono_ms() + 60000;
+    contract_verdict = verdict;
+    assert_ok(registry_service_init(&owner.registry, &source, &cfg));
+    recovery_set_owner(d->recovery, &owner);
+    struct rc rc;
+    do {
+        assert_true(clock_mono_ms() < deadline_at_ms);
+        (void)sched_yield();
+        rc = recovery_check_taker(d->recovery, span_str(text), span_str(signature), &why);
+    } while (rc.err == E_UNAVAILABLE && strstr(why.text, "being checked") != NULL);
+    registry_service_close(&owner.registry);
+    return rc;
+}
+
+static void test_backups_without_the_chain(void **state) {
+    (void)state;
+    struct desk d;
+    struct recovery_owner owner = { .signer = { .wallet = { { 1 } }, .may_be_contract = true },
+                                    .until_ms = UINT64_MAX };
+    desk_open(&d);
+    assert_ok(check_taker(&d, owner, "kept", "s", E_OK));
+    assert_err(check_taker(&d, owner, "kept", "forged", E_DENIED), DENIED);
+    assert_ok(check_taker(&d, owner, "withdrawn", "s", E_OK));
+    assert_err(check_taker(&d, owner, "withdrawn", "s", E_DENIED), DENIED);
+    atomic_store(&d.f.readiness.standing, STANDING_HAS_DATA | STANDING_EXCLUDED);
+    assert_err(check_taker(&d, owner, "kept", "s", E_IO), UNAVAILABLE);
+
+    atomic_store(&d.f.readiness.standing, STANDING_HAS_DATA | STANDING_BLIND);
+    owner.until_ms = 1;
+    assert_ok(check_taker(&d, owner, "kept", "s", E_IO));
+    assert_ok(check_taker(&d, owner, "by the last known owner", "s", E_OK));
+    assert_err(check_taker(&d, owner, "kept", "forged", E_IO), UNAVAILABLE);
+    assert_err(check_taker(&d, owner, "withdrawn", "s", E_IO), UNAVAILABLE);
+    owner.signer.wallet.bytes[0] = 2;
+    assert_err(check_taker(&d, owner, "kept", "s", E_IO), UNAVAILABLE);
+    desk_close(&d);
+}
+
+static void test_no_export_after_a_member_has_rotated(void **state) {
+    (void)state;
+    struct desk d;
+    struct status why = { 0 };
+    static struct home home;
+    static struct rotation_report member = { .source = ADOPTION_FROM_ADMITTED_MEMBER,
+                                             .held_count = 1 };
+    struct recovery_share share = { .text = home.text, .accepts_stranded = true };
+    desk_open(&d);
+    atomic_store(&d.f.readiness.standing, STANDING_HAS_DATA | STANDING_BLIND);
+    member.held[0].entry = (struct generation_entry){ .number = 1, .hash = { 1 } };
+    memcpy(member.root, d.f.master.hash, sizeof(member.root));
+    memcpy(member.held[0].entry.parent_hash, member.root, sizeof(member.root));
+    for (int is_used = 0; is_used <= 1; is_used++) {
+        member.held[0].is_used = is_used == 1;
+        struct rotation *rotation = keys_rotation_lock(d.f.shared.keys, member.root);
+        rotation_hear(rotation, &member);
+        keys_rotation_unlock(d.f.shared.keys, rotation);
+        assert_true(recovery_fetch(d.recovery, 1, &share, &why) == (is_used == 0));
+    }
     desk_close(&d);
 }
 
@@ -376,7 +476,7 @@ static void test_who_does_not_collect(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(choose_rows) + 11];
+    struct CMUnitTest tests[TEST_ROWS(choose_rows) + 13];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_choose, choose_rows);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_resume);
@@ -390,5 +490,7 @@ int main(void) {
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_previous_list_recovers);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_unlisted_custodians_recover);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_made_up_lists_evict_nothing);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_backups_without_the_chain);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_no_export_after_a_member_has_rotated);
     return cmocka_run_group_tests_name("recovery", tests, NULL, NULL);
 }

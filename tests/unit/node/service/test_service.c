@@ -370,9 +370,21 @@ static void test_token(void **state) {
     xaes_key_close(&key);
 }
 
+static void test_steady_time_ignores_a_slowed_clock(void **state) {
+    (void)state;
+    struct service_clock clock;
+    int64_t step_ms = 0;
+    service_clock_init(&clock, 5000, 0, 1000000);
+    assert_true(service_clock_check(&clock, 1000, 1002000, &step_ms));
+    service_clock_mark(&clock, 1000);
+    assert_true(service_clock_check(&clock, 4000, 1002000, &step_ms));
+    assert_int_equal(service_clock_steady_unix_ms(&clock, 4000), 1005000);
+    assert_int_equal(service_clock_mark_unix_ms(&clock), 1002000);
+}
+
 int main(void) {
     struct CMUnitTest
-        tests[TEST_ROWS(blank_rows) + TEST_ROWS(stamp_rows) + TEST_ROWS(durability_rows) + 11];
+        tests[TEST_ROWS(blank_rows) + TEST_ROWS(stamp_rows) + TEST_ROWS(durability_rows) + 12];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_blank, blank_rows);
     TEST_ADD_ROWS(tests, count, test_stamp, stamp_rows);
@@ -383,6 +395,7 @@ int main(void) {
         cmocka_unit_test(test_clock_takes_over_a_sleep_that_others_confirm),
         cmocka_unit_test(test_clock_step_that_others_deny),
         cmocka_unit_test(test_clock_window),
+        cmocka_unit_test(test_steady_time_ignores_a_slowed_clock),
         cmocka_unit_test(test_readiness_gives_the_first_reason),
         cmocka_unit_test(test_readiness_stopping_lets_calls_end),
         cmocka_unit_test(test_kv_section),
