@@ -277,7 +277,7 @@ class Multisig:
 
     def __init__(self, chain: Chain) -> None:
         self.signers = sorted((Wallet() for _ in range(3)), key=lambda signer: signer.address)
-        address = chain.create("DevMultisig", *(signer.text for signer in self.signers))
+        self.address = address = chain.create("DevMultisig", *(signer.text for signer in self.signers))
         chain.begin(chain.kms, "transferOwnership(address)", address)
         chain.run(address, "acceptOwnership(address)", chain.kms)
         call = {"to": chain.kms, "data": calldata("owner()")}

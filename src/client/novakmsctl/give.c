@@ -434,17 +434,43 @@ static bool is_approval_claimed(const struct ctl_nodes *nodes) {
     return false;
 }
 
+/* Ignores the nodes whose copy of the secret is of no use to the cluster. Returns true if there are any. */
+static bool ignore_stranded(struct ctl_nodes *nodes) {
+    bool has_any = false;
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct ctl_node *node = &nodes->at[i];
+        if (!ctl_recovery_has_root(node) || ctl_node_status(node)->serving ||
+            ctl_node_recovery(node)->can_hand_over ||
+            ctl_recovery_generations(node)->missing != 0) {
+            continue;
+        }
+        ctl_warn("warning: %s has the master secret, but is out of service: %s.", node->server,
+                 ctl_node_status(node)->reason);
+        ctl_node_ignore(node, NOVAKMS_UNAVAILABLE, "it is out of service");
+        has_any = true;
+    }
+    return has_any;
+}
+
 /* Finds and verifies the collector among the members, and submits the share. */
 static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nodes *nodes,
                                      const struct ctl_witnesses *witnesses,
                                      const struct ctl_key *key, struct share *share) {
+    const bool needs_approval = is_approval_claimed(nodes);
+    const bool has_stranded = ignore_stranded(nodes);
     const struct ctl_node *holder = find_holder(nodes, &share->file->fields);
     struct ctl_node *other = ctl_collector_find_other_branch(nodes, &share->file->lineage);
     if (other == NULL && holder != NULL &&
         !ctl_recovery_is_incomplete(nodes, share->file->fields.generation)) {
         return tell_unneeded(o, share, holder);
     }
-    if (ctl_trust_measurements(o->trust) == NULL && is_approval_claimed(nodes)) {
+    if (has_stranded && holder == NULL) {
+        ctl_warn(
+            "Unless such a node returns to service, shares are needed. The operator first saves "
+            "its data with `novakmsctl backup --unproven`, and starts new nodes: see "
+            "docs/operators/runbooks/nodes-stranded.md.");
+    }
+    if (ctl_trust_measurements(o->trust) == NULL && needs_approval) {
         return ctl_custody_refuse("a node of this cluster requires approval of its code");
     }
     struct gift gift = { .options = o, .share = share, .node = other };
