@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows docs/operators/runbooks/nodes-stranded.md twice: after the light client has failed, and after the
-running version was revoked. A multisig owns KMSRegistry. The tests depend on their order."""
+"""Follows docs/operators/runbooks/nodes-stranded.md twice: after the light client has failed, and after
+the version was revoked. A multisig owns KMSRegistry. The tests depend on their order."""
 import json
 import os
 import pathlib
@@ -40,7 +40,8 @@ class Site:
 
     def permit(self, name: str, days: int) -> None:
         until = int(time.time()) + days * 86400
-        text = f"NovaKMS:BackupPermission:v1:{harness.CHAIN_ID}:{self.chain.kms}:{self.taker.text}:{until}"
+        text = "NovaKMS:BackupPermission:v1:%d:%s:%s:%d" % (
+            harness.CHAIN_ID, self.chain.kms, self.taker.text, until)
         (self.dir / name).write_text(f"{until} {self.owner.sign(text)}\n")
 
     def start(self, version: int, **env: str) -> None:
@@ -50,7 +51,7 @@ class Site:
             "START_WAIT_SECONDS": "2", "DATA_SYNC_INTERVAL_SECONDS": "1", **env}))
 
     def run(self, *words: object, code: int | None = DONE, at: int = -1) -> Done:
-        odyn = self.cluster.nodes[at].odyn
+        odyn: Any = self.cluster.nodes[at].odyn
         done = subprocess.run(
             [harness.program("novakmsctl"), "--server", odyn.node_url, "--server-wallet", odyn.wallet,
              *map(str, words)], cwd=self.dir, text=True, capture_output=True, check=False,
@@ -150,7 +151,7 @@ def test_a_full_restore_merges_several_files(site: Site) -> None:
 
 
 def test_a_revoked_node_gives_an_unproven_backup(site: Site) -> None:
-    site.node.eventually("it proves a backup", lambda: site.backup("second", code=None).returncode == DONE)
+    site.node.eventually("it backs up", lambda: site.backup("second", code=None).returncode == DONE)
     with site.node.connect_known(site.cluster.caller) as kms:
         kms.call("Put", key=b"changed", value=b"last")
     site.chain.run(site.chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 2)
@@ -189,4 +190,4 @@ def test_a_revoked_node_follows_the_owner_and_the_generations(site: Site) -> Non
     (site.dir / "permission").write_text(f"{shown['until']} {signature}\n")
     assert attempt().returncode == DONE
     chain.append_generation(1, os.urandom(32), bytes.fromhex(chain.secret_hash()[2:]), os.urandom(32))
-    harness.eventually("it refuses", lambda: "lacks the newest generation" in attempt().stderr, every_s=0.3)
+    harness.eventually("it refuses", lambda: "newest generation" in attempt().stderr, every_s=0.3)

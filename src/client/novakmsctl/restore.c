@@ -2,9 +2,9 @@
 /* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to
  * a node from its last part to its first. The node keeps track of the progress. A full
  * restore may have several files; the cluster serves after the last. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,6 +16,7 @@
 #include "novakmsctl/backup_path.h"
 #include "novakmsctl/input.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/restore_summary.h"
 #include "novakmsctl/salvage.h"
 
 #define DAY_S 86400u
@@ -68,10 +69,6 @@ static void restoring_close(struct restoring *r) {
 static void pause_ms(long ms) {
     const struct timespec span = { .tv_nsec = ms * 1000000L };
     (void)nanosleep(&span, NULL);
-}
-
-static const char *plural(uint64_t count) {
-    return count == 1 ? "" : "s";
 }
 
 static bool has_several(const struct ctl_options *o) {
@@ -391,68 +388,12 @@ static bool try_another_text(struct restoring *r) {
 
 /* ---- The result ---- */
 
-static json_t *renamed_json(const struct ctl_options *o, const restore_response *done) {
-    json_t *list = json_array();
-    for (size_t i = 0; i < done->n_renamed_records; i++) {
-        const Novakms__V1__RenamedRecord *record = done->renamed_records[i];
-        const struct novakms_span key = { record->key.data, record->key.len };
-        if (json_array_append_new(list,
-                                  json_pack("{s:o,s:o}", "app_id", ctl_json_u64(record->app_id),
-                                            "key", ctl_json_bytes(key, o->key_format))) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
-
-static void print_renamed(const restore_response *done) {
-    printf("%" PRIu64 " kept under another name, because another wallet is live:\n", done->renamed);
-    for (size_t i = 0; i < done->n_renamed_records; i++) {
-        const Novakms__V1__RenamedRecord *record = done->renamed_records[i];
-        char key[STORE_KEY_BYTES_MAX + 1] = "";
-        if (record->key.len > 0 && record->key.len < sizeof(key)) {
-            memcpy(key, record->key.data, record->key.len);
-        }
-        printf("  app %" PRIu64 ": ", record->app_id);
-        ctl_print_text(stdout, key);
-        printf("\n");
-    }
-    if (done->renamed > done->n_renamed_records) {
-        printf("  and others under wallet/eth/conflict/\n");
-    }
-}
-
 static enum ctl_exit print_result(const struct restoring *r, const restore_response *done) {
     if (r->o->json) {
-        return print_json(
-            r, json_pack("{s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:o}", "records",
-                         ctl_json_u64(done->records), "expired", ctl_json_u64(done->expired),
-                         "newer", ctl_json_u64(done->newer), "renamed", ctl_json_u64(done->renamed),
-                         "missing", ctl_json_u64(done->missing), "missing_chunks",
-                         ctl_json_u64(done->missing_chunks), "truncated", r->is_truncated ? 1 : 0,
-                         "renamed_records", renamed_json(r->o, done)));
+        return print_json(r, ctl_restore_summary_json(r->o, done, r->is_truncated));
     }
     print_name(r, stdout);
-    printf("%" PRIu64 " record%s restored\n", done->records, plural(done->records));
-    if (done->expired > 0) {
-        printf("%" PRIu64 " expired\n", done->expired);
-    }
-    if (done->newer > 0) {
-        printf("%" PRIu64 " skipped, because the cluster has a later write or delete\n",
-               done->newer);
-    }
-    if (done->renamed > 0) {
-        print_renamed(done);
-    }
-    if (done->missing > 0) {
-        printf("%" PRIu64 " missing\n", done->missing);
-    }
-    if (done->missing_chunks > 0 || r->is_truncated) {
-        printf("%" PRIu64 " chunk%s damaged or missing%s; restored values may be outdated\n",
-               done->missing_chunks, plural(done->missing_chunks),
-               r->is_truncated ? ", and the end of the file is lost" : "");
-    }
+    ctl_restore_summary_print(done, r->is_truncated);
     return CTL_DONE;
 }
 
