@@ -373,7 +373,7 @@ def check_failures(sdk: Driver, agent: Driver) -> None:
         ("RotateKey", {}, True), ("RotateKey", {"from_version": 3}, True),
         ("CreateKey", {"type": "KEY_TYPE_AGE"}, True), ("DisableKey", {"version": 1}, True),
         ("CreateKey", {"type": "KEY_TYPE_AGE", "generation": 0}, True),
-        ("RotateKey", {"generation": 0}, True),
+        ("RotateKey", {"generation": 0}, True), ("RotateKey", {"confirm_reuse": True}, True),
         ("Sign", {"version": 1}, False), ("Encrypt", {}, False), ("GetSecret", {}, False)]
     for method, request, is_write in calls:
         for code in UNKNOWN, harness.DEADLINE_EXCEEDED, UNAVAILABLE, FAILED_PRECONDITION:
@@ -404,16 +404,25 @@ def check_failures(sdk: Driver, agent: Driver) -> None:
            name="k")
     assert "response" in sdk.hear()
 
-    def sign(**changes: Any) -> Any:
+    def sign(name: str = "k", **changes: Any) -> Any:
         sdk.begin("SignerSign", {"data": b"d"})
         response = {**pinned, "signature": encoded(bytes(65)), **changes}
-        expect("Sign", {"response": response}, name="k", version=5, input=encoded(b"d"))
+        expect("Sign", {"response": response}, name=name, version=5, input=encoded(b"d"))
         return sdk.hear()
 
     for error in sign(publicKey=encoded(b"\x04" * 64 + b"\x05")), sign(publicKey=""), sign(version=6):
         assert error["keyChanged"] and error["code"] == FAILED_PRECONDITION and not error["retryable"]
     assert sign(signature=encoded(bytes(64)))["code"] == harness.INTERNAL
     assert sign() == {"signature": encoded(bytes(65))}
+
+    for name in "k@0", "k@0x" + "aB" * 65:  # The statement lacks the selector, but a signer keeps it.
+        sdk.begin("Signer", {"name": name, "version": 5})
+        expect("GetPublicKey", {"response": {**pinned, "name": "k", "kmsRegistry": encoded(bytes(20))}},
+               name=name, version=5)
+        assert "response" in sdk.hear()
+        assert sign(name) == {"signature": encoded(bytes(65))}
+    for name in "k@", "@0", "k\0@0", "k@0\0", "k@0\n", "k@0@0":
+        assert sdk.call("Sign", {"name": name})["code"] == INVALID_ARGUMENT
 
     sdk.begin("RotateKey", {"name": "k"})
     agent.hear()

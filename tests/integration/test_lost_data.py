@@ -7,13 +7,15 @@ import re
 import signal
 import subprocess
 import time
+import uuid
 from collections.abc import Iterator
 
 import pytest
 
 import harness
 from chain import Chain, Cluster, Gate, LiveNode, Odyn, WallClock, calldata
-from harness import FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE, CallError, Conn, fails, program
+from harness import (FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE, CallError, Conn,
+                     fails, program)
 from test_recovery import Custodian
 
 QUORUM = 2
@@ -90,6 +92,47 @@ def rotate(cluster: Cluster, node: LiveNode, owner: tuple[pathlib.Path, str]) ->
         node.eventually("the node switches", lambda: kms.call("Derive", path=b"p").newest_generation)
 
 
+def signer_of(kms: Conn, name: str, version: int) -> bytes:
+    return bytes(kms.call("KeyService/Sign", name=name, version=version, input=bytes(32)).public_key)
+
+
+def await_voters(node: LiveNode, kms: Conn, count: int) -> None:
+    """Waits until that many nodes vote, and a conditional write succeeds."""
+    def is_written() -> bool:
+        try:
+            kms.call("KeyService/CreateKey", name=uuid.uuid4().hex, type="KEY_TYPE_AGE", generation=0)
+        except CallError:
+            return False
+        return True
+
+    node.eventually("the voters agree",
+                    lambda: node.page("/status")[1]["cluster"].get("seats") == count and is_written())
+
+
+def test_a_lost_majority_may_have_had_key_versions(owner: tuple[pathlib.Path, str]) -> None:
+    with open_cluster(owner[1]) as cluster:
+        cluster.chain.deploy_generations()
+        survivor = add_node(cluster)
+        survivor.await_ready()
+        with survivor.connect_known(cluster.caller) as kms:
+            await_voters(survivor, kms, 1)
+            for name in "before", "after":
+                kms.call("KeyService/CreateKey", name=name, type="KEY_TYPE_SECP256K1")
+        rotate(cluster, survivor, owner)
+        others = [add_node(cluster), add_node(cluster)]
+        with survivor.connect_known(cluster.caller) as kms:
+            await_voters(survivor, kms, 3)
+            kms.call("KeyService/RotateKey", name="before")
+        for node in others:
+            node.kill()
+        for node in others:
+            cluster.chain.stop_instance(node.odyn.wallet)
+        with survivor.connect_known(cluster.caller) as kms:
+            await_voters(survivor, kms, 1)
+            with fails(INVALID_ARGUMENT, "confirm_reuse: is required"):
+                kms.call("KeyService/RotateKey", name="after")
+
+
 def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
                                                 tmp_path: pathlib.Path) -> None:
     """The build has no custodians. The new node must not say that the records do not exist."""
@@ -104,10 +147,14 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
             for name, value in values.items():
                 kms.call("Put", key=name, value=value, durability=QUORUM)
             derived = kms.call("Derive", path=b"p").key
+            kms.call("KeyService/CreateKey", name="wallet", type="KEY_TYPE_SECP256K1")
         ctl(old, "backup", tmp_path / "backup", "--identity", key)
         with old.connect_known(cluster.caller) as kms:
             kms.call("KeyService/CreateKey", **LOST_KEY)
             public_key = kms.call("KeyService/GetPublicKey", name="lost").public_key
+            for _ in range(3):
+                kms.call("KeyService/RotateKey", name="wallet")
+            wallets = {version: signer_of(kms, "wallet", version) for version in (2, 3, 4)}
 
         egress.bytes_left = 300000
         new = add_node(cluster, https_proxy=egress.url)
@@ -126,6 +173,10 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
         ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
         new.eventually("the data is back", lambda: contents(cluster, new) == values)
 
+        with new.connect_known(cluster.caller) as kms:  # There is only one generation to choose from.
+            await_voters(new, kms, 1)
+            kms.call("KeyService/RotateKey", name="wallet")
+
         # The key was created after the backup. A later rotation must not turn it into another wallet.
         rotate(cluster, new, owner)
         with new.connect_known(cluster.caller) as kms:
@@ -133,6 +184,21 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
                 kms.call("KeyService/CreateKey", **LOST_KEY)
             again = kms.call("KeyService/CreateKey", **LOST_KEY, expected_public_key=public_key)
             assert (again.created, again.key.generation) == (True, 0)
+
+            # Both records have been written since the loss, but may still lack versions.
+            for key_name in "wallet", "lost":
+                for named in {}, {"generation": 1}, {"generation": 0}:
+                    with fails(INVALID_ARGUMENT, "confirm_reuse: is required"):
+                        kms.call("KeyService/RotateKey", name=key_name, **named)
+            kms.call("KeyService/RotateKey", name="wallet", from_version=2, generation=0,
+                     confirm_reuse=True)
+            with fails(INVALID_ARGUMENT, "version 4 may have existed"):
+                kms.call("KeyService/RotateKey", name="wallet")
+            kms.call("KeyService/RotateKey", name="wallet", from_version=3, generation=1,
+                     confirm_reuse=True)
+            assert kms.call("KeyService/RotateKey", name="wallet").key.newest_version == 5
+            assert [signer_of(kms, "wallet", v) == wallets[v] for v in wallets] == [True, True, False]
+            assert signer_of(kms, "wallet@0", 4) == wallets[4]
 
         # The backup has brought the old node's audit log, which the new generation vouches for.
         new.eventually("the events are logged", lambda: re.search(

@@ -345,6 +345,33 @@ def test_a_program_linked_with_the_stubs_of_0_1_gets_the_same_key(node, sdk, pkg
     assert run(program, node.dir, LD_LIBRARY_PATH=libdir).stdout.split() == 4 * [first_key(node)]
 
 
+# Prints the encoding of a request with the layout and the symbols of release 0.2.0.
+STUBS_OF_0_2 = r"""
+#include <protobuf-c/protobuf-c.h>
+#include <stdio.h>
+__asm__(".symver old_init, novakms__v1__rotate_key_request__init@NOVAKMS_0");
+__asm__(".symver old_pack, novakms__v1__rotate_key_request__pack@NOVAKMS_0");
+void old_init(void *request);
+size_t old_pack(const void *request, uint8_t *out);
+int main(void) {
+    struct { ProtobufCMessage base; const char *name; uint32_t from_version, which, generation; } old;
+    uint8_t bytes[32];
+    old_init(&old);
+    old.name = "k";
+    old.from_version = 7;
+    old.which = 3;
+    for (size_t i = 0, len = old_pack(&old, bytes); i < len; i++) { printf("%02x", bytes[i]); }
+    return 0;
+}
+"""
+
+
+def test_a_program_linked_with_the_stubs_of_0_2_confirms_no_rotation(sdk, pkg_config, tmp_path):
+    program = compile_with(tmp_path, STUBS_OF_0_2, shared(pkg_config))
+    libdir, = {str(p.parent) for p in sdk.rglob("libnovakms.so")}
+    assert run(program, LD_LIBRARY_PATH=libdir).stdout == "0a016b" "1007" "1800"
+
+
 def exported(nm_options, path):
     lines = run("nm", *nm_options, "--defined-only", path).stdout.splitlines()
     names = {line.split()[2].split("@")[0] for line in lines if len(line.split()) == 3}

@@ -1940,7 +1940,7 @@ const ProtobufCMessageDescriptor novakms__v1__list_keys_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__list_keys_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__rotate_key_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__rotate_key_request__field_descriptors[4] =
 {
   {
     "name",
@@ -1978,8 +1978,21 @@ static const ProtobufCFieldDescriptor novakms__v1__rotate_key_request__field_des
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "confirm_reuse",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RotateKeyRequest, confirm_reuse),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__rotate_key_request__field_indices_by_name[] = {
+  3,   /* field[3] = confirm_reuse */
   1,   /* field[1] = from_version */
   2,   /* field[2] = generation */
   0,   /* field[0] = name */
@@ -1987,7 +2000,7 @@ static const unsigned novakms__v1__rotate_key_request__field_indices_by_name[] =
 static const ProtobufCIntRange novakms__v1__rotate_key_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__rotate_key_request__descriptor =
 {
@@ -1997,7 +2010,7 @@ const ProtobufCMessageDescriptor novakms__v1__rotate_key_request__descriptor =
   "Novakms__V1__RotateKeyRequest",
   "novakms.v1",
   sizeof(Novakms__V1__RotateKeyRequest),
-  3,
+  4,
   novakms__v1__rotate_key_request__field_descriptors,
   novakms__v1__rotate_key_request__field_indices_by_name,
   1,  novakms__v1__rotate_key_request__number_ranges,

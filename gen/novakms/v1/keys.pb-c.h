@@ -224,6 +224,12 @@ struct  Novakms__V1__RotateKeyRequest
    * from the same version, only one then succeeds, and a retry cannot rotate twice.
    */
   uint32_t from_version;
+  /*
+   * Accepts that this version number, and later ones, may have named other keys before a loss of data.
+   * Needs from_version and generation. After a loss, a key whose newest version is not of the newest
+   * generation cannot be rotated without it: INVALID_ARGUMENT.
+   */
+  protobuf_c_boolean confirm_reuse;
   Novakms__V1__RotateKeyRequest__OptionalGenerationCase optional_generation_case;
   union {
     /*
@@ -234,7 +240,7 @@ struct  Novakms__V1__RotateKeyRequest
 };
 #define NOVAKMS__V1__ROTATE_KEY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__rotate_key_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, 0, 0, NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION__NOT_SET, {0} }
 
 
 struct  Novakms__V1__RotateKeyResponse

@@ -15,12 +15,15 @@ set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/novakms.symbols)
 set(map ${CMAKE_CURRENT_BINARY_DIR}/novakms.map)
 file(STRINGS ${symbols} names)
 list(JOIN names ";\n    " names)
-# DeriveRequest has two layouts, and so two symbol versions (stubs_0_1.c).
-set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
-list(TRANSFORM grown PREPEND novakms__v1__derive_request__)
-list(JOIN grown ";\n    " grown)
+# These requests have two layouts, and so two symbol versions (stubs_former.h).
+foreach(request derive rotate_key)
+  set(grown descriptor init get_packed_size pack pack_to_buffer unpack free_unpacked)
+  list(TRANSFORM grown PREPEND novakms__v1__${request}_request__)
+  list(JOIN grown ";\n    " grown_${request})
+endforeach()
 file(CONFIGURE OUTPUT ${map} @ONLY CONTENT
-  "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\nNOVAKMS_1 {\n    @grown@;\n} NOVAKMS_0;\n")
+  "NOVAKMS_0 {\n  global:\n    @names@;\n  local:\n    *;\n};\nNOVAKMS_1 {\n    @grown_derive@;\n} NOVAKMS_0;
+NOVAKMS_2 {\n    @grown_rotate_key@;\n} NOVAKMS_1;\n")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${symbols})
 
 # The stubs again, this time for export.
@@ -32,7 +35,8 @@ set_source_files_properties(${stubs} PROPERTIES COMPILE_OPTIONS "-w;-fvisibility
 target_include_directories(novakms_stubs PRIVATE ${CMAKE_SOURCE_DIR}/gen)
 target_link_libraries(novakms_stubs PRIVATE ProtobufC::ProtobufC)
 
-add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs> stubs_0_1.c)
+add_library(novakms SHARED $<TARGET_OBJECTS:libnovakms> $<TARGET_OBJECTS:novakms_stubs>
+  stubs_0_1.c stubs_0_2.c)
 target_link_libraries(novakms PRIVATE libnovakms nova_warnings)
 target_link_options(novakms PRIVATE -Wl,--version-script=${map})
 if(NOVA_SANITIZE STREQUAL "")

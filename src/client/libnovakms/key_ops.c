@@ -54,6 +54,15 @@ static ProtobufCMessage *build_rotate_key(struct arena *arena, const void *in, c
     return &m->base;
 }
 
+static ProtobufCMessage *build_confirm_reuse(struct arena *arena, const void *in,
+                                             const char **why) {
+    ProtobufCMessage *m = build_rotate_key(arena, in, why);
+    if (m != NULL) {
+        ((Novakms__V1__RotateKeyRequest *)m)->confirm_reuse = true;
+    }
+    return m;
+}
+
 static ProtobufCMessage *build_disable_key(struct arena *arena, const void *in, const char **why) {
     (void)why;
     const struct novakms_key_version_args *args = in;
@@ -452,6 +461,7 @@ static bool read_list_secrets(struct client_result *r, const ProtobufCMessage *i
 #define KEY_OP_MAP(X) \
     X(create_key, "CreateKey", WRITE, create_key, build_create_key, read_create_key) \
     X(rotate_key, "RotateKey", WRITE, rotate_key, build_rotate_key, read_rotate_key) \
+    X(rotate_key_confirm_reuse, "RotateKey", WRITE, rotate_key, build_confirm_reuse, read_rotate_key) \
     X(disable_key, "DisableKey", WRITE, key_version, build_disable_key, read_disable_key) \
     X(describe_key, "DescribeKey", READ, name, build_describe_key, read_describe_key) \
     X(list_keys, "ListKeys", READ, page, build_list_keys, read_list_keys) \

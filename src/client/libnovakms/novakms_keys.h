@@ -9,6 +9,9 @@
  * A name has 1 to 128 characters from A-Z a-z 0-9 . _ - / and starts with a letter, a digit or _. A
  * key has versions 1, 2, ... In arguments, version 0 means the newest.
  *
+ * To sign, decrypt, rewrap or get a public key with a version whose generation the key's record has
+ * lost, pass NAME@GENERATION or NAME@0xPUBLIC_KEY as the name (docs/developers/generations.md).
+ *
  * Errors, besides those of any call:
  *   NOT_FOUND            there is no such key, version or secret.
  *   FAILED_PRECONDITION  the version is disabled, or the key's type does not have the operation.
@@ -209,6 +212,11 @@ NOVAKMS_API enum novakms_code novakms_create_key(struct novakms *client,
 NOVAKMS_API enum novakms_code novakms_rotate_key(struct novakms *client,
                                                  const struct novakms_rotate_key_args *args,
                                                  struct novakms_result **out);
+/* As novakms_rotate_key, which fails with INVALID_ARGUMENT if the new version's number may have named
+ * another key before a loss of data. This call accepts that. It needs from_version and a generation. */
+NOVAKMS_API enum novakms_code
+novakms_rotate_key_confirm_reuse(struct novakms *client, const struct novakms_rotate_key_args *args,
+                                 struct novakms_result **out);
 /* Disables `version`, which must not be 0, and all older versions. Only the application's owner can
  * enable them again. */
 NOVAKMS_API enum novakms_code novakms_disable_key(struct novakms *client,
@@ -337,6 +345,9 @@ NOVAKMS_API uint64_t novakms_create_key_start(struct novakms *client,
 NOVAKMS_API uint64_t novakms_rotate_key_start(struct novakms *client,
                                               const struct novakms_rotate_key_args *args,
                                               void *data, novakms_result_cb result_cb);
+NOVAKMS_API uint64_t novakms_rotate_key_confirm_reuse_start(
+    struct novakms *client, const struct novakms_rotate_key_args *args, void *data,
+    novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_disable_key_start(struct novakms *client,
                                                const struct novakms_key_version_args *args,
                                                void *data, novakms_result_cb result_cb);

@@ -115,7 +115,10 @@ enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client
                                                   .has_generation = o->generation.is_given,
                                                   .generation = o->generation.number };
     AUTO(novakms_free) struct novakms_result *result = NULL;
-    if (novakms_rotate_key(client, &args, &result) != NOVAKMS_OK) {
+    const enum novakms_code code = o->confirm_reuse
+                                       ? novakms_rotate_key_confirm_reuse(client, &args, &result)
+                                       : novakms_rotate_key(client, &args, &result);
+    if (code != NOVAKMS_OK) {
         return ctl_report_conditional(result);
     }
     return ctl_print_key(o, &result->keys[0], NULL);

@@ -151,6 +151,7 @@ struct ctl_options {
     enum novakms_key_type key_type;
     uint32_t key_version;
     uint32_t from_version;
+    bool confirm_reuse;
     enum ctl_format input_format;
     struct ctl_raw_public_key expected_public_key;
     const char *associated_data;

@@ -276,6 +276,8 @@ const struct cli_option ctl_option_rows[] = {
       "The key's version. sign and public-key default to the newest." },
     { "from-version", "N", NULL, BIT(KEY_ROTATE), ctl_parse_key_version, FIELD(from_version),
       "a key's version, 1 or more", "Rotate only if N is the newest version. Makes retries safe." },
+    { "confirm-reuse", NULL, NULL, BIT(KEY_ROTATE), parse_flag, FIELD(confirm_reuse), "",
+      "Rotate although the version may have been another key before a loss of data." },
     { "associated-data", "TEXT", NULL, CIPHERS, parse_any_text, FIELD(associated_data), "a text",
       "Bind the ciphertext to TEXT. Decryption needs the same bytes." },
     { "associated-data-file", "FILE", NULL, CIPHERS, cli_parse_text, FIELD(associated_data_file),

@@ -436,6 +436,8 @@ bool replica_living_have(const struct replica *r, const struct store_stamp *stam
 /* Returns true if a majority of the voters responds. Otherwise no QUORUM write can succeed, and
  * *why has the reason and the remedy. */
 bool replica_can_agree(const struct replica *r, struct status *why);
+/* Returns true if the cluster has ever replaced a lost majority, and so may lack acknowledged writes. */
+bool replica_has_lost_majority(const struct replica *r);
 /* Returns the acknowledgements that QUORUM needs without a voter set: W - 1, where W = N / 2 + 1
  * and N includes this node. */
 uint32_t replica_acks_for_quorum(const struct replica *r);

@@ -15,6 +15,10 @@ enum replica_agreement replica_agreement(const struct replica *r, const struct s
     return voters_are_established(r->voters) ? REPLICA_AGREEMENT_ON : REPLICA_AGREEMENT_NO_VOTERS;
 }
 
+bool replica_has_lost_majority(const struct replica *r) {
+    return voters_have_lost_majority(r->voters);
+}
+
 const char *replica_agreement_reason(enum replica_agreement agreement) {
     switch (agreement) {
     case REPLICA_AGREEMENT_OLD_RELEASE:

@@ -236,16 +236,16 @@ bool keys_apps_has_generation(struct keys_apps *keys, uint32_t generation) {
     return keys->is_used[generation];
 }
 
-bool keys_apps_has_rotated(const struct keys_apps *keys) {
+bool keys_apps_has_later(const struct keys_apps *keys, uint32_t generation) {
     const struct rotation *rotation =
         keys->has_secret ? keys_rotation_lock(keys->ring, keys->hash) : NULL;
     if (rotation == NULL) {
         return true; /* The safe guess. */
     }
-    bool has_rotated = rotation_newest(rotation) > 0;
-    for (size_t number = 1; number <= GENERATION_MAX; number++) {
-        has_rotated = has_rotated || rotation->own.is_skipped[number];
+    bool has_later = rotation_newest(rotation) > generation;
+    for (uint32_t number = generation + 1; number <= GENERATION_MAX; number++) {
+        has_later = has_later || rotation->own.is_skipped[number];
     }
     keys_rotation_unlock(keys->ring, rotation);
-    return has_rotated;
+    return has_later;
 }

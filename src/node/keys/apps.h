@@ -36,8 +36,8 @@ RC keys_apps_derive(struct keys_apps *keys, uint64_t app_id, uint32_t generation
 uint32_t keys_apps_newest(const struct keys_apps *keys);
 /* Returns true if the node uses that generation. Takes a lock until it has once returned true. */
 bool keys_apps_has_generation(struct keys_apps *keys, uint32_t generation);
-/* Returns true if a generation after 0 is in use, or was skipped in a recovery. Takes a lock. */
-bool keys_apps_has_rotated(const struct keys_apps *keys);
+/* Returns true if a later generation is in use, or was skipped in a recovery. Takes a lock. */
+bool keys_apps_has_later(const struct keys_apps *keys, uint32_t generation);
 /* Wipes all derived keys. */
 void keys_apps_forget(struct keys_apps *keys);
 /* Wipes all derived keys, and selects the master secret with this hash. A zero hash selects

@@ -19,7 +19,7 @@ struct service_written {
         [STORE_WRITER_BYTES]; /* This node's incarnation when it checked the caller's timestamps. */
     bool is_torn; /* Another incarnation made a write: the store was reset during the call. */
     bool may_be_written; /* By a conditional write, which `count` may not include. */
-    void *kept;          /* The progress of a batch or of CreateKey, in the arena. */
+    void *kept;          /* The progress of a batch or of a named key's call, in the arena. */
     Novakms__V1__Durability durability;
     uint32_t ack_count; /* At the last check. */
     uint64_t at_ms;     /* Monotonic: when it was written. */

@@ -46,6 +46,14 @@ static struct job job_of(struct service_worker *worker, struct service_call *cal
                          .field = operation == ENCRYPT ? "plaintext" : "ciphertext" };
 }
 
+/* New ciphertexts always follow the record, so encryption accepts no selector. */
+static enum service_outcome read_key(struct job *job) {
+    if (job->operation != ENCRYPT) {
+        SERVICE_TRY(key_use_take_selector(&job->use));
+    }
+    return key_use_read(&job->use, false);
+}
+
 /* ---- XAES-256-GCM ---- */
 
 static void measure(struct job *job, const struct entry *entry) {
@@ -83,6 +91,9 @@ static enum service_outcome prepare(struct job *job) {
     if (use->record.type != NAMED_KEY_XAES_256_GCM) {
         return key_use_fail_type(use, verbs[job->operation]);
     }
+    if (use->public_key_hex.len > 0) {
+        return key_use_fail_type(use, "have a public key");
+    }
     SERVICE_TRY(key_use_refresh(use, job->lowest_version, job->highest_version));
     if (job->highest_generation > key_record_newest_generation(&use->record)) {
         SERVICE_TRY(key_use_read(use, true)); /* This node may have missed a new version. */
@@ -98,9 +109,9 @@ static enum service_outcome prepare(struct job *job) {
 }
 
 /* A version above the newest was lost with a former record, and may have any later generation. An older
- * generation is never accepted: whoever knows that leaked secret could forge the ciphertext. */
+ * generation needs a selector: whoever knows that leaked secret could forge the ciphertext. */
 static bool is_lost_version(const struct key_use *use, const struct named_key_id *header) {
-    return header->version > use->record.newest_version &&
+    return !use->has_selector && header->version > use->record.newest_version &&
            header->generation > key_record_newest_generation(&use->record) &&
            keys_apps_has_generation(use->worker->keys, header->generation);
 }
@@ -123,29 +134,36 @@ static bool check_ciphertext(const struct job *job, struct span ciphertext, stru
     }
     *id = key_use_id(&job->use, header.version);
     if (is_lost_version(&job->use, &header)) {
-        if (job->operation == REWRAP) {
-            status_set(why, STATUS_FAILED_PRECONDITION,
-                       "%s: has generation %" PRIu32 ", and a rewrap would move it back to %" PRIu32
-                       "; rotate the key up to version %" PRIu32 " first",
-                       job->field, header.generation, id->generation, id->version);
-            return false;
-        }
         id->generation = header.generation;
     } else if (header.generation != id->generation) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "%s: names generation %" PRIu32 ", but version %" PRIu32
-                   " of the key has generation %" PRIu32,
+                   " of the key has generation %" PRIu32
+                   ". If your own records show that it had another before a loss of data, use "
+                   "NAME@GENERATION",
                    job->field, header.generation, id->version, id->generation);
         return false;
     }
-    return key_use_check_enabled(&job->use.record, id->version, why);
+    const struct key_record *record = &job->use.record;
+    if (job->operation == REWRAP && (id->version > record->newest_version ||
+                                     id->generation > key_record_newest_generation(record))) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "%s: has version %" PRIu32 " of generation %" PRIu32
+                   ", and a rewrap would move it back to version %" PRIu32 " of generation %" PRIu32
+                   "; rotate the key first",
+                   job->field, id->version, id->generation, record->newest_version,
+                   key_record_newest_generation(record));
+        return false;
+    }
+    return key_use_check_enabled(record, id->version, why);
 }
 
 /* Writes a ciphertext with the newest version to `out`. */
 static enum service_outcome encrypt_to(const struct job *job, struct entry *entry,
                                        struct span plain, uint8_t *out) {
     const struct key_use *use = &job->use;
-    const struct named_key_id id = key_use_id(use, use->record.newest_version);
+    struct named_key_id id = key_use_id(use, use->record.newest_version);
+    id.generation = key_record_newest_generation(&use->record); /* Not the selector's. */
     struct keys_named_key *key = NULL;
     uint8_t nonce[XAES_NONCE_BYTES];
     SERVICE_TRY(key_use_derive(use, &id, &key));
@@ -217,7 +235,7 @@ enum service_outcome service_encrypt(struct service_worker *worker, struct servi
                                      Novakms__V1__EncryptResponse *out) {
     struct job job = job_of(worker, call, in->name, ENCRYPT);
     struct entry entry = entry_of(in->plaintext, in->associated_data);
-    SERVICE_TRY(key_use_read(&job.use, false));
+    SERVICE_TRY(read_key(&job));
     SERVICE_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
     out->version = entry.version;
@@ -229,7 +247,7 @@ enum service_outcome service_rewrap(struct service_worker *worker, struct servic
                                     Novakms__V1__RewrapResponse *out) {
     struct job job = job_of(worker, call, in->name, REWRAP);
     struct entry entry = entry_of(in->ciphertext, in->associated_data);
-    SERVICE_TRY(key_use_read(&job.use, false));
+    SERVICE_TRY(read_key(&job));
     SERVICE_TRY(run_one(&job, &entry));
     out->ciphertext = entry.output;
     out->version = entry.version;
@@ -248,7 +266,7 @@ enum service_outcome service_generate_data_key(struct service_worker *worker,
                    DATA_KEY_BYTES_MIN, DATA_KEY_BYTES_MAX, DATA_KEY_BYTES_DEFAULT);
         return SERVICE_FAILED;
     }
-    SERVICE_TRY(key_use_read(&job.use, false));
+    SERVICE_TRY(read_key(&job));
     out->plaintext = (ProtobufCBinaryData){ len, arena_take(call->arena, len) };
     struct rc rc =
         out->plaintext.data == NULL ? ERR(NOMEM) : random_bytes(out->plaintext.data, len);
@@ -294,7 +312,7 @@ static enum service_outcome run_batch(struct job job, const Novakms__V1__BatchCi
             job.bytes, PLAIN_BYTES_MAX);
         return SERVICE_FAILED;
     }
-    SERVICE_TRY(key_use_read(&job.use, false));
+    SERVICE_TRY(read_key(&job));
     SERVICE_TRY(prepare(&job));
     Novakms__V1__BatchCipherItem *items = arena_take(call->arena, in->n_entries * sizeof(*items));
     out->items = arena_take(call->arena, in->n_entries * sizeof(Novakms__V1__BatchCipherItem *));
@@ -370,7 +388,7 @@ static bool next_candidate(const struct key_use *use, uint32_t version, struct n
                id->version >= record->lowest_enabled_version;
     }
     *id = key_use_id(use, version);
-    if (search->try_count == 0 || version <= record->newest_version) {
+    if (search->try_count == 0 || use->has_selector || version <= record->newest_version) {
         return search->try_count == 0;
     }
     const uint32_t newest = keys_apps_newest(use->worker->keys);
@@ -438,6 +456,7 @@ static enum service_outcome decrypt_age(struct key_use *use, const Novakms__V1__
         }
         memset(call->state, 0, sizeof(struct age_search));
     }
+    SERVICE_TRY(key_use_resolve(use, in->version));
     SERVICE_TRY(key_use_refresh(use, in->version, in->version));
     SERVICE_TRY(try_versions(use, in, out));
     if (out->version == 0 && in->version == 0) { /* This node may have missed a new version. */
@@ -452,7 +471,7 @@ enum service_outcome service_decrypt(struct service_worker *worker, struct servi
                                      Novakms__V1__DecryptResponse *out) {
     struct job job = job_of(worker, call, in->name, DECRYPT);
     struct entry entry = entry_of(in->ciphertext, in->associated_data);
-    SERVICE_TRY(key_use_read(&job.use, false));
+    SERVICE_TRY(read_key(&job));
     if (job.use.record.type == NAMED_KEY_AGE) {
         return decrypt_age(&job.use, in, out);
     }

@@ -36,6 +36,12 @@ enum service_outcome service_sign(struct service_worker *worker, struct service_
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
     struct named_key_id id = { 0 };
     struct keys_named_key *key = NULL;
+    SERVICE_TRY(key_use_take_selector(&use));
+    if (use.has_selector) {
+        SERVICE_TRY(key_use_read(&use, false));
+        SERVICE_TRY(check_sign(&use, in));
+        SERVICE_TRY(key_use_resolve(&use, in->version));
+    }
     /* The turn comes first: under load most calls are queued, and would read the record twice. */
     SERVICE_TRY(service_take_turn(worker, call));
     SERVICE_TRY(key_use_read(&use, false));
@@ -92,6 +98,7 @@ static enum service_outcome publish(struct key_use *use, uint32_t version,
     if (named_key_public_len(use->record.type) == 0) {
         return key_use_fail_type(use, "have a public key");
     }
+    SERVICE_TRY(key_use_resolve(use, version));
     SERVICE_TRY(key_use_select(use, version, &id));
     SERVICE_TRY(service_take_turn(use->worker, use->call));
     SERVICE_TRY(key_use_derive(use, &id, &key));
@@ -121,6 +128,7 @@ enum service_outcome service_get_public_key(struct service_worker *worker,
                                             const Novakms__V1__GetPublicKeyRequest *in,
                                             Novakms__V1__GetPublicKeyResponse *out) {
     struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    SERVICE_TRY(key_use_take_selector(&use));
     SERVICE_TRY(key_use_read(&use, false));
     return publish(&use, in->version, out);
 }

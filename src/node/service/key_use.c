@@ -4,8 +4,31 @@
 
 #include <inttypes.h>
 
+#include "base/hex.h"
 #include "service/audit_calls.h"
 #include "service/checks.h"
+
+enum service_outcome key_use_take_selector(struct key_use *use) {
+    const uint8_t *at = use->name.len == 0 ? NULL : memchr(use->name.ptr, '@', use->name.len);
+    if (at == NULL) {
+        return SERVICE_ANSWERED;
+    }
+    const size_t name_len = (size_t)(at - use->name.ptr);
+    struct span selector = { at + 1, use->name.len - name_len - 1 };
+    uint64_t generation = 0;
+    if (selector.len > 2 && selector.ptr[1] == 'x' && hex_check_prefixed(&selector)) {
+        use->public_key_hex = selector;
+    } else if (bytes_parse_decimal(selector, GENERATION_MAX, &generation).err != E_OK) {
+        status_set(
+            &use->call->why, STATUS_INVALID_ARGUMENT,
+            "name: @ must be followed by a generation from 0 to 128, or by 0x and a public key");
+        return SERVICE_FAILED;
+    }
+    use->name.len = name_len;
+    use->has_selector = true;
+    use->generation = (uint32_t)generation;
+    return SERVICE_ANSWERED;
+}
 
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why) {
     struct rc rc = key_record_read(bytes, out);
@@ -81,11 +104,98 @@ bool key_use_check_enabled(const struct key_record *record, uint32_t version, st
 }
 
 struct named_key_id key_use_id(const struct key_use *use, uint32_t version) {
+    const uint32_t generation =
+        use->has_selector ? use->generation : key_record_generation(&use->record, version);
     return (struct named_key_id){ .app_id = use->call->caller->app_id,
                                   .name = use->name,
                                   .type = use->record.type,
-                                  .generation = key_record_generation(&use->record, version),
+                                  .generation = generation,
                                   .version = version };
+}
+
+enum service_outcome key_use_search(const struct key_use *use, struct span public_key,
+                                    uint32_t lowest, struct named_key_id *id, bool *is_found) {
+    for (*is_found = false;; id->generation--) {
+        if (keys_apps_has_generation(use->worker->keys, id->generation)) {
+            struct keys_named_key *key = NULL;
+            SERVICE_TRY(service_take_turn(use->worker, use->call));
+            struct rc rc = keys_named_get(use->worker->named, id, &key);
+            if (rc.err != E_OK) {
+                return service_fail_internal(use->call, rc);
+            }
+            *is_found = span_equal(named_key_public(&key->key), public_key);
+        }
+        if (*is_found || id->generation <= lowest) {
+            return SERVICE_ANSWERED;
+        }
+    }
+}
+
+/* What a call keeps of its search for a selector's public key. In its arena. */
+struct search {
+    struct named_key_id id;
+    bool is_found;
+};
+
+enum service_outcome key_use_resolve(struct key_use *use, uint32_t version) {
+    struct service_call *call = use->call;
+    uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX] = { 0 };
+    const struct span public_key = { bytes, named_key_public_len(use->record.type) };
+    if (use->has_selector && (version == 0 || version > KEY_RECORD_VERSION_MAX)) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "version: is required for a name with @; it must be 1 to %u",
+                   KEY_RECORD_VERSION_MAX);
+        return SERVICE_FAILED;
+    }
+    if (use->public_key_hex.len == 0) {
+        return SERVICE_ANSWERED;
+    }
+    if (hex_decode(use->public_key_hex, bytes, public_key.len).err != E_OK) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "name: the public key after @ has %zu bytes; one of type %s has %zu",
+                   use->public_key_hex.len / 2, named_key_type_name(use->record.type),
+                   public_key.len);
+        return SERVICE_FAILED;
+    }
+    struct search *search = call->written.kept;
+    if (search == NULL) {
+        search = arena_take(call->arena, sizeof(*search));
+        if (search == NULL) {
+            return service_fail_internal(call, ERR(NOMEM));
+        }
+        use->generation = keys_apps_newest(use->worker->keys);
+        *search = (struct search){ .id = key_use_id(use, version) };
+        call->written.kept = search;
+    }
+    if (!search->is_found) {
+        SERVICE_TRY(key_use_search(use, public_key, 0, &search->id, &search->is_found));
+    }
+    if (!search->is_found) {
+        status_set(&call->why, STATUS_NOT_FOUND,
+                   "name: version %" PRIu32
+                   " has that public key in no generation that this node uses",
+                   version);
+        return SERVICE_FAILED;
+    }
+    use->generation = search->id.generation;
+    return SERVICE_ANSWERED;
+}
+
+/* A selector reaches versions that the record lacks, but not the keys that later rotations will add: a compromised
+ * instance could sign with them in advance. A caller who knows a public key shows that it has existed. */
+static bool check_reachable(const struct key_use *use, uint32_t version, struct status *why) {
+    if (!use->has_selector || version <= use->record.newest_version) {
+        return key_use_check_exists(&use->record, version, why);
+    }
+    if (use->public_key_hex.len > 0 || use->generation < keys_apps_newest(use->worker->keys)) {
+        return true;
+    }
+    status_set(
+        why, STATUS_NOT_FOUND,
+        "version: is %" PRIu32 "; the key's newest is %" PRIu32
+        ". If the version was lost, put its public key after the @, or rotate the key up to it",
+        version, use->record.newest_version);
+    return false;
 }
 
 enum service_outcome key_use_select(struct key_use *use, uint32_t version,
@@ -93,7 +203,7 @@ enum service_outcome key_use_select(struct key_use *use, uint32_t version,
     struct status *why = &use->call->why;
     SERVICE_TRY(key_use_refresh(use, version, version));
     *id = key_use_id(use, version == 0 ? use->record.newest_version : version);
-    return key_use_check_exists(&use->record, id->version, why) &&
+    return check_reachable(use, id->version, why) &&
                    key_use_check_enabled(&use->record, id->version, why)
                ? SERVICE_ANSWERED
                : SERVICE_FAILED;

@@ -14,7 +14,22 @@ struct key_use {
     struct span name; /* Borrowed from the request. */
     bool is_found;
     struct key_record record;
+    /* From NAME@GENERATION or NAME@0xPUBLIC_KEY: the caller, not the record, selects the generation. */
+    bool has_selector;
+    uint32_t generation;        /* With a public key, key_use_resolve sets it. */
+    struct span public_key_hex; /* Empty if the selector is a number. */
 };
+
+/* Moves a selector from use->name to the fields above. INVALID_ARGUMENT. A method that does not call this refuses
+ * selectors as invalid names. So do older nodes, which would ignore a new field and use another key. */
+enum service_outcome key_use_take_selector(struct key_use *use);
+/* Lowers id->generation until the key has that public key, and takes a turn for each attempt. *id must outlive a
+ * wait. *is_found is false if no generation down to `lowest` yields it. */
+enum service_outcome key_use_search(const struct key_use *use, struct span public_key,
+                                    uint32_t lowest, struct named_key_id *id, bool *is_found);
+/* Applies the selector, if any, to a version of a key pair. Call it after reading the record, and before taking a
+ * turn. INVALID_ARGUMENT for version 0. NOT_FOUND if no generation yields the public key. */
+enum service_outcome key_use_resolve(struct key_use *use, uint32_t version);
 
 /* Parses a stored record. */
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why);
@@ -35,9 +50,10 @@ bool key_use_check_exists(const struct key_record *record, uint32_t version, str
 /* Returns true unless the version is disabled (FAILED_PRECONDITION). A version above the newest belongs to a
  * record that was lost and created again. It is enabled unless all versions are disabled. */
 bool key_use_check_enabled(const struct key_record *record, uint32_t version, struct status *why);
-/* Returns the identity of a version; it borrows use->name. */
+/* Returns the identity of a version, in the selector's generation if there is one; it borrows use->name. */
 struct named_key_id key_use_id(const struct key_use *use, uint32_t version);
-/* Refreshes the record if need be, and sets *id to a version that exists and is enabled. 0 is the newest. */
+/* Refreshes the record if need be, and sets *id to an enabled version that exists, or that a selector names and that
+ * may have been lost. 0 is the newest. */
 enum service_outcome key_use_select(struct key_use *use, uint32_t version, struct named_key_id *id);
 /* Sets *out to the material of a version, borrowed until the next call of this function. */
 enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,

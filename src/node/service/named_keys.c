@@ -52,7 +52,7 @@ static enum service_record_action put(struct service_call *call, const struct ke
 /* What a CreateKey keeps while it waits. In its arena. */
 struct creation {
     const Novakms__V1__CreateKeyRequest *in;
-    uint32_t generation; /* Of version 1. During a search: the next one to try. */
+    struct named_key_id id; /* Of version 1. During a search: the next one to try. */
 };
 
 static bool names_generation(const Novakms__V1__CreateKeyRequest *in) {
@@ -92,8 +92,8 @@ static struct key_record new_record(const struct creation *creation, uint64_t no
                                 .created_unix_ms = now_unix_ms,
                                 .changed_unix_ms = now_unix_ms,
                                 .run_count = 1,
-                                .runs = {
-                                    { .first_version = 1, .generation = creation->generation } } };
+                                .runs = { { .first_version = 1,
+                                            .generation = creation->id.generation } } };
 }
 
 static enum service_record_action create_cb(const void *ctx, struct service_call *call,
@@ -102,24 +102,26 @@ static enum service_record_action create_cb(const void *ctx, struct service_call
     return latest->is_found ? SERVICE_RECORD_KEEP : put(call, &record, next);
 }
 
-/* Sets *is_expected to whether version 1 has the expected public key in that generation. */
-static enum service_outcome compare_public_key(const struct key_use *use,
-                                               const Novakms__V1__CreateKeyRequest *in,
-                                               uint32_t generation, bool *is_expected) {
-    const struct named_key_id id = { .app_id = use->call->caller->app_id,
-                                     .name = use->name,
-                                     .type = (enum named_key_type)in->type,
-                                     .generation = generation,
-                                     .version = 1 };
-    struct keys_named_key *key = NULL;
-    SERVICE_TRY(service_take_turn(use->worker, use->call));
-    SERVICE_TRY(key_use_derive(use, &id, &key));
-    *is_expected = span_equal(named_key_public(&key->key), service_span(in->expected_public_key));
-    return SERVICE_ANSWERED;
+static struct named_key_id first_version(const struct key_use *use,
+                                         const Novakms__V1__CreateKeyRequest *in,
+                                         uint32_t generation) {
+    return (struct named_key_id){ .app_id = use->call->caller->app_id,
+                                  .name = use->name,
+                                  .type = (enum named_key_type)in->type,
+                                  .generation = generation,
+                                  .version = 1 };
 }
 
-static enum service_outcome fail_unexpected(struct service_call *call) {
-    status_set(&call->why, STATUS_FAILED_PRECONDITION,
+/* As key_use_search, but fails unless it finds the expected public key. */
+static enum service_outcome find_expected(const struct key_use *use,
+                                          const Novakms__V1__CreateKeyRequest *in, uint32_t lowest,
+                                          struct named_key_id *id) {
+    bool is_found = false;
+    SERVICE_TRY(key_use_search(use, service_span(in->expected_public_key), lowest, id, &is_found));
+    if (is_found) {
+        return SERVICE_ANSWERED;
+    }
+    status_set(&use->call->why, STATUS_FAILED_PRECONDITION,
                "expected_public_key: version 1 has another public key; check the cluster, the "
                "app id, the name, the type and the generation");
     return SERVICE_FAILED;
@@ -128,11 +130,13 @@ static enum service_outcome fail_unexpected(struct service_call *call) {
 static enum service_outcome check_expected(const struct key_use *use,
                                            const Novakms__V1__CreateKeyRequest *in,
                                            uint32_t generation) {
-    bool is_expected = true;
-    if (in->expected_public_key.len > 0) {
-        SERVICE_TRY(compare_public_key(use, in, generation, &is_expected));
+    struct named_key_id id = first_version(use, in, generation);
+    if (in->expected_public_key.len == 0) {
+        return SERVICE_ANSWERED;
     }
-    return is_expected ? SERVICE_ANSWERED : fail_unexpected(use->call);
+    return service_check_in_use(use->worker, generation, &use->call->why)
+               ? find_expected(use, in, generation, &id)
+               : SERVICE_FAILED;
 }
 
 /* Checks that the stored use->record describes the key that the request asks for. */
@@ -157,45 +161,28 @@ static enum service_outcome check_same(const struct key_use *use,
     return check_expected(use, in, generation);
 }
 
-/* Finds the generation that yields the expected public key, from the newest down. Each takes a turn. */
-static enum service_outcome search_generation(const struct key_use *use,
-                                              struct creation *creation) {
-    for (;; creation->generation--) {
-        bool is_expected = false;
-        if (keys_apps_has_generation(use->worker->keys, creation->generation)) {
-            SERVICE_TRY(compare_public_key(use, creation->in, creation->generation, &is_expected));
-        }
-        if (is_expected) {
-            return SERVICE_ANSWERED;
-        }
-        if (creation->generation == 0) {
-            return fail_unexpected(use->call);
-        }
-    }
-}
-
 /* Settles the generation of a key that has no record. */
 static enum service_outcome choose_generation(const struct key_use *use,
                                               struct creation *creation) {
     const Novakms__V1__CreateKeyRequest *in = creation->in;
     struct service_call *call = use->call;
     if (names_generation(in)) {
-        creation->generation = in->generation;
+        creation->id.generation = in->generation;
         return service_check_in_use(use->worker, in->generation, &call->why)
                    ? check_expected(use, in, in->generation)
                    : SERVICE_FAILED;
     }
     if (in->expected_public_key.len > 0) {
-        return search_generation(use, creation);
+        return find_expected(use, in, 0, &creation->id);
     }
     /* The key may have existed in an older generation, and the newest would give another wallet. */
     if (service_history_has_loss(use->worker->shared, call->now_unix_ms) &&
-        keys_apps_has_rotated(use->worker->keys)) {
+        keys_apps_has_later(use->worker->keys, 0)) {
         status_set(&call->why, STATUS_FAILED_PRECONDITION,
                    "generation: is required, because the cluster has rotated and has lost data. If "
                    "the key existed, pass its first generation or expected_public_key. For a new "
                    "key, pass the newest generation, %" PRIu32,
-                   creation->generation);
+                   creation->id.generation);
         return SERVICE_FAILED;
     }
     return SERVICE_ANSWERED;
@@ -206,7 +193,8 @@ static struct creation *creation_of(const struct key_use *use,
                                     const Novakms__V1__CreateKeyRequest *in) {
     struct creation *creation = use->call->written.kept;
     if (creation == NULL && (creation = arena_take(use->call->arena, sizeof(*creation))) != NULL) {
-        *creation = (struct creation){ in, keys_apps_newest(use->worker->keys) };
+        *creation =
+            (struct creation){ in, first_version(use, in, keys_apps_newest(use->worker->keys)) };
         use->call->written.kept = creation;
     }
     return creation;
@@ -278,13 +266,15 @@ enum service_outcome service_list_keys(struct service_worker *worker, struct ser
 struct edit {
     const char *name;
     uint32_t version;
-    uint64_t issued_unix_ms; /* Of a disable or an enable. */
+    uint64_t issued_unix_ms; /* The time of the call, or of the owner's signature. */
     /* Changes *record and returns PUT, or returns KEEP, or sets *why and returns REFUSE. */
     enum service_record_action (*apply)(const struct edit *edit, struct key_record *record,
                                         struct status *why);
     /* Of a rotation: the request's generation if is_named, otherwise this node's newest. */
     uint32_t generation;
     bool is_named;
+    bool confirms_reuse;
+    const struct service_worker *worker;
 };
 
 static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
@@ -328,6 +318,18 @@ static enum service_outcome edit_key(struct service_worker *worker, struct servi
     return describe_stored(call, edit->name, changed.plain, out);
 }
 
+/* Returns true if the version after one of this generation may have existed as another key. A lost version had that
+ * generation or any later one. The record's times prove nothing: it may have been created again, or rotated only
+ * part of the way, since the loss. */
+static bool may_reuse_number(const struct edit *edit, uint32_t generation) {
+    const struct service_shared *shared = edit->worker->shared;
+    (void)service_kv_lock(shared->kv);
+    const bool has_lost_majority = replica_has_lost_majority(shared->replica);
+    service_kv_unlock(shared->kv, false);
+    return (has_lost_majority || service_history_has_loss(shared, edit->issued_unix_ms)) &&
+           keys_apps_has_later(edit->worker->keys, generation);
+}
+
 static enum service_record_action rotate(const struct edit *edit, struct key_record *record,
                                          struct status *why) {
     if (edit->version != 0 && edit->version != record->newest_version) {
@@ -351,6 +353,17 @@ static enum service_record_action rotate(const struct edit *edit, struct key_rec
                    edit->generation, previous);
         return SERVICE_RECORD_REFUSE;
     }
+    if (!edit->confirms_reuse && may_reuse_number(edit, previous)) {
+        /* Not FAILED_PRECONDITION, which callers take to mean that another instance has rotated. */
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "confirm_reuse: is required, because the cluster may have lost data, and "
+                   "version %" PRIu32 " may have existed as another key. Check your records. Then "
+                                      "pass confirm_reuse (--confirm-reuse), from_version %" PRIu32
+                   ", and the generation that the version had, or %" PRIu32 " if it is new",
+                   record->newest_version + 1, record->newest_version,
+                   keys_apps_newest(edit->worker->keys));
+        return SERVICE_RECORD_REFUSE;
+    }
     /* This node may not use the previous version's generation yet. */
     key_record_add_version(record, edit->generation > previous ? edit->generation : previous);
     return SERVICE_RECORD_PUT;
@@ -364,10 +377,18 @@ enum service_outcome service_rotate_key(struct service_worker *worker, struct se
     const struct edit edit = {
         .name = in->name,
         .version = in->from_version,
+        .issued_unix_ms = call->now_unix_ms,
         .apply = rotate,
         .generation = is_named ? in->generation : keys_apps_newest(worker->keys),
         .is_named = is_named,
+        .confirms_reuse = in->confirm_reuse != 0,
+        .worker = worker,
     };
+    if (edit.confirms_reuse && (!is_named || in->from_version == 0)) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "confirm_reuse: needs from_version and generation");
+        return SERVICE_FAILED;
+    }
     if (!service_check_generation(edit.generation, &call->why) ||
         !service_check_in_use(worker, edit.generation, &call->why)) {
         return SERVICE_FAILED;

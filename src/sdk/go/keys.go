@@ -68,6 +68,8 @@ type RotateKeyOptions struct {
 	FromVersion uint32
 	// Nil means the newest. Set it to bring back a version that was lost.
 	Generation *uint32
+	// Rotate although the version may have been another key before a loss of data. Needs both other options.
+	ConfirmReuse bool
 }
 
 // PublicKey is the public key of one version of a named key, and the cluster's signature over these facts.
@@ -133,7 +135,7 @@ func (c *Client) ListKeys(ctx context.Context) func(yield func(KeyInfo, error) b
 // RotateKey adds a version. Without FromVersion, a retry after MaybeExecuted can rotate twice.
 func (c *Client) RotateKey(ctx context.Context, name string, options *RotateKeyOptions) (KeyInfo, error) {
 	o := orZero(options)
-	request := &pb.RotateKeyRequest{Name: name, FromVersion: o.FromVersion}
+	request := &pb.RotateKeyRequest{Name: name, FromVersion: o.FromVersion, ConfirmReuse: o.ConfirmReuse}
 	if o.Generation != nil {
 		request.OptionalGeneration = &pb.RotateKeyRequest_Generation{Generation: *o.Generation}
 	}
@@ -163,7 +165,7 @@ func (c *Client) GetPublishedKey(ctx context.Context, appID uint64, name string,
 // checkName checks the request's name, if it has one. The agent would cut a name at a NUL, and so use another
 // key.
 func checkName(request any) error {
-	if named, ok := request.(interface{ GetName() string }); ok && !names.IsValid(named.GetName()) {
+	if named, ok := request.(interface{ GetName() string }); ok && !names.IsValid(names.TrimSelector(named.GetName())) {
 		return errorf(codes.InvalidArgument, names.Rule)
 	}
 	return nil

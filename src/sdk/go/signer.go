@@ -51,6 +51,7 @@ type SignerOptions struct {
 type Signer struct {
 	client *Client
 	key    PublicKey
+	name   string // The caller's, which may select a generation.
 }
 
 // Sign signs a digest of 32 bytes with a Secp256k1 key, or a message with an Ed25519 or P256 key.
@@ -83,7 +84,7 @@ func (c *Client) Signer(ctx context.Context, name string, version uint32, option
 	case expected != nil && !bytes.Equal(key.Raw, expected):
 		return nil, keyChangedError(key)
 	}
-	return &Signer{c, key}, nil
+	return &Signer{c, key, name}, nil
 }
 
 // PublicKey returns the pinned version and public key.
@@ -114,7 +115,7 @@ func (s *Signer) CryptoSigner(ctx context.Context) (crypto.Signer, error) {
 }
 
 func (s *Signer) sign(ctx context.Context, data []byte, isDigest bool) ([]byte, error) {
-	signed, err := s.client.Sign(ctx, s.key.Name, data, &SignOptions{s.key.Version, isDigest})
+	signed, err := s.client.Sign(ctx, s.name, data, &SignOptions{s.key.Version, isDigest})
 	switch {
 	case err != nil:
 		return nil, err

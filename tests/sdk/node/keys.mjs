@@ -68,7 +68,11 @@ function singleCalls(kms) {
     ListKeys: async (_, o) => ({ keys: await all(kms.listKeys(o), keyInfo) }),
     RotateKey: async (r, o) => ({
       key: keyInfo(
-        await kms.rotateKey(r.name, { fromVersion: r.fromVersion, ...generation(r, o) }),
+        await kms.rotateKey(r.name, {
+          fromVersion: r.fromVersion,
+          confirmReuse: r.confirmReuse,
+          ...generation(r, o),
+        }),
       ),
     }),
     DisableKey: async (r, o) => ({ key: keyInfo(await kms.disableKey(r.name, r.version, o)) }),

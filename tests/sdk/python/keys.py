@@ -99,6 +99,7 @@ class Keys:
                 fields = {"keys": list(map(key_info, call(kms.list_keys)))}
             case "RotateKey":
                 fields = {"key": key_info(call(kms.rotate_key, r.name, from_version=r.from_version,
+                                               confirm_reuse=r.confirm_reuse,
                                                generation=generation(r)))}
             case "DisableKey":
                 fields = {"key": key_info(call(kms.disable_key, r.name, r.version))}

@@ -5,6 +5,10 @@
 // A name is 1 to 128 characters from A-Z a-z 0-9 . _ - / and starts with a letter, a digit or _.
 // A key has versions 1, 2, ... In requests, version 0 means the newest.
 //
+// Sign, GetPublicKey, Decrypt, Rewrap and their batches also accept NAME@GENERATION, and for a key
+// pair NAME@0xPUBLIC_KEY, to use a version whose generation the key's record has lost. The request or
+// the ciphertext must name the version. Never take the generation from a ciphertext.
+//
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
 //   FAILED_PRECONDITION  the version is disabled, or the key's type does not have this operation
@@ -73,6 +77,7 @@ type KeyServiceClient interface {
 	// the ciphertext is damaged, or belongs to another key, application or associated data.
 	Decrypt(ctx context.Context, in *DecryptRequest, opts ...grpc.CallOption) (*DecryptResponse, error)
 	// Re-encrypts a ciphertext with the newest version, without returning the plaintext.
+	// FAILED_PRECONDITION if the ciphertext has a higher version or generation than that.
 	Rewrap(ctx context.Context, in *RewrapRequest, opts ...grpc.CallOption) (*RewrapResponse, error)
 	// Returns a random key, and the same key encrypted as by Encrypt.
 	GenerateDataKey(ctx context.Context, in *GenerateDataKeyRequest, opts ...grpc.CallOption) (*GenerateDataKeyResponse, error)
@@ -263,6 +268,7 @@ type KeyServiceServer interface {
 	// the ciphertext is damaged, or belongs to another key, application or associated data.
 	Decrypt(context.Context, *DecryptRequest) (*DecryptResponse, error)
 	// Re-encrypts a ciphertext with the newest version, without returning the plaintext.
+	// FAILED_PRECONDITION if the ciphertext has a higher version or generation than that.
 	Rewrap(context.Context, *RewrapRequest) (*RewrapResponse, error)
 	// Returns a random key, and the same key encrypted as by Encrypt.
 	GenerateDataKey(context.Context, *GenerateDataKeyRequest) (*GenerateDataKeyResponse, error)

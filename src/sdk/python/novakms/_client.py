@@ -152,7 +152,7 @@ class Client(_Base):
         now, so a wallet should name its version.
 
         With `expected_public_key`, raises KeyChanged unless the version has that raw public key."""
-        return Signer(self._run(pin(name, version, expected_public_key, timeout)), self._run)
+        return Signer(self._run(pin(name, version, expected_public_key, timeout)), self._run, name)
 
     def update(self, key: Data, function: Callable[[bytes | None], Data], *, ttl: float | None = None,
                attempts: int = ATTEMPTS_DEFAULT, timeout: float | None = None) -> Versioned:
@@ -306,7 +306,8 @@ class AsyncClient(_Base):
     async def signer(self, name: str, *, version: int, expected_public_key: bytes | None = None,
                      timeout: float | None = None) -> AsyncSigner:
         """As Client.signer."""
-        return AsyncSigner(await self._run(pin(name, version, expected_public_key, timeout)), self._run)
+        key = await self._run(pin(name, version, expected_public_key, timeout))
+        return AsyncSigner(key, self._run, name)
 
     async def update(self, key: Data, function: Callable[[bytes | None], Data | Awaitable[Data]], *,
                      ttl: float | None = None, attempts: int = ATTEMPTS_DEFAULT,

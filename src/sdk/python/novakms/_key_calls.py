@@ -67,6 +67,12 @@ def _moment(unix_ms: int) -> datetime:
     return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
 
 
+def _name(name: str) -> str:
+    """Also accepts NAME@GENERATION and NAME@0xPUBLIC_KEY. The node decides which calls do."""
+    checked_name(re.sub(r"@[0-9a-fA-Fx]{1,132}\Z", "", name) if isinstance(name, str) else name)
+    return name
+
+
 def _key_info(key: pb.KeyInfo) -> KeyInfo:
     return KeyInfo(key.name, _type(key.type), key.is_public, key.newest_version,
                    key.lowest_enabled_version, key.generation, _moment(key.created_unix_ms),
@@ -95,7 +101,7 @@ def create_key(name: str, type: KeyType, *, public: bool = False,
     that has rotated and has lost data, a key without a record needs one of the two."""
     if type not in _TYPES:
         raise InvalidArgument(f"type: must be one of {', '.join(_TYPES)}")
-    request = pb.CreateKeyRequest(name=checked_name(name), type=_TYPES[type], is_public=public,
+    request = pb.CreateKeyRequest(name=_name(name), type=_TYPES[type], is_public=public,
                                   expected_public_key=expected_key(expected_public_key),
                                   generation=_generation(generation))
     return _KeyCall("CreateKey", request,
@@ -111,25 +117,27 @@ def expected_key(raw: bytes | None) -> bytes:
 
 def describe_key(name: str, *, timeout: float | None = None) -> Call[KeyInfo]:
     """Returns a named key's type and versions, or raises NotFound."""
-    return _KeyCall("DescribeKey", pb.DescribeKeyRequest(name=checked_name(name)),
+    return _KeyCall("DescribeKey", pb.DescribeKeyRequest(name=_name(name)),
                     lambda r: _key_info(r.key), timeout)
 
 
 def rotate_key(name: str, *, from_version: int | None = None, generation: int | None = None,
-               timeout: float | None = None) -> Call[KeyInfo]:
+               confirm_reuse: bool = False, timeout: float | None = None) -> Call[KeyInfo]:
     """Adds a version. With `from_version`, raises ConditionFailed unless that is the newest version,
     which makes the call safe to retry. Without it, a retry after maybe_executed can rotate twice.
 
-    The version uses the newest generation. Pass `generation` to bring back a version that was lost."""
-    request = pb.RotateKeyRequest(name=checked_name(name),
+    The version uses the newest generation. Pass `generation` to bring back a version that was lost.
+    If its number may have named another key before a loss of data, raises InvalidArgument unless you
+    pass `confirm_reuse`, with `from_version` and `generation`."""
+    request = pb.RotateKeyRequest(name=_name(name),
                                   from_version=_optional("from_version", from_version),
-                                  generation=_generation(generation))
+                                  generation=_generation(generation), confirm_reuse=confirm_reuse)
     return _KeyCall("RotateKey", request, lambda r: _key_info(r.key), timeout)
 
 
 def disable_key(name: str, version: int, *, timeout: float | None = None) -> Call[KeyInfo]:
     """Disables a version and all older ones. Only the application's owner can enable them again."""
-    request = pb.DisableKeyRequest(name=checked_name(name), version=unsigned("version", version))
+    request = pb.DisableKeyRequest(name=_name(name), version=unsigned("version", version))
     return _KeyCall("DisableKey", request, lambda r: _key_info(r.key), timeout)
 
 
@@ -137,7 +145,7 @@ def encrypt(name: str, plaintext: Data, *, associated_data: Data = b"",
             timeout: float | None = None) -> Call[bytes]:
     """Encrypts up to 1 MiB with the newest version of an xaes-256-gcm key. Decryption needs the same
     `associated_data`."""
-    request = pb.EncryptRequest(name=checked_name(name), plaintext=as_bytes("plaintext", plaintext),
+    request = pb.EncryptRequest(name=_name(name), plaintext=as_bytes("plaintext", plaintext),
                                 associated_data=as_bytes("associated_data", associated_data))
     return _KeyCall("Encrypt", request, lambda r: bytes(r.ciphertext), timeout)
 
@@ -147,7 +155,7 @@ def decrypt(name: str, ciphertext: Data, *, associated_data: Data = b"", version
     """Decrypts a result of encrypt, or an age file. Raises InvalidArgument if it is not authentic.
 
     `version` is only for an age key. Without it, the node tries the 8 newest enabled versions."""
-    request = pb.DecryptRequest(name=checked_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
+    request = pb.DecryptRequest(name=_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
                                 associated_data=as_bytes("associated_data", associated_data),
                                 version=_optional("version", version))
     return _KeyCall("Decrypt", request, lambda r: bytes(r.plaintext), timeout)
@@ -156,7 +164,7 @@ def decrypt(name: str, ciphertext: Data, *, associated_data: Data = b"", version
 def rewrap(name: str, ciphertext: Data, *, associated_data: Data = b"",
            timeout: float | None = None) -> Call[bytes]:
     """Re-encrypts a ciphertext with the newest version. The plaintext stays in the node."""
-    request = pb.RewrapRequest(name=checked_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
+    request = pb.RewrapRequest(name=_name(name), ciphertext=as_bytes("ciphertext", ciphertext),
                                associated_data=as_bytes("associated_data", associated_data))
     return _KeyCall("Rewrap", request, lambda r: bytes(r.ciphertext), timeout)
 
@@ -166,7 +174,7 @@ def generate_data_key(name: str, *, length: int = 32, associated_data: Data = b"
     """Returns a random key of 16 to 1024 bytes, and a ciphertext from which decrypt recovers it."""
     if not unsigned("length", length):
         raise InvalidArgument("length: must be 16 to 1024 bytes")
-    request = pb.GenerateDataKeyRequest(name=checked_name(name), length=length,
+    request = pb.GenerateDataKeyRequest(name=_name(name), length=length,
                                         associated_data=as_bytes("associated_data", associated_data))
     return _KeyCall("GenerateDataKey", request, lambda r: DataKey(r.plaintext, r.ciphertext, r.version),
                     timeout)
@@ -176,7 +184,7 @@ def _batch(method: str, name: str, items: Iterable[CipherItem | Data],
            timeout: float | None) -> Call[list[bytes | Error]]:
     if isinstance(items, (str, bytes, bytearray, memoryview)):
         raise TypeError("items: must be a list of items, not one item")
-    request = pb.BatchCipherRequest(name=checked_name(name))
+    request = pb.BatchCipherRequest(name=_name(name))
     for given in items:
         item = given if isinstance(given, CipherItem) else CipherItem(given)
         request.entries.add(input=as_bytes("data", item.data),
@@ -209,7 +217,7 @@ def sign(name: str, data: Data, *, version: int | None = None, is_digest: bool =
 
     For secp256k1, `data` is a digest of 32 bytes. For ed25519 and p256 it is a message, or for p256 with
     `is_digest` its SHA-256 digest."""
-    request = pb.SignRequest(name=checked_name(name), version=_optional("version", version),
+    request = pb.SignRequest(name=_name(name), version=_optional("version", version),
                              input=as_bytes("data", data), is_digest=is_digest)
     return _KeyCall("Sign", request,
                     lambda r: Signature(r.signature, r.version, _type(r.type), r.public_key), timeout)
@@ -218,21 +226,21 @@ def sign(name: str, data: Data, *, version: int | None = None, is_digest: bool =
 def get_public_key(name: str, *, version: int | None = None,
                    timeout: float | None = None) -> Call[PublicKey]:
     """Returns the public key of `version`, or of the newest version, with the cluster's statement."""
-    request = pb.GetPublicKeyRequest(name=checked_name(name), version=_optional("version", version))
+    request = pb.GetPublicKeyRequest(name=_name(name), version=_optional("version", version))
     return _KeyCall("GetPublicKey", request, _public_key, timeout)
 
 
 def get_published_key(app_id: int, name: str, *, version: int | None = None,
                       timeout: float | None = None) -> Call[PublicKey]:
     """As get_public_key, for any application. Raises NotFound unless the key was created as public."""
-    request = pb.GetPublishedKeyRequest(app_id=unsigned("app_id", app_id, 64), name=checked_name(name),
+    request = pb.GetPublishedKeyRequest(app_id=unsigned("app_id", app_id, 64), name=_name(name),
                                         version=_optional("version", version))
     return _KeyCall("GetPublishedKey", request, _public_key, timeout)
 
 
 def get_secret(name: str, *, timeout: float | None = None) -> Call[Secret]:
     """Returns a secret that the application's owner or a delegate has stored, or raises NotFound."""
-    return _KeyCall("GetSecret", pb.GetSecretRequest(name=checked_name(name)),
+    return _KeyCall("GetSecret", pb.GetSecretRequest(name=_name(name)),
                     lambda r: Secret(**vars(_secret_info(r.secret)), value=r.value), timeout)
 
 

@@ -36,8 +36,9 @@ def pin(name: str, version: int, expected_public_key: bytes | None,
 
 
 class _Base:
-    def __init__(self, key: PublicKey) -> None:
+    def __init__(self, key: PublicKey, name: str) -> None:
         self._key = key
+        self._name = name or key.name  # The caller's may select a generation.
 
     @property
     def public_key(self) -> PublicKey:
@@ -48,7 +49,7 @@ class _Base:
         return f"<{type(self).__name__} {self._key.name} version {self._key.version}>"
 
     def _call(self, data: Data, is_digest: bool, timeout: float | None) -> Call[Signature]:
-        return _key_calls.sign(self._key.name, data, version=self._key.version, is_digest=is_digest,
+        return _key_calls.sign(self._name, data, version=self._key.version, is_digest=is_digest,
                                timeout=timeout)
 
     def _checked(self, signed: Signature) -> bytes:
@@ -63,8 +64,9 @@ class _Base:
 class Signer(_Base):
     """The result of Client.signer. Thread-safe."""
 
-    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Signature]) -> None:
-        super().__init__(key)
+    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Signature],
+                 name: str = "") -> None:
+        super().__init__(key, name)
         self._run = run
 
     def sign(self, data: Data, *, is_digest: bool = False, timeout: float | None = None) -> bytes:
@@ -75,8 +77,9 @@ class Signer(_Base):
 class AsyncSigner(_Base):
     """The result of AsyncClient.signer."""
 
-    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Awaitable[Signature]]) -> None:
-        super().__init__(key)
+    def __init__(self, key: PublicKey, run: Callable[[Call[Signature]], Awaitable[Signature]],
+                 name: str = "") -> None:
+        super().__init__(key, name)
         self._run = run
 
     async def sign(self, data: Data, *, is_digest: bool = False, timeout: float | None = None) -> bytes:

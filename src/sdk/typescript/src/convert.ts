@@ -49,3 +49,9 @@ export function checkedName(name: unknown): string {
     "name: must be 1 to 128 characters from A-Z a-z 0-9 . _ - / and start with a letter, a digit or _",
   );
 }
+
+/** Also accepts NAME@GENERATION and NAME@0xPUBLIC_KEY. The node decides which calls do. */
+export function requestName(name: string): string {
+  checkedName(typeof name === "string" ? name.replace(/@[0-9a-fA-Fx]{1,132}$/, "") : name);
+  return name;
+}

@@ -2,7 +2,7 @@
 // The Client's calls with named keys and secrets.
 import { isUint8Array } from "node:util/types";
 import type { CallOptions, Channel } from "./channel";
-import { type Data, bytes, checkedName, choice, own, uint32, uint64 } from "./convert";
+import { type Data, bytes, choice, own, requestName, uint32, uint64 } from "./convert";
 import { type KmsError, itemError } from "./errors";
 import * as keys from "./keys";
 import { checkNames, checkOptions, refuse } from "./options";
@@ -31,6 +31,8 @@ export interface RotateKeyOptions extends CallOptions {
   fromVersion?: number;
   /** The newest by default. Pass it to bring back a version that was lost. */
   generation?: number;
+  /** Rotate although the version may have been another key before a loss of data. Needs both options above. */
+  confirmReuse?: boolean;
 }
 
 export interface CipherOptions extends CallOptions {
@@ -60,11 +62,11 @@ const METHOD = KeyService.method;
 const PAGE_NAMES = 250;
 
 function cipherFields(name: string, { associatedData = "" }: CipherOptions) {
-  return { name: checkedName(name), associatedData: bytes("associatedData", associatedData) };
+  return { name: requestName(name), associatedData: bytes("associatedData", associatedData) };
 }
 
 function versionFields(name: string, { version = 0 }: PublicKeyOptions) {
-  return { name: checkedName(name), version: uint32("version", version) };
+  return { name: requestName(name), version: uint32("version", version) };
 }
 
 /** An empty array is rejected: on the wire it would turn the check off. */
@@ -105,7 +107,7 @@ export class KeyClient {
   ): Promise<keys.CreatedKey> {
     checkOptions(options, "public", "expectedPublicKey", "generation");
     const request = {
-      name: checkedName(name),
+      name: requestName(name),
       type: choice("type", keys.KEY_TYPES, type),
       isPublic: flag("public", options.public),
       expectedPublicKey: expectedKey(options),
@@ -118,7 +120,7 @@ export class KeyClient {
   /** Returns a named key's type and versions, or throws NOT_FOUND. */
   async describeKey(name: string, options: CallOptions = {}): Promise<keys.KeyInfo> {
     checkOptions(options);
-    const request = { name: checkedName(name) };
+    const request = { name: requestName(name) };
     return keys.keyInfoOf((await this.channel.call(METHOD.describeKey, request, options)).key);
   }
 
@@ -136,11 +138,12 @@ export class KeyClient {
 
   /** Adds a version. Without fromVersion, a retry after maybeExecuted can rotate twice. */
   async rotateKey(name: string, options: RotateKeyOptions = {}): Promise<keys.KeyInfo> {
-    checkOptions(options, "fromVersion", "generation");
+    checkOptions(options, "fromVersion", "generation", "confirmReuse");
     const { fromVersion = 0 } = options;
     const request = {
-      name: checkedName(name),
+      name: requestName(name),
       fromVersion: uint32("fromVersion", fromVersion),
+      confirmReuse: flag("confirmReuse", options.confirmReuse),
       optionalGeneration: optionalGeneration(options),
     };
     return keys.keyInfoOf((await this.channel.call(METHOD.rotateKey, request, options)).key);
@@ -153,7 +156,7 @@ export class KeyClient {
     options: CallOptions = {},
   ): Promise<keys.KeyInfo> {
     checkOptions(options);
-    const request = { name: checkedName(name), version: uint32("version", version) };
+    const request = { name: requestName(name), version: uint32("version", version) };
     return keys.keyInfoOf((await this.channel.call(METHOD.disableKey, request, options)).key);
   }
 
@@ -257,7 +260,7 @@ export class KeyClient {
   /** Returns a secret that the application's owner or a delegate has stored, or throws NOT_FOUND. */
   async getSecret(name: string, options: CallOptions = {}): Promise<keys.Secret> {
     checkOptions(options);
-    const request = { name: checkedName(name) };
+    const request = { name: requestName(name) };
     const { secret, value } = await this.channel.call(METHOD.getSecret, request, options);
     return keys.withHidden(keys.secretInfoOf(secret), "value", value);
   }
@@ -282,7 +285,7 @@ export class KeyClient {
   ): Promise<(Buffer | KmsError)[]> {
     checkOptions(options);
     if (!Array.isArray(items)) refuse("items: must be an array");
-    const request = { name: checkedName(name), entries: items.map(cipherEntry) };
+    const request = { name: requestName(name), entries: items.map(cipherEntry) };
     const response = await this.channel.call(method, request, options);
     return response.items.map((item) => itemError(item) ?? own(item.output));
   }

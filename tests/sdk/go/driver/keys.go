@@ -87,7 +87,7 @@ func (k *keys) single(ctx context.Context, request proto.Message) (_ object, err
 		all, err := collect(k.kms.ListKeys(ctx))
 		return response(&pb.ListKeysResponse{Keys: each(all, keyInfo)}), err
 	case *pb.RotateKeyRequest:
-		options := novakms.RotateKeyOptions{FromVersion: r.FromVersion}
+		options := novakms.RotateKeyOptions{FromVersion: r.FromVersion, ConfirmReuse: r.ConfirmReuse}
 		if given, ok := r.OptionalGeneration.(*pb.RotateKeyRequest_Generation); ok {
 			options.Generation = &given.Generation
 		}

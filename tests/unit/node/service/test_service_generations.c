@@ -430,8 +430,21 @@ static void test_a_loss_without_a_rotation_and_a_takeover_require_nothing(void *
     lose_data(open_at(&two, 1),
               (const uint8_t[REPLICA_HOLD_BYTES]){ REPLICA_HOLD_TAKEOVER "1234567" });
     EXPECT(create(&two, WALLET, DEFAULT, NULL), OK);
+    rotate_secret(&two);
+    EXPECT(rotate(&two, DEFAULT), OK);
     close_node(&two);
     close_node(&one);
+}
+
+static void test_a_skipped_generation_may_have_had_versions(void **state) {
+    (void)state;
+    struct fixture *f = open_at(&one, 0);
+    EXPECT(create(f, WALLET, DEFAULT, NULL), OK);
+    lose_data(f, recovery);
+    EXPECT(rotate(f, DEFAULT), OK);
+    skip_generation(f);
+    EXPECT(rotate(f, DEFAULT), INVALID_ARGUMENT);
+    close_node(f);
 }
 
 static void test_ciphertexts_of_lost_versions(void **state) {
@@ -451,6 +464,7 @@ static void test_ciphertexts_of_lost_versions(void **state) {
     for (size_t i = 0; i < 4; i++) {
         EXPECT(decrypt_text(f, &of_version[i], 0), OK);
     }
+    EXPECT(rewrap(f, &of_version[1]), FAILED_PRECONDITION);
     EXPECT(rewrap(f, &of_version[2]), FAILED_PRECONDITION);
     struct blob unknown = of_version[3];
     unknown.bytes[4] = 3; /* It must not make clients try every node. */
@@ -502,6 +516,7 @@ int main(void) {
         cmocka_unit_test(test_a_key_reaches_the_last_generation_with_a_full_quota),
         cmocka_unit_test(test_a_lost_wallet_needs_its_generation_or_public_key),
         cmocka_unit_test(test_a_loss_without_a_rotation_and_a_takeover_require_nothing),
+        cmocka_unit_test(test_a_skipped_generation_may_have_had_versions),
         cmocka_unit_test(test_ciphertexts_of_lost_versions),
         cmocka_unit_test(test_an_age_file_of_a_lost_version),
     };

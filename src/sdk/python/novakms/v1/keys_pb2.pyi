@@ -282,14 +282,16 @@ class RewrapResponse(_message.Message):
     def __init__(self, ciphertext: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class RotateKeyRequest(_message.Message):
-    __slots__ = ["from_version", "generation", "name"]
+    __slots__ = ["confirm_reuse", "from_version", "generation", "name"]
+    CONFIRM_REUSE_FIELD_NUMBER: _ClassVar[int]
     FROM_VERSION_FIELD_NUMBER: _ClassVar[int]
     GENERATION_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    confirm_reuse: bool
     from_version: int
     generation: int
     name: str
-    def __init__(self, name: _Optional[str] = ..., from_version: _Optional[int] = ..., generation: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., from_version: _Optional[int] = ..., generation: _Optional[int] = ..., confirm_reuse: bool = ...) -> None: ...
 
 class RotateKeyResponse(_message.Message):
     __slots__ = ["key"]

@@ -152,6 +152,7 @@ class KeyServiceServicer(object):
 
     def Rewrap(self, request, context):
         """Re-encrypts a ciphertext with the newest version, without returning the plaintext.
+        FAILED_PRECONDITION if the ciphertext has a higher version or generation than that.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Exports the stubs of a request in its former layout, `struct REQUEST_0`, under the symbol version NOVAKMS_0.
+ * Only for the shared library. */
+#pragma once
+
+#include <protobuf-c/protobuf-c.h>
+
+/* Declares REQUEST_0_SUFFIX, and exports it as novakms__v1__REQUEST__SUFFIX@NOVAKMS_0. */
+#define STUBS_EXPORT(request, suffix, ...)                                            \
+    __asm__(".symver " #request "_0_" #suffix ", novakms__v1__" #request "__" #suffix \
+            "@NOVAKMS_0");                                                            \
+    __attribute__((visibility("default"))) extern __VA_ARGS__
+
+#define STUBS_FUNCTION(request, result, suffix, ...)                         \
+    STUBS_EXPORT(request, suffix, result request##_0_##suffix(__VA_ARGS__)); \
+    result request##_0_##suffix(__VA_ARGS__)
+
+/* Defines the functions, and declares REQUEST_0_descriptor. The other arguments initialize the fields. */
+#define STUBS_FORMER(request, ...)                                                                 \
+    STUBS_EXPORT(request, descriptor, const ProtobufCMessageDescriptor request##_0_descriptor);    \
+    STUBS_FUNCTION(request, void, init, ProtobufCMessage *message) {                               \
+        *(struct request##_0 *)message =                                                           \
+            (struct request##_0){ .base = PROTOBUF_C_MESSAGE_INIT(&request##_0_descriptor),        \
+                                  __VA_ARGS__ };                                                   \
+    }                                                                                              \
+    STUBS_FUNCTION(request, size_t, get_packed_size, const ProtobufCMessage *message) {            \
+        return protobuf_c_message_get_packed_size(message);                                        \
+    }                                                                                              \
+    STUBS_FUNCTION(request, size_t, pack, const ProtobufCMessage *message, uint8_t *out) {         \
+        return protobuf_c_message_pack(message, out);                                              \
+    }                                                                                              \
+    STUBS_FUNCTION(request, size_t, pack_to_buffer, const ProtobufCMessage *message,               \
+                   ProtobufCBuffer *buffer) {                                                      \
+        return protobuf_c_message_pack_to_buffer(message, buffer);                                 \
+    }                                                                                              \
+    STUBS_FUNCTION(request, ProtobufCMessage *, unpack, ProtobufCAllocator *allocator, size_t len, \
+                   const uint8_t *data) {                                                          \
+        return protobuf_c_message_unpack(&request##_0_descriptor, allocator, len, data);           \
+    }                                                                                              \
+    STUBS_FUNCTION(request, void, free_unpacked, ProtobufCMessage *message,                        \
+                   ProtobufCAllocator *allocator) {                                                \
+        protobuf_c_message_free_unpacked(message, allocator);                                      \
+    }
+
+/* The members that every ProtobufCFieldDescriptor has. */
+#define STUBS_FIELD(request, member, number, kind)                   \
+    .name = #member, .id = (number), .label = PROTOBUF_C_LABEL_NONE, \
+    .type = PROTOBUF_C_TYPE_##kind, .offset = offsetof(struct request##_0, member)
