@@ -131,6 +131,8 @@ def test_a_lost_majority_may_have_had_key_versions(owner: tuple[pathlib.Path, st
             await_voters(survivor, kms, 1)
             with fails(INVALID_ARGUMENT, "confirm_reuse: is required"):
                 kms.call("KeyService/RotateKey", name="after")
+            with fails(FAILED_PRECONDITION, "generation: is required"):
+                kms.call("KeyService/CreateKey", **LOST_KEY)
 
 
 def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],

@@ -249,11 +249,11 @@ uint64_t voters_epoch(const struct voters *v) {
     return v->epoch;
 }
 
-/* The founder of VOTER_SET_AMONG_LISTED may still lack writes of the listed members. */
 bool voters_have_lost_majority(const struct voters *v) {
     return v->set.number >= FOUNDED_AFTER(VOTER_SET_AT_BIRTH);
 }
 
+/* The founder of VOTER_SET_AMONG_LISTED may still lack writes of the listed members. */
 bool voters_are_established(const struct voters *v) {
     return v->set.number > (v->ms->count == 0 ? 0 : VOTER_SET_AMONG_LISTED) || is_alone(v->ms);
 }

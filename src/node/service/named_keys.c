@@ -161,6 +161,19 @@ static enum service_outcome check_same(const struct key_use *use,
     return check_expected(use, in, generation);
 }
 
+/* Returns true if a new version may have existed as another key. A lost version had this generation or any later
+ * one. The record's times prove nothing: it may have been created again, or rotated only part of the way, since
+ * the loss. */
+static bool may_reuse_number(const struct service_worker *worker, uint64_t now_unix_ms,
+                             uint32_t generation) {
+    const struct service_shared *shared = worker->shared;
+    (void)service_kv_lock(shared->kv);
+    const bool has_lost_majority = replica_has_lost_majority(shared->replica);
+    service_kv_unlock(shared->kv, false);
+    return (has_lost_majority || service_history_has_loss(shared, now_unix_ms)) &&
+           keys_apps_has_later(worker->keys, generation);
+}
+
 /* Settles the generation of a key that has no record. */
 static enum service_outcome choose_generation(const struct key_use *use,
                                               struct creation *creation) {
@@ -176,8 +189,7 @@ static enum service_outcome choose_generation(const struct key_use *use,
         return find_expected(use, in, 0, &creation->id);
     }
     /* The key may have existed in an older generation, and the newest would give another wallet. */
-    if (service_history_has_loss(use->worker->shared, call->now_unix_ms) &&
-        keys_apps_has_later(use->worker->keys, 0)) {
+    if (may_reuse_number(use->worker, call->now_unix_ms, 0)) {
         status_set(&call->why, STATUS_FAILED_PRECONDITION,
                    "generation: is required, because the cluster has rotated and has lost data. If "
                    "the key existed, pass its first generation or expected_public_key. For a new "
@@ -318,18 +330,6 @@ static enum service_outcome edit_key(struct service_worker *worker, struct servi
     return describe_stored(call, edit->name, changed.plain, out);
 }
 
-/* Returns true if the version after one of this generation may have existed as another key. A lost version had that
- * generation or any later one. The record's times prove nothing: it may have been created again, or rotated only
- * part of the way, since the loss. */
-static bool may_reuse_number(const struct edit *edit, uint32_t generation) {
-    const struct service_shared *shared = edit->worker->shared;
-    (void)service_kv_lock(shared->kv);
-    const bool has_lost_majority = replica_has_lost_majority(shared->replica);
-    service_kv_unlock(shared->kv, false);
-    return (has_lost_majority || service_history_has_loss(shared, edit->issued_unix_ms)) &&
-           keys_apps_has_later(edit->worker->keys, generation);
-}
-
 static enum service_record_action rotate(const struct edit *edit, struct key_record *record,
                                          struct status *why) {
     if (edit->version != 0 && edit->version != record->newest_version) {
@@ -353,12 +353,12 @@ static enum service_record_action rotate(const struct edit *edit, struct key_rec
                    edit->generation, previous);
         return SERVICE_RECORD_REFUSE;
     }
-    if (!edit->confirms_reuse && may_reuse_number(edit, previous)) {
+    if (!edit->confirms_reuse && may_reuse_number(edit->worker, edit->issued_unix_ms, previous)) {
         /* Not FAILED_PRECONDITION, which callers take to mean that another instance has rotated. */
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "confirm_reuse: is required, because the cluster may have lost data, and "
                    "version %" PRIu32 " may have existed as another key. Check your records. Then "
-                                      "pass confirm_reuse (--confirm-reuse), from_version %" PRIu32
+                   "pass confirm_reuse (--confirm-reuse), from_version %" PRIu32
                    ", and the generation that the version had, or %" PRIu32 " if it is new",
                    record->newest_version + 1, record->newest_version,
                    keys_apps_newest(edit->worker->keys));
