@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows docs/operators/runbooks/nodes-stranded.md twice: after the light client has failed, and after
 the version was revoked. A multisig owns KMSRegistry. The tests depend on their order."""
+import contextlib
 import json
 import os
 import pathlib
@@ -12,7 +13,7 @@ from typing import Any
 import pytest
 
 import harness
-from chain import ETHER, KMS_APP, SAMPLE_APP, Chain, Cluster, Helios, LiveNode, Odyn, calldata
+from chain import B32, ETHER, KMS_APP, SAMPLE_APP, Chain, Cluster, Helios, LiveNode, Odyn, calldata
 from harness import FAILED_PRECONDITION, NOT_FOUND, Wallet, fails
 from test_backup import WALLET_KEY, Done, Multisig
 from test_recovery import Custodian, ask, ctl, recovery_of
@@ -191,3 +192,27 @@ def test_a_revoked_node_follows_the_owner_and_the_generations(site: Site) -> Non
     assert attempt().returncode == DONE
     chain.append_generation(1, os.urandom(32), bytes.fromhex(chain.secret_hash()[2:]), os.urandom(32))
     harness.eventually("it refuses", lambda: "newest generation" in attempt().stderr, every_s=0.3)
+
+
+def test_a_wrong_entry_strands_neither_the_data_nor_the_recovery(tmp_path: pathlib.Path) -> None:
+    with contextlib.closing(Chain()) as chain, contextlib.closing(Helios(chain.url)) as helios:
+        site = Site(chain, tmp_path)
+        with contextlib.closing(site.cluster):
+            site.start(1, HELIOS_RPC_URL=helios.url, REGISTRY_CACHE_TTL_SECONDS="10",
+                       HEAD_STALL_SECONDS="5", KMS_NODE_TICK_SECONDS="1")
+            site.node.await_ready()
+            site.fetch(site.custodians[0])
+            chain.rpc("anvil_impersonateAccount", site.owner.address)
+            chain.rpc("anvil_setBalance", site.owner.address, hex(ETHER))
+            entry = os.urandom(32), bytes.fromhex(chain.secret_hash()[2:]), os.urandom(32)
+            chain.wait(chain.rpc("eth_sendTransaction", {
+                "from": site.owner.address, "to": chain.generations,
+                "data": calldata("append(uint32,bytes32,bytes32,bytes32)", 1, *map(B32, entry))}))
+            site.node.eventually("it lacks that", lambda: recovery_of(site.node).generations.missing)
+            site.backup("last")
+            helios.set(follows=False)
+            site.node.await_reason("is not known")
+            site.backup("last", "--unproven")
+            site.start(1)
+            site.node.await_reason("waiting for 2 of 2 custodians")
+            assert site.give(site.custodians[0])["given"] == 1

@@ -618,7 +618,9 @@ static enum ctl_exit order_files(struct files *files) {
         }
         if (backup_series_add(&series, r->header, r->summary.unix_ms, r->apart_ms_max, &why).err !=
             E_OK) {
-            ctl_complain("%s: %s. Nothing was restored.", r->path, why.text);
+            ctl_complain("%s (%s; the newest file is %s): %s. Nothing was restored.", r->path,
+                         r->header->is_unproven ? "unproven" : "proven", files->at[0]->path,
+                         why.text);
             return CTL_OTHER;
         }
         r->claim.terms.has_more = i + 1 < files->count;

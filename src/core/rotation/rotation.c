@@ -166,8 +166,12 @@ void rotation_hear(struct rotation *r, const struct rotation_report *member) {
 }
 
 bool rotation_is_behind(const struct rotation *r) {
-    return rotation_first_missing(r) != 0 ||
-           (r->heard_newest > rotation_newest(r) && !r->own.is_skipped[r->heard_newest]);
+    for (size_t number = r->served_count + 1; number <= r->chain.count; number++) {
+        if (rotation_is_missing(r, (uint32_t)number)) {
+            return true;
+        }
+    }
+    return r->heard_newest > rotation_newest(r) && !r->own.is_skipped[r->heard_newest];
 }
 
 const struct rotation_held *rotation_wanted(const struct rotation *r,

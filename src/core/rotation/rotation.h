@@ -71,6 +71,7 @@ struct rotation {
     bool has_chain;
     struct generation_list chain; /* The confirmed entries; at[i] has the number i + 1. */
     uint32_t heard_newest; /* The highest generation that a member of this branch has used. */
+    size_t served_count; /* Set by the driver: chain.count when the node was last able to serve. */
 };
 
 /* Starts with the root alone, and not complete. Copies both arguments. */
@@ -172,5 +173,6 @@ void rotation_report(const struct rotation *r, struct rotation_report *out);
 const struct rotation_held *rotation_report_holds(const struct rotation_report *report,
                                                   const uint8_t hash[static GENERATION_HASH_BYTES]);
 /* Returns true if the chain or a member has shown a newer generation than this node uses, and the owner has
- * not skipped it. */
+ * not skipped it. An entry among the first served_count is no such evidence: it may be a mistake, and the
+ * node has served and exported its data without it. */
 bool rotation_is_behind(const struct rotation *r);

@@ -62,7 +62,7 @@ RC backup_series_add(struct backup_series *series, const struct backup_header *h
     if (reason != NULL) {
         status_set(
             why, STATUS_FAILED_PRECONDITION,
-            "the backup cannot be merged with the other files of this restore: %s; leave it out",
+            "the backup cannot be merged with the other files of this restore: %s; leave one out",
             reason);
         return ERR(DENIED);
     }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/threads.h"
 #include "rotator/internal.h"
+#include "service/stranded.h"
 
 /* Between looks at the state, which recovery changes too. An incomplete node polls at each look. */
 #define LOOK_MS 500u
@@ -42,6 +43,7 @@ static bool apply(const struct rotator *self, const uint8_t *root,
     }
     if (confirmed != NULL) {
         rotation_note_chain(r, confirmed);
+        r->served_count = service_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
     }
     keys_rotation_unlock(shared->keys, r);
     return true;

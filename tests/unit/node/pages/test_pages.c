@@ -132,6 +132,7 @@ static void open_replica(struct site *site) {
     assert_ok(replica_init(&site->replica, &cfg));
     assert_ok(replica_set_members(site->replica, &self, &other, 1, &now));
     site->shared = (struct service_shared){ .kv = site->kv,
+                                            .readiness = &site->readiness,
                                             .replica = site->replica,
                                             .consensus = consensus_fixture_open(5000),
                                             .clock = &site->clock,
