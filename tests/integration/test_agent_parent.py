@@ -20,7 +20,8 @@ from harness import DEADLINE_S, Node, eventually
 
 def run(*arguments: object, **env: str) -> "subprocess.CompletedProcess[str]":
     environment = harness.plain_environment(env)
-    del environment["NOVAKMS_ATTESTATION_ROOT"]  # It is for novakmsctl; the agent has no such setting.
+    # These are for novakmsctl; the agent has no such settings.
+    del environment["NOVAKMS_ATTESTATION_ROOT"], environment["NOVAKMS_ANCHOR_DIR"]
     return subprocess.run([harness.program("novakms-agent"), *map(str, arguments)], text=True,
                           capture_output=True, timeout=DEADLINE_S, env=environment)
 
