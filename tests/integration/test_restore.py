@@ -40,6 +40,23 @@ def flip(data: bytes, at: int, bits: int = 1) -> bytes:
     return data[:at] + bytes([data[at] ^ bits]) + data[at + 1:]
 
 
+def send_restore(node: Any, parts: list[bytes], text: str, signature: bytes, **fields: Any) -> Any:
+    """Restores a file without novakmsctl, in at most 100 calls."""
+    request = backup_pb.RestoreBackupRequest(header=parts[0], end=parts[-1][4:], **fields,
+                                             restore_id=os.urandom(16))
+    signed = getattr(request, "pass")
+    signed.until, signed.signature = int(text.split(":")[-1]), signature
+    with node.connect() as conn:
+        for _ in range(100):
+            response = backup_pb.RestoreBackupResponse.FromString(
+                conn.call_raw("BackupService/RestoreBackup", request.SerializeToString()))
+            if response.is_done:
+                return response
+            part = parts[min(response.left, len(parts) - 2)] if response.left else b""
+            request.head, request.body = part[4:FRAME_BYTES], part[FRAME_BYTES:]
+    raise AssertionError("the restore does not end")
+
+
 class App:
     """An application of a development node, with its own backup file."""
 
@@ -98,20 +115,8 @@ class App:
             chain, registry, self.file.read_bytes()[16:48].hex(), self.id, until)
 
     def restore_as_released(self, text: str, parts: list[bytes]) -> Any:
-        """Calls as novakmsctl of 03c4a16 does, but at most 100 times."""
-        request = backup_pb.RestoreBackupRequest(header=parts[0], end=parts[-1][4:], app_id=self.id,
-                                                 restore_id=os.urandom(16))
-        signed = getattr(request, "pass")
-        signed.until, signed.signature = int(text.split(":")[-1]), self.owner.sign(text.encode())
-        with self.node.connect() as conn:
-            for _ in range(100):
-                response = backup_pb.RestoreBackupResponse.FromString(
-                    conn.call_raw("BackupService/RestoreBackup", request.SerializeToString()))
-                if response.is_done:
-                    return response
-                part = parts[min(response.left, len(parts) - 2)] if response.left else b""
-                request.head, request.body = part[4:FRAME_BYTES], part[FRAME_BYTES:]
-        raise AssertionError("the restore does not end")
+        """Calls as novakmsctl of 03c4a16 does."""
+        return send_restore(self.node, parts, text, self.owner.sign(text.encode()), app_id=self.id)
 
 
 @pytest.fixture

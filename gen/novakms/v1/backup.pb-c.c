@@ -1512,7 +1512,7 @@ const ProtobufCMessageDescriptor novakms__v1__show_backup_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__show_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descriptors[6] =
 {
   {
     "nonce",
@@ -1574,8 +1574,21 @@ static const ProtobufCFieldDescriptor novakms__v1__restore_terms__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "earlier_files",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RestoreTerms, earlier_files),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__restore_terms__field_indices_by_name[] = {
+  5,   /* field[5] = earlier_files */
   4,   /* field[4] = has_more */
   1,   /* field[1] = hold_id */
   0,   /* field[0] = nonce */
@@ -1585,7 +1598,7 @@ static const unsigned novakms__v1__restore_terms__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__restore_terms__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__restore_terms__descriptor =
 {
@@ -1595,7 +1608,7 @@ const ProtobufCMessageDescriptor novakms__v1__restore_terms__descriptor =
   "Novakms__V1__RestoreTerms",
   "novakms.v1",
   sizeof(Novakms__V1__RestoreTerms),
-  5,
+  6,
   novakms__v1__restore_terms__field_descriptors,
   novakms__v1__restore_terms__field_indices_by_name,
   1,  novakms__v1__restore_terms__number_ranges,

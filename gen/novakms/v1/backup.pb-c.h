@@ -306,10 +306,14 @@ struct  Novakms__V1__RestoreTerms
    * For a full restore: another file follows, so the cluster keeps awaiting a restore.
    */
   protobuf_c_boolean has_more;
+  /*
+   * For a full restore: how many files come before this one. FAILED_PRECONDITION if the node lacks them.
+   */
+  uint32_t earlier_files;
 };
 #define NOVAKMS__V1__RESTORE_TERMS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__restore_terms__descriptor) \
-    , 0, {0,NULL}, 0, NULL, 0 }
+    , 0, {0,NULL}, 0, NULL, 0, 0 }
 
 
 /*

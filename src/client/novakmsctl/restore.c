@@ -423,6 +423,7 @@ static restore_response *send_part(struct restoring *r, const struct backup_chun
         keys[i] = ctl_backup_bytes(r->keys[i]);
     }
     terms.has_more = r->claim.terms.has_more;
+    terms.earlier_files = r->claim.terms.earlier_count;
     terms.nonce = r->claim.terms.nonce;
     terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
     terms.salvage_parts = r->o->salvage ? r->part_count : 0;
@@ -538,10 +539,11 @@ static enum ctl_exit restore(struct restoring *r) {
     while (code == CTL_DONE && !p.is_done) {
         code = send_next(r, &p);
     }
+    (void)fflush(stdout);
     if (code != CTL_DONE && has_several(r->o)) {
         ctl_warn(
-            "The restore stopped at %s. Files that were restored before it stay merged: repeat "
-            "the command, with or without this file.",
+            "The restore stopped at %s. Repeat the command, with the signatures in the order of "
+            "their texts. Leave a file out only if it is damaged.",
             r->path);
     }
     return code;
@@ -624,6 +626,7 @@ static enum ctl_exit order_files(struct files *files) {
             return CTL_OTHER;
         }
         r->claim.terms.has_more = i + 1 < files->count;
+        r->claim.terms.earlier_count = (uint32_t)i;
     }
     return CTL_DONE;
 }

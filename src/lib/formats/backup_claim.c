@@ -74,7 +74,11 @@ static void write_scope(const struct backup_terms *terms, char scope[static SCOP
     char hex[HEX_TEXT_BYTES(BACKUP_HASH_BYTES)];
     if (terms->app_id == 0) {
         hex_encode((struct span){ terms->hold, sizeof(terms->hold) }, hex);
-        (void)snprintf(scope, SCOPE_BYTES, "app=all:hold=%s%s", hex,
+        char after[24] = "";
+        if (terms->earlier_count > 0) {
+            (void)snprintf(after, sizeof(after), ":after=%" PRIu32, terms->earlier_count);
+        }
+        (void)snprintf(scope, SCOPE_BYTES, "app=all:hold=%s%s%s", hex, after,
                        terms->has_more ? ":more=yes" : "");
     } else if (terms->key_count == 0 && !terms->has_prefix) {
         (void)snprintf(scope, SCOPE_BYTES, "app=%" PRIu64 ":keys=all", terms->app_id);

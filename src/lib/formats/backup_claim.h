@@ -37,6 +37,7 @@ struct backup_terms {
     uint8_t selection[BACKUP_HASH_BYTES];
     uint8_t hold[BACKUP_HOLD_BYTES]; /* For a full restore: the id of the data loss. */
     bool has_more;                   /* For a full restore: another file follows. */
+    uint32_t earlier_count;          /* For a full restore: the files before this one. */
     bool is_salvage;
     uint64_t nonce;
 };
@@ -51,6 +52,7 @@ struct backup_series {
     uint8_t history[BACKUP_HISTORY_BYTES];
     uint64_t oldest_unix_ms;
     uint64_t newest_unix_ms;
+    uint64_t merged_count; /* On a node: the files that are complete. */
 };
 /* Adds a file with that date, if it can be merged with the others by timestamp: it is of their history, and
  * the newest file still has the tombstone of every key that was deleted after the oldest. Otherwise DENIED,

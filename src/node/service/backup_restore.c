@@ -131,6 +131,7 @@ static RC read_claim(struct backup_call *c, struct request *r) {
     }
     terms->nonce = given->nonce;
     terms->has_more = r->wanted.is_all && given->has_more != 0;
+    terms->earlier_count = r->wanted.is_all ? given->earlier_files : 0;
     terms->is_salvage = r->salvage_count > 0;
     if (r->wanted.is_all && given->hold_id.len != sizeof(terms->hold)) {
         return FAIL(&c->why, INVALID, "hold_id: has %zu bytes; it must have %d", given->hold_id.len,

@@ -223,17 +223,25 @@ static RC read_series(const struct service_own *own, struct span hold, struct ba
     TRY(read_span(&r, sizeof(out->history), &history));
     TRY(span_copy(history, out->history, sizeof(out->history)));
     TRY(read_u64(&r, &out->oldest_unix_ms));
-    return read_u64(&r, &out->newest_unix_ms);
+    TRY(read_u64(&r, &out->newest_unix_ms));
+    return read_u64(&r, &out->merged_count);
 }
 
-/* The record is replicated with the file's records, so the next file may go to any node. */
-static RC join_series(const struct restore_job *job, uint64_t now_unix_ms, struct status *why) {
+/* Called before and after a file is merged. The record is replicated after the file's records, so the next file
+ * may go to any node that has it. */
+static RC join_series(const struct restore_job *job, bool is_merged, uint64_t now_unix_ms,
+                      struct status *why) {
     const struct service_own own = { job->cfg->shared, job->root, now_unix_ms };
     const struct span hold = { job->claim.terms.hold, sizeof(job->claim.terms.hold) };
     struct backup_series series = { 0 };
     uint8_t value[SERVICE_OWN_VALUE_BYTES_MAX];
     struct writer w = { value, 0, sizeof(value) };
     TRY(read_series(&own, hold, &series));
+    if (series.merged_count < job->claim.terms.earlier_count) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "this node lacks the earlier files of the restore; repeat it with all files");
+        return ERR(DENIED);
+    }
     if (series.newest_unix_ms == 0 && !job->claim.terms.has_more) {
         return OK;
     }
@@ -243,6 +251,7 @@ static RC join_series(const struct restore_job *job, uint64_t now_unix_ms, struc
     TRY(write_span(&w, (struct span){ series.history, sizeof(series.history) }));
     TRY(write_u64(&w, series.oldest_unix_ms));
     TRY(write_u64(&w, series.newest_unix_ms));
+    TRY(write_u64(&w, (uint64_t)job->claim.terms.earlier_count + (is_merged ? 1U : 0U)));
     return service_own_put(&own, SPAN_LIT(SERIES_KEY), writer_span(&w));
 }
 
@@ -280,8 +289,10 @@ static RC await_replicas(const struct restore_job *job, struct status *why) {
  * awaiting a restore. */
 static RC finish(struct restore_job *job, const struct backup_step *step, struct status *why) {
     TRY(job->task.is_open ? OK : await_replicas(job, why));
-    if (is_full(&job->claim)) {
-        ENSURE(job->claim.terms.has_more || job->cfg->serve_data(job->cfg->ctx, why), AGAIN);
+    if (job->claim.terms.has_more) {
+        TRY(join_series(job, true, step->now_unix_ms, why));
+    } else if (is_full(&job->claim)) {
+        ENSURE(job->cfg->serve_data(job->cfg->ctx, why), AGAIN);
     } else {
         TRY(run_task(job, mark_done, AUTH_APP_ID_CLUSTER, step, why));
     }
@@ -320,7 +331,7 @@ static RC take_step(struct restore_job *job, const struct backup_step *step, str
     case BACKUP_APPLYING:
         return service_backup_restore_step(job->cfg->shared->kv, restorer, step, why);
     case BACKUP_CHECKED:
-        TRY(is_full(&job->claim) ? join_series(job, step->now_unix_ms, why) : OK);
+        TRY(is_full(&job->claim) ? join_series(job, false, step->now_unix_ms, why) : OK);
         TRY(run_task(job, mark_begun, AUTH_APP_ID_CLUSTER, step, why));
         log_start(job);
         backup_restorer_commit(restorer, is_full(&job->claim) ? STORE_STAMP_NONE : job->begun);
