@@ -17,6 +17,7 @@ from chain import B32, ETHER, KMS_APP, SAMPLE_APP, Chain, Cluster, Helios, LiveN
 from harness import FAILED_PRECONDITION, NOT_FOUND, Wallet, fails
 from test_backup import WALLET_KEY, Done, Multisig
 from test_recovery import Custodian, ask, ctl, recovery_of
+from test_restore import send_restore, split
 
 DONE, OTHER, USAGE, _, PERMISSION, UNAVAILABLE = range(6)
 
@@ -130,6 +131,7 @@ def test_without_the_chain_a_node_gives_shares(site: Site) -> None:
 
 def test_give_does_not_count_on_a_stranded_node(site: Site) -> None:
     assert "shares are needed" in site.give(site.custodians[0], UNAVAILABLE)
+    site.chain.stop_instance(site.node.odyn.wallet)
     site.recover(2)
     assert site.give(site.custodians[0]) == {"given": 0, "needed": 2, "is_recovered": True}
 
@@ -139,6 +141,17 @@ def test_a_full_restore_merges_several_files(site: Site) -> None:
     signatures = site.sign(*files)
     site.restore(files, signatures[:1], USAGE)
     site.restore(files[1:], signatures[:1], PERMISSION)  # It is signed as one that others follow.
+    site.restore(files[:1], signatures[1:], PERMISSION)  # And this as one that follows another.
+    text = json.loads(site.run("restore", *files, "--json").stdout.splitlines()[1])["text"]
+
+    def send_last_file() -> str | None:
+        """As after a failover to a node that has missed the first file."""
+        with pytest.raises(harness.CallError) as caught:
+            send_restore(site.node, split((site.dir / "first").read_bytes()), text,
+                         bytes.fromhex(site.owner.sign(text)[2:]),
+                         terms={"hold_id": recovery_of(site.node).hold_id, "earlier_files": 1})
+        return None if caught.value.code == harness.UNAVAILABLE else str(caught.value.message)
+    assert "lacks the earlier files" in harness.eventually("it decides", send_last_file, every_s=0.3)
     assert recovery_of(site.node).held_data.records == 0
     assert "first.unproven: 2 records restored" in site.restore(files, signatures).stdout
     with site.node.connect_known(site.cluster.caller) as kms:
@@ -148,7 +161,6 @@ def test_a_full_restore_merges_several_files(site: Site) -> None:
         kept, = kms.call("List", prefix=b"wallet/eth/conflict/").entries  # Only `first` has it.
         assert kms.call("Get", key=kept.key).value == b"old"
     site.cluster.nodes[0].kill()
-    site.chain.stop_instance(site.cluster.nodes[0].odyn.wallet)
 
 
 def test_a_revoked_node_gives_an_unproven_backup(site: Site) -> None:
@@ -215,4 +227,7 @@ def test_a_wrong_entry_strands_neither_the_data_nor_the_recovery(tmp_path: pathl
             site.backup("last", "--unproven")
             site.start(1)
             site.node.await_reason("waiting for 2 of 2 custodians")
+            assert "stops it on chain" in site.give(site.custodians[0], UNAVAILABLE)
+            chain.stop_instance(site.cluster.nodes[0].odyn.wallet)
+            site.backup("later", "--unproven", at=0)
             assert site.give(site.custodians[0])["given"] == 1

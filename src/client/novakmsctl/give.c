@@ -471,10 +471,10 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
         return tell_unneeded(o, share, holder);
     }
     if (has_stranded && holder == NULL) {
-        ctl_warn(
-            "Unless such a node returns to service, shares are needed. The operator first saves "
-            "its data with `novakmsctl backup --unproven`, and starts new nodes: see "
-            "docs/operators/runbooks/nodes-stranded.md.");
+        ctl_complain("unless such a node returns to service, shares are needed. The operator first "
+                     "saves its data and stops it on chain, so that it cannot return as a second "
+                     "cluster: see docs/operators/runbooks/nodes-stranded.md. Nothing was given.");
+        return CTL_UNAVAILABLE;
     }
     if (ctl_trust_measurements(o->trust) == NULL && needs_approval) {
         return ctl_custody_refuse("a node of this cluster requires approval of its code");

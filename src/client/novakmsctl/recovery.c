@@ -46,6 +46,8 @@ enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
                                            const struct ctl_nodes *nodes) {
     if (nodes->count == 0) {
         ctl_complain("the registry lists no active, verified node.");
+        ctl_warn("If nodes of a revoked version still run, leave them running, and follow "
+                 "docs/operators/runbooks/nodes-stranded.md.");
         return CTL_UNAVAILABLE;
     }
     bool has_response = false;
@@ -374,9 +376,8 @@ static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *
     print_custodians(ctl_node_recovery(chosen), is_collecting);
     print_generations(chosen, is_collecting);
     if (is_collecting && ctl_node_recovery(chosen)->requires_approval) {
-        printf(
-            "approval is on, so custodians trust only code that they accept: unless the collector "
-            "is of the version that was serving, start nodes of that version\n");
+        printf("approval is on, so custodians trust only code that they accept: if the collector's "
+               "version was never approved, start nodes of one that was\n");
     }
     for (size_t i = 0; i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];

@@ -5,15 +5,15 @@
 #include "novakmsctl/output.h"
 #include "novakmsctl/tables.h"
 
-#define NAME_ADVICE "name the cluster with --rpc-url, --registry and --kms-app-id"
-
 /* For options that name only a node. That node must not choose which anchor applies. */
 static enum ctl_exit guess_cluster(const struct ctl_options *o, struct ctl_trust *trust) {
     struct ctl_anchor_survey survey;
     const bool is_read = ctl_anchor_survey(o, &survey);
     if ((BIT_OF(o->command) & OWNED) == 0) {
         if (survey.set_count > 0 && trust->source != CTL_TRUST_OPTION) {
-            ctl_warn("warning: no anchor applies unless you " NAME_ADVICE ".");
+            ctl_warn(
+                "warning: no anchor applies, because the options name a node but no cluster. Add "
+                "--measurement to check its code.");
         }
         return CTL_DONE;
     }
@@ -22,7 +22,8 @@ static enum ctl_exit guess_cluster(const struct ctl_options *o, struct ctl_trust
         return CTL_DONE;
     }
     if (is_read) {
-        ctl_complain("you have anchors for several clusters: " NAME_ADVICE ".");
+        ctl_complain("you have anchors for several clusters: name the cluster with --rpc-url, "
+                     "--registry and --kms-app-id.");
     }
     return is_read ? CTL_USAGE : CTL_OTHER;
 }

@@ -135,6 +135,12 @@ static bool check_ciphertext(const struct job *job, struct span ciphertext, stru
     *id = key_use_id(&job->use, header.version);
     if (is_lost_version(&job->use, &header)) {
         id->generation = header.generation;
+    } else if (header.generation != id->generation && job->use.has_selector) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "%s: names generation %" PRIu32
+                   ", but the key's name selects generation %" PRIu32,
+                   job->field, header.generation, id->generation);
+        return false;
     } else if (header.generation != id->generation) {
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "%s: names generation %" PRIu32 ", but version %" PRIu32
