@@ -434,20 +434,20 @@ static bool is_approval_claimed(const struct ctl_nodes *nodes) {
     return false;
 }
 
+/* A node of 0.2.0 does not report can_hand_over, so a missing generation may be all that is wrong with it. */
+static bool may_await_generation(const struct ctl_node *node) {
+    const Novakms__V1__GetStatusResponse *status = ctl_node_status(node);
+    return status != NULL && span_has_prefix(span_str(status->version), SPAN_LIT("0.2.")) &&
+           ctl_recovery_generations(node)->missing != 0;
+}
+
 /* Ignores the nodes whose copy of the secret is of no use to the cluster. Returns true if there are any. */
 static bool ignore_stranded(struct ctl_nodes *nodes) {
     bool has_any = false;
-    /* A node of 0.2.0 does not report can_hand_over, and may only be waiting for a generation. Not so if
-     * another node cannot get the secret from it. */
-    bool is_unreachable = false;
-    for (size_t i = 0; i < nodes->count; i++) {
-        is_unreachable = is_unreachable || ctl_node_is_collector(&nodes->at[i]);
-    }
     for (size_t i = 0; i < nodes->count; i++) {
         struct ctl_node *node = &nodes->at[i];
         if (!ctl_recovery_has_root(node) || ctl_node_status(node)->serving ||
-            ctl_node_recovery(node)->can_hand_over ||
-            (ctl_recovery_generations(node)->missing != 0 && !is_unreachable)) {
+            ctl_node_recovery(node)->can_hand_over || may_await_generation(node)) {
             continue;
         }
         ctl_warn("warning: %s has the master secret, but is out of service: %s.", node->server,
