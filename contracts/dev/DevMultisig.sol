@@ -12,6 +12,7 @@ contract DevMultisig is IERC1271 {
     uint256 internal constant SIGNATURE_BYTES = 65;
 
     mapping(address => bool) public isSigner;
+    mapping(bytes32 hash => bool) public isApproved;
 
     constructor(address first, address second, address third) {
         isSigner[first] = true;
@@ -24,12 +25,26 @@ contract DevMultisig is IERC1271 {
         owned.acceptOwnership();
     }
 
-    /// @param signatures 65 bytes for each signer, in ascending order of their addresses.
+    /// @notice Approves a message on chain, as a Safe's signMessage does. That cannot be undone.
+    function approve(bytes32 hash, bytes calldata signatures) external {
+        require(
+            this.isValidSignature(hash, signatures) == IERC1271.isValidSignature.selector,
+            "DevMultisig: too few signers"
+        );
+        isApproved[hash] = true;
+    }
+
+    /// @param signatures 65 bytes for each signer, in ascending order of their addresses; or empty
+    /// for an approved message.
     function isValidSignature(bytes32 hash, bytes calldata signatures)
         external
         view
         returns (bytes4)
     {
+        if (signatures.length == 0) {
+            require(isApproved[hash], "DevMultisig: not approved");
+            return IERC1271.isValidSignature.selector;
+        }
         require(signatures.length % SIGNATURE_BYTES == 0, "DevMultisig: malformed");
         address last;
         for (uint256 i = 0; i < signatures.length; i += SIGNATURE_BYTES) {

@@ -8,12 +8,13 @@ import {IInstanceVerifier} from "./IInstanceVerifier.sol";
 
 /// @title A local stand-in for the platform's registry, for development and tests
 /// @notice The functions, structs and enums that Nova KMS reads are the platform's. The ones that
-/// change something are what a developer needs to play the platform's, an app owner's and an
-/// operator's part. Never deploy it where it is trusted.
+/// change something are what a developer needs to play the platform's and an app owner's part. As on
+/// the platform, an app's creator owns it for ever, and only that owner enrolls, deprecates and
+/// registers. Never deploy it where it is trusted.
 contract NovaAppRegistry is INovaAppRegistry {
     using EnumerableSet for EnumerableSet.AddressSet;
 
-    /// @notice The platform's administrator: may do what any app's owner may, and fail instances.
+    /// @notice The platform's administrator: may revoke versions and end instances of any app.
     address public immutable admin;
 
     /// @notice The id that the next app gets from createApp.
@@ -66,8 +67,6 @@ contract NovaAppRegistry is INovaAppRegistry {
     error UnknownVersion(uint256 appId, uint256 versionId);
     /// @notice Only an ENROLLED version takes instances.
     error VersionNotEnrolled(uint256 appId, uint256 versionId);
-    /// @notice A revoked version stays revoked.
-    error VersionIsRevoked(uint256 appId, uint256 versionId);
     /// @notice No instance was ever registered with this wallet.
     error UnknownInstance(address teeWallet);
     /// @notice The instance has stopped or failed already.
@@ -82,7 +81,12 @@ contract NovaAppRegistry is INovaAppRegistry {
     error ZeroAppId();
 
     modifier onlyAppOwner(uint256 appId) {
-        _requireAppOwner(appId);
+        if (msg.sender != _app(appId).owner) revert NotAllowed(msg.sender);
+        _;
+    }
+
+    modifier onlyOwnerOrAdmin(uint256 appId) {
+        _requireOwnerOrAdmin(appId);
         _;
     }
 
@@ -116,19 +120,19 @@ contract NovaAppRegistry is INovaAppRegistry {
     }
 
     /// @notice Sets the contract that is told of the app's instances; zero: none.
-    function setDappContract(uint256 appId, address dappContract) external onlyAppOwner(appId) {
+    function setDappContract(uint256 appId, address dappContract) external onlyOwnerOrAdmin(appId) {
         apps[appId].dappContract = dappContract;
         emit DappContractChanged(appId, dappContract);
     }
 
     /// @notice Sets what checks the app's instances; zero: they are registered unverified.
-    function setVerifier(uint256 appId, IInstanceVerifier verifier) external onlyAppOwner(appId) {
+    function setVerifier(uint256 appId, IInstanceVerifier verifier) external onlyOwnerOrAdmin(appId) {
         verifiers[appId] = verifier;
         emit VerifierChanged(appId, address(verifier));
     }
 
     /// @notice Sets the app's status; its instances are trusted only while it is ACTIVE.
-    function setAppStatus(uint256 appId, AppStatus status) external onlyAppOwner(appId) {
+    function setAppStatus(uint256 appId, AppStatus status) external onlyOwnerOrAdmin(appId) {
         apps[appId].status = status;
         emit AppStatusChanged(appId, status);
     }
@@ -151,16 +155,15 @@ contract NovaAppRegistry is INovaAppRegistry {
         emit VersionEnrolled(appId, versionId, codeMeasurement);
     }
 
-    /// @notice No new instances of the version; running ones go on.
+    /// @notice No new instances of the version; running ones go on. As on the platform, this also
+    /// undoes a revocation.
     function deprecateVersion(uint256 appId, uint256 versionId) external onlyAppOwner(appId) {
-        if (_version(appId, versionId).status == VersionStatus.REVOKED) {
-            revert VersionIsRevoked(appId, versionId);
-        }
+        _version(appId, versionId);
         _setVersionStatus(appId, versionId, VersionStatus.DEPRECATED);
     }
 
     /// @notice Running instances of the version are not trusted any more.
-    function revokeVersion(uint256 appId, uint256 versionId) external onlyAppOwner(appId) {
+    function revokeVersion(uint256 appId, uint256 versionId) external onlyOwnerOrAdmin(appId) {
         _version(appId, versionId);
         _setVersionStatus(appId, versionId, VersionStatus.REVOKED);
     }
@@ -175,7 +178,7 @@ contract NovaAppRegistry is INovaAppRegistry {
         string calldata instanceUrl,
         bytes calldata teePubkey,
         bytes calldata proof
-    ) external returns (uint256 instanceId) {
+    ) external onlyAppOwner(appId) returns (uint256 instanceId) {
         if (teeWallet == address(0)) revert ZeroAddress();
         if (_app(appId).status != AppStatus.ACTIVE) revert AppNotActive(appId);
         if (_version(appId, versionId).status != VersionStatus.ENROLLED) {
@@ -205,20 +208,16 @@ contract NovaAppRegistry is INovaAppRegistry {
         }
     }
 
-    /// @notice Ends an instance in order. Its operator, the app's owner or the administrator.
+    /// @notice Ends an instance in order. The app's owner or the administrator.
     function stopInstance(address teeWallet) external {
-        if (msg.sender != instances[teeWallet].operator) {
-            _requireAppOwner(instances[teeWallet].appId);
-        }
+        _requireOwnerOrAdmin(instances[teeWallet].appId);
         _endInstance(teeWallet, InstanceStatus.STOPPED);
     }
 
-    /// @notice The same as the platform's registry has it, which an operator calls: 1 stops, 2 fails.
+    /// @notice The same as the platform's registry has it, by id: 1 stops, 2 fails.
     function updateInstanceStatus(uint256 instanceId, InstanceStatus status) external {
         address teeWallet = wallets[instanceId];
-        if (msg.sender != instances[teeWallet].operator) {
-            _requireAppOwner(instances[teeWallet].appId);
-        }
+        _requireOwnerOrAdmin(instances[teeWallet].appId);
         if (status == InstanceStatus.ACTIVE) revert InstanceNotActive(teeWallet);
         _endInstance(teeWallet, status);
     }
@@ -330,7 +329,7 @@ contract NovaAppRegistry is INovaAppRegistry {
         if (version.id == 0) revert UnknownVersion(appId, versionId);
     }
 
-    function _requireAppOwner(uint256 appId) private view {
+    function _requireOwnerOrAdmin(uint256 appId) private view {
         if (msg.sender != _app(appId).owner && msg.sender != admin) revert NotAllowed(msg.sender);
     }
 }

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.28;
 
-import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
+/// @notice What every KMSRegistry has. The contract of the Python and Rust nodes lacks `owner()`.
+interface IKMSRegistryOwner {
+    // forge-lint: disable-next-line(mixed-case-function)
+    function OWNER() external view returns (address);
+}
 
 /// @title The generations of a Nova KMS cluster's master secret
 /// @notice Generation 0 is the secret whose hash is in KMSRegistry. Each rotation appends one entry
@@ -25,7 +29,7 @@ contract KMSGenerations {
 
     /// @notice The cluster's KMSRegistry. Only its current owner appends.
     // forge-lint: disable-next-line(screaming-snake-case-immutable)
-    Ownable public immutable kmsRegistry;
+    IKMSRegistryOwner public immutable kmsRegistry;
 
     Entry[] private list;
     mapping(bytes32 hash => bool) private isListed;
@@ -51,9 +55,10 @@ contract KMSGenerations {
     /// @param registry KMSRegistry. The deployer gets no rights.
     constructor(address registry) {
         // With a mistyped address, nobody could ever append.
-        (bool ok, bytes memory owner) = registry.staticcall(abi.encodeCall(Ownable.owner, ()));
+        (bool ok, bytes memory owner) =
+            registry.staticcall(abi.encodeCall(IKMSRegistryOwner.OWNER, ()));
         if (!ok || owner.length != 32) revert NotKmsRegistry(registry);
-        kmsRegistry = Ownable(registry);
+        kmsRegistry = IKMSRegistryOwner(registry);
     }
 
     /// @notice Appends the entry that `novakmsctl rotate` prints. Only KMSRegistry's owner.
@@ -62,7 +67,7 @@ contract KMSGenerations {
     function append(uint32 generation, bytes32 hash, bytes32 parentHash, bytes32 encryptedParent)
         external
     {
-        address owner = kmsRegistry.owner();
+        address owner = kmsRegistry.OWNER();
         if (msg.sender != owner) revert NotOwner(msg.sender, owner);
         if (list.length == COUNT_MAX) revert Full();
         if (generation != list.length + 1) revert NotNextGeneration(generation, list.length + 1);

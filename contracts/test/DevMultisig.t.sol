@@ -22,6 +22,16 @@ contract DevMultisigTest is Test {
         assertTrue(multisig.isValidSignature(HASH, signed(2)) == 0xffffffff);
     }
 
+    function test_AnApprovedMessageNeedsNoSignature() public {
+        bytes memory one = signed(2);
+        vm.expectRevert();
+        multisig.approve(HASH, one);
+        vm.expectRevert();
+        multisig.isValidSignature(HASH, "");
+        multisig.approve(HASH, bytes.concat(one, signed(1)));
+        assertTrue(multisig.isValidSignature(HASH, "") == 0x1626ba7e);
+    }
+
     function test_NobodySignsTwice() public {
         bytes memory signatures = bytes.concat(signed(2), signed(2));
         vm.expectRevert();

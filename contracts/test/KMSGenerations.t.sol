@@ -4,6 +4,11 @@ pragma solidity ^0.8.28;
 import {KMSGenerations} from "../src/KMSGenerations.sol";
 import {Fixture} from "./Fixture.sol";
 
+/// @dev Owned like the KMSRegistry of the Python and Rust nodes: no `owner()`, and no transfer.
+contract EarlierRegistry {
+    address public immutable OWNER = msg.sender;
+}
+
 contract KMSGenerationsTest is Fixture {
     KMSGenerations private generations;
 
@@ -52,6 +57,15 @@ contract KMSGenerationsTest is Fixture {
     /// @dev An external call, so that the test continues after the expected revert.
     function deploy(address registry) external {
         new KMSGenerations(registry);
+    }
+
+    function test_TheOwnerOfAnEarlierRegistryAppends() public {
+        generations = new KMSGenerations(address(new EarlierRegistry()));
+        append(1);
+        assertEq(generations.count(), 1);
+        expectNotOwner(bob, address(this));
+        vm.prank(bob);
+        append(2);
     }
 
     function test_AppendEmitsTheEntry() public {

@@ -70,12 +70,12 @@ contract NovaAppRegistryTest is Fixture {
         assertEq(platform.getVersion(KMS_APP, 3).id, 0);
     }
 
-    function test_RevokedVersionsStayRevoked() public {
+    function test_DeprecationUndoesARevocation() public {
         platform.revokeVersion(KMS_APP, 1);
-        vm.expectRevert(
-            abi.encodeWithSelector(NovaAppRegistry.VersionIsRevoked.selector, KMS_APP, 1)
-        );
         platform.deprecateVersion(KMS_APP, 1);
+        assertTrue(
+            platform.getVersion(KMS_APP, 1).status == INovaAppRegistry.VersionStatus.DEPRECATED
+        );
         vm.expectRevert(abi.encodeWithSelector(NovaAppRegistry.UnknownVersion.selector, KMS_APP, 9));
         platform.revokeVersion(KMS_APP, 9);
     }
@@ -155,26 +155,33 @@ contract NovaAppRegistryTest is Fixture {
         platform.failInstance(stranger);
     }
 
-    function test_AnOperatorStopsItsInstanceByItsId() public {
-        bytes memory proof = proofOf(alice);
-        vm.startPrank(bob);
-        uint256 id = platform.registerInstance(KMS_APP, 1, alice, "", PUBKEY, proof);
+    function test_TheOwnerStopsAnInstanceByItsId() public {
+        uint256 id = register(alice);
         vm.expectRevert(abi.encodeWithSelector(NovaAppRegistry.InstanceNotActive.selector, alice));
         platform.updateInstanceStatus(id, INovaAppRegistry.InstanceStatus.ACTIVE);
         platform.updateInstanceStatus(id, INovaAppRegistry.InstanceStatus.STOPPED);
         vm.expectRevert();
         platform.updateInstanceStatus(id + 1, INovaAppRegistry.InstanceStatus.STOPPED);
-        vm.stopPrank();
         assertFalse(kms.isOperator(alice));
     }
 
-    function test_AnOperatorStopsItsOwnInstance() public {
-        bytes memory proof = proofOf(alice);
+    function test_TheAdministratorOnlyRevokesAndStops() public {
         vm.startPrank(bob);
-        platform.registerInstance(KMS_APP, 1, alice, "", PUBKEY, proof);
-        platform.stopInstance(alice);
+        uint256 id = platform.createApp(address(0), "plain", address(0));
+        platform.enrollVersion(id, "1", MEASUREMENT, "image");
+        platform.registerInstance(id, 1, alice, "", PUBKEY, "");
         vm.stopPrank();
-        assertFalse(kms.isOperator(alice));
+        assertEq(platform.getInstanceByWallet(alice).operator, bob);
+        bytes memory refusal =
+            abi.encodeWithSelector(NovaAppRegistry.NotAllowed.selector, address(this));
+        vm.expectRevert(refusal);
+        platform.enrollVersion(id, "2", keccak256("x"), "image");
+        vm.expectRevert(refusal);
+        platform.registerInstance(id, 1, stranger, "", PUBKEY, "");
+        vm.expectRevert(refusal);
+        platform.deprecateVersion(id, 1);
+        platform.revokeVersion(id, 1);
+        platform.stopInstance(alice);
     }
 
     function test_AppsWithoutContractAreNotCalledBack() public {

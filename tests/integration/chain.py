@@ -211,12 +211,15 @@ class Chain:
         return self.begin(self.apps, "enrollVersion(uint256,string,bytes32,string)", KMS_APP,
                           "v%d" % version, B32(self.measurements[version]), "image")
 
-    def begin_register(self, wallet, app, url="", tee_pubkey=b"\x01", version=1):
+    def registration(self, wallet, app, url="", tee_pubkey=b"\x01", version=1):
+        """The function and the arguments with which the app's owner registers an instance."""
         measurement = self.measurements.get(version, MEASUREMENT) if app == KMS_APP else MEASUREMENT
         proof = keccak256(measurement + word(wallet) + keccak256(tee_pubkey))
-        return self.begin(self.apps,
-                          "registerInstance(uint256,uint256,address,string,bytes,bytes)", app,
-                          version, wallet, url, tee_pubkey, proof)
+        return ("registerInstance(uint256,uint256,address,string,bytes,bytes)", app, version, wallet,
+                url, tee_pubkey, proof)
+
+    def begin_register(self, *instance, **more):
+        return self.begin(self.apps, *self.registration(*instance, **more))
 
     def register(self, *instance, **more):
         self.wait(self.begin_register(*instance, **more))

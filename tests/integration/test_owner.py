@@ -412,9 +412,13 @@ def test_a_multisig_owns_an_app_on_a_cluster(chain: Chain, tmp_path: pathlib.Pat
     chain.wait(chain.last)
     chain.rpc("anvil_impersonateAccount", multisig)
     chain.rpc("anvil_setBalance", multisig, hex(ETHER))
-    chain.wait(chain.rpc("eth_sendTransaction", {
-        "from": multisig, "to": chain.apps, "gas": hex(1_000_000), "data": calldata(
-            "createAppWithId(uint256,address,string,address)", app_id, ZERO_ADDRESS, "", ZERO_ADDRESS)}))
+
+    def send(function: str, *values: object) -> object:
+        return chain.rpc("eth_sendTransaction", {"from": multisig, "to": chain.apps,
+                                                 "gas": hex(1_000_000),
+                                                 "data": calldata(function, *values)})
+    chain.wait(send("createAppWithId(uint256,address,string,address)", app_id, ZERO_ADDRESS, "",
+                    ZERO_ADDRESS))
 
     def sign(text: str, count: int = 2) -> str:
         return "0x" + b"".join(signer.sign(text.encode()) for signer in signers[:count]).hex()
@@ -452,10 +456,9 @@ def test_a_multisig_owns_an_app_on_a_cluster(chain: Chain, tmp_path: pathlib.Pat
                       "--identity", key_file(tmp_path / "delegate.key", delegate)) == DONE
 
         instance = Wallet()
-        chain.begin(chain.apps, "setVerifier(uint256,address)", app_id, chain.verifier)
-        chain.begin(chain.apps, "enrollVersion(uint256,string,bytes32,string)", app_id, "v1",
-                    B32(MEASUREMENT), "image")
-        chain.register(instance.text, app_id)
+        send("setVerifier(uint256,address)", app_id, chain.verifier)
+        send("enrollVersion(uint256,string,bytes32,string)", app_id, "v1", B32(MEASUREMENT), "image")
+        chain.wait(send(*chain.registration(instance.text, app_id)))
         for node in cluster.nodes:
             with node.connect_known(instance) as conn:
                 a, b = read(conn, "A"), read(conn, "B")
