@@ -1111,6 +1111,24 @@ tests:
         exp_samples:
           - { labels: '{alertname="NovaKmsOwnAttestationUnverified",instance="a"}', value: 1 }
 
+  - name: NovaKmsRuntimeSchemeUnknown
+    interval: 1m
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x2000"
+      - series: 'nova_kms_serving{job="nova-kms",instance="d"}'
+        values: "1x2000"
+      - series: 'nova_kms_runtime_scheme_unknown{job="nova-kms",instance="a"}'
+        values: "0x2 1x5"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsRuntimeSchemeUnknown",instance="a"}', value: 1 }
+
   - name: NovaKmsWaitingForCustodians
     interval: 30s
     input_series:

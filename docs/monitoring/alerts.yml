@@ -382,6 +382,15 @@ groups:
           description: "attestation in its /status has the reason."
           runbook: docs/operators/runbooks/attestation-failed.md
 
+      - alert: NovaKmsRuntimeSchemeUnknown
+        expr: nova_kms_runtime_scheme_unknown == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not know its runtime's encryption scheme"
+          description: "Applications that are built with this runtime cannot prove their enclave key."
+          runbook: docs/operators/runbooks/runtime-scheme.md
+
   - name: nova-kms-recovery
     rules:
       - alert: NovaKmsWaitingForCustodians

@@ -424,7 +424,8 @@ class WallClock:
 class Odyn:
     """odyn-sim on a port that it keeps over a restart. It has the PCRs of a version or an image."""
 
-    def __init__(self, version=1, image=None):
+    def __init__(self, version=1, image=None, label=None):
+        self.options = ["--label", label] if label else []
         self.image = image or image_of(version)
         self.dir = tempfile.TemporaryDirectory(prefix="nova-odyn-")
         self.port = 0
@@ -435,7 +436,7 @@ class Odyn:
         with open(self.dir.name + "/log", "ab") as log:
             self.process = subprocess.Popen(
                 [program("odyn-sim"), "--key-file", self.dir.name + "/keys",
-                 "--port", str(self.port), "--image", self.image],
+                 "--port", str(self.port), "--image", self.image, *self.options],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=plain_environment())
         line = self.process.stdout.readline().decode()
         self.url = re.search(r"url=(\S+)", line).group(1)

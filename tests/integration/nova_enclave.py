@@ -24,10 +24,9 @@ def point_of(key: ec.EllipticCurvePublicKey) -> bytes:
 
 
 def envelope_key(own: ec.EllipticCurvePrivateKey, peer: ec.EllipticCurvePublicKey,
-                 nonce: bytes) -> bytes:
+                 nonce: bytes, label: bytes = b"capsule-ecdh-aes256gcm-v1") -> bytes:
     low, high = sorted((point_of(own.public_key()), point_of(peer)))
-    return HKDF(hashes.SHA256(), 32, low + high + nonce,
-                b"capsule-ecdh-aes256gcm-v1").derive(own.exchange(ec.ECDH(), peer))
+    return HKDF(hashes.SHA256(), 32, low + high + nonce, label).derive(own.exchange(ec.ECDH(), peer))
 
 
 class TestEnclave:

@@ -22,6 +22,7 @@ from cluster import QUORUM, Cluster
 from devnet_base import http
 from devnet_chain import ADMIN, KMS_APP_ID, cast
 from devnet_custody import other_host
+from handover import Claim, new_key
 from harness import (ABORTED, ALREADY_EXISTS, DEADLINE_S, FAILED_PRECONDITION, INVALID_ARGUMENT,
                      NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE, CallError, eventually, fails,
                      plain_environment, program)
@@ -136,6 +137,10 @@ def test_the_registry_alone_gets_no_secret_no_data_and_no_vote(world: World, att
         for number in 1, 3:
             error = await_refusal(intruder, number, world.hash, text)
             assert error.code == PERMISSION_DENIED and error.message.startswith("approval is on")
+            claim = Claim(cluster.node(number)["wallet"], intruder.wallet.text, world.hash,
+                          new_key().public_key())
+            with fails(PERMISSION_DENIED, "approval is on"):
+                intruder.call(number, "FetchMasterSecret", **claim.request(intruder.wallet))
             assert_shut_out(intruder, number)
         cluster.ask(1, lambda conn: conn.call("Put", key=b"k", value=b"v", durability=QUORUM))
         assert not {"Pull", "Vote", "GetDigest"} & set(intruder.other_calls)
@@ -317,7 +322,7 @@ def test_an_upgrade_waits_for_approval_and_then_fails_no_call(world: World) -> N
     client = Client(cluster)
     client.start()
     try:
-        cluster.net.add_nodes(2, version=NEXT)
+        cluster.net.add_nodes(2, version=NEXT, label="next-runtime")
         waiting = "waiting for 2 custodians to approve measurement %s; 0 have" % measurement
         eventually(waiting, lambda: waiting in (cluster.net.unready(cluster.node(4)) or ""), every_s=0.2)
         eventually("node-1 reports both", lambda: cluster.page(1)["approval"]["waiting_count"] == 2,
@@ -337,7 +342,7 @@ def test_an_upgrade_waits_for_approval_and_then_fails_no_call(world: World) -> N
             client.replace(old, new)
             cluster.net.remove_node(cluster.node(old))
             cluster.await_voters()
-        cluster.net.add_nodes(1, version=NEXT)
+        cluster.net.add_nodes(1, version=NEXT, label="later-runtime")
         cluster.await_ready(7)
         client.replace(6, 7)
         cluster.net.remove_node(cluster.node(6))

@@ -223,13 +223,13 @@ def value(kms, key):
         return None
 
 
-def make_node(chain, odyn):
+def make_node(chain, odyn, **env):
     listen = "127.0.0.1:%d" % chains.free_port()
     chain.fund(odyn.wallet)
     chain.register(odyn.wallet, KMS_APP, "https://" + listen, odyn.tee_pubkey())
     return LiveNode(chain, odyn, {
         "NODE_URL": "https://" + listen, "NODE_RPC_LISTEN": listen,
-        "DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "3"})
+        "DATA_SYNC_INTERVAL_SECONDS": "1", "START_WAIT_SECONDS": "3", **env})
 
 
 def test_lying_members(chain):

@@ -134,12 +134,12 @@ def test_sign(sim, message):
     text = message.encode()
     digest = keccak256(b"\x19Ethereum Signed Message:\n%d" % len(text) + text)
     signature = bytes.fromhex(answer["signature"].removeprefix("0x"))
-    assert len(signature) == 65 and signature[64] in (27, 28)
+    assert len(signature) == 65 and signature[64] in (0, 1)
     assert recover(digest, signature) == answer["address"] == sim.wallet
 
 
 def test_eip191_vectors():
-    with Sim() as sim:
+    with Sim("--signature-v", "27") as sim:
         for case in vectors("eip191.json"):
             sim.post("/_sim/wallet", {"private_key": case["private_key"]})
             if not case["message"]:

@@ -21,7 +21,9 @@ from nova_enclave import TestEnclave, der_of, point_of
 from nova_runtime import Http, Instance, Runtime
 
 OFFER_OID, PROOF_OID = harness.OID[:-1] + "2", harness.OID[:-1] + "3"
-ABSENT, INVALID, OTHER_KEY = "sent none", "proof is not valid", "is not the teePubkey"
+ABSENT, OTHER_KEY = "sent none", "is not the teePubkey"
+INVALID = ("proof is not valid for its certificate and this node's; "
+           "its enclave runtime may have an encryption scheme that this node does not know")
 
 
 class World:

@@ -83,7 +83,8 @@ void api_encrypt(struct sim *sim, const json_t *body, struct api_reply *reply) {
     ASSERT(sealed != NULL);
     struct rc rc = random_bytes(nonce, sizeof(nonce));
     if (rc.err == E_OK) {
-        rc = envelope_seal(&(struct envelope){ &sim->key, &peer, nonce }, plain, sealed);
+        rc = envelope_seal_labeled(&(struct envelope){ &sim->key, &peer, nonce }, sim->label, plain,
+                                   sealed);
     }
     if (rc.err == E_OK) {
         reply_sealed(sim, (struct span){ sealed, plain.len + ENVELOPE_TAG_BYTES }, nonce, reply);
@@ -126,8 +127,8 @@ static void open_sealed(struct sim *sim, const struct sealed *in, struct api_rep
     size_t len = in->data.len - ENVELOPE_TAG_BYTES;
     uint8_t *plain = malloc(len + 1);
     ASSERT(plain != NULL);
-    struct rc rc =
-        envelope_open(&(struct envelope){ &sim->key, &in->sender, in->nonce.ptr }, in->data, plain);
+    struct rc rc = envelope_open_labeled(
+        &(struct envelope){ &sim->key, &in->sender, in->nonce.ptr }, sim->label, in->data, plain);
     if (rc.err != E_OK) {
         api_text(reply, 400, "cannot decrypt: %s", err_text(rc.err));
     } else if (!span_is_utf8((struct span){ plain, len })) {

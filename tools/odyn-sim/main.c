@@ -45,6 +45,7 @@ static RC load_keys(struct program *program, const struct options *options) {
             return rc;
         }
     }
+    program->sim.label = options->label;
     program->sim.v_base = options->v_base;
     program->sim.nsm.cfg = options->nsm;
     for (size_t i = 0; i < options->fault_count; i++) {

@@ -10,7 +10,7 @@
 
 enum { KEY_FILE = 'k', ADDRESS = 'a', PORT_NUMBER = 'p', LATENCY = 'l', FAULT = 'f' };
 enum { VERBOSE = 'v', HELP = 'h', ALLOW_REMOTE = 1000, SIGNATURE_V = 1001 };
-enum { IMAGE = 1002, PCR, DEBUG_MODE, INDEFINITE_MAP, ATTESTATION_FAULT };
+enum { IMAGE = 1002, PCR, DEBUG_MODE, INDEFINITE_MAP, ATTESTATION_FAULT, LABEL };
 
 static const struct option long_options[] = {
     { "key-file", required_argument, NULL, KEY_FILE },
@@ -20,6 +20,7 @@ static const struct option long_options[] = {
     { "latency-ms", required_argument, NULL, LATENCY },
     { "fault", required_argument, NULL, FAULT },
     { "signature-v", required_argument, NULL, SIGNATURE_V },
+    { "label", required_argument, NULL, LABEL },
     { "image", required_argument, NULL, IMAGE },
     { "pcr", required_argument, NULL, PCR },
     { "debug-mode", no_argument, NULL, DEBUG_MODE },
@@ -49,7 +50,9 @@ const char *options_help(void) {
            "  -f, --fault PATH=WHAT   what the calls of PATH (or * for all) get: a status of 200 "
            "to\n"
            "                          599, 'hang', or 'drop'. May be given several times\n"
-           "      --signature-v N     27 (v is 27 or 28) or 0 (v is 0 or 1)\n"
+           "      --signature-v N     0 (v is 0 or 1, the default) or 27 (v is 27 or 28)\n"
+           "      --label TEXT        the HKDF label of /v1/encryption/*.\n"
+           "                          Default: " ENVELOPE_ODYN_LABEL "\n"
            "      --image NAME        PCRn is the SHA-384 of 'PCRn:NAME', for n up to 4.\n"
            "                          Default: " NSM_DEFAULT_IMAGE "\n"
            "      --pcr N=HEX         sets one of PCR0 to PCR15; give it after --image\n"
@@ -176,6 +179,9 @@ static RC parse_one(struct options *out, int option, const char *value, struct s
         return parse_fault(out, value, why);
     case SIGNATURE_V:
         return parse_v(out, value, why);
+    case LABEL:
+        out->label = value;
+        return OK;
     case IMAGE:
         nsm_set_image(&out->nsm, value);
         return OK;
@@ -201,7 +207,7 @@ static bool is_loopback(const char *address) {
 }
 
 RC options_parse(struct options *out, int argc, char *const *argv, struct status *why) {
-    *out = (struct options){ .address = "127.0.0.1", .port = PORT, .v_base = 27 };
+    *out = (struct options){ .address = "127.0.0.1", .port = PORT, .label = ENVELOPE_ODYN_LABEL };
     *why = (struct status){ 0 };
     nsm_set_image(&out->nsm, NSM_DEFAULT_IMAGE);
     opterr = 0;

@@ -10,6 +10,7 @@ struct options {
     uint16_t port;
     bool allow_remote;
     const char *key_file; /* NULL: random keys. */
+    const char *label;
     uint8_t v_base;
     bool verbose;
     bool help;

@@ -55,7 +55,7 @@ RC sim_set_key(struct sim *sim, const uint8_t *scalar) {
 }
 
 RC sim_init(struct sim *sim) {
-    *sim = (struct sim){ .v_base = 27 };
+    *sim = (struct sim){ .label = ENVELOPE_ODYN_LABEL };
     TRY(sim_set_wallet(sim, NULL));
     return sim_set_key(sim, NULL);
 }
@@ -100,7 +100,7 @@ static RC read_keys(struct sim *sim, struct span text) {
 RC sim_init_file(struct sim *sim, const char *path, struct status *why) {
     uint8_t bytes[FILE_BYTES_MAX];
     struct span text = SPAN_EMPTY;
-    *sim = (struct sim){ .v_base = 27 };
+    *sim = (struct sim){ .label = ENVELOPE_ODYN_LABEL };
     struct rc rc = file_read_text(path, &(struct writer){ bytes, 0, sizeof(bytes) }, &text, why);
     if (rc.err == E_NOT_FOUND) {
         rc = sim_init(sim);

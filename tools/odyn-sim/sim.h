@@ -6,7 +6,7 @@
 #include "base/secret.h"
 #include "base/status.h"
 #include "base/wallet.h"
-#include "crypto/envelope.h"
+#include "crypto/envelope_label.h"
 #include "crypto/eth.h"
 #include "nsm.h"
 
@@ -40,7 +40,8 @@ struct sim {
     struct wallet wallet;
     uint8_t point[ETH_POINT_BYTES]; /* The wallet's public key. */
     struct envelope_key key;
-    uint8_t v_base; /* 27 or 0: what is added to a signature's parity. */
+    const char *label; /* The HKDF label of its envelopes. Borrowed. */
+    uint8_t v_base;    /* 27 or 0: what is added to a signature's parity. */
     struct sim_fault faults[SIM_FAULT_COUNT_MAX];
     struct sim_nonce *nonces; /* The last SIM_NONCE_COUNT_MAX: the oldest gives way. */
     size_t nonce_count;       /* Ever, under this key. */

@@ -49,6 +49,7 @@ def start_odyn(net: Devnet, node: Node, is_new: bool) -> None:
         keys.unlink(missing_ok=True)
     image = node.get("image", image_of(node.get("version", 1)))
     options = [] if image == image_of(1) else ["--image", image]
+    options += ["--label", node["label"]] if "label" in node else []
     words = net.start_server(name, [net.state["programs"]["odyn-sim"], "--port", "0", "--key-file",
                                     str(keys), *options], "odyn-sim ready ")
     odyn = dict(word.split("=", 1) for word in words.split())

@@ -1751,7 +1751,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_digest_response__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_digest_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_request__field_descriptors[5] =
 {
   {
     "state",
@@ -1789,8 +1789,34 @@ static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_request__
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "ephemeral_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchMasterSecretRequest, ephemeral_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_signature",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchMasterSecretRequest, key_signature),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__fetch_master_secret_request__field_indices_by_name[] = {
+  3,   /* field[3] = ephemeral_key */
+  4,   /* field[4] = key_signature */
   2,   /* field[2] = nonce */
   0,   /* field[0] = state */
   1,   /* field[1] = wanted_hash */
@@ -1798,7 +1824,7 @@ static const unsigned novakms__v1__fetch_master_secret_request__field_indices_by
 static const ProtobufCIntRange novakms__v1__fetch_master_secret_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_request__descriptor =
 {
@@ -1808,14 +1834,14 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_request__descr
   "Novakms__V1__FetchMasterSecretRequest",
   "novakms.v1",
   sizeof(Novakms__V1__FetchMasterSecretRequest),
-  3,
+  5,
   novakms__v1__fetch_master_secret_request__field_descriptors,
   novakms__v1__fetch_master_secret_request__field_indices_by_name,
   1,  novakms__v1__fetch_master_secret_request__number_ranges,
   (ProtobufCMessageInit) novakms__v1__fetch_master_secret_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_response__field_descriptors[7] =
 {
   {
     "state",
@@ -1889,9 +1915,22 @@ static const ProtobufCFieldDescriptor novakms__v1__fetch_master_secret_response_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "key_signature",
+    37,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__FetchMasterSecretResponse, key_signature),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__fetch_master_secret_response__field_indices_by_name[] = {
   5,   /* field[5] = admitted */
+  6,   /* field[6] = key_signature */
   4,   /* field[4] = requires_approval */
   2,   /* field[2] = seal_nonce */
   3,   /* field[3] = sealed */
@@ -1902,7 +1941,7 @@ static const ProtobufCIntRange novakms__v1__fetch_master_secret_response__number
 {
   { 1, 0 },
   { 35, 4 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_response__descriptor =
 {
@@ -1912,7 +1951,7 @@ const ProtobufCMessageDescriptor novakms__v1__fetch_master_secret_response__desc
   "Novakms__V1__FetchMasterSecretResponse",
   "novakms.v1",
   sizeof(Novakms__V1__FetchMasterSecretResponse),
-  6,
+  7,
   novakms__v1__fetch_master_secret_response__field_descriptors,
   novakms__v1__fetch_master_secret_response__field_indices_by_name,
   2,  novakms__v1__fetch_master_secret_response__number_ranges,

@@ -415,10 +415,16 @@ struct  Novakms__V1__FetchMasterSecretRequest
    * 32 random bytes, which the encrypted response echoes.
    */
   ProtobufCBinaryData nonce;
+  /*
+   * A P-384 key for this request alone, DER, and the 65-byte signature of the requester's wallet for
+   * it (docs/reference/protocol.md). Nodes up to 0.2.0 send neither, and ignore both.
+   */
+  ProtobufCBinaryData ephemeral_key;
+  ProtobufCBinaryData key_signature;
 };
 #define NOVAKMS__V1__FETCH_MASTER_SECRET_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__fetch_master_secret_request__descriptor) \
-    , NULL, {0,NULL}, {0,NULL} }
+    , NULL, {0,NULL}, {0,NULL}, {0,NULL}, {0,NULL} }
 
 
 struct  Novakms__V1__FetchMasterSecretResponse
@@ -426,7 +432,7 @@ struct  Novakms__V1__FetchMasterSecretResponse
   ProtobufCMessage base;
   Novakms__V1__PeerState *state;
   /*
-   * The responder's own teePubkey, DER, for the key agreement.
+   * The responder's key for the key agreement, DER: ephemeral with key_signature, else its teePubkey.
    */
   ProtobufCBinaryData sender_public_key;
   /*
@@ -434,7 +440,7 @@ struct  Novakms__V1__FetchMasterSecretResponse
    */
   ProtobufCBinaryData seal_nonce;
   /*
-   * Odyn's envelope (docs/reference/protocol.md) around the JSON text
+   * An envelope (docs/reference/protocol.md) around the JSON text
    *   {"secret":…,"hash":…,"nonce":…,"from":…,"to":…}
    * The values are hex with 0x: the secret, its keccak256, the request's nonce, the responder's
    * wallet and the requester's wallet.
@@ -447,10 +453,15 @@ struct  Novakms__V1__FetchMasterSecretResponse
    */
   protobuf_c_boolean requires_approval;
   ProtobufCBinaryData admitted;
+  /*
+   * The 65-byte signature of the responder's wallet for both ephemeral keys. If it is empty, Odyn has
+   * made the envelope between the two registered keys.
+   */
+  ProtobufCBinaryData key_signature;
 };
 #define NOVAKMS__V1__FETCH_MASTER_SECRET_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__fetch_master_secret_response__descriptor) \
-    , NULL, {0,NULL}, {0,NULL}, {0,NULL}, 0, {0,NULL} }
+    , NULL, {0,NULL}, {0,NULL}, {0,NULL}, 0, {0,NULL}, {0,NULL} }
 
 
 /*

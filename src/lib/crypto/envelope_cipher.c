@@ -2,10 +2,9 @@
 /* Encrypts and decrypts envelopes. It is separate from the keys in envelope.c, so that libnovakms can use
  * those without linking the AES-GCM libraries. */
 #include "crypto/aes_gcm.h"
-#include "crypto/envelope.h"
+#include "crypto/envelope_label.h"
 #include "crypto/hkdf.h"
 
-#define INFO "capsule-ecdh-aes256gcm-v1"
 #define SALT_BYTES (2 * ENVELOPE_POINT_BYTES + ENVELOPE_NONCE_BYTES)
 
 _Static_assert(ENVELOPE_NONCE_BYTES == AES_GCM_NONCE_BYTES, "GCM's own nonce");
@@ -25,7 +24,8 @@ static RC make_salt(const struct envelope *e, uint8_t salt[static SALT_BYTES]) {
     return write_span(&w, (struct span){ e->nonce, ENVELOPE_NONCE_BYTES });
 }
 
-static RC derive(const struct envelope *e, uint8_t key[static AES_GCM_KEY_BYTES]) {
+static RC derive(const struct envelope *e, const char *label,
+                 uint8_t key[static AES_GCM_KEY_BYTES]) {
     uint8_t salt[SALT_BYTES];
     TRY(make_salt(e, salt));
     uint8_t shared[ENVELOPE_SCALAR_BYTES];
@@ -33,17 +33,18 @@ static RC derive(const struct envelope *e, uint8_t key[static AES_GCM_KEY_BYTES]
     if (rc.err == E_OK) {
         const struct hkdf in = { { salt, sizeof(salt) },
                                  { shared, sizeof(shared) },
-                                 SPAN_LIT(INFO) };
+                                 span_str(label) };
         rc = hkdf(&in, key, AES_GCM_KEY_BYTES);
     }
     secret_wipe(shared, sizeof(shared));
     return rc;
 }
 
-RC envelope_seal(const struct envelope *envelope, struct span plain, uint8_t *out) {
+RC envelope_seal_labeled(const struct envelope *envelope, const char *label, struct span plain,
+                         uint8_t *out) {
     ENSURE(plain.len <= ENVELOPE_PLAIN_BYTES_MAX, TOO_BIG);
     uint8_t key[AES_GCM_KEY_BYTES];
-    struct rc rc = derive(envelope, key);
+    struct rc rc = derive(envelope, label, key);
     if (rc.err == E_OK) {
         const struct aes_gcm gcm = { key, envelope->nonce };
         aes_gcm_seal(&gcm, SPAN_EMPTY, plain, out);
@@ -52,15 +53,24 @@ RC envelope_seal(const struct envelope *envelope, struct span plain, uint8_t *ou
     return rc;
 }
 
-RC envelope_open(const struct envelope *envelope, struct span ciphertext, uint8_t *out) {
+RC envelope_open_labeled(const struct envelope *envelope, const char *label, struct span ciphertext,
+                         uint8_t *out) {
     ENSURE(ciphertext.len >= ENVELOPE_TAG_BYTES, TRUNCATED);
     ENSURE(ciphertext.len - ENVELOPE_TAG_BYTES <= ENVELOPE_PLAIN_BYTES_MAX, TOO_BIG);
     uint8_t key[AES_GCM_KEY_BYTES];
-    struct rc rc = derive(envelope, key);
+    struct rc rc = derive(envelope, label, key);
     if (rc.err == E_OK) {
         const struct aes_gcm gcm = { key, envelope->nonce };
         rc = aes_gcm_open(&gcm, SPAN_EMPTY, ciphertext, out);
     }
     secret_wipe(key, sizeof(key));
     return rc;
+}
+
+RC envelope_seal(const struct envelope *envelope, struct span plain, uint8_t *out) {
+    return envelope_seal_labeled(envelope, ENVELOPE_ODYN_LABEL, plain, out);
+}
+
+RC envelope_open(const struct envelope *envelope, struct span ciphertext, uint8_t *out) {
+    return envelope_open_labeled(envelope, ENVELOPE_ODYN_LABEL, ciphertext, out);
 }

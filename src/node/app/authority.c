@@ -339,7 +339,8 @@ static const char *tee_key_fault(const struct identity_tee_peer *peer, struct sp
         return "the client sent none; use novakms-agent --odyn or novakms_open_odyn of a current "
                "release";
     case IDENTITY_TEE_INVALID:
-        return "the client's proof is not valid for its certificate and this node's";
+        return "the client's proof is not valid for its certificate and this node's; its enclave "
+               "runtime may have an encryption scheme that this node does not know";
     case IDENTITY_TEE_PROVEN:
         break;
     }

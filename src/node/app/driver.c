@@ -293,6 +293,7 @@ RC driver_init(struct driver **out, const struct driver_cfg *cfg, struct status 
                                      .keys = cfg->keys,
                                      .recovery = cfg->recovery,
                                      .rotator = cfg->rotator,
+                                     .status = cfg->status,
                                      .tx_stuck_ms = driver->bootstrap.cfg.tx_stuck_ms };
     TRY(tasks_init(&driver->tasks, &tasks, why));
     TRY(start_threads(driver));

@@ -17,6 +17,7 @@ struct driver_cfg {
     const struct cluster_questions *peers;
     struct registry_service *registry;
     struct keys_ring *keys;
+    struct service_status *status;
     struct recovery *recovery; /* NULL: no recovery from custodians' shares. */
     struct rotator *rotator;   /* NULL: the master secret is never rotated. */
     uint32_t poll_ms; /* These four are as in struct bootstrap_cfg; 0 selects the default. */

@@ -173,6 +173,7 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
         .vote_check = { service_kv_cfg(node->kv)->ciphertext_bytes_max, is_genuine_cb,
                         node->workers[worker_idx].kms },
         .admission = node->admission,
+        .status = node->status,
         .page_bytes_max = PEER_PAGE_BYTES_MAX,
         .needs_tls13 = config_build_needs_tls13(),
         .share = is_on_chain ? share_cb : NULL,

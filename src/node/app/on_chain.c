@@ -275,6 +275,7 @@ RC node_on_chain_start(struct node *node) {
         .keys = node->keys,
         .recovery = node->recovery,
         .rotator = node->rotator,
+        .status = node->status,
         .reason_cb = reason_cb,
         .wallet_cb = wallet_cb,
         .url_cb = url_cb,

@@ -15,6 +15,10 @@
 #include "odyn/lease.h"
 #include "registry/chain.h"
 
+#define SCHEME_PROBE "encryption scheme check"
+/* An Odyn that hangs on encryption must not delay the other tasks forever. */
+#define SCHEME_ATTEMPT_COUNT_MAX 5u
+
 struct tasks {
     struct tasks_cfg cfg;
     struct chain *chain;
@@ -27,6 +31,7 @@ struct tasks {
     struct registry_members *probed;
     struct wallet wallet; /* As of the last IDENTITY. */
     struct cluster_survey survey;
+    uint32_t scheme_attempt_count; /* The maximum once there is a result. */
     /* Storage that events point into. */
     uint8_t tee_pubkey[ENVELOPE_DER_BYTES];
     struct auth_facts facts;
@@ -86,6 +91,41 @@ static RC ask_identity(struct tasks *tasks, struct wallet *wallet, struct envelo
     return odyn_encryption_key(tasks->odyn.client, key, &tasks->why);
 }
 
+/* Has Odyn encrypt a text to a new key, and decrypts it as an application's proof of its enclave key is
+ * decrypted. */
+static RC probe_scheme(struct odyn *odyn, const struct envelope_public *odyn_key,
+                       struct status *why) {
+    AUTO(envelope_key_close) struct envelope_key own = { 0 };
+    struct odyn_encrypted encrypted;
+    uint8_t plain[sizeof(SCHEME_PROBE) - 1];
+    TRY(envelope_key_init(&own));
+    TRY(odyn_encrypt(odyn, SPAN_LIT(SCHEME_PROBE), &own.public_key, &encrypted, why));
+    ENSURE(encrypted.len == sizeof(plain) + ENVELOPE_TAG_BYTES, MALFORMED);
+    const struct envelope envelope = { &own, odyn_key, encrypted.nonce };
+    return envelope_open(&envelope, (struct span){ encrypted.bytes, encrypted.len }, plain);
+}
+
+/* Only reports: a node joins and serves whatever the result is. */
+static void check_scheme(struct tasks *tasks, const struct envelope_public *odyn_key) {
+    struct status why = { 0 };
+    if (tasks->scheme_attempt_count == SCHEME_ATTEMPT_COUNT_MAX) {
+        return;
+    }
+    tasks->scheme_attempt_count++;
+    const struct rc rc = probe_scheme(tasks->odyn.client, odyn_key, &why);
+    const bool is_unknown = rc.err == E_BAD_AUTH || rc.err == E_MALFORMED || rc.err == E_INVALID;
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        LOG(WARN, "identity.scheme", "%s reason=\"cannot decrypt a test message from Odyn: %s\"",
+            is_unknown ? "unknown" : "unchecked", why.text);
+    }
+    if (rc.err == E_OK || is_unknown) {
+        tasks->scheme_attempt_count = SCHEME_ATTEMPT_COUNT_MAX;
+        service_status_set_scheme(tasks->cfg.status,
+                                  is_unknown ? SERVICE_SCHEME_UNKNOWN : SERVICE_SCHEME_KNOWN);
+    }
+}
+
 /* After a restart Odyn reports another wallet or key. A client pins the first ones, so it is
  * replaced. This process is then a different member, if the registry lists it. */
 static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
@@ -94,9 +134,11 @@ static RC do_identity(struct tasks *tasks, struct bootstrap_identity *out) {
     if (rc.err == E_BAD_AUTH) {
         LOG(WARN, "identity.changed", "reason=\"%s\"", tasks->why.text);
         TRY(odyn_lease_open(&tasks->odyn, &tasks->why));
+        tasks->scheme_attempt_count = 0;
         rc = ask_identity(tasks, &out->wallet, &key);
     }
     TRY(rc);
+    check_scheme(tasks, &key);
     envelope_public_write(&key, tasks->tee_pubkey);
     out->tee_pubkey = (struct span){ tasks->tee_pubkey, sizeof(tasks->tee_pubkey) };
     tasks->wallet = out->wallet;

@@ -11,6 +11,7 @@
 #include "recovery/recovery.h"
 #include "registry/service.h"
 #include "rotator/rotator.h"
+#include "service/status.h"
 
 struct tasks; /* Opaque. */
 
@@ -21,6 +22,7 @@ struct tasks_cfg {
     struct keys_ring *keys;            /* Receives the secrets that this node generates. */
     struct recovery *recovery;         /* This and the next are as in struct driver_cfg. */
     struct rotator *rotator;
+    struct service_status *status; /* Receives the result of checking Odyn's scheme. */
     uint64_t tx_stuck_ms;
 };
 

@@ -11,6 +11,7 @@
 #include "auth/limiter.h"
 #include "cluster/message_vote.h"
 #include "crypto/envelope.h"
+#include "crypto/eth.h"
 #include "service/kms_methods.h"
 #include "service/waits.h"
 
@@ -28,6 +29,7 @@
 #define SHARE_BYTES_MAX 1024
 
 struct admission;
+struct service_status;
 struct peer_service; /* Opaque. */
 
 /* A request for the master secret, from a wallet that is a member in the worker's cached view. */
@@ -37,7 +39,9 @@ struct share_question {
     struct wallet wallet;
     uint8_t wanted_hash[REPLICA_HASH_BYTES];
     uint8_t nonce[PEER_NONCE_BYTES];
-    bool has_contract; /* The member has this node's KMSGenerations contract. */
+    bool has_contract;                    /* The member has this node's KMSGenerations contract. */
+    bool has_ephemeral_key;               /* Nodes up to 0.2.0 send none. */
+    struct envelope_public ephemeral_key; /* `wallet` has signed it for this request. */
 };
 
 struct share_answer {
@@ -46,12 +50,15 @@ struct share_answer {
     uint8_t seal_nonce[ENVELOPE_NONCE_BYTES];
     uint8_t sealed[SHARE_BYTES_MAX];
     size_t sealed_len;
+    bool is_ephemeral; /* sender_public_key is an ephemeral key, and key_signature is set. */
+    struct eth_signature key_signature;
 };
 
 struct peer_service_cfg {
     const struct service_shared *shared; /* Borrowed until close. */
     struct service_worker_cfg worker;
-    struct admission *admission; /* Borrowed until close. NULL: approval is off. */
+    struct admission *admission;   /* Borrowed until close. NULL: approval is off. */
+    struct service_status *status; /* Has this node's wallet. Borrowed until close. */
     struct peer_limits limits;
     struct peer_vote_check vote_check; /* Called on this loop. */
     uint32_t page_bytes_max;

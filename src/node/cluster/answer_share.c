@@ -3,9 +3,12 @@
  * the thread that checks the registry and encrypts the secret (share.h). */
 #include "audit/audit.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
+#include "cluster/key_claim.h"
 #include "service/moment.h"
+#include "service/status.h"
 
 static void leave(struct share_wait *wait) {
     struct share_wait **at = &wait->peer->shares;
@@ -52,9 +55,40 @@ static bool check(struct peer_service *peer, const struct wallet *wallet,
     return true;
 }
 
+/* Adds the requester's ephemeral key to *ask, if the request has one. The connection's wallet must have
+ * signed it: that is the wallet which the registry and the attestation document are checked for. */
+static bool read_key(const struct peer_service *peer,
+                     const Novakms__V1__FetchMasterSecretRequest *in, struct share_question *ask,
+                     struct status *why) {
+    const struct span der = { in->ephemeral_key.data, in->ephemeral_key.len };
+    const struct span signature = { in->key_signature.data, in->key_signature.len };
+    if (der.len == 0 && signature.len == 0) {
+        return true;
+    }
+    if (envelope_public_parse(der, &ask->ephemeral_key).err != E_OK) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "ephemeral_key: must be a P-384 key in DER");
+        return false;
+    }
+    struct secret_text exchange = { .from = service_status_wallet(peer->cfg.status),
+                                    .to = ask->wallet };
+    memcpy(exchange.hash, ask->wanted_hash, sizeof(exchange.hash));
+    memcpy(exchange.nonce, ask->nonce, sizeof(exchange.nonce));
+    const struct key_claim claim = { .exchange = &exchange, .requester_key = &ask->ephemeral_key };
+    if (!key_claim_is_signed(&claim, signature)) {
+        char wallet[WALLET_TEXT_BYTES];
+        status_set(why, STATUS_PERMISSION_DENIED,
+                   "key_signature: the caller's wallet has not signed this key for this request");
+        LOG_LIMITED(WARN, "secret.refused", "to=%s reason=\"%s\"",
+                    wallet_format(&ask->wallet, wallet), why->text);
+        return false;
+    }
+    ask->has_ephemeral_key = true;
+    return true;
+}
+
 static bool start(struct peer_service *peer, struct share_wait *wait,
                   const Novakms__V1__FetchMasterSecretRequest *in,
-                  const struct replica_state *state) {
+                  const struct replica_state *state, struct status *why) {
     const struct service_caller *caller = rpc_call_context(wait->call);
     struct share_question ask = { .worker_idx = peer->cfg.worker.idx,
                                   .id = wait->id,
@@ -63,7 +97,15 @@ static bool start(struct peer_service *peer, struct share_wait *wait,
     memcpy(ask.wanted_hash, in->wanted_hash.data, sizeof(ask.wanted_hash));
     memcpy(wait->wanted_hash, in->wanted_hash.data, sizeof(wait->wanted_hash));
     memcpy(ask.nonce, in->nonce.data, sizeof(ask.nonce));
-    return peer->share_count < SHARE_WAIT_COUNT_MAX && peer->cfg.share(peer->cfg.ctx, &ask);
+    if (!read_key(peer, in, &ask, why)) {
+        return false;
+    }
+    if (peer->share_count >= SHARE_WAIT_COUNT_MAX || !peer->cfg.share(peer->cfg.ctx, &ask)) {
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "too many requests for the master secret are already waiting; try again");
+        return false;
+    }
+    return true;
 }
 
 void peer_fetch(Novakms__V1__PeerService_Service *service,
@@ -94,9 +136,7 @@ void peer_fetch(Novakms__V1__PeerService_Service *service,
                                  .call = call,
                                  .closure = (ProtobufCClosure)closure,
                                  .id = ++peer->last_share_id };
-    if (!start(peer, wait, in, &state)) {
-        status_set(&why, STATUS_RESOURCE_EXHAUSTED,
-                   "too many requests for the master secret are already waiting; try again");
+    if (!start(peer, wait, in, &state, &why)) {
         rpc_call_fail(call, &why, NULL);
         return;
     }
@@ -140,6 +180,9 @@ static void answer(struct peer_service *peer, struct share_wait *wait,
         (ProtobufCBinaryData){ sizeof(copy.sender_public_key), copy.sender_public_key };
     out.seal_nonce = (ProtobufCBinaryData){ sizeof(copy.seal_nonce), copy.seal_nonce };
     out.sealed = (ProtobufCBinaryData){ copy.sealed_len, copy.sealed };
+    if (copy.is_ephemeral) {
+        out.key_signature = (ProtobufCBinaryData){ ETH_SIGNATURE_BYTES, copy.key_signature.bytes };
+    }
     log_given(shared, wait);
     wait->closure(&out.base, wait->call);
 }

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fetches the master secret. Members are tried one at a time, from a random start, until one
  * returns an envelope that decrypts, names both wallets, the hash and this request's nonce, and
- * contains a secret with the wanted hash. Any other response only costs time. */
+ * contains a secret with the wanted hash. Any other response only costs time. The envelope is between two
+ * ephemeral keys (key_claim.h) or, from nodes up to 0.2.0, between the two registered keys. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "cluster/answer.h"
 #include "cluster/internal.h"
+#include "cluster/key_claim.h"
 #include "cluster/secret_text.h"
+#include "crypto/envelope_label.h"
 #include "crypto/keccak.h"
 #include "crypto/random.h"
 #include "service/moment.h"
@@ -24,12 +27,15 @@ struct fetching {
     struct peer *peer;
     const struct bootstrap_hash *wanted;
     const struct cluster_generation *generation; /* NULL: the secret is a generation 0. */
-    uint8_t nonce[PEER_NONCE_BYTES];
-    struct wallet self;
+    struct secret_text exchange;
+    struct envelope_key key; /* Ephemeral: closed after each request. */
+    struct eth_signature key_signature;
     struct rc rc; /* The result. */
     struct status why;
     uint8_t sender[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t sender_len;
+    uint8_t sender_signature[ETH_SIGNATURE_BYTES];
+    size_t sender_signature_len; /* 0 from nodes up to 0.2.0. */
     struct odyn_encrypted sealed;
     bool has_giver; /* Older nodes omit their state. */
     struct replica_state giver;
@@ -62,6 +68,7 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
         return;
     }
     if (answer->seal_nonce.len != sizeof(f->sealed.nonce) ||
+        answer->key_signature.len > sizeof(f->sender_signature) ||
         answer->sender_public_key.len > sizeof(f->sender) || answer->sealed.len > SHARE_BYTES_MAX) {
         finish(f, ERR(MALFORMED), "its response has fields of the wrong size");
         return;
@@ -76,6 +83,10 @@ static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void
     f->sealed.len = answer->sealed.len;
     memcpy(f->sender, answer->sender_public_key.data, answer->sender_public_key.len);
     f->sender_len = answer->sender_public_key.len;
+    f->sender_signature_len = answer->key_signature.len;
+    if (f->sender_signature_len > 0) {
+        memcpy(f->sender_signature, answer->key_signature.data, f->sender_signature_len);
+    }
     finish(f, OK, "");
 }
 
@@ -102,10 +113,12 @@ static void start(struct cluster *c, struct cluster_job *job) {
         finish(f, ERR(NOMEM), "out of memory");
         return;
     }
-    uint8_t wanted[BOOTSTRAP_HASH_BYTES];
-    memcpy(wanted, f->wanted->bytes, sizeof(wanted));
-    request.wanted_hash = (ProtobufCBinaryData){ sizeof(wanted), wanted };
-    request.nonce = (ProtobufCBinaryData){ sizeof(f->nonce), f->nonce };
+    uint8_t der[ENVELOPE_DER_BYTES];
+    envelope_public_write(&f->key.public_key, der);
+    request.ephemeral_key = (ProtobufCBinaryData){ sizeof(der), der };
+    request.key_signature = (ProtobufCBinaryData){ ETH_SIGNATURE_BYTES, f->key_signature.bytes };
+    request.wanted_hash = (ProtobufCBinaryData){ sizeof(f->exchange.hash), f->exchange.hash };
+    request.nonce = (ProtobufCBinaryData){ sizeof(f->exchange.nonce), f->exchange.nonce };
     rpc_channel_set_timeout(f->peer->channel, c->cfg.fetch_timeout_ms);
     novakms__v1__peer_service__fetch_master_secret(service, &request, on_secret, f);
     arena_reset(&c->out);
@@ -147,10 +160,10 @@ static RC check_text(struct fetching *f, struct span text) {
     }
     const struct span wanted = { f->wanted->bytes, KEYS_HASH_BYTES };
     if (!span_equal((struct span){ said.nonce, sizeof(said.nonce) },
-                    (struct span){ f->nonce, sizeof(f->nonce) })) {
+                    (struct span){ f->exchange.nonce, sizeof(f->exchange.nonce) })) {
         return refuse(f, "its envelope was not made for this request");
     }
-    if (!wallet_equal(&said.from, &f->member->wallet) || !wallet_equal(&said.to, &f->self)) {
+    if (!wallet_equal(&said.from, &f->member->wallet) || !wallet_equal(&said.to, &f->exchange.to)) {
         return refuse(f, "its envelope names other wallets");
     }
     if (!span_equal((struct span){ said.hash, sizeof(said.hash) }, wanted)) {
@@ -171,34 +184,72 @@ static RC check_text(struct fetching *f, struct span text) {
     return OK;
 }
 
-static RC decrypt(struct fetching *f, struct odyn *odyn) {
-    AUTO(secret_close) struct secret text = { 0 };
+static RC open_ephemeral(struct fetching *f, struct secret *text) {
+    struct envelope_public sender;
+    const struct key_claim claim = { .exchange = &f->exchange,
+                                     .requester_key = &f->key.public_key,
+                                     .giver_key = &sender };
+    if (envelope_public_parse((struct span){ f->sender, f->sender_len }, &sender).err != E_OK ||
+        !key_claim_is_signed(&claim,
+                             (struct span){ f->sender_signature, f->sender_signature_len })) {
+        return refuse(f, "its wallet has not signed its key for this request");
+    }
+    if (f->sealed.len != SECRET_TEXT_BYTES + ENVELOPE_TAG_BYTES) {
+        return refuse(f, "its envelope is malformed");
+    }
+    TRY(secret_init(text, SECRET_TEXT_BYTES));
+    const struct envelope envelope = { &f->key, &sender, f->sealed.nonce };
+    const struct span sealed = { f->sealed.bytes, f->sealed.len };
+    const struct rc rc = envelope_open_labeled(&envelope, KEY_CLAIM_LABEL, sealed, text->ptr);
+    return rc.err == E_BAD_AUTH ? refuse(f, "its envelope does not decrypt") : rc;
+}
+
+/* A response without a signature is authenticated by the member's registered key instead. */
+static RC open_by_odyn(struct fetching *f, struct odyn *odyn, struct secret *text) {
     struct envelope_public sender;
     const struct span said = { f->sender, f->sender_len };
     const struct span registered = { f->member->tee_pubkey, f->member->tee_pubkey_len };
     if (!span_equal(said, registered) || envelope_public_parse(registered, &sender).err != E_OK) {
         return refuse(f, "its key is not the one in the registry");
     }
-    TRY(odyn_address(odyn, &f->self, &f->why));
-    TRY(odyn_decrypt(odyn, &f->sealed, &sender, &text, &f->why));
-    return check_text(f, (struct span){ text.ptr, text.len });
-}
-
-static RC open_answer(struct fetching *f) {
-    struct odyn_lease *odyn = f->generation != NULL ? f->generation->odyn : &f->cluster->odyn;
-    TRY(odyn_lease_open(odyn, &f->why));
-    struct rc rc = decrypt(f, odyn->client);
-    odyn_lease_end(odyn);
+    const struct rc rc = odyn_decrypt(odyn, &f->sealed, &sender, text, &f->why);
+    if (rc.err == E_INVALID) {
+        status_lead(&f->why,
+                    "it runs 0.2.0 or older, and its runtime may have another encryption scheme: ");
+    }
     return rc;
 }
 
-static RC fetch_one(struct fetching *f) {
-    f->job = (struct cluster_job){ .start = start };
-    f->why = (struct status){ 0 };
-    TRY(random_bytes(f->nonce, sizeof(f->nonce)));
+/* Generates and signs the nonce and the key of one request. */
+static RC prepare(struct fetching *f, struct odyn *odyn) {
+    f->exchange.from = f->member->wallet;
+    memcpy(f->exchange.hash, f->wanted->bytes, sizeof(f->exchange.hash));
+    TRY(random_bytes(f->exchange.nonce, sizeof(f->exchange.nonce)));
+    TRY(odyn_address(odyn, &f->exchange.to, &f->why));
+    TRY(envelope_key_init(&f->key));
+    const struct key_claim claim = { .exchange = &f->exchange,
+                                     .requester_key = &f->key.public_key };
+    return key_claim_sign(&claim, odyn, &f->key_signature, &f->why);
+}
+
+static RC run_exchange(struct fetching *f, struct odyn *odyn) {
+    AUTO(secret_close) struct secret text = { 0 };
+    TRY(prepare(f, odyn));
     ENSURE(cluster_job_run(f->cluster, &f->job), CLOSED);
     TRY(f->rc);
-    return open_answer(f);
+    TRY(f->sender_signature_len > 0 ? open_ephemeral(f, &text) : open_by_odyn(f, odyn, &text));
+    return check_text(f, (struct span){ text.ptr, text.len });
+}
+
+static RC fetch_one(struct fetching *f) {
+    struct odyn_lease *odyn = f->generation != NULL ? f->generation->odyn : &f->cluster->odyn;
+    f->job = (struct cluster_job){ .start = start };
+    f->why = (struct status){ 0 };
+    TRY(odyn_lease_open(odyn, &f->why));
+    const struct rc rc = run_exchange(f, odyn->client);
+    envelope_key_close(&f->key);
+    odyn_lease_end(odyn);
+    return rc;
 }
 
 static void count(const struct fetching *f, bool is_good) {

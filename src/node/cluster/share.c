@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thread that authorizes requests for the master secret against the registry, and has Odyn
- * encrypt the secret for the requester (share.h). */
+/* The thread that authorizes requests for the master secret against the registry, and
+ * encrypts the secret for the requester (share.h). */
 #include "cluster/share.h"
 
 #include <pthread.h>
@@ -10,7 +10,10 @@
 #include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "cluster/key_claim.h"
 #include "cluster/secret_text.h"
+#include "crypto/envelope_label.h"
+#include "crypto/random.h"
 #include "keys/generations.h"
 #include "odyn/lease.h"
 #include "registry/chain.h"
@@ -124,8 +127,28 @@ static const char *generation_fault(const struct share *share, const struct shar
 
 /* ---- Encryption ---- */
 
-static RC seal_text(struct share *share, struct span text, const struct envelope_public *receiver,
-                    struct share_answer *answer) {
+_Static_assert(SECRET_TEXT_BYTES + ENVELOPE_TAG_BYTES <= SHARE_BYTES_MAX, "the envelope fits");
+
+/* Odyn only signs, so its encryption scheme does not matter. */
+static RC seal_ephemeral(struct share *share, struct span text, const struct secret_text *exchange,
+                         const struct envelope_public *receiver, struct share_answer *answer) {
+    AUTO(envelope_key_close) struct envelope_key own = { 0 };
+    TRY(envelope_key_init(&own));
+    const struct key_claim claim = { .exchange = exchange,
+                                     .requester_key = receiver,
+                                     .giver_key = &own.public_key };
+    TRY(key_claim_sign(&claim, share->odyn.client, &answer->key_signature, &answer->why));
+    TRY(random_bytes(answer->seal_nonce, sizeof(answer->seal_nonce)));
+    const struct envelope envelope = { &own, receiver, answer->seal_nonce };
+    TRY(envelope_seal_labeled(&envelope, KEY_CLAIM_LABEL, text, answer->sealed));
+    envelope_public_write(&own.public_key, answer->sender_public_key);
+    answer->sealed_len = text.len + ENVELOPE_TAG_BYTES;
+    answer->is_ephemeral = true;
+    return OK;
+}
+
+static RC seal_by_odyn(struct share *share, struct span text,
+                       const struct envelope_public *receiver, struct share_answer *answer) {
     struct odyn_encrypted sealed;
     struct envelope_public own;
     TRY(odyn_encryption_key(share->odyn.client, &own, &answer->why));
@@ -162,7 +185,8 @@ static RC seal(struct share *share, const struct share_question *ask,
     memcpy(said.nonce, ask->nonce, sizeof(said.nonce));
     secret_text_write(memory.ptr, &said, text);
     const struct span plain = { text, SECRET_TEXT_BYTES };
-    return seal_text(share, plain, &receiver->key, answer);
+    return ask->has_ephemeral_key ? seal_ephemeral(share, plain, &said, &ask->ephemeral_key, answer)
+                                  : seal_by_odyn(share, plain, &receiver->key, answer);
 }
 
 static void settle(struct share *share, const struct share_question *ask,
@@ -183,7 +207,9 @@ static void settle(struct share *share, const struct share_question *ask,
         /* Odyn's error goes to the local log, not to the requester. */
         LOG_LIMITED(WARN, "secret.seal", "failed reason=\"%s\"",
                     answer->why.text[0] == '\0' ? err_text(rc.err) : answer->why.text);
-        refuse(answer, STATUS_UNAVAILABLE, "this node's Odyn did not encrypt the secret");
+        refuse(answer, STATUS_UNAVAILABLE,
+               ask->has_ephemeral_key ? "this node's Odyn did not sign the response"
+                                      : "this node's Odyn did not encrypt the secret");
     }
 }
 

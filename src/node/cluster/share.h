@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends the master secret to members that request it. A dedicated thread reads the registry for
- * each request, and has Odyn encrypt the secret to the member's registered key. Any thread. */
+ * each request, and encrypts the secret to the member's ephemeral key. For a member that sent none, Odyn
+ * encrypts it to the registered key. Both pass the same checks. Any thread. */
 #pragma once
 
 #include "attest/members.h"
@@ -31,7 +32,7 @@ struct share_cfg {
 struct share_stats {
     uint64_t given_count;
     uint64_t refused_count; /* The requester is not authorized, or this node lacks that secret. */
-    uint64_t failed_count;  /* The chain could not be read, or Odyn failed to encrypt. */
+    uint64_t failed_count;  /* The chain could not be read, or Odyn failed. */
 };
 
 /* Creates an object that the caller owns, and starts its thread. Opens no connection. On error,

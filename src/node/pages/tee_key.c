@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reports the applications that connect without proof of their enclave key. */
+/* Reports the applications that connect without proof of their enclave key, and a runtime whose
+ * encryption scheme is unknown. */
 #include "pages/tee_key.h"
 
 #include <inttypes.h>
@@ -29,7 +30,13 @@ static void write_series(const struct service_tee_key *tee_key, const char *metr
 void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text *body) {
     const struct http_sample required = { "tee_key_required", "gauge", "NODE_REQUIRE_TEE_KEY.",
                                           tee_key->is_required };
+    const struct http_sample unknown = {
+        "runtime_scheme_unknown", "gauge",
+        "1 if the node does not know its runtime's encryption scheme.",
+        tee_key->scheme == SERVICE_SCHEME_UNKNOWN
+    };
     http_write_samples(body, &required, 1);
+    http_write_samples(body, &unknown, 1);
     http_metric_head(body, "tee_key_unproven_connections", "gauge",
                      "Open connections that called without proof of their enclave key.");
     write_series(tee_key, "tee_key_unproven_connections", false, body);
@@ -39,6 +46,9 @@ void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text 
 }
 
 json_t *http_tee_key_object(const struct service_tee_key *tee_key) {
+    static const char *const schemes[] = { [SERVICE_SCHEME_UNCHECKED] = "unchecked",
+                                           [SERVICE_SCHEME_KNOWN] = "known",
+                                           [SERVICE_SCHEME_UNKNOWN] = "unknown" };
     json_t *apps = json_array();
     for (size_t i = 0; i < tee_key->app_count; i++) {
         const struct service_unproven *app = &tee_key->apps[i];
@@ -50,10 +60,19 @@ json_t *http_tee_key_object(const struct service_tee_key *tee_key) {
             return NULL;
         }
     }
-    return json_pack("{s:b,s:o}", "is_required", (int)tee_key->is_required, "unproven", apps);
+    return json_pack("{s:b,s:o,s:s}", "is_required", (int)tee_key->is_required, "unproven", apps,
+                     "runtime_scheme", schemes[tee_key->scheme]);
 }
 
 void http_write_tee_key_notice(const struct service_tee_key *tee_key, struct http_text *body) {
+    if (tee_key->scheme == SERVICE_SCHEME_UNKNOWN) {
+        http_text_printf(
+            body,
+            "<h2>Unknown encryption scheme</h2>\n<div class=\"card note\"><p>This node does not "
+            "know how its enclave runtime encrypts. Applications on the same runtime cannot prove "
+            "their enclave key, and those on an earlier runtime cannot use this node's HTTP API. "
+            "See <code>docs/operators/runbooks/runtime-scheme.md</code>.</p></div>\n");
+    }
     if (tee_key->app_count == 0) {
         return;
     }

@@ -13,5 +13,5 @@
 void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text *body);
 /* Returns "tee_key" of /status, which the caller owns; NULL when memory is out. */
 json_t *http_tee_key_object(const struct service_tee_key *tee_key);
-/* Appends a section of the status page to body, unless every application has proved its key. */
+/* Appends sections of the status page to body: for an unknown scheme, and for unproven keys. */
 void http_write_tee_key_notice(const struct service_tee_key *tee_key, struct http_text *body);

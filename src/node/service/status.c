@@ -133,6 +133,12 @@ void service_status_set_tee_pubkey(struct service_status *status, struct span de
     (void)pthread_mutex_unlock(&status->mutex);
 }
 
+void service_status_set_scheme(struct service_status *status, enum service_scheme scheme) {
+    (void)pthread_mutex_lock(&status->mutex);
+    status->tee_key.scheme = scheme;
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
 void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s) {
     atomic_store_explicit(&status->tls_not_after_unix_s, not_after_unix_s, memory_order_relaxed);
 }

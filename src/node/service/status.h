@@ -29,8 +29,12 @@ struct service_unproven {
     uint64_t total_count; /* Since the node started. */
 };
 
+/* Whether this build can decrypt what the node's own Odyn encrypts. */
+enum service_scheme { SERVICE_SCHEME_UNCHECKED, SERVICE_SCHEME_KNOWN, SERVICE_SCHEME_UNKNOWN };
+
 struct service_tee_key {
     bool is_required;
+    enum service_scheme scheme;
     struct service_unproven apps[SERVICE_UNPROVEN_APP_COUNT_MAX + 1];
     size_t app_count;
 };
@@ -92,6 +96,8 @@ void service_status_set_kept(struct service_status *status, const struct service
 
 /* Sets the enclave's encryption key in DER, which is teePubkey on chain. */
 void service_status_set_tee_pubkey(struct service_status *status, struct span der);
+/* Sets the result of checking the runtime's encryption scheme. */
+void service_status_set_scheme(struct service_status *status, enum service_scheme scheme);
 
 /* Sets the fields of GetStatusResponse with these names. */
 void service_status_set_collecting(struct service_status *status, uint32_t collecting,

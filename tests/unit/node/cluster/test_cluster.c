@@ -349,6 +349,8 @@ static void test_cancel_ends_all_calls(void **state) {
     const struct cluster_questions *node_peers = cluster_peers(w->cluster);
     assert_err(node_peers->ask(node_peers->ctx, w->list, &none, &peers, &why), CLOSED);
     assert_string_equal(why.text, "the node is stopping");
+    /* A fetch begins with Odyn, whose URL must be well-formed. */
+    (void)snprintf(w->odyn_url, sizeof(w->odyn_url), "http%.40s", m->facts.url + strlen("https"));
     assert_err(node_peers->fetch(node_peers->ctx, w->list, &none, &why), CLOSED);
 }
 

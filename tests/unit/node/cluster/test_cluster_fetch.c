@@ -409,7 +409,7 @@ static void test_a_slow_one(void **state) {
     assert_got(w);
 }
 
-/* Every nonce is another. */
+/* Every request has a new nonce and a new key. */
 static void test_nonces_differ(void **state) {
     struct world *w = *state;
     struct member *good = add_member(w, answer_gift);
@@ -428,6 +428,8 @@ static void test_nonces_differ(void **state) {
         assert_memory_equal(in[i]->wanted_hash.data, w->f.master.hash, KEYS_HASH_BYTES);
     }
     assert_memory_not_equal(in[0]->nonce.data, in[1]->nonce.data, SECRET_NONCE_BYTES);
+    assert_memory_not_equal(in[0]->ephemeral_key.data, in[1]->ephemeral_key.data,
+                            ENVELOPE_DER_BYTES);
     novakms__v1__fetch_master_secret_request__free_unpacked(in[0], NULL);
     novakms__v1__fetch_master_secret_request__free_unpacked(in[1], NULL);
 }
