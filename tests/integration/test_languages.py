@@ -452,7 +452,7 @@ def test_the_cookbook_of_named_keys(shop: Workshop, node: Node, agent_socket: Pa
                                     chain: chains.Chain) -> None:
     page = "docs/developers/cookbook-keys.md"
     env = {"NOVAKMS_SOCKET": agent_socket, "KMS_DIR": node.dir, "RPC_URL": chain.url,
-           "SIGNER": sdk_keys.statement_signer(), "no_proxy": "127.0.0.1"}
+           "SIGNER": sdk_keys.statement_signer(), "no_proxy": "127.0.0.1", "KEY_GENERATION": "0"}
     wallet = sdk_keys.address_of(sdk_keys.private_key(sdk_keys.APP_ID, "wallet", 2, 1))
     chain.fund(wallet)
     (_, install), (_, start), *rest = re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / page).read_text(),
