@@ -322,9 +322,11 @@ def test_a_fetch_confirms_approved_code_and_a_rollback_needs_no_option(world, pa
     shutil.rmtree(pair[0].shares)
     (pair[0].home / "new").rename(pair[0].shares)
     assert new in pair[0].share(1).with_suffix(".txt").read_text()
-    world.cluster.net.remove_node(world.cluster.node(2))
+    world.cluster.kill(2)
     pair[0].anchor("remove", new)
     world.cluster.kill(3)
     world.cluster.start(3)
     await_reason(world, 3, "waiting for 2 of 3")
+    assert "return as a second cluster" in pair[0].give(generation=1, code=5).stderr
+    world.cluster.net.remove_node(world.cluster.node(2))
     assert "1 of 2 given" in pair[0].give(generation=1).stdout

@@ -2,6 +2,7 @@
 /* Finds and verifies the collector (collector.h). */
 #include "novakmsctl/collector.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -191,6 +192,28 @@ struct ctl_node *ctl_collector_find_other_branch(const struct ctl_nodes *nodes,
 }
 
 /* ---- Verifying ---- */
+
+bool ctl_collector_check_silent(const struct ctl_trust *trust, const struct ctl_nodes *nodes,
+                                const struct ctl_node *collector, const uint8_t *running) {
+    bool has_any = false;
+    for (size_t i = 0; ctl_node_recovery(collector)->requires_approval && i < nodes->count; i++) {
+        const struct ctl_node *node = &nodes->at[i];
+        if (ctl_node_recovery(node) == NULL && node->version_id != collector->version_id) {
+            ctl_warn(
+                "warning: instance %" PRIu64 " of version %" PRIu64
+                " is still listed. If it has the master secret, it can return as a second cluster.",
+                node->instance_id, node->version_id);
+            has_any = true;
+        }
+    }
+    if (!has_any || runs(collector, running) || trust->source == CTL_TRUST_OPTION) {
+        return true;
+    }
+    ctl_complain("the recovery moves to other code than the share's text names. The operator first "
+                 "saves the data of these instances, if they run, and stops them on chain. If that "
+                 "is impossible, name the new code with --measurement. Nothing was given.");
+    return false;
+}
 
 enum ctl_exit ctl_collector_verify(const struct ctl_options *o, const struct ctl_node *node,
                                    const struct ctl_testimony *testimony, const char **summary) {

@@ -493,7 +493,9 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
                         ? find_completer(nodes)
                         : ctl_collector_find(o->trust, nodes, share->file->fields.measurement);
     }
-    if (gift.node == NULL) {
+    if (gift.node == NULL ||
+        (holder == NULL && !ctl_collector_check_silent(o->trust, nodes, gift.node,
+                                                       share->file->fields.measurement))) {
         return CTL_UNAVAILABLE;
     }
     return verify_and_give(nodes, witnesses, key, &gift);
