@@ -71,3 +71,27 @@ void member_is_seen(struct replica *r, struct member *m, uint64_t now_ms) {
         membership_take_departed(&r->membership, &m->peer.wallet, &m->returned);
     }
 }
+
+/* ---- When this node is the one that is away ---- */
+
+static bool was_pulled_since(const struct peer *p,
+                             const uint8_t incarnation[static STORE_WRITER_BYTES],
+                             const void *arg) {
+    const uint64_t *since_ms = arg;
+    return member_of(p)->clean.ms > *since_ms && id_equal(p->pass.by, incarnation);
+}
+
+void members_note_synced(struct replica *r, const struct replica_now *now) {
+    const struct voters_question q = {
+        .holds = was_pulled_since, .arg = &r->synced.mono_ms, .own = true, .is_read = true
+    };
+    if (r->in_service && voters_have_quorum(r->voters, &q)) {
+        r->synced = *now;
+    }
+}
+
+uint64_t replica_synced_unix_ms(const struct replica *r, uint64_t unix_ms) {
+    const uint64_t pass_ms = (uint64_t)r->cfg.wait_ms + 2 * (uint64_t)r->cfg.interval_ms;
+    const bool has_voters = voters_current(r->voters)->number != 0;
+    return has_voters && r->synced.unix_ms + pass_ms < unix_ms ? r->synced.unix_ms : unix_ms;
+}

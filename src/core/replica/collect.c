@@ -208,6 +208,7 @@ void replica_collect(struct replica *r, struct store *s, size_t step_max,
     bool can_forget = r->in_service && knows_members(r, now->mono_ms);
     bool is_allowed = can_forget;
     members_age(r, now->mono_ms);
+    members_note_synced(r, now);
     r->settled_count = 0;
     for (size_t i = 0; i < r->count; i++) {
         struct member *m = &r->members[i];

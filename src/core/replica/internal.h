@@ -98,6 +98,7 @@ struct replica {
     bool is_whole;
     bool is_changing; /* The members changed so recently that others may not have seen it. */
     uint64_t changed_ms;
+    struct replica_now synced; /* When it last had new passes from a read quorum; zero: never. */
 
     struct store_known *settled; /* Scratch space of replica_collect: one for each member. */
     size_t settled_count;
@@ -184,6 +185,8 @@ void note_bound(struct replica *r, const struct member *m, uint64_t now_ms);
 void note_departed(struct replica *r, const struct member *m, uint64_t now_ms);
 /* Marks the members that have been silent for silent_keep_ms as away. */
 void members_age(struct replica *r, uint64_t now_ms);
+/* Advances r->synced if a read quorum has been fully pulled since. */
+void members_note_synced(struct replica *r, const struct replica_now *now);
 /* Called for each request and page. A member that sends requests is not away, even if it is
  * unreachable from here. */
 void member_is_seen(struct replica *r, struct member *m, uint64_t now_ms);

@@ -438,6 +438,11 @@ bool replica_living_have(const struct replica *r, const struct store_stamp *stam
 bool replica_can_agree(const struct replica *r, struct status *why);
 /* Returns true if the cluster has ever replaced a lost majority, and so may lack acknowledged writes. */
 bool replica_has_lost_majority(const struct replica *r);
+/* Returns a number that grows with each such replacement, and is equal on all nodes; 0 before the first. */
+uint64_t replica_loss_number(const struct replica *r);
+/* Returns unix_ms, unless this node was already cut off from a read quorum then. In that case it returns
+ * when the node last had that quorum's data, or 0 for never. replica_collect keeps track of that. */
+uint64_t replica_synced_unix_ms(const struct replica *r, uint64_t unix_ms);
 /* Returns the acknowledgements that QUORUM needs without a voter set: W - 1, where W = N / 2 + 1
  * and N includes this node. */
 uint32_t replica_acks_for_quorum(const struct replica *r);

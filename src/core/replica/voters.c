@@ -16,7 +16,11 @@ enum replica_agreement replica_agreement(const struct replica *r, const struct s
 }
 
 bool replica_has_lost_majority(const struct replica *r) {
-    return voters_have_lost_majority(r->voters);
+    return replica_loss_number(r) != 0;
+}
+
+uint64_t replica_loss_number(const struct replica *r) {
+    return voters_loss_number(r->voters);
 }
 
 const char *replica_agreement_reason(enum replica_agreement agreement) {

@@ -249,8 +249,8 @@ uint64_t voters_epoch(const struct voters *v) {
     return v->epoch;
 }
 
-bool voters_have_lost_majority(const struct voters *v) {
-    return v->set.number >= FOUNDED_AFTER(VOTER_SET_AT_BIRTH);
+uint64_t voters_loss_number(const struct voters *v) {
+    return v->set.number / FOUNDED_AFTER(VOTER_SET_AT_BIRTH);
 }
 
 /* The founder of VOTER_SET_AMONG_LISTED may still lack writes of the listed members. */

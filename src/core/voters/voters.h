@@ -92,8 +92,8 @@ void voters_view(const struct voters *v, struct voters_view *out);
 uint64_t voters_epoch(const struct voters *v);
 /* Returns true if conditional writes have a voter set to run on. */
 bool voters_are_established(const struct voters *v);
-/* Returns true if the voter set descends from one that replaced a lost majority. */
-bool voters_have_lost_majority(const struct voters *v);
+/* Returns a number that grows whenever a voter set replaces a lost majority; 0 if none has. */
+uint64_t voters_loss_number(const struct voters *v);
 
 /* ---- Quorums ---- */
 

@@ -235,8 +235,35 @@ static RC prove(struct reading *r) {
 /* An unproven backup must not begin a history: the node may only have missed the current one. */
 static RC set_history(struct backup_call *c) {
     const struct service_own own = backup_call_own(c);
-    return c->header.is_unproven ? service_history_read(&own, c->header.history)
-                                 : service_history_ensure(&own, c->header.history);
+    uint8_t *history = c->header.history;
+    TRY(c->header.is_unproven ? service_history_read(&own, history)
+                              : service_history_ensure(&own, history));
+    /* The survivors of a lost majority may lack writes that an earlier file has, so their files name another
+     * history. */
+    (void)service_kv_lock(own.shared->kv);
+    uint64_t loss = backup_history_is_known(history) ? replica_loss_number(own.shared->replica) : 0;
+    service_kv_unlock(own.shared->kv, false);
+    for (size_t i = BACKUP_HISTORY_BYTES - 1; loss != 0; i--, loss >>= 8) {
+        history[i] ^= (uint8_t)loss;
+    }
+    return OK;
+}
+
+/* A node that is stranded or cut off may lack every later write. With today's date, its file would pass for a
+ * recent one, and a merge could undo deletes whose tombstones the other files no longer have. */
+static uint64_t unproven_date(const struct backup_call *c) {
+    const struct service_own own = backup_call_own(c);
+    const uint64_t served_unix_ms =
+        c->is_stranded ? service_clock_mark_unix_ms(own.shared->clock) : c->now_unix_ms;
+    (void)service_kv_lock(own.shared->kv);
+    const uint64_t synced_unix_ms = replica_synced_unix_ms(own.shared->replica, served_unix_ms);
+    service_kv_unlock(own.shared->kv, false);
+    /* The record of a backup was replicated after that backup's data. */
+    const uint64_t last_unix_ms = service_last_backup_read(&own).unix_ms;
+    if (synced_unix_ms > last_unix_ms) {
+        return synced_unix_ms;
+    }
+    return last_unix_ms != 0 ? last_unix_ms + 1 : served_unix_ms;
 }
 
 static RC take(struct reading *r) {
@@ -244,9 +271,8 @@ static RC take(struct reading *r) {
     r->backup = (struct service_backup){
         .key = &c->key, .header = &c->header, .now_unix_ms = c->now_unix_ms, .position = r->position
     };
-    /* The node may lack every later write. With today's date, the file would pass for a recent one. */
-    if (c->is_stranded) {
-        r->backup.now_unix_ms = service_clock_mark_unix_ms(shared_of(r)->clock);
+    if (c->header.is_unproven) {
+        r->backup.now_unix_ms = unproven_date(c);
     }
     /* The chunk of an earlier attempt stays in the arena, which is large enough for both. */
     return service_backup_take(shared_of(r)->kv, &r->backup, rpc_call_arena(c->call), &c->why);
