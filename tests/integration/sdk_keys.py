@@ -415,7 +415,8 @@ def check_failures(sdk: Driver, agent: Driver) -> None:
     assert sign(signature=encoded(bytes(64)))["code"] == harness.INTERNAL
     assert sign() == {"signature": encoded(bytes(65))}
 
-    for name in "k@0", "k@0x" + "aB" * 65:  # The statement lacks the selector, but a signer keeps it.
+    # The statement lacks the selector, but a signer keeps it.
+    for name in "k@0", "k@0/secp256k1", "k@0x" + "aB" * 65:
         sdk.begin("Signer", {"name": name, "version": 5})
         expect("GetPublicKey", {"response": {**pinned, "name": "k", "kmsRegistry": encoded(bytes(20))}},
                name=name, version=5)

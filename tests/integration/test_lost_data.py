@@ -109,7 +109,12 @@ def await_voters(node: LiveNode, kms: Conn, count: int) -> None:
                     lambda: node.page("/status")[1]["cluster"].get("seats") == count and is_written())
 
 
-def test_a_lost_majority_may_have_had_key_versions(owner: tuple[pathlib.Path, str]) -> None:
+def test_a_lost_majority_may_have_had_other_data(owner: tuple[pathlib.Path, str],
+                                                 tmp_path: pathlib.Path) -> None:
+    def backup_date(*words: str) -> int:
+        return int(json.loads(ctl(survivor, "backup", tmp_path / "backup", "--identity", owner[0],
+                                  "--json", *words))["unix_ms"])
+
     with open_cluster(owner[1]) as cluster:
         cluster.chain.deploy_generations()
         survivor = add_node(cluster)
@@ -123,8 +128,16 @@ def test_a_lost_majority_may_have_had_key_versions(owner: tuple[pathlib.Path, st
         with survivor.connect_known(cluster.caller) as kms:
             await_voters(survivor, kms, 3)
             kms.call("KeyService/RotateKey", name="before")
+            assert signer_of(kms, "before@1", 2) == signer_of(kms, "before", 2)
+            for name, version in ("before@0", 2), ("before@0", 3), ("before@0/p256", 1):
+                with fails(NOT_FOUND, "knows of no loss"):
+                    signer_of(kms, name, version)
+        proven_ms = backup_date()
+        proven = (tmp_path / "backup").read_bytes()
         for node in others:
             node.kill()
+        harness.eventually("the survivor's data stops getting younger", lambda: (
+            proven_ms < backup_date("--unproven") == backup_date("--unproven")), every_s=2)
         for node in others:
             cluster.chain.stop_instance(node.odyn.wallet)
         with survivor.connect_known(cluster.caller) as kms:
@@ -133,6 +146,8 @@ def test_a_lost_majority_may_have_had_key_versions(owner: tuple[pathlib.Path, st
                 kms.call("KeyService/RotateKey", name="after")
             with fails(FAILED_PRECONDITION, "generation: is required"):
                 kms.call("KeyService/CreateKey", **LOST_KEY)
+        assert proven_ms < backup_date() < backup_date()
+        assert [path.read_bytes() for path in tmp_path.glob("backup.kept-*")] == [proven]
 
 
 def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
@@ -154,6 +169,8 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
         with old.connect_known(cluster.caller) as kms:
             kms.call("KeyService/CreateKey", **LOST_KEY)
             public_key = kms.call("KeyService/GetPublicKey", name="lost").public_key
+            kms.call("KeyService/CreateKey", name="retyped", type="KEY_TYPE_SECP256K1")
+            retyped = signer_of(kms, "retyped", 1)
             for _ in range(3):
                 kms.call("KeyService/RotateKey", name="wallet")
             wallets = {version: signer_of(kms, "wallet", version) for version in (2, 3, 4)}
@@ -178,6 +195,13 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
         with new.connect_known(cluster.caller) as kms:  # There is only one generation to choose from.
             await_voters(new, kms, 1)
             kms.call("KeyService/RotateKey", name="wallet")
+            kms.call("KeyService/CreateKey", name="retyped", type="KEY_TYPE_AGE")
+            for selector in "0", "0x" + retyped.hex():
+                assert signer_of(kms, f"retyped@{selector}/secp256k1", 1) == retyped
+            with fails(INVALID_ARGUMENT, "the type after"):
+                signer_of(kms, "retyped@0/", 1)
+            with fails(INVALID_ARGUMENT, "cannot select a type"):
+                kms.call("KeyService/Rewrap", name="retyped@0/xaes-256-gcm")
 
         # The key was created after the backup. A later rotation must not turn it into another wallet.
         rotate(cluster, new, owner)

@@ -127,6 +127,7 @@ static RC make_parts(struct node *node, struct registry **source) {
         .clock = &node->clock,
         .kms_app_id = config->kms_app_id,
         .chain_id = config->chain_id,
+        .is_on_chain = node->cfg->is_on_chain,
         .kms_registry = config->kms_registry,
         .kms_generations = config->kms_generations,
         .value_bytes_max = config->value_bytes_max,

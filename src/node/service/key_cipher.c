@@ -51,6 +51,11 @@ static enum service_outcome read_key(struct job *job) {
     if (job->operation != ENCRYPT) {
         SERVICE_TRY(key_use_take_selector(&job->use));
     }
+    if (job->operation == REWRAP && job->use.type != NAMED_KEY_SIGNER) {
+        status_set(&job->use.call->why, STATUS_INVALID_ARGUMENT,
+                   "name: a rewrap cannot select a type; decrypt, and encrypt with another key");
+        return SERVICE_FAILED;
+    }
     return key_use_read(&job->use, false);
 }
 

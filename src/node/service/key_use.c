@@ -6,7 +6,31 @@
 
 #include "base/hex.h"
 #include "service/audit_calls.h"
+#include "service/backup_records.h"
 #include "service/checks.h"
+
+bool key_use_may_have_lost(const struct service_shared *shared, uint64_t now_unix_ms) {
+    (void)service_kv_lock(shared->kv);
+    const bool has_lost_majority = replica_has_lost_majority(shared->replica);
+    service_kv_unlock(shared->kv, false);
+    return has_lost_majority || service_history_has_loss(shared, now_unix_ms);
+}
+
+/* Moves a final /TYPE from the selector to use->type. A lost key's name may since have gone to another type. */
+static bool take_type(struct key_use *use, struct span *selector) {
+    const uint8_t *slash = memchr(selector->ptr, '/', selector->len);
+    if (slash == NULL) {
+        return true;
+    }
+    const struct span name = { slash + 1, selector->len - (size_t)(slash - selector->ptr) - 1 };
+    selector->len -= name.len + 1;
+    if (named_key_type_parse(name, &use->type).err != E_OK) {
+        status_set(&use->call->why, STATUS_INVALID_ARGUMENT,
+                   "name: the type after @ and / must be " NAMED_KEY_TYPE_NAMES);
+        return false;
+    }
+    return true;
+}
 
 enum service_outcome key_use_take_selector(struct key_use *use) {
     const uint8_t *at = use->name.len == 0 ? NULL : memchr(use->name.ptr, '@', use->name.len);
@@ -16,6 +40,9 @@ enum service_outcome key_use_take_selector(struct key_use *use) {
     const size_t name_len = (size_t)(at - use->name.ptr);
     struct span selector = { at + 1, use->name.len - name_len - 1 };
     uint64_t generation = 0;
+    if (!take_type(use, &selector)) {
+        return SERVICE_FAILED;
+    }
     if (selector.len > 2 && selector.ptr[1] == 'x' && hex_check_prefixed(&selector)) {
         use->public_key_hex = selector;
     } else if (bytes_parse_decimal(selector, GENERATION_MAX, &generation).err != E_OK) {
@@ -64,6 +91,8 @@ enum service_outcome key_use_read(struct key_use *use, bool is_fresh) {
         key_use_explain_missing(&use->call->why);
         return SERVICE_FAILED;
     }
+    use->is_retyped = use->type != NAMED_KEY_SIGNER && use->type != use->record.type;
+    use->record.type = use->is_retyped ? use->type : use->record.type;
     return SERVICE_ANSWERED;
 }
 
@@ -184,10 +213,26 @@ enum service_outcome key_use_resolve(struct key_use *use, uint32_t version) {
 /* A selector reaches versions that the record lacks, but not the keys that later rotations will add: a compromised
  * instance could sign with them in advance. A caller who knows a public key shows that it has existed. */
 static bool check_reachable(const struct key_use *use, uint32_t version, struct status *why) {
-    if (!use->has_selector || version <= use->record.newest_version) {
+    if (!use->has_selector) {
         return key_use_check_exists(&use->record, version, why);
     }
-    if (use->public_key_hex.len > 0 || use->generation < keys_apps_newest(use->worker->keys)) {
+    const bool is_used = version <= use->record.newest_version;
+    if (use->public_key_hex.len > 0 ||
+        (is_used && !use->is_retyped &&
+         use->generation == key_record_generation(&use->record, version))) {
+        return true;
+    }
+    /* A development node does not notice its losses. */
+    const struct service_shared *shared = use->worker->shared;
+    if (shared->is_on_chain && !key_use_may_have_lost(shared, use->call->now_unix_ms)) {
+        status_set(why, STATUS_NOT_FOUND,
+                   "name: the key's record has no such version %" PRIu32
+                   ", and the cluster knows of no loss of data. If the key has existed, put its "
+                   "public key after the @",
+                   version);
+        return false;
+    }
+    if (is_used || use->is_retyped || use->generation < keys_apps_newest(use->worker->keys)) {
         return true;
     }
     status_set(

@@ -18,6 +18,8 @@ struct key_use {
     bool has_selector;
     uint32_t generation;        /* With a public key, key_use_resolve sets it. */
     struct span public_key_hex; /* Empty if the selector is a number. */
+    enum named_key_type type;   /* From a final /TYPE; it overrides the record's. 0: none. */
+    bool is_retyped;            /* The stored record has another type. */
 };
 
 /* Moves a selector from use->name to the fields above. INVALID_ARGUMENT. A method that does not call this refuses
@@ -31,6 +33,9 @@ enum service_outcome key_use_search(const struct key_use *use, struct span publi
  * turn. INVALID_ARGUMENT for version 0. NOT_FOUND if no generation yields the public key. */
 enum service_outcome key_use_resolve(struct key_use *use, uint32_t version);
 
+/* Returns true if the cluster has ever lost its data or a majority, so that records may lack versions. Takes
+ * the store's lock. */
+bool key_use_may_have_lost(const struct service_shared *shared, uint64_t now_unix_ms);
 /* Parses a stored record. */
 bool key_use_parse(struct span bytes, struct key_record *out, struct status *why);
 /* Checks the name, and reads the record as service_record_read does. A missing key is no failure. */

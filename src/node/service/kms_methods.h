@@ -52,6 +52,7 @@ struct service_shared {
     /* The workers' initial master secret. Zero: none until service_kms_use_secret. */
     uint8_t secret_hash[KEYS_HASH_BYTES];
     const struct service_clock *clock;
+    bool is_on_chain; /* False in a development node. */
     uint64_t kms_app_id;
     uint64_t chain_id; /* This and the next are the domain of statements. */
     struct wallet kms_registry;

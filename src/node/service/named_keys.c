@@ -4,7 +4,6 @@
 
 #include <inttypes.h>
 
-#include "service/backup_records.h"
 #include "service/checks.h"
 #include "service/key_use.h"
 
@@ -166,11 +165,7 @@ static enum service_outcome check_same(const struct key_use *use,
  * the loss. */
 static bool may_reuse_number(const struct service_worker *worker, uint64_t now_unix_ms,
                              uint32_t generation) {
-    const struct service_shared *shared = worker->shared;
-    (void)service_kv_lock(shared->kv);
-    const bool has_lost_majority = replica_has_lost_majority(shared->replica);
-    service_kv_unlock(shared->kv, false);
-    return (has_lost_majority || service_history_has_loss(shared, now_unix_ms)) &&
+    return key_use_may_have_lost(worker->shared, now_unix_ms) &&
            keys_apps_has_later(worker->keys, generation);
 }
 

@@ -69,7 +69,8 @@ def _moment(unix_ms: int) -> datetime:
 
 def _name(name: str) -> str:
     """Also accepts NAME@GENERATION and NAME@0xPUBLIC_KEY. The node decides which calls do."""
-    checked_name(re.sub(r"@[0-9a-fA-Fx]{1,132}\Z", "", name) if isinstance(name, str) else name)
+    selector = r"@[0-9a-fA-Fx]{1,132}(/[a-z0-9-]{1,16})?\Z"
+    checked_name(re.sub(selector, "", name) if isinstance(name, str) else name)
     return name
 
 

@@ -52,6 +52,7 @@ export function checkedName(name: unknown): string {
 
 /** Also accepts NAME@GENERATION and NAME@0xPUBLIC_KEY. The node decides which calls do. */
 export function requestName(name: string): string {
-  checkedName(typeof name === "string" ? name.replace(/@[0-9a-fA-Fx]{1,132}$/, "") : name);
+  const selector = /@[0-9a-fA-Fx]{1,132}(\/[a-z0-9-]{1,16})?$/;
+  checkedName(typeof name === "string" ? name.replace(selector, "") : name);
   return name;
 }
