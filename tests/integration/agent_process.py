@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -92,6 +93,17 @@ class Agent:
     def is_serving(self) -> bool:
         answer = self.channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=DEADLINE_S)
         return {b"\x08\x01": True, b"\x08\x02": False}[answer]
+
+
+class FrameConn(harness.Conn):
+    """Length-prefixed frames on the agent's socket."""
+
+    def __init__(self, agent: Agent) -> None:
+        sock: Any = socket.socket(socket.AF_UNIX)
+        sock.connect(str(agent.socket))
+        sock.settimeout(DEADLINE_S)
+        self.sock = self.tls = sock
+        self.input, self.next_id, self.responses, self.goaway, self.pings = b"", 1, {}, None, []
 
 
 def platform(agent: Agent) -> "contextlib.closing[http.client.HTTPConnection]":

@@ -24,7 +24,7 @@ import pytest
 import chain
 import h2_client as h2
 import harness
-from agent_process import Agent, fails, method, platform, platform_request
+from agent_process import Agent, FrameConn, fails, method, platform, platform_request
 from harness import DEADLINE_S, Node, eventually
 from test_proxy import Proxy
 from web_server import WebServer
@@ -139,6 +139,28 @@ def frames(agent: Agent) -> "contextlib.closing[h2.Client]":
     return contextlib.closing(h2.Client(sock))
 
 
+def test_the_socket_serves_frames_too(agent: Agent) -> None:
+    with FrameConn(agent) as conn:
+        for token in range(100):  # More pings and calls than an unauthenticated client may send.
+            conn.send_frame(harness.frame_pb.FrameHeader(ping={"token": token}))
+            assert conn.call("WhoAmI").app_id == 1001
+        assert conn.pings == list(range(100))
+        value = os.urandom(1 << 20)
+        conn.call("Put", key=b"framed", value=value)
+        assert conn.call("Get", key=b"framed").value == agent.call("Get", key=b"framed").value == value
+        assert conn.finish(conn.begin("PeerService/Pull"))[0].status == harness.UNIMPLEMENTED
+        conn.send(struct.pack(">I", (4 << 20) + 1))
+        assert conn.drain().status == harness.INVALID_ARGUMENT
+
+
+def test_the_grpc_port_serves_no_frames(agent: Agent) -> None:
+    port = int(agent.logged(r" grpc=127.0.0.1:(\d+)"))
+    with socket.create_connection(("127.0.0.1", port), DEADLINE_S) as sock, sock.makefile("rb") as file:
+        sock.sendall(harness.Conn.frame(harness.Conn.request_header(1, h2.KMS[1:] + "WhoAmI")))
+        response = file.read()
+    assert response[4:6] == bytes(2) and b"this is not HTTP/2" in response
+
+
 def test_the_application_may_cancel_without_limit(agent: Agent) -> None:
     with frames(agent) as client:
         client.send(h2.flood(client, "resets", 5000))
@@ -156,6 +178,9 @@ def test_a_full_agent_says_that_nothing_was_executed(node: Node) -> None:
             surplus.send(surplus.request(h2.KMS + "WhoAmI"))
             assert surplus.end() == (h2.REFUSED_STREAM, "too many connections; close some, or try later")
             assert surplus.last_accepted == 0
+        with FrameConn(agent) as conn:
+            conn.begin("KmsService/WhoAmI")
+            assert conn.drain().status == harness.RESOURCE_EXHAUSTED and not conn.responses
         assert held[-1].call(h2.KMS + "WhoAmI").status == (0, "")
         stack.close()
         eventually("a new connection is served", lambda: not agent.begin("WhoAmI").exception())

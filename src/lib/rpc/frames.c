@@ -19,7 +19,7 @@ struct frames {
     struct link link; /* First. */
     enum frames_state state;
     bool is_full;    /* Paused at RPC_CALLS_IN_FLIGHT_MAX. */
-    bool is_trusted; /* rpc_call_trust. */
+    bool is_trusted; /* By rpc_call_trust, or because it is local. */
     uint64_t last_call_id;
     uint64_t ping_minute_at_ms;
     uint32_t ping_count;
@@ -260,7 +260,7 @@ static void take_ping(struct link *link, const novakms_v1_Ping *ping) {
         frames->ping_count = 0;
     }
     frames->ping_count++;
-    if (frames->ping_count > w->server->cfg.ping_per_minute_max) {
+    if (link->origin == LINK_TLS && frames->ping_count > w->server->cfg.ping_per_minute_max) {
         dismiss(link, STATUS_RESOURCE_EXHAUSTED, "too many pings; one a second is plenty");
         return;
     }
@@ -353,6 +353,9 @@ static void begin(struct link *link) {
     s->wire = &wire;
     s->conn->ops = &ops;
     activate(link, FRAME_BYTES_MAX_UNAUTHENTICATED);
+    if (link->origin != LINK_TLS) { /* Authorized before it was adopted. */
+        on_trust(s);
+    }
     if (!s->has_wallet) {
         return;
     }

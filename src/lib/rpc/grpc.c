@@ -531,11 +531,6 @@ static void begin(struct link *link) {
     struct grpc *g = grpc_of(s);
     bool is_local = link->origin != LINK_TLS;
     s->wire = &wire;
-    if (link->is_surplus) {
-        h2_decline(s->conn, RPC_TOO_MANY_CONNECTIONS);
-        net_conn_finish(s->conn);
-        return;
-    }
     s->conn->ops = &ops;
     g->state = s->has_wallet ? GRPC_ADMITTING : GRPC_ACTIVE;
     /* A local peer is the agent's own application. Disconnecting it would protect nobody, and would

@@ -109,6 +109,16 @@ static RC start_conn(struct link *link) {
     return OK;
 }
 
+void link_begin(struct link *link) {
+    static const struct status full = { STATUS_RESOURCE_EXHAUSTED, RPC_TOO_MANY_CONNECTIONS };
+    if (link->is_surplus && link->protocol->decline != NULL) {
+        link->protocol->decline(link->session.conn, &full);
+        net_conn_finish(link->session.conn);
+    } else {
+        link->protocol->begin(link);
+    }
+}
+
 void link_arrive(void *arg) {
     struct link *link = arg;
     struct rpc_worker *w = link->session.worker;
@@ -119,7 +129,7 @@ void link_arrive(void *arg) {
         return;
     }
     link->session.answer_bytes_max = w->server->cfg.frame_bytes_max - FRAME_OVERHEAD_MAX;
-    link->protocol->begin(link);
+    link_begin(link);
     if (w->is_draining) {
         link_drain(link);
     }
@@ -127,6 +137,9 @@ void link_arrive(void *arg) {
 
 void link_drain(struct link *link) {
     struct rpc_session *s = &link->session;
+    if (s->wire == NULL) { /* Refused as surplus, and already closing. */
+        return;
+    }
     status_set(&s->worker->why, STATUS_OK, "%s", "the node is stopping");
     s->wire->leave(s, &s->worker->why);
 }

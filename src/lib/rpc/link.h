@@ -20,7 +20,7 @@ struct protocol {
     bool refuses_by_calls;
     /* Returns true if the workers are configured to serve this protocol. */
     bool (*is_served)(const struct rpc_worker_cfg *cfg);
-    /* Runs in the handshake pool: tells the client why the connection is refused. */
+    /* Tells the client why the connection is refused. NULL: begin does that. */
     void (*decline)(struct net_conn *conn, const struct status *why);
     /* Runs on the worker: sets the session's wire and starts serving. */
     void (*begin)(struct link *link);
@@ -30,6 +30,7 @@ struct protocol {
 extern const struct protocol frames_protocol; /* novakms/1: frames.c. */
 extern const struct protocol grpc_protocol;   /* h2: grpc.c. */
 extern const struct protocol stream_protocol; /* Delegates to a struct rpc_stream. */
+extern const struct protocol detect_protocol; /* Becomes one of the first two: detect.c. */
 
 /* Where a connection came from: the handshake pool, or rpc_server_adopt. */
 enum link_origin { LINK_TLS, LINK_SOCKET, LINK_LOOPBACK };
@@ -58,6 +59,8 @@ struct link {
 
 /* Mailbox function: starts serving a link from the handshake pool. */
 void link_arrive(void *arg);
+/* Starts the link's protocol, or refuses a surplus link in that protocol. */
+void link_begin(struct link *link);
 void link_drain(struct link *link);
 /* Reports a draining worker as drained once it has no connections. */
 void links_check_drained(struct rpc_worker *w);

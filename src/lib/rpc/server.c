@@ -236,10 +236,11 @@ void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls) {
 
 static RC post_adopted(struct rpc_server *server, int fd, enum link_origin origin,
                        bool is_surplus) {
+    ASSERT(frames_protocol.link_bytes <= grpc_protocol.link_bytes);
     struct link *link = calloc(1, grpc_protocol.link_bytes);
     ENSURE(link != NULL, NOMEM);
     link->session.worker = server->workers[0];
-    link->protocol = &grpc_protocol;
+    link->protocol = origin == LINK_SOCKET ? &detect_protocol : &grpc_protocol;
     link->origin = origin;
     link->is_surplus = is_surplus;
     link->parts.fd = fd;

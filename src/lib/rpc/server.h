@@ -158,7 +158,8 @@ void rpc_server_set_tls(struct rpc_server *server, struct tls_config *tls);
 /* Serves plaintext gRPC on a connected socket whose peer the caller has authorized. Takes ownership
  * of fd, even on error. The connection runs on worker 0, reaches the public services and has the
  * limits of an admitted caller. If is_tcp, calls with an Origin header or a non-loopback host are
- * refused. Thread-safe after rpc_server_start; no port has to be listening. Errors: CLOSED, NOMEM;
+ * refused. Otherwise the peer may also speak "novakms/1", which has no such fields to check.
+ * Thread-safe after rpc_server_start; no port has to be listening. Errors: CLOSED, NOMEM;
  * QUOTA beyond conn_count_max, when the peer gets a GOAWAY with the reason unless many others are
  * being refused. */
 RC rpc_server_adopt(struct rpc_server *server, int fd, bool is_tcp);
