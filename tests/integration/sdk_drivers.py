@@ -15,7 +15,7 @@ these compound methods, whose arguments are beside "method":
     BecomeUser (uid)                           calls setuid: {"uid"}, or {"disabled": why}
 
 A failed item of BatchPut has a stamp if it is maybeExecuted. sdk_keys.py describes the orders for named
-keys.
+keys, and sdk_features.py some more.
 
 A stock client's driver also takes the methods Identity (use the certificates in "dir" from now on), Load
 (write without end, four at a time) and Count (how those went).
@@ -96,6 +96,9 @@ class Driver:
     def say(self, **line: Any) -> None:
         print(json.dumps(line, default=lambda data: base64.b64encode(data).decode()),
               file=self.process.stdin, flush=True)
+
+    def has_spoken(self) -> bool:
+        return bool(self.unread or select.select([self.process.stdout], [], [], 0)[0])
 
     def hear(self) -> Any:
         assert self.process.stdout

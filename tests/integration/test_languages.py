@@ -24,6 +24,7 @@ import pytest
 import chain as chains
 import harness
 import sdk_cases
+import sdk_features
 import sdk_helpers
 import sdk_keys
 import sdk_scripts
@@ -105,6 +106,13 @@ def test_what_is_a_languages_own(shop: Workshop, agent_socket: Path, script: str
     shell(script, shop.dir, NOVAKMS_SOCKET=agent_socket)
 
 
+@pytest.mark.parametrize("how", ["concurrency.py", "-m gevent.monkey concurrency.py Threads"],
+                         ids=["threads_and_tasks", "gevent"])
+def test_pythons_concurrency(shop: Workshop, agent_socket: Path, how: str) -> None:
+    shell('"$VENV/bin/python" -B ' + how, ROOT / "tests/sdk/python", NOVAKMS_SOCKET=agent_socket,
+          PYTHONPATH=f"{shop.dir}/site:{ROOT}/.cache/sdk/runtimes")
+
+
 # --- update and locks, shared by all languages -------------------------------------------------------
 
 def in_all_sdks(callers: Any, work: Any) -> list[Any]:
@@ -157,6 +165,12 @@ def test_an_expired_lock_goes_to_the_next_holder(callers: Any, kms: harness.Conn
         assert callers[name]("Lease")["remainingMs"] == 0
         assert callers[name](step)["lockLost"]
         assert kms.call("GetLatest", key=key).value == b"next"
+
+
+@pytest.mark.parametrize("check", sdk_features.CHECKS)
+@pytest.mark.parametrize("name", ["python", "asyncio"])
+def test_features(callers: Any, node: Node, kms: harness.Conn, name: str, check: Any) -> None:
+    check(callers[name].__self__, node, kms, f"features/{name}/{check.__name__}")
 
 
 # --- an agent in trouble -----------------------------------------------------------------------------
@@ -475,6 +489,44 @@ def test_the_cookbook_of_named_keys(shop: Workshop, node: Node, agent_socket: Pa
                 printed += output
     assert int(chain.rpc("eth_getTransactionCount", wallet, "latest"), 16) == 4
     assert f"pay to {wallet}\n" in printed and f"was set by {node.wallet.lower()}\n" in printed
+
+
+def recipe(page: str, *markers: str) -> str:
+    """The page's first Python block, and then the first block with each marker."""
+    sources = blocks("docs/developers/" + page, "python")
+    return "".join(next(source for source in sources if marker in source) for marker in ("", *markers))
+
+
+ROTATIONS = {
+    "large_rows": recipe("cookbook-keys.md", 'rows = {"ada"') + """
+for n, size in enumerate([0] * 300 + [5000] * 300 + [1 << 20]):
+    rows[str(n)] = kms.encrypt("cards", bytes(size), associated_data=str(n))
+    rows[str(n)] = memoryview(rows[str(n)]).cast("c")  # As psycopg2 returns bytea.
+""" + recipe("cookbook-keys.md", "def rewrap_rows") + """
+assert {novakms.ciphertext_version(row) for row in rows.values()} == {2}
+""",
+    "tokens": recipe("cookbook-keys.md", "def issue(", "import jwt") + """
+old = issue("ada")
+kms.rotate_key("tokens")
+assert subject_of(old, kms.jwks("tokens")) == "ada"
+kms.disable_key("tokens", 1)
+assert subject_of(issue("grace"), kms.jwks("tokens")) == "grace"
+assert jwt.get_unverified_header(old)["kid"] == "1" != kms.jwks("tokens")["keys"][0]["kid"]
+""",
+    "a_key_of_the_new_generation": recipe("generations.md") + """
+kms.create_key("cards", "xaes-256-gcm")
+kms.put("card", kms.encrypt("cards", "4111 1111 1111 1111"))
+kms.put("note", encrypt_note(b"pay ada", generation=0))
+""" + recipe("generations.md", "def move_key", 'move_key("cards")')}
+
+
+@pytest.mark.parametrize("case", ROTATIONS)
+def test_the_rotation_recipes_on_other_data(shop: Workshop, make_node: Any, path: Path,
+                                            case: str) -> None:
+    node = make_node()
+    shell(blocks("docs/developers/generations.md", "sh")[0], shop.dir, KMS_DIR=node.dir)
+    with agent(node, path):
+        shop.run_example("python", ROTATIONS[case], NOVAKMS_SOCKET=path, KEY_GENERATION="1")
 
 
 def test_the_recipe_for_a_new_generation(shop: Workshop, make_node: Any, chain: chains.Chain,

@@ -6,6 +6,7 @@ import pickle
 import resource
 import select
 import threading
+import types
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -69,6 +70,21 @@ class Native(unittest.TestCase):
             self.assertRaises(novakms.InvalidArgument, self.kms.derive, "p", **wrong)
         self.assertRaises(TypeError, self.kms.put, "k", 5)
         self.assertRaises(TypeError, self.kms.batch_get, "key")
+
+    def test_a_batch_refuses_a_mapping(self) -> None:
+        for method in self.kms.batch_encrypt, self.kms.batch_decrypt, self.kms.batch_rewrap:
+            for rows in {"row": "4111"}, types.MappingProxyType({"row": "4111"}):
+                self.assertRaisesRegex(TypeError, "mapping", method, "cards", rows)
+        self.assertRaisesRegex(TypeError, "mapping", self.kms.batch_put, {"k": "v"})
+
+    def test_bytes_may_come_from_psycopg2(self) -> None:
+        def bytea(data: bytes) -> Any:
+            return memoryview(data).cast("c")
+
+        self.kms.create_key("python/bytea", "xaes-256-gcm")
+        self.assertEqual(novakms.ciphertext_version(bytea(self.kms.encrypt("python/bytea", ""))), 1)
+        version = self.kms.put_if("python/bytea", bytea(b"v"), "none").version
+        self.kms.delete_if("python/bytea", novakms.Version(version.hlc, bytea(version.writer)))
 
     def test_a_clients_defaults_apply_unless_a_call_names_its_own(self) -> None:
         # A node without peers refuses "one-peer", which shows the durability that was sent.

@@ -5,6 +5,8 @@ import inspect
 import os
 import signal
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import lines
@@ -94,13 +96,37 @@ def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
     return {**vars(me), "wallet": bytes.fromhex(me.wallet[2:])}
 
 
+def hold(key: str, options: Any) -> Any:
+    async def in_task() -> Any:
+        called = asyncio.Event()
+        held = await kms.acquire(key, keep_alive=True, on_lost=called.set, **options)
+        await asyncio.gather(held.lost.wait(), called.wait())
+        return held
+
+    if isinstance(kms, novakms.AsyncClient):
+        return wait_for(in_task())
+    called = threading.Event()
+    held = kms.acquire(key, keep_alive=True, on_lost=called.set, **options)
+    return held.lost.wait() and called.wait() and held
+
+
+def at_once(count: int, call: Any) -> Any:
+    async def in_tasks() -> Any:
+        return await asyncio.gather(*(call() for _ in range(count)))
+
+    if isinstance(kms, novakms.AsyncClient):
+        return wait_for(in_tasks())
+    with ThreadPoolExecutor(count) as pool:
+        return list(pool.map(lambda _: call(), range(count)))
+
+
 def compound(order: Any) -> Any:
     """Runs an order that consists of several calls. Returns None for any other order."""
     global lock
     seconds = {"timeoutMs": "timeout", "ttlMs": "ttl", "skewMs": "max_clock_skew"}
     options = {seconds[name]: ms / 1000 for name, ms in order.items() if name in seconds}
     match order["method"]:
-        case "Increment":
+        case "Increment" | "Increments":
             seen = []
 
             def increment(current: bytes | None) -> str:
@@ -109,11 +135,19 @@ def compound(order: Any) -> Any:
 
             if "attempts" in order:
                 options["attempts"] = order["attempts"]
+            if "count" in order:
+                results = at_once(order["count"], lambda: kms.update(order["key"], increment, **options))
+                return {"values": [result.value.decode() for result in results], "calls": len(seen)}
             stored = wait_for(kms.update(order["key"], increment, **options))
             return {"value": stored.value.decode(), "calls": len(seen)}
         case "BecomeUser":
             os.setuid(order["uid"])
             return {"uid": os.geteuid()}
+        case "Jwks":
+            return {"jwks": wait_for(kms.jwks(order["name"], **options)),
+                    "kid": wait_for(kms.signer(order["name"], version=0, **options)).kid}
+        case "Hold":
+            lock = hold(order["key"], options)
         case "Acquire":
             lock = wait_for(kms.acquire(order["key"], **options))
         case "TryAcquire":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The methods of both clients. Each builds a request and says how to read the response."""
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
@@ -107,6 +107,16 @@ def as_bytes(name: str, data: Data) -> bytes:
     raise TypeError(f"{name}: must be bytes or str, not {type(data).__name__}")
 
 
+def batch(name: str, items: Iterable[T]) -> Iterable[T]:
+    """Rejects what Python iterates over as something other than its items."""
+    if isinstance(items, (str, bytes, bytearray, memoryview)):
+        raise TypeError(f"{name}: must be a list of items, not one item")
+    if isinstance(items, Mapping):
+        raise TypeError(f"{name}: must be a list, not a mapping, of which only the keys would be used; "
+                        "pass its values() or keys()")
+    return items
+
+
 def unsigned(what: str, number: int, bits: int = 32) -> int:
     if isinstance(number, bool) or not isinstance(number, int) or not 0 <= number < 2 ** bits:
         raise InvalidArgument(f"{what}: must be an unsigned {bits}-bit integer")
@@ -164,7 +174,7 @@ def _condition(condition: Condition) -> dict[str, Any]:
     """Returns the request's fields. None is rejected: it could mean "absent" as well as "none"."""
     if isinstance(condition, Version):
         return {"condition": pb.CONDITION_VERSION,
-                "version": Stamp(hlc=condition.hlc, writer=condition.writer)}
+                "version": Stamp(hlc=condition.hlc, writer=as_bytes("writer", condition.writer))}
     if not isinstance(condition, str) or condition not in _CONDITIONS:
         raise InvalidArgument('condition: must be a Version, "absent" or "none"')
     return {"condition": _CONDITIONS[condition]}
@@ -296,7 +306,7 @@ def batch_put(items: Iterable[Item], *, durability: Durability | None = None,
     """Makes 1 to 256 writes in one call, but not as a transaction. Returns None or the error of each, in
     order."""
     entries = [pb.BatchPutEntry(key=as_bytes("key", item.key), value=as_bytes("value", item.value),
-                                ttl_ms=ttl_ms(item.ttl)) for item in items]
+                                ttl_ms=ttl_ms(item.ttl)) for item in batch("items", items)]
     request = pb.BatchPutRequest(entries=entries,
                                  durability=_choice("durability", _DURABILITIES, durability))
     return Call("BatchPut", request, lambda answer: list(map(_write_failure, answer.items)), timeout)

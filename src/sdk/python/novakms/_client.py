@@ -1,33 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client and AsyncClient: the same calls, blocking and for asyncio."""
 import asyncio
+import functools
 import inspect
 import math
 import os
 import select
-import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from contextlib import closing
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
-from . import _calls, _key_calls
+from . import _calls, _key_calls, _tasks
 from ._calls import Call, Data, Defaults, Durability, Entry, Kdf
-from ._channel import Channel, Wait, seconds_left
+from ._channel import Channel, Wait
 from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
+from ._jwks import Jwks, jwks
 from ._keys import KeyInfo, SecretInfo
-from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
-from ._lock import AsyncLock, Lock
-from ._retry import Retry, Sleep, Steps
+from ._lease import CLEANUP_S_MAX, MAX_CLOCK_SKEW_S_DEFAULT, Lease
+from ._lock import AsyncLock, Lock, OnLost
+from ._retry import Retry, Sleep, Step, Steps, Turn
 from ._signer import AsyncSigner, Signer, pin
-from ._update import ATTEMPTS_DEFAULT, update
+from ._turns import Ticket, wait_for_event
+from ._update import ATTEMPTS_DEFAULT, Updates
 
 P = ParamSpec("P")
 T = TypeVar("T")
 C = TypeVar("C")
 _Pages = Callable[[C], Call[tuple[list[T], C]]]  # From a cursor to a page and the next cursor.
-_CALLS_MAX = 16  # Concurrent calls, each on its own connection. Further calls wait.
+_CALLS_MAX = 16  # Concurrent calls of one queue, each on its own connection. Further calls wait.
 _TIMEOUT_S_MAX = 300.0  # The longest timeout that a node allows.
 _NO_TURN = f"the call timed out while it waited behind {_CALLS_MAX} others"
 
@@ -50,18 +52,30 @@ class _Base:
 
     def _enter_process(self) -> None:
         self._channel = Channel(self._path)
+        self._reset_queues()
         self._pid = os.getpid()  # Set last, because other threads check it.
+
+    def _reset_queues(self) -> None:
+        self._calls: list[Ticket] = []
+        self._urgent_calls: list[Ticket] = []  # Of held locks, which must not expire behind a backlog.
+        self._updates = Updates()
+
+    def _check_owner(self) -> None:
+        """Drops what belongs to another process or event loop."""
+        if self._pid != os.getpid():
+            self._enter_process()
 
     def _begin(self, call: Call[T]) -> float:
         """Applies the client's defaults to the call. Returns its deadline on the monotonic clock."""
         if self._is_closed:
             raise error_of(Code.CANCELLED, "the client is closed")
-        if self._pid != os.getpid():
-            self._enter_process()
+        self._check_owner()
         self._defaults.fill(call.request)
         timeout = self._timeout if call.timeout is None else call.timeout
         if math.isnan(timeout):
             raise InvalidArgument("timeout: must be a number of seconds")
+        if timeout <= 0:
+            raise DeadlineExceeded("the timeout left no time to send the call")
         return time.monotonic() + min(timeout, _TIMEOUT_S_MAX)
 
     def _retry(self, timeout: float | None) -> Retry:
@@ -154,31 +168,43 @@ class Client(_Base):
         With `expected_public_key`, raises KeyChanged unless the version has that raw public key."""
         return Signer(self._run(pin(name, version, expected_public_key, timeout)), self._run, name)
 
+    def jwks(self, name: str, *, timeout: float | None = None) -> Jwks:
+        """Returns the JSON Web Key Set of a signing key's enabled versions, oldest first. Each `kid` is
+        that of the version's signer. This takes one call for each version."""
+        return self._perform(jwks(name, self._retry(timeout)))
+
     def update(self, key: Data, function: Callable[[bytes | None], Data], *, ttl: float | None = None,
                attempts: int = ATTEMPTS_DEFAULT, timeout: float | None = None) -> Versioned:
         """Atomically replaces the value with function(value), or function(None) if there is none.
 
         The function runs again after a conflict, but at most one of its results is stored. It can
         raise to abort. When `attempts` or `timeout` run out, the last error is raised. An error with
-        maybe_executed is never retried. As with put, the new value expires only if `ttl` is given."""
-        return self._perform(update(key, function, ttl, attempts, self._retry(timeout)))
+        maybe_executed is never retried. As with put, the new value expires only if `ttl` is given.
+
+        This client's updates of one key run in turn. The timeout includes the wait."""
+        self._check_owner()
+        return self._perform(self._updates.run(key, function, ttl, attempts, self._retry(timeout)))
 
     def acquire(self, key: Data, *, ttl: float, max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                keep_alive: bool = False, on_lost: OnLost | None = None,
                 timeout: float | None = None) -> Lock:
         """Waits for the lock `key`. Raises DeadlineExceeded if it is still held after `timeout`.
 
         The lock expires after `ttl` seconds unless renewed. The holder may rely on it for `ttl` minus
-        `max_clock_skew`, which must be at least the nodes' MAX_CLOCK_SKEW_MS, in seconds."""
-        lease = Lease(key, ttl, max_clock_skew)
-        self._perform(lease.acquire(self._retry(timeout), waits=True))
-        return Lock(lease, self._retry, self._perform)
+        `max_clock_skew`, which must be at least the nodes' MAX_CLOCK_SKEW_MS, in seconds.
 
-    def try_acquire(self, key: Data, *, ttl: float, max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+        With `keep_alive`, a thread renews the lock until it is released. If the lock is lost, a thread
+        sets its event `lost`, and calls `on_lost` without arguments."""
+        lease = Lease(key, ttl, max_clock_skew)
+        return cast(Lock, self._acquire(lease, keep_alive, on_lost, timeout, waits=True))
+
+    def try_acquire(self, key: Data, *, ttl: float,
+                    max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT, keep_alive: bool = False,
+                    on_lost: OnLost | None = None,
                     timeout: float | None = None) -> Lock | None:
         """As acquire, but returns None if another holder has the lock."""
         lease = Lease(key, ttl, max_clock_skew)
-        is_acquired = self._perform(lease.acquire(self._retry(timeout), waits=False))
-        return Lock(lease, self._retry, self._perform) if is_acquired else None
+        return self._acquire(lease, keep_alive, on_lost, timeout, waits=False)
 
     def __enter__(self) -> "Client":
         return self
@@ -186,9 +212,22 @@ class Client(_Base):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _enter_process(self) -> None:
-        self._turns = threading.Semaphore(_CALLS_MAX)
-        super()._enter_process()
+    def _acquire(self, lease: Lease, keep_alive: bool, on_lost: OnLost | None,
+                 timeout: float | None, *, waits: bool) -> Lock | None:
+        if on_lost is not None and (not callable(on_lost) or inspect.iscoroutinefunction(on_lost)):
+            raise TypeError("on_lost: must be a function; an async function needs AsyncClient")
+        perform = functools.partial(self._perform, is_urgent=True)
+        lock, cleans_up = Lock(lease, self._retry, perform), True
+        try:
+            if not self._perform(lease.acquire(self._retry(timeout), waits=waits)):
+                return None
+            if keep_alive or on_lost:
+                lock._watch(keep_alive, on_lost)
+            cleans_up = False
+            return lock
+        finally:
+            if cleans_up and lease.may_be_stored:
+                perform(lease.abandon())
 
     def _pages(self, page: _Pages[C, T], cursor: C) -> Iterator[T]:
         while True:
@@ -197,39 +236,43 @@ class Client(_Base):
             if not cursor:
                 return
 
-    def _perform(self, steps: Steps[T]) -> T:
+    def _perform(self, steps: Steps[T], is_urgent: bool = False) -> T:
         try:
             step = next(steps)
             while True:
                 try:
-                    result = self._step(step)
+                    result = self._step(step, is_urgent)
                 except BaseException as error:
                     step = steps.throw(error)
                 else:
                     step = steps.send(result)
         except StopIteration as end:
             return cast(T, end.value)
+        finally:
+            steps.close()
 
-    def _step(self, step: Call[Any] | Sleep | Awaitable[Any]) -> Any:
+    def _step(self, step: Step, is_urgent: bool) -> Any:
         if isinstance(step, Call):
-            return self._run(step)
+            return self._run(step, is_urgent)
+        if isinstance(step, Turn):
+            return step.ticket.block(step.seconds)
         if isinstance(step, Sleep):
             return time.sleep(step.seconds)
         raise TypeError("function: an async function needs AsyncClient")
 
-    def _run(self, call: Call[T]) -> T:
+    def _run(self, call: Call[T], is_urgent: bool = False) -> T:
         deadline = self._begin(call)
-        turns = self._turns
-        if not turns.acquire(timeout=seconds_left(deadline)):
-            raise DeadlineExceeded(_NO_TURN)
+        ticket = Ticket(self._urgent_calls if is_urgent else self._calls, _CALLS_MAX)
         try:
+            if not (ticket.enter() or ticket.block(deadline - time.monotonic())):
+                raise DeadlineExceeded(_NO_TURN)
             with closing(self._channel.call(call, deadline)) as steps:
                 while True:
                     _block_until(next(steps))
         except StopIteration as end:
             return cast(T, end.value)
         finally:
-            turns.release()
+            ticket.leave()
 
 
 def _awaiting(make: Callable[P, Call[T]]) -> Callable[Concatenate["AsyncClient", P],
@@ -243,16 +286,15 @@ def _awaiting(make: Callable[P, Call[T]]) -> Callable[Concatenate["AsyncClient",
 
 async def _until(wait: Wait) -> None:
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
-    timer = loop.call_later(wait.seconds, ready.set)
     loop.add_reader(wait.fd, ready.set)
     if wait.writes:
         loop.add_writer(wait.fd, ready.set)
     try:
-        await ready.wait()
+        await wait_for_event(ready, wait.seconds)
     finally:
-        timer.cancel()
         loop.remove_reader(wait.fd)
-        loop.remove_writer(wait.fd)
+        if wait.writes:
+            loop.remove_writer(wait.fd)
 
 
 class AsyncClient(_Base):
@@ -309,32 +351,65 @@ class AsyncClient(_Base):
         key = await self._run(pin(name, version, expected_public_key, timeout))
         return AsyncSigner(key, self._run, name)
 
+    async def jwks(self, name: str, *, timeout: float | None = None) -> Jwks:
+        """As Client.jwks."""
+        return await self._perform(jwks(name, self._retry(timeout)))
+
     async def update(self, key: Data, function: Callable[[bytes | None], Data | Awaitable[Data]], *,
                      ttl: float | None = None, attempts: int = ATTEMPTS_DEFAULT,
                      timeout: float | None = None) -> Versioned:
         """As Client.update. The function may be async."""
-        return await self._perform(update(key, function, ttl, attempts, self._retry(timeout)))
+        self._check_owner()
+        return await self._perform(self._updates.run(key, function, ttl, attempts, self._retry(timeout)))
 
     async def acquire(self, key: Data, *, ttl: float, max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                      keep_alive: bool = False, on_lost: OnLost | None = None,
                       timeout: float | None = None) -> AsyncLock:
-        """As Client.acquire: `async with await kms.acquire(key, ttl=30) as lock`."""
+        """As Client.acquire: `async with await kms.acquire(key, ttl=30) as lock`.
+
+        A task renews the lock and calls `on_lost`, which may be async."""
         lease = Lease(key, ttl, max_clock_skew)
-        await self._perform(lease.acquire(self._retry(timeout), waits=True))
-        return AsyncLock(lease, self._retry, self._perform)
+        return cast(AsyncLock, await self._acquire(lease, keep_alive, on_lost, timeout, waits=True))
 
     async def try_acquire(self, key: Data, *, ttl: float,
-                          max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT,
+                          max_clock_skew: float = MAX_CLOCK_SKEW_S_DEFAULT, keep_alive: bool = False,
+                          on_lost: OnLost | None = None,
                           timeout: float | None = None) -> AsyncLock | None:
         """As Client.try_acquire."""
         lease = Lease(key, ttl, max_clock_skew)
-        is_acquired = await self._perform(lease.acquire(self._retry(timeout), waits=False))
-        return AsyncLock(lease, self._retry, self._perform) if is_acquired else None
+        return await self._acquire(lease, keep_alive, on_lost, timeout, waits=False)
 
     async def __aenter__(self) -> "AsyncClient":
         return self
 
     async def __aexit__(self, *_: object) -> None:
         self.close()
+
+    def _check_owner(self) -> None:
+        super()._check_owner()
+        if self._loop is not (loop := asyncio.get_running_loop()):
+            self._loop = loop
+            self._reset_queues()
+
+    async def _acquire(self, lease: Lease, keep_alive: bool, on_lost: OnLost | None,
+                       timeout: float | None, *, waits: bool) -> AsyncLock | None:
+        if on_lost is not None and not callable(on_lost):
+            raise TypeError("on_lost: must be a function")
+        perform = functools.partial(self._perform, is_urgent=True)
+        lock, cleans_up = AsyncLock(lease, self._retry, perform), True
+        try:
+            if not await self._perform(lease.acquire(self._retry(timeout), waits=waits)):
+                return None
+            if keep_alive or on_lost:
+                lock._watch(keep_alive, on_lost)
+            cleans_up = False
+            return lock
+        except GeneratorExit:  # The task was destroyed, and cannot wait any more.
+            cleans_up = False
+            raise
+        finally:
+            if cleans_up and lease.may_be_stored:
+                await _tasks.finish(lambda: perform(lease.abandon()), CLEANUP_S_MAX)
 
     async def _pages(self, page: _Pages[C, T], cursor: C) -> AsyncIterator[T]:
         while True:
@@ -344,38 +419,38 @@ class AsyncClient(_Base):
             if not cursor:
                 return
 
-    async def _perform(self, steps: Steps[T]) -> T:
+    async def _perform(self, steps: Steps[T], is_urgent: bool = False) -> T:
         try:
             step = next(steps)
             while True:
                 try:
-                    result = await self._step(step)
+                    result = await self._step(step, is_urgent)
                 except BaseException as error:
                     step = steps.throw(error)
                 else:
                     step = steps.send(result)
         except StopIteration as end:
             return cast(T, end.value)
+        finally:
+            steps.close()
 
-    def _step(self, step: Call[Any] | Sleep | Awaitable[Any]) -> Awaitable[Any]:
+    def _step(self, step: Step, is_urgent: bool) -> Awaitable[Any]:
         if isinstance(step, Call):
-            return self._run(step)
+            return self._run(step, is_urgent)
+        if isinstance(step, Turn):
+            return step.ticket.wait(step.seconds)
         return asyncio.sleep(step.seconds) if isinstance(step, Sleep) else step
 
-    async def _run(self, call: Call[T]) -> T:
+    async def _run(self, call: Call[T], is_urgent: bool = False) -> T:
         deadline = self._begin(call)
-        if self._loop is not asyncio.get_running_loop():  # A semaphore belongs to one loop.
-            self._loop, self._turns = asyncio.get_running_loop(), asyncio.Semaphore(_CALLS_MAX)
-        turns, left = self._turns, seconds_left(deadline)
+        ticket = Ticket(self._urgent_calls if is_urgent else self._calls, _CALLS_MAX)
         try:
-            await asyncio.wait_for(turns.acquire(), left if turns.locked() else None)
-        except asyncio.TimeoutError:
-            raise DeadlineExceeded(_NO_TURN) from None
-        try:
+            if not (ticket.enter() or await ticket.wait(deadline - time.monotonic())):
+                raise DeadlineExceeded(_NO_TURN)
             with closing(self._channel.call(call, deadline)) as steps:
                 while True:
                     await _until(next(steps))
         except StopIteration as end:
             return cast(T, end.value)
         finally:
-            turns.release()
+            ticket.leave()

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any, TypeVar, cast
 
-from ._calls import Call, Data, as_bytes, item_failure, unsigned
+from ._calls import Call, Data, as_bytes, batch, item_failure, unsigned
 from ._errors import Error, InvalidArgument
 from ._keys import (CipherItem, CreatedKey, DataKey, KeyInfo, KeyType, PublicKey, Secret, SecretInfo,
                     Signature)
@@ -183,10 +183,8 @@ def generate_data_key(name: str, *, length: int = 32, associated_data: Data = b"
 
 def _batch(method: str, name: str, items: Iterable[CipherItem | Data],
            timeout: float | None) -> Call[list[bytes | Error]]:
-    if isinstance(items, (str, bytes, bytearray, memoryview)):
-        raise TypeError("items: must be a list of items, not one item")
     request = pb.BatchCipherRequest(name=_name(name))
-    for given in items:
+    for given in batch("items", items):
         item = given if isinstance(given, CipherItem) else CipherItem(given)
         request.entries.add(input=as_bytes("data", item.data),
                             associated_data=as_bytes("associated_data", item.associated_data))

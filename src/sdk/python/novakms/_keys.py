@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Literal
 
-from ._calls import Data
+from ._calls import Data, as_bytes
 from ._errors import InvalidArgument
 
 KeyType = Literal["xaes-256-gcm", "secp256k1", "ed25519", "p256", "age"]
@@ -76,6 +76,11 @@ class PublicKey:
     """The Ethereum address of a secp256k1 key, the recipient of an age key, otherwise empty."""
 
     @property
+    def kid(self) -> str:
+        """The key id in a JWKS: the version, in decimal."""
+        return str(self.version)
+
+    @property
     def statement(self) -> str:
         """The signed statement as JSON. Anybody can check it with novakms.statement.verify."""
         return json.dumps({
@@ -101,8 +106,9 @@ class Secret(SecretInfo):
     value: bytes = field(repr=False)
 
 
-def ciphertext_version(ciphertext: bytes) -> int:
+def ciphertext_version(ciphertext: Data) -> int:
     """Returns the key version that a ciphertext names, without a call. Only decryption proves it."""
+    ciphertext = as_bytes("ciphertext", ciphertext)
     if len(ciphertext) < _CIPHERTEXT_BYTES_MIN or ciphertext[0] != 1:
         raise InvalidArgument("ciphertext: must be a result of encrypt, rewrap or generate_data_key")
     return int(_HEADER.unpack_from(ciphertext)[2])

@@ -6,6 +6,7 @@ acquisition or renewal has its own N, so or_same recognizes exactly that write, 
 unknown outcome can be retried. Deletes name a version, so they cannot remove another holder's lock."""
 import contextlib
 import math
+import os
 import secrets
 import time
 
@@ -13,11 +14,14 @@ from . import _calls
 from ._calls import Data
 from ._conditions import Version
 from ._errors import ConditionFailed, DeadlineExceeded, Error, InvalidArgument, LockLost, NotFound
-from ._retry import Retry, Steps
+from ._retry import Retry, Steps, Turn
+from ._turns import Ticket
 
 MAX_CLOCK_SKEW_S_DEFAULT = 5.0
 _CALL_S_MAX = 10.0  # A call that hangs is retried instead of using up a long timeout.
-_CLEANUP_S_MAX = 2.0
+CLEANUP_S_MAX = 2.0
+_NOTICE_S_MAX = 0.1  # A loss is reported this long before the lease runs out, because timers are late.
+_RENEWAL_PAUSE_S = 0.5  # After a background renewal has failed.
 _BUSY = "another holder had the lock until the timeout"
 _SLOW = "writing the lock took over half of its lease: use a longer ttl"
 _LOST = "the lock was lost: it expired, or another client deleted or replaced it"
@@ -27,8 +31,21 @@ def _call_timeout(retry: Retry) -> float:
     return min(retry.seconds_left, _CALL_S_MAX)
 
 
+def _in_turn(queue: list[Ticket], retry: Retry, steps: Steps[None]) -> Steps[None]:
+    ticket = Ticket(queue)
+    try:
+        if not (ticket.enter() or (yield Turn(ticket, retry.seconds_left))):
+            raise DeadlineExceeded("the call timed out while it waited for another call on this lock")
+        yield from steps
+    finally:
+        ticket.leave()
+
+
 class Lease:
-    """One holder's state. Run one operation at a time; any thread may read `token` and `remaining`."""
+    """One holder's state. Thread-safe once acquired.
+
+    Renewals run one at a time, and so do releases. A release does not wait for a renewal, which may
+    hang. It treats that renewal as a write with an unknown outcome."""
 
     def __init__(self, key: Data, ttl: float, max_clock_skew: float) -> None:
         if not 0 <= max_clock_skew < ttl:
@@ -45,48 +62,122 @@ class Lease:
         self._unknown_since: float | None = None  # Start of the first unresolved write.
         self._released_in_time: bool | None = None  # None until release is called.
         self._is_removed = False
+        self._is_given_up = False
+        self._overtook_renewal = False
+        self._pid = os.getpid()
+        self._renewals: list[Ticket] = []
+        self._releases: list[Ticket] = []
+        self._watchers: list[Ticket] = []  # They wait behind _held, which leaves at a release or loss.
+        self._held = Ticket(self._watchers)
+        self._held.enter()
+
+    @property
+    def is_inherited(self) -> bool:
+        """True in a forked child of the holder."""
+        return self._pid != os.getpid()
+
+    @property
+    def may_be_stored(self) -> bool:
+        return self._version is not None or self._unknown_since is not None
+
+    @property
+    def _has_unresolved_write(self) -> bool:
+        return self._unknown_since is not None or self._overtook_renewal
 
     @property
     def remaining(self) -> float:
-        if self._released_in_time is not None:
+        if self._released_in_time is not None or self._is_given_up:
             return 0.0
         return max(self._valid_until - time.monotonic(), 0.0)
 
     def acquire(self, retry: Retry, *, waits: bool) -> Steps[bool]:
-        """Returns False if another holder has the lock and `waits` is False."""
-        try:
-            while not (yield from self._extend(retry)):
-                if not waits:
-                    yield from self._abandon()
-                    return False
-                yield from self._back_off(DeadlineExceeded(_BUSY), retry)
-            return True
-        except GeneratorExit:
-            raise
-        except BaseException:
-            yield from self._abandon()
-            raise
+        """Returns False if another holder has the lock and `waits` is False. Unless the result is True,
+        the caller must run `abandon`."""
+        if retry.seconds_left <= 0:
+            raise DeadlineExceeded("timeout: leaves no time to ask for the lock; to acquire a lock only "
+                                   "if it is free, call try_acquire without a timeout")
+        while not (yield from self._extend(retry)):
+            if not waits:
+                return False
+            yield from self._back_off(DeadlineExceeded(_BUSY), retry)
+        return True
+
+    def abandon(self) -> Steps[None]:
+        """Removes what a failed acquisition may have stored. If that fails too, the TTL removes it."""
+        self.stop()
+        with contextlib.suppress(Error):
+            yield from self._remove(Retry(CLEANUP_S_MAX))
 
     def renew(self, retry: Retry) -> Steps[None]:
-        if self._released_in_time is not None:
-            raise LockLost("the lock was released")
-        if self._version is None or not (yield from self._extend(retry)):
-            raise LockLost(_LOST)
+        if self.is_inherited:
+            raise LockLost("the lock belongs to the parent process: renew it there, or acquire it after "
+                           "the fork")
+        yield from _in_turn(self._renewals, retry, self._renew(retry))
 
-    def release(self, retry: Retry) -> Steps[None]:
-        if self._is_removed:
-            return
+    def watch(self, renews: bool) -> Steps[None]:
+        """Returns when the lock is released, lost or about to expire. With `renews`, renews it whenever
+        a third of the lease has passed."""
+        notice = min(self._duration / 20, _NOTICE_S_MAX)
+        ended = Ticket(self._watchers)
+        try:
+            ended.enter()
+            # Unlike a thread, a greenlet continues in a forked child.
+            while (left := self.remaining - notice) > 0 and not self.is_inherited:
+                pause = self.remaining - self._duration * 2 / 3 if renews else left
+                if pause > 0:
+                    yield Turn(ended, pause)
+                    continue
+                try:
+                    yield from self.renew(Retry(left))
+                except Error:
+                    yield Turn(ended, min(self.remaining - notice, _RENEWAL_PAUSE_S))
+        finally:
+            ended.leave()
+
+    def give_up(self) -> bool:
+        """Makes the loss final, unless the lock was released in time. Returns whether it is lost."""
+        if not self._released_in_time and not self.is_inherited:
+            self._is_given_up = True
+        return self._is_given_up
+
+    def stop(self) -> None:
+        """Ends the lease and its renewals, without a call."""
         if self._released_in_time is None:
             self._released_in_time = self.remaining > 0
+            self._overtook_renewal = bool(self._renewals)  # A later renewal sees the line above.
+        self._held.leave()
+
+    def release(self, retry: Retry) -> Steps[None]:
+        if not self.is_inherited:
+            self.stop()
+            yield from _in_turn(self._releases, retry, self._release(retry))
+
+    def _renew(self, retry: Retry) -> Steps[None]:
+        self._check_not_ended()
+        if self._version is None or not (yield from self._extend(retry)) or self._is_given_up:
+            self._held.leave()
+            raise LockLost(_LOST)
+
+    def _release(self, retry: Retry) -> Steps[None]:
+        if self._is_removed:
+            return
         was_held = self._version is not None and (yield from self._remove(retry))
         self._is_removed = True
         # After an unknown outcome, this holder's own write may be what changed the key.
-        if not was_held and not (self._released_in_time and self._unknown_since is not None):
+        was_held |= bool(self._released_in_time and self._has_unresolved_write)
+        if self._is_given_up or not was_held:
+            raise LockLost(_LOST)
+
+    def _check_not_ended(self) -> None:
+        if self._released_in_time is not None:
+            raise LockLost("the lock was released")
+        if self._is_given_up:
             raise LockLost(_LOST)
 
     def _extend(self, retry: Retry) -> Steps[bool]:
         """Writes until at least half of a lease remains. Returns False if the condition fails."""
         while True:
+            self._check_not_ended()
             try:
                 yield from self._write(retry)
             except Error as error:
@@ -95,7 +186,7 @@ class Lease:
                     return False
                 yield from self._back_off(error, retry)
                 continue
-            if self.remaining >= self._duration / 2:
+            if self._valid_until - time.monotonic() >= self._duration / 2:
                 return True
             yield from self._back_off(DeadlineExceeded(_SLOW), retry)
 
@@ -139,7 +230,7 @@ class Lease:
             except NotFound:
                 return False
             except ConditionFailed as error:
-                if error.version is None or self._unknown_since is None:
+                if error.version is None or not self._has_unresolved_write:
                     return False
                 version = None  # The current version may be that of an unresolved renewal.
             except Error as error:
@@ -151,12 +242,6 @@ class Lease:
         except BaseException as error:
             self._note_failure(error, time.monotonic())
             raise
-
-    def _abandon(self) -> Steps[None]:
-        """Removes what a failed acquisition may have stored. If that fails too, the TTL removes it."""
-        if self._version is not None or self._unknown_since is not None:
-            with contextlib.suppress(Error):
-                yield from self._remove(Retry(_CLEANUP_S_MAX))
 
     def _note_failure(self, error: BaseException, since: float) -> None:
         # Any other exception, such as a cancellation, may have interrupted a write that was sent.

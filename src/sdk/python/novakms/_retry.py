@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from ._calls import Call
 from ._errors import Error, InvalidArgument
+from ._turns import Ticket
 
 T = TypeVar("T")
 _BACKOFF_S_MIN = 0.01
@@ -23,7 +24,14 @@ class Sleep(NamedTuple):
     seconds: float
 
 
-Steps = Generator[Call[Any] | Sleep | Awaitable[Any], Any, T]
+class Turn(NamedTuple):
+    """Waits for the ticket's turn. The result is False if `seconds` pass first."""
+    ticket: Ticket
+    seconds: float
+
+
+Step = Call[Any] | Sleep | Turn | Awaitable[Any]
+Steps = Generator[Step, Any, T]
 
 
 class Retry:
@@ -41,9 +49,14 @@ class Retry:
     def seconds_left(self) -> float:
         return self._deadline - time.monotonic()
 
+    @property
+    def seconds_to_start(self) -> float:
+        """The time within which another attempt may start."""
+        return self.seconds_left - self._reserve
+
     def pause(self, error: Error) -> Sleep:
         """Returns the pause before the next attempt. Raises `error` if there is no time for one."""
-        available = self.seconds_left - self._reserve
+        available = self.seconds_to_start
         if available <= error.retry_after:
             raise error
         seconds = error.retry_after + _JITTER.uniform(0, self._backoff)

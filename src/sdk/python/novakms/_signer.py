@@ -16,6 +16,12 @@ def _changed(key: PublicKey) -> KeyChanged:
                       "key: check the app id, and that the cluster has its original master secret")
 
 
+def check_can_sign(name: str, kind: str) -> None:
+    if kind not in _SIGNATURE_BYTES:
+        raise error_of(Code.FAILED_PRECONDITION,
+                       f'the key "{name}" has the type {kind}, which cannot sign')
+
+
 def pin(name: str, version: int, expected_public_key: bytes | None,
         timeout: float | None) -> Call[PublicKey]:
     """The call that fetches a signer's public key."""
@@ -25,9 +31,7 @@ def pin(name: str, version: int, expected_public_key: bytes | None,
 
     def result(response: object) -> PublicKey:
         key = call.result(response)
-        if key.type not in _SIGNATURE_BYTES:
-            raise error_of(Code.FAILED_PRECONDITION,
-                           f'the key "{name}" has the type {key.type}, which cannot sign')
+        check_can_sign(name, key.type)
         if expected and key.raw != expected:
             raise _changed(key)
         return key
@@ -44,6 +48,11 @@ class _Base:
     def public_key(self) -> PublicKey:
         """The pinned version and public key."""
         return self._key
+
+    @property
+    def kid(self) -> str:
+        """The key id for a JWT's header, under which Client.jwks lists the pinned version."""
+        return self._key.kid
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self._key.name} version {self._key.version}>"

@@ -16,7 +16,7 @@ except ImportError as missing:
     raise ImportError(
         'novakms.statement needs: pip install eth-keys "eth-hash[pycryptodome]"') from missing
 
-from ._calls import unsigned
+from ._calls import Data, as_bytes, unsigned
 from ._errors import InvalidArgument
 from ._key_calls import checked_name
 from ._keys import PublicKey
@@ -38,7 +38,7 @@ _BECH32_DIGITS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _BECH32_GENERATOR = (0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3)
 
 
-def verify(statement: str | bytes, *, signer: str | Mapping[int, str], app_id: int,
+def verify(statement: Data, *, signer: str | Mapping[int, str], app_id: int,
            name: str) -> PublicKey:
     """Returns the public key in a statement (JSON), if `signer` signed it for this app id and name.
     Otherwise raises InvalidArgument.
@@ -65,11 +65,11 @@ def _hex(what: str, text: Any, length: int) -> bytes:
     return bytes.fromhex(text[2:])
 
 
-def _parse(statement: str | bytes) -> PublicKey:
+def _parse(statement: Data) -> PublicKey:
     fields: Any = None
     if len(statement) <= _STATEMENT_BYTES_MAX:
         try:
-            fields = json.loads(statement.encode() if isinstance(statement, str) else statement)
+            fields = json.loads(as_bytes("statement", statement))
         except (ValueError, RecursionError):
             pass
     if not isinstance(fields, dict):

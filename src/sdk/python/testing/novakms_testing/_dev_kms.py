@@ -72,6 +72,7 @@ class DevKms:
                **{name: str(value).lower() if isinstance(value, bool) else str(value)
                   for name, value in (settings or {}).items()}}
         self._dir = Path(tempfile.mkdtemp(prefix="novakms-test-")).absolute()
+        self._pid = os.getpid()
         self.dev_dir = self._dir / "kms"
         with contextlib.ExitStack() as stack:
             stack.callback(shutil.rmtree, self._dir, ignore_errors=True)
@@ -116,8 +117,10 @@ class DevKms:
             return ""
 
     def close(self) -> None:
-        """Stops the programs and removes their directory. Further calls do nothing."""
-        self._stack.close()
+        """Stops the programs and removes their directory. Further calls do nothing, and neither does a
+        call in a forked child."""
+        if self._pid == os.getpid():
+            self._stack.close()
 
     def __enter__(self) -> "DevKms":
         return self

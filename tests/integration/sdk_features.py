@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Background renewal, queued updates and key sets in every SDK. Drivers take these orders, whose
+arguments are beside "method":
+
+    Hold (key, ttlMs, skewMs)   acquires with keep_alive, waits for both `lost` and on_lost, and reports
+                                as Lease does. Later orders use this lock.
+    Increments (key, count)     runs that many Increments at once: {"values", "calls"}
+    Jwks (name)                 {"jwks", "kid"}; the kid is that of a signer of the newest version
+"""
+import json
+import signal
+import time
+from typing import Any
+
+import harness
+from harness import FAILED_PRECONDITION, NOT_FOUND, Node, eventually
+from sdk_drivers import Driver
+
+TTL_MS = 3_600_000
+LEASE_MS = 1200
+
+
+def await_renewals(sdk: Driver, kms: harness.Conn, key: str, count: int) -> None:
+    """Starts to hold a lock, and starts again if the machine stalls for a whole lease."""
+    def is_renewed() -> bool:
+        if sdk.has_spoken():
+            assert sdk.hear()["remainingMs"] == 0
+            sdk.call("Release")
+            sdk.begin("Hold", key=key, ttlMs=TTL_MS, skewMs=TTL_MS - LEASE_MS)
+        value = kms.call("BatchGet", keys=[key.encode()]).items[0].value
+        return int(value.partition(b":")[2] or 0) >= count
+
+    sdk.begin("Hold", key=key, ttlMs=TTL_MS, skewMs=TTL_MS - LEASE_MS)
+    eventually("renewals", is_renewed)
+
+
+def keep_alive_renews_until_the_lock_is_taken(sdk: Driver, _: Node, kms: harness.Conn, key: str) -> None:
+    await_renewals(sdk, kms, key, 2)
+    kms.call("PutIf", key=key.encode(), value=b"next", condition="CONDITION_NONE")
+    assert sdk.hear()["remainingMs"] == 0
+    assert sdk.call("Release")["lockLost"]
+    assert kms.call("GetLatest", key=key.encode()).value == b"next"
+
+
+def a_loss_is_reported_while_a_renewal_hangs(sdk: Driver, node: Node, kms: harness.Conn,
+                                             key: str) -> None:
+    await_renewals(sdk, kms, key, 1)
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        stopped_at = time.monotonic()
+        assert sdk.hear()["remainingMs"] == 0
+        assert time.monotonic() - stopped_at < 9, "the SDK waited for the renewal's own timeout"
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+
+
+def updates_of_one_client_do_not_conflict(sdk: Driver, _: Node, kms: harness.Conn, key: str) -> None:
+    result = sdk.call("Increments", key=key, count=200)
+    assert sorted(map(int, result["values"])) == list(range(1, 201))
+    assert result["calls"] < 220  # An update that stalls for a second may be overtaken.
+
+
+def a_key_set_has_the_enabled_versions(sdk: Driver, _: Node, kms: harness.Conn, prefix: str) -> None:
+    def jwk(name: str, version: int) -> Any:
+        key = sdk.call("GetPublicKey", {"name": name, "version": version})["response"]
+        return json.loads(key["jwk"])
+
+    for kind, algorithm in ("P256", "ES256"), ("SECP256K1", "ES256K"), ("ED25519", "EdDSA"):
+        name = prefix + kind
+        sdk.call("CreateKey", {"name": name, "type": "KEY_TYPE_" + kind})
+        for version in 1, 2:
+            sdk.call("RotateKey", {"name": name, "from_version": version})
+        sdk.call("DisableKey", {"name": name, "version": 1})
+        keys = [{**jwk(name, n), "kid": str(n), "alg": algorithm, "use": "sig"} for n in (2, 3)]
+        assert sdk.call("Jwks", name=name) == {"jwks": {"keys": keys}, "kid": "3"}
+    assert sdk.call("Jwks", name=prefix)["code"] == NOT_FOUND
+    sdk.call("CreateKey", {"name": prefix, "type": "KEY_TYPE_AGE"})
+    assert sdk.call("Jwks", name=prefix)["code"] == FAILED_PRECONDITION
+
+
+CHECKS = [keep_alive_renews_until_the_lock_is_taken, a_loss_is_reported_while_a_renewal_hangs,
+          updates_of_one_client_do_not_conflict, a_key_set_has_the_enabled_versions]

@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Locks, updates and calls under threads, tasks, cancellation and fork, against the agent at
+$NOVAKMS_SOCKET. `python -m gevent.monkey concurrency.py Threads` runs the blocking client in gevent."""
+import asyncio
+import os
+import threading
+import time
+import unittest
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import anyio
+
+import novakms
+from relay import Relay
+
+HOUR = 3600
+PATIENCE = 120
+
+
+def increment(value: bytes | None) -> str:
+    return str(int(value or 0) + 1)
+
+
+def descriptors() -> int:
+    return len(os.listdir("/proc/self/fd"))
+
+
+class Case(unittest.TestCase):
+    def setUp(self) -> None:
+        self.key = uuid.uuid4().hex.encode()
+        self.kms = self.enterContext(novakms.Client(timeout=PATIENCE))
+        self.relay = self.enterContext(Relay())
+
+    def assert_free(self) -> None:
+        self.assertRaises(novakms.NotFound, self.kms.get_latest, self.key)
+
+
+class Threads(Case):
+    def relayed(self) -> novakms.Client:
+        return self.enterContext(novakms.Client(self.relay.path, timeout=PATIENCE))
+
+    def test_a_forked_child_neither_releases_nor_renews(self) -> None:
+        with self.kms.acquire(self.key, ttl=HOUR) as lock:
+            held = self.kms.get_latest(self.key)
+            if (child := os.fork()) == 0:
+                try:
+                    with lock:
+                        self.assertRaisesRegex(novakms.LockLost, "parent", lock.renew)
+                    lock.release()
+                    os._exit(not lock.lost.is_set())
+                finally:
+                    os._exit(2)
+            status = os.waitpid(child, 0)[1]
+            self.assertEqual((self.kms.get_latest(self.key), status), (held, 0))
+        self.assert_free()
+
+    def test_a_timeout_of_zero_points_to_try_acquire(self) -> None:
+        with self.assertRaisesRegex(novakms.DeadlineExceeded, "try_acquire"):
+            self.kms.acquire(self.key, ttl=HOUR, timeout=0)
+
+    def test_an_interrupted_release_completes(self) -> None:
+        def interrupt(*_: object) -> None:
+            patch.stop()
+            raise KeyboardInterrupt
+
+        lock = self.kms.acquire(self.key, ttl=HOUR)
+        (patch := mock.patch("socket.socket.send", interrupt)).start()
+        self.assertRaises(KeyboardInterrupt, lock.release)
+        self.assert_free()
+
+    def test_a_release_overtakes_a_renewal_that_hangs(self) -> None:
+        lock = self.relayed().acquire(self.key, ttl=HOUR)
+        self.relay.mutes = self.key
+        renewal = threading.Thread(target=self.assertRaises, args=[novakms.LockLost, lock.renew],
+                                   daemon=True)
+        renewal.start()
+        self.relay.await_muted()
+        lock.release()
+        self.assertTrue(renewal.is_alive())
+        self.assert_free()
+
+    def test_a_release_stops_the_watcher_and_is_no_loss(self) -> None:
+        before, on_lost = set(threading.enumerate()), mock.Mock()
+        with self.kms.acquire(self.key, ttl=HOUR, keep_alive=True, on_lost=on_lost) as lock:
+            watcher, = set(threading.enumerate()) - before
+        watcher.join(PATIENCE)
+        self.assertEqual([watcher.is_alive(), lock.lost.is_set(), on_lost.called], [False] * 3)
+
+    def test_a_loss_is_reported_without_keep_alive(self) -> None:
+        lock = self.kms.acquire(self.key, ttl=HOUR)
+        lost = lock.lost
+        self.kms.delete_if(self.key, "none")
+        self.assertRaises(novakms.LockLost, lock.renew)
+        self.assertTrue(lost.wait(PATIENCE))
+        lock = self.kms.acquire(self.key, ttl=HOUR, max_clock_skew=HOUR - 0.2)
+        self.assertTrue(lock.lost.wait(PATIENCE))
+        self.assertRaises(novakms.LockLost, lock.renew)
+        self.assertRaises(novakms.LockLost, lock.release)
+        self.assert_free()
+
+    def test_an_update_may_wait_for_another_of_its_key(self) -> None:
+        def outer(value: bytes | None) -> str:
+            if value is None:
+                self.kms.update(self.key, increment)
+                with ThreadPoolExecutor(1) as pool:
+                    pool.submit(self.kms.update, self.key, increment).result()
+            return increment(value)
+
+        self.assertEqual(self.kms.update(self.key, outer).value, b"3")
+
+    def test_2000_threads_share_16_connections(self) -> None:
+        before, start = descriptors(), threading.Barrier(2000)
+
+        def call(n: int) -> int:
+            start.wait(PATIENCE)
+            return len(self.kms.derive("p", length=n % 1000 + 1))
+
+        with ThreadPoolExecutor(2000) as pool:
+            self.assertEqual(list(pool.map(call, range(2000))), [*range(1, 1001)] * 2)
+        self.assertLessEqual(descriptors() - before, 16)
+
+
+class Tasks(Case, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        self.aio = await self.enterAsyncContext(novakms.AsyncClient(self.relay.path, timeout=PATIENCE))
+
+    async def hold(self, held: asyncio.Event) -> None:
+        """Holds the lock until a cancellation. The release then needs a new connection."""
+        async with self.aio, await self.aio.acquire(self.key, ttl=HOUR):
+            self.relay.mutes = b"absent"
+            held.set()
+            await self.aio.get("absent")
+
+    async def test_anyio_cancels_a_holder(self) -> None:
+        async with anyio.create_task_group() as group:
+            group.start_soon(self.hold, held := asyncio.Event())
+            await held.wait()
+            group.cancel_scope.cancel()
+        self.assert_free()
+
+    async def test_asyncio_cancels_a_holder_again_and_again(self) -> None:
+        task = asyncio.create_task(self.hold(held := asyncio.Event()))
+        await held.wait()
+        while task.cancel():
+            await asyncio.sleep(0)
+            time.sleep(0)  # Lets the relay's threads run.
+        self.assertTrue(task.cancelled())
+        self.assert_free()
+
+    async def test_a_loop_shuts_down_during_a_release(self) -> None:
+        async def main() -> None:
+            task = asyncio.create_task(self.hold(held := asyncio.Event()))
+            await held.wait()
+            task.cancel()
+
+        await asyncio.to_thread(asyncio.run, main())
+        self.assert_free()
+
+    async def test_anyio_cancels_an_acquire_that_was_executed(self) -> None:
+        await self.aio.whoami()
+        self.relay.mutes = self.key
+        async with anyio.create_task_group() as group:
+            group.start_soon(lambda: self.aio.acquire(self.key, ttl=HOUR))
+            await asyncio.to_thread(self.relay.await_muted)
+            group.cancel_scope.cancel()
+        self.assert_free()
+
+    async def test_a_lock_does_not_wait_behind_other_calls(self) -> None:
+        async with await self.aio.acquire(self.key, ttl=HOUR) as lock:
+            self.relay.mutes = b"absent"
+            calls = [asyncio.create_task(self.aio.get("absent")) for _ in range(40)]
+            await asyncio.to_thread(self.relay.await_muted, 16)
+            await lock.renew(timeout=PATIENCE / 4)
+        self.assertTrue(all([call.cancel() for call in calls]))
+        await self.aio.whoami()
+
+    async def test_queued_updates_time_out_and_are_cancelled(self) -> None:
+        proceed, never = asyncio.Event(), mock.Mock()
+
+        async def slow(value: bytes | None) -> str:
+            await proceed.wait()
+            return increment(value)
+
+        first, cancelled, late, last = map(asyncio.ensure_future, [
+            self.aio.update(self.key, slow), self.aio.update(self.key, never),
+            self.aio.update(self.key, never, timeout=0.05), self.aio.update(self.key, increment)])
+        with self.assertRaisesRegex(novakms.DeadlineExceeded, "other updates") as caught:
+            await late
+        cancelled.cancel()
+        proceed.set()
+        await asyncio.gather(first, last)
+        self.assertEqual((caught.exception.retryable, never.called), (True, False))
+        self.assertEqual(self.kms.get(self.key), b"2")
+
+
+unittest.main()

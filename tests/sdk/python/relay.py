@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A socket in front of the agent at $NOVAKMS_SOCKET, which can lose its responses."""
+import contextlib
+import os
+import select
+import socket
+import socketserver
+import tempfile
+import threading
+from typing import Any
+
+
+class Relay(socketserver.ThreadingUnixStreamServer):
+    daemon_threads = True
+    request_queue_size = 128
+
+    def __init__(self) -> None:
+        self.folder = tempfile.TemporaryDirectory(dir="/tmp")
+        self.path = self.folder.name + "/socket"
+        super().__init__(self.path, socketserver.BaseRequestHandler)
+        self.mutes: bytes | None = None  # A request with these bytes is executed, but gets no response.
+        self.muted = threading.Semaphore(0)  # Counts the lost responses.
+        threading.Thread(target=self.serve_forever, args=[0.01]).start()
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
+        self.folder.cleanup()
+
+    def await_muted(self, count: int = 1) -> None:
+        """Waits for lost responses, and then lets later calls pass."""
+        assert all(self.muted.acquire(timeout=120) for _ in range(count))
+        self.mutes = None
+
+    def finish_request(self, request: Any, client_address: object) -> None:
+        with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(OSError):
+            agent.connect(os.environ["NOVAKMS_SOCKET"])
+            is_muted = False
+            while data := (source := select.select([agent, request], [], [])[0][0]).recv(1 << 16):
+                if source is request:
+                    mutes = self.mutes
+                    is_muted |= mutes is not None and mutes in data
+                    agent.sendall(data)
+                elif is_muted:
+                    self.muted.release()
+                    request.recv(1)  # Until the client gives up.
+                    return
+                else:
+                    request.sendall(data)
