@@ -1357,6 +1357,96 @@ void   novakms__v1__who_am_iresponse__free_unpacked
   assert(message->base.descriptor == &novakms__v1__who_am_iresponse__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__get_usage_request__init
+                     (Novakms__V1__GetUsageRequest         *message)
+{
+  static const Novakms__V1__GetUsageRequest init_value = NOVAKMS__V1__GET_USAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_usage_request__get_packed_size
+                     (const Novakms__V1__GetUsageRequest *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_usage_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_usage_request__pack
+                     (const Novakms__V1__GetUsageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_usage_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_usage_request__pack_to_buffer
+                     (const Novakms__V1__GetUsageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_usage_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetUsageRequest *
+       novakms__v1__get_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetUsageRequest *)
+     protobuf_c_message_unpack (&novakms__v1__get_usage_request__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_usage_request__free_unpacked
+                     (Novakms__V1__GetUsageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_usage_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__get_usage_response__init
+                     (Novakms__V1__GetUsageResponse         *message)
+{
+  static const Novakms__V1__GetUsageResponse init_value = NOVAKMS__V1__GET_USAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__get_usage_response__get_packed_size
+                     (const Novakms__V1__GetUsageResponse *message)
+{
+  assert(message->base.descriptor == &novakms__v1__get_usage_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__get_usage_response__pack
+                     (const Novakms__V1__GetUsageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__get_usage_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__get_usage_response__pack_to_buffer
+                     (const Novakms__V1__GetUsageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__get_usage_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__GetUsageResponse *
+       novakms__v1__get_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__GetUsageResponse *)
+     protobuf_c_message_unpack (&novakms__v1__get_usage_response__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__get_usage_response__free_unpacked
+                     (Novakms__V1__GetUsageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__get_usage_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor novakms__v1__derive_request__field_descriptors[5] =
 {
   {
@@ -3504,6 +3594,166 @@ const ProtobufCMessageDescriptor novakms__v1__who_am_iresponse__descriptor =
   (ProtobufCMessageInit) novakms__v1__who_am_iresponse__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+#define novakms__v1__get_usage_request__field_descriptors NULL
+#define novakms__v1__get_usage_request__field_indices_by_name NULL
+#define novakms__v1__get_usage_request__number_ranges NULL
+const ProtobufCMessageDescriptor novakms__v1__get_usage_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetUsageRequest",
+  "GetUsageRequest",
+  "Novakms__V1__GetUsageRequest",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetUsageRequest),
+  0,
+  novakms__v1__get_usage_request__field_descriptors,
+  novakms__v1__get_usage_request__field_indices_by_name,
+  0,  novakms__v1__get_usage_request__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_usage_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__get_usage_response__field_descriptors[9] =
+{
+  {
+    "used_bytes",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, used_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "quota_bytes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, quota_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys_and_secrets_bytes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, keys_and_secrets_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, value_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tombstone_count",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, tombstone_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_tombstones",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, max_tombstones),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tombstone_retention_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, tombstone_retention_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_value_bytes",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, max_value_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rate_limit_per_minute",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetUsageResponse, rate_limit_per_minute),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__get_usage_response__field_indices_by_name[] = {
+  2,   /* field[2] = keys_and_secrets_bytes */
+  5,   /* field[5] = max_tombstones */
+  7,   /* field[7] = max_value_bytes */
+  1,   /* field[1] = quota_bytes */
+  8,   /* field[8] = rate_limit_per_minute */
+  4,   /* field[4] = tombstone_count */
+  6,   /* field[6] = tombstone_retention_ms */
+  0,   /* field[0] = used_bytes */
+  3,   /* field[3] = value_count */
+};
+static const ProtobufCIntRange novakms__v1__get_usage_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor novakms__v1__get_usage_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.GetUsageResponse",
+  "GetUsageResponse",
+  "Novakms__V1__GetUsageResponse",
+  "novakms.v1",
+  sizeof(Novakms__V1__GetUsageResponse),
+  9,
+  novakms__v1__get_usage_response__field_descriptors,
+  novakms__v1__get_usage_response__field_indices_by_name,
+  1,  novakms__v1__get_usage_response__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__get_usage_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue novakms__v1__kdf__enum_values_by_number[2] =
 {
   { "KDF_NOVA_V1", "NOVAKMS__V1__KDF__KDF_NOVA_V1", 0 },
@@ -3594,7 +3844,7 @@ const ProtobufCEnumDescriptor novakms__v1__condition__descriptor =
   novakms__v1__condition__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor novakms__v1__kms_service__method_descriptors[12] =
+static const ProtobufCMethodDescriptor novakms__v1__kms_service__method_descriptors[13] =
 {
   { "Derive", &novakms__v1__derive_request__descriptor, &novakms__v1__derive_response__descriptor },
   { "Put", &novakms__v1__put_request__descriptor, &novakms__v1__put_response__descriptor },
@@ -3608,6 +3858,7 @@ static const ProtobufCMethodDescriptor novakms__v1__kms_service__method_descript
   { "PutIf", &novakms__v1__put_if_request__descriptor, &novakms__v1__put_if_response__descriptor },
   { "DeleteIf", &novakms__v1__delete_if_request__descriptor, &novakms__v1__delete_if_response__descriptor },
   { "GetLatest", &novakms__v1__get_latest_request__descriptor, &novakms__v1__get_latest_response__descriptor },
+  { "GetUsage", &novakms__v1__get_usage_request__descriptor, &novakms__v1__get_usage_response__descriptor },
 };
 const unsigned novakms__v1__kms_service__method_indices_by_name[] = {
   5,        /* BatchDerive */
@@ -3618,6 +3869,7 @@ const unsigned novakms__v1__kms_service__method_indices_by_name[] = {
   0,        /* Derive */
   2,        /* Get */
   11,        /* GetLatest */
+  12,        /* GetUsage */
   4,        /* List */
   1,        /* Put */
   9,        /* PutIf */
@@ -3630,7 +3882,7 @@ const ProtobufCServiceDescriptor novakms__v1__kms_service__descriptor =
   "KmsService",
   "Novakms__V1__KmsService",
   "novakms.v1",
-  12,
+  13,
   novakms__v1__kms_service__method_descriptors,
   novakms__v1__kms_service__method_indices_by_name
 };
@@ -3729,6 +3981,14 @@ void novakms__v1__kms_service__get_latest(ProtobufCService *service,
 {
   assert(service->descriptor == &novakms__v1__kms_service__descriptor);
   service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void novakms__v1__kms_service__get_usage(ProtobufCService *service,
+                                         const Novakms__V1__GetUsageRequest *input,
+                                         Novakms__V1__GetUsageResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &novakms__v1__kms_service__descriptor);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void novakms__v1__kms_service__init (Novakms__V1__KmsService_Service *service,
                                      Novakms__V1__KmsService_ServiceDestroy destroy)

@@ -46,6 +46,8 @@ typedef struct Novakms__V1__BatchPutItem Novakms__V1__BatchPutItem;
 typedef struct Novakms__V1__BatchPutResponse Novakms__V1__BatchPutResponse;
 typedef struct Novakms__V1__WhoAmIRequest Novakms__V1__WhoAmIRequest;
 typedef struct Novakms__V1__WhoAmIResponse Novakms__V1__WhoAmIResponse;
+typedef struct Novakms__V1__GetUsageRequest Novakms__V1__GetUsageRequest;
+typedef struct Novakms__V1__GetUsageResponse Novakms__V1__GetUsageResponse;
 
 
 /* --- enums --- */
@@ -660,6 +662,65 @@ struct  Novakms__V1__WhoAmIResponse
     , {0,NULL}, 0, 0, 0, 0 }
 
 
+struct  Novakms__V1__GetUsageRequest
+{
+  ProtobufCMessage base;
+};
+#define NOVAKMS__V1__GET_USAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_usage_request__descriptor) \
+     }
+
+
+/*
+ * One node's view, which may lack the latest writes on other nodes. docs/developers/limits.md also lists
+ * the limits that no setting changes.
+ */
+struct  Novakms__V1__GetUsageResponse
+{
+  ProtobufCMessage base;
+  /*
+   * What counts against quota_bytes: values, locks, named keys and secrets, with their overhead. Writes
+   * on several nodes at once can take it above the quota.
+   */
+  uint64_t used_bytes;
+  /*
+   * MAX_APP_STORAGE. A write that needs more space is refused.
+   */
+  uint64_t quota_bytes;
+  /*
+   * The part of used_bytes that named keys and secrets take.
+   */
+  uint64_t keys_and_secrets_bytes;
+  /*
+   * Stored values, including locks. An expired value counts for up to MAX_CLOCK_SKEW_MS longer.
+   */
+  uint64_t value_count;
+  /*
+   * Deleted values and released locks that await garbage collection.
+   */
+  uint64_t tombstone_count;
+  /*
+   * MAX_TOMBSTONES_PER_APP. From this count on, only values with a TTL can be deleted.
+   */
+  uint64_t max_tombstones;
+  /*
+   * TOMBSTONE_RETENTION_MS: the minimum time until a tombstone is collected.
+   */
+  uint64_t tombstone_retention_ms;
+  /*
+   * MAX_VALUE_SIZE.
+   */
+  uint64_t max_value_bytes;
+  /*
+   * RATE_LIMIT_PER_MINUTE: the calls of one wallet to one node. 0 means no limit.
+   */
+  uint64_t rate_limit_per_minute;
+};
+#define NOVAKMS__V1__GET_USAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_usage_response__descriptor) \
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+
+
 /* Novakms__V1__DeriveRequest methods */
 void   novakms__v1__derive_request__init
                      (Novakms__V1__DeriveRequest         *message);
@@ -1230,6 +1291,44 @@ Novakms__V1__WhoAmIResponse *
 void   novakms__v1__who_am_iresponse__free_unpacked
                      (Novakms__V1__WhoAmIResponse *message,
                       ProtobufCAllocator *allocator);
+/* Novakms__V1__GetUsageRequest methods */
+void   novakms__v1__get_usage_request__init
+                     (Novakms__V1__GetUsageRequest         *message);
+size_t novakms__v1__get_usage_request__get_packed_size
+                     (const Novakms__V1__GetUsageRequest   *message);
+size_t novakms__v1__get_usage_request__pack
+                     (const Novakms__V1__GetUsageRequest   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_usage_request__pack_to_buffer
+                     (const Novakms__V1__GetUsageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetUsageRequest *
+       novakms__v1__get_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_usage_request__free_unpacked
+                     (Novakms__V1__GetUsageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__GetUsageResponse methods */
+void   novakms__v1__get_usage_response__init
+                     (Novakms__V1__GetUsageResponse         *message);
+size_t novakms__v1__get_usage_response__get_packed_size
+                     (const Novakms__V1__GetUsageResponse   *message);
+size_t novakms__v1__get_usage_response__pack
+                     (const Novakms__V1__GetUsageResponse   *message,
+                      uint8_t             *out);
+size_t novakms__v1__get_usage_response__pack_to_buffer
+                     (const Novakms__V1__GetUsageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__GetUsageResponse *
+       novakms__v1__get_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__get_usage_response__free_unpacked
+                     (Novakms__V1__GetUsageResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Novakms__V1__DeriveRequest_Closure)
@@ -1322,6 +1421,12 @@ typedef void (*Novakms__V1__WhoAmIRequest_Closure)
 typedef void (*Novakms__V1__WhoAmIResponse_Closure)
                  (const Novakms__V1__WhoAmIResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__GetUsageRequest_Closure)
+                 (const Novakms__V1__GetUsageRequest *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__GetUsageResponse_Closure)
+                 (const Novakms__V1__GetUsageResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1377,6 +1482,10 @@ struct Novakms__V1__KmsService_Service
                      const Novakms__V1__GetLatestRequest *input,
                      Novakms__V1__GetLatestResponse_Closure closure,
                      void *closure_data);
+  void (*get_usage)(Novakms__V1__KmsService_Service *service,
+                    const Novakms__V1__GetUsageRequest *input,
+                    Novakms__V1__GetUsageResponse_Closure closure,
+                    void *closure_data);
 };
 typedef void (*Novakms__V1__KmsService_ServiceDestroy)(Novakms__V1__KmsService_Service *);
 void novakms__v1__kms_service__init (Novakms__V1__KmsService_Service *service,
@@ -1396,7 +1505,8 @@ void novakms__v1__kms_service__init (Novakms__V1__KmsService_Service *service,
       function_prefix__ ## who_am_i,\
       function_prefix__ ## put_if,\
       function_prefix__ ## delete_if,\
-      function_prefix__ ## get_latest  }
+      function_prefix__ ## get_latest,\
+      function_prefix__ ## get_usage  }
 void novakms__v1__kms_service__derive(ProtobufCService *service,
                                       const Novakms__V1__DeriveRequest *input,
                                       Novakms__V1__DeriveResponse_Closure closure,
@@ -1445,6 +1555,10 @@ void novakms__v1__kms_service__get_latest(ProtobufCService *service,
                                           const Novakms__V1__GetLatestRequest *input,
                                           Novakms__V1__GetLatestResponse_Closure closure,
                                           void *closure_data);
+void novakms__v1__kms_service__get_usage(ProtobufCService *service,
+                                         const Novakms__V1__GetUsageRequest *input,
+                                         Novakms__V1__GetUsageResponse_Closure closure,
+                                         void *closure_data);
 
 /* --- descriptors --- */
 
@@ -1481,6 +1595,8 @@ extern const ProtobufCMessageDescriptor novakms__v1__batch_put_item__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__batch_put_response__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__who_am_irequest__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__who_am_iresponse__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_usage_request__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__get_usage_response__descriptor;
 extern const ProtobufCServiceDescriptor novakms__v1__kms_service__descriptor;
 
 PROTOBUF_C__END_DECLS

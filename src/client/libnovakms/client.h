@@ -182,6 +182,7 @@ extern const struct client_op client_op_batch_derive;
 extern const struct client_op client_op_batch_derive_at;
 extern const struct client_op client_op_batch_get;
 extern const struct client_op client_op_batch_put;
+extern const struct client_op client_op_usage;
 extern const struct client_op client_op_whoami;
 extern const struct client_op client_op_status;
 extern const struct client_op client_op_nodes;

@@ -230,6 +230,12 @@ static ProtobufCMessage *build_batch_put(struct arena *arena, const void *in, co
     return &m->base;
 }
 
+static ProtobufCMessage *build_usage(struct arena *arena, const void *in, const char **why) {
+    (void)in;
+    (void)why;
+    return make(arena, &novakms__v1__get_usage_request__descriptor);
+}
+
 static ProtobufCMessage *build_whoami(struct arena *arena, const void *in, const char **why) {
     (void)in;
     (void)why;
@@ -435,6 +441,29 @@ static bool read_batch_put(struct client_result *r, const ProtobufCMessage *in,
     return true;
 }
 
+static bool read_usage(struct client_result *r, const ProtobufCMessage *in,
+                       struct novakms_stamp *highest) {
+    (void)highest;
+    const Novakms__V1__GetUsageResponse *m = (const Novakms__V1__GetUsageResponse *)in;
+    struct novakms_app_usage *usage = client_result_array(r, 1, sizeof(*usage));
+    if (usage == NULL) {
+        return false;
+    }
+    *usage = (struct novakms_app_usage){
+        .used_bytes = m->used_bytes,
+        .quota_bytes = m->quota_bytes,
+        .keys_and_secrets_bytes = m->keys_and_secrets_bytes,
+        .value_count = m->value_count,
+        .tombstone_count = m->tombstone_count,
+        .max_tombstones = m->max_tombstones,
+        .tombstone_retention_ms = m->tombstone_retention_ms,
+        .max_value_bytes = m->max_value_bytes,
+        .rate_limit_per_minute = m->rate_limit_per_minute,
+    };
+    r->public.usage = usage;
+    return true;
+}
+
 static bool read_whoami(struct client_result *r, const ProtobufCMessage *in,
                         struct novakms_stamp *highest) {
     (void)highest;
@@ -579,6 +608,8 @@ const struct client_op client_op_batch_put = {
     "BatchPut",      KMS,           false, true, TIMEOUT_OF(batch_put), STAMPS_OF(BatchPutRequest),
     build_batch_put, read_batch_put
 };
+const struct client_op client_op_usage = { "GetUsage",        KMS,       true,        true,
+                                           TIMEOUT_OF(plain), NO_STAMPS, build_usage, read_usage };
 const struct client_op client_op_whoami = {
     "WhoAmI", KMS, true, true, TIMEOUT_OF(plain), NO_STAMPS, build_whoami, read_whoami
 };
@@ -597,7 +628,7 @@ const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service
         &client_op_derive,    &client_op_put,          &client_op_get,       &client_op_delete,
         &client_op_list,      &client_op_batch_derive, &client_op_batch_get, &client_op_batch_put,
         &client_op_whoami,    &client_op_status,       &client_op_nodes,     &client_op_put_if,
-        &client_op_delete_if, &client_op_get_latest,
+        &client_op_delete_if, &client_op_get_latest,   &client_op_usage,
     };
     for (size_t i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
         if (ops[i]->service == service && strcmp(ops[i]->method, method) == 0) {

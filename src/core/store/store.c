@@ -168,3 +168,17 @@ void store_app_stats(const struct store *s, uint64_t app_id, struct store_stats 
         show_sums(&app->sums, out);
     }
 }
+
+struct store_usage store_app_usage(const struct store *s, uint64_t app_id) {
+    const struct app *app = app_find(s, app_id);
+    const struct app *partner = app_partner(s, app_id);
+    const struct sums own = app == NULL ? (struct sums){ 0 } : app->sums;
+    const struct sums internal = partner == NULL ? (struct sums){ 0 } : partner->sums;
+    return (struct store_usage){
+        .charged_bytes =
+            store_charge(s, own.bytes + internal.bytes, own.dead_bytes + internal.dead_bytes),
+        .internal_bytes = internal.bytes - internal.dead_bytes,
+        .key_count = own.key_count,
+        .tombstone_count = own.tombstone_count,
+    };
+}

@@ -63,7 +63,7 @@ struct store_cfg {
     uint64_t reserve_bytes;          /* Available to small apps beyond total_bytes_max. */
     uint64_t hard_bytes_max;         /* Limit for merges; at least total_bytes_max. */
     uint64_t ciphertext_bytes_max;   /* Limit of one stored value, with nonce and tag. */
-    uint64_t tombstone_count_max;    /* Per app. A delete that would exceed it is refused. */
+    uint64_t tombstone_count_max;    /* Per app. Only deletes of values with a TTL exceed it. */
     uint64_t tombstone_retention_ms; /* Minimum age at which a record is collected. */
     uint64_t clock_skew_ms;          /* How far ahead of the local clock a stamp may be. */
     uint32_t namespace_count_max;    /* For client writes; 1 to 2^24. */
@@ -131,7 +131,7 @@ struct store_written {
  *   TOO_BIG   KEY, SEALED: over the size limit
  *   FUTURE    SEEN: w->seen, or CLOCK: a local stamp, is later than now + clock_skew_ms
  *   QUOTA     APP_BYTES, TOTAL_BYTES, NAMESPACES, TOMBSTONES. The byte quotas never refuse a write
- *             that does not grow its record.
+ *             that does not grow its record. TOMBSTONES never refuses to delete a value with a TTL.
  *   EXISTS    EXISTS: only_new is set and the key has a live value
  *   NOMEM     MEMORY */
 RC store_put(struct store *s, const struct store_write *w, struct store_written *out);
@@ -444,6 +444,15 @@ struct store_stats {
 void store_stats(const struct store *s, struct store_stats *out);
 /* Returns the counts and bytes of one namespace; other fields are 0. All zero if it is absent. */
 void store_app_stats(const struct store *s, uint64_t app_id, struct store_stats *out);
+
+struct store_usage {
+    uint64_t charged_bytes;   /* Of both namespaces, as compared with app_bytes_max. */
+    uint64_t internal_bytes;  /* Of the values in the internal namespace. */
+    uint64_t key_count;       /* This and the next: without the internal namespace. */
+    uint64_t tombstone_count; /* As compared with tombstone_count_max. */
+};
+/* Returns what an application uses of its quotas. O(1). */
+struct store_usage store_app_usage(const struct store *s, uint64_t app_id);
 
 /* Walks everything and ASSERTs every invariant. For tests. */
 void store_check(const struct store *s);

@@ -131,6 +131,7 @@ static RC make_parts(struct node *node, struct registry **source) {
         .kms_registry = config->kms_registry,
         .kms_generations = config->kms_generations,
         .value_bytes_max = config->value_bytes_max,
+        .rate_limit_per_minute = config->rate_limit_per_minute,
         .read_wait_ms = config->read_wait_ms,
         .durability_stats = &node->durability_stats,
     };

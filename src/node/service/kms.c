@@ -237,7 +237,8 @@ SERVICE_PUBLIC_METHOD_MAP(METHOD)
 static bool is_store_method(const ProtobufCServiceDescriptor *service,
                             const struct service_method *method) {
     return service == &novakms__v1__kms_service__descriptor && method != &method_derive &&
-           method != &method_batch_derive && method != &method_who_am_i;
+           method != &method_batch_derive && method != &method_who_am_i &&
+           method != &method_get_usage;
 }
 
 /* Defines stub_<name>, which the generated service calls. `owner` finds the struct service_kms. */

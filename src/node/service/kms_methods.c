@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The Derive, BatchDerive and WhoAmI methods of KmsService, and helpers that all its methods
- * share. */
+/* The Derive, BatchDerive, WhoAmI and GetUsage methods of KmsService, and helpers that all its
+ * methods share. */
 #include "service/kms_methods.h"
 
 #include "base/auth_rules.h"
@@ -170,5 +170,26 @@ enum service_outcome service_who_am_i(struct service_worker *worker, struct serv
     out->version_id = caller->version_id;
     out->instance_id = caller->instance_id;
     out->is_kms_member = caller->is_kms_member;
+    return SERVICE_ANSWERED;
+}
+
+enum service_outcome service_get_usage(struct service_worker *worker, struct service_call *call,
+                                       const Novakms__V1__GetUsageRequest *in,
+                                       Novakms__V1__GetUsageResponse *out) {
+    (void)in;
+    const struct service_shared *shared = worker->shared;
+    const struct store_cfg *limits = service_kv_cfg(shared->kv);
+    const struct store_usage usage =
+        store_app_usage(service_kv_lock(shared->kv), call->caller->app_id);
+    service_kv_unlock(shared->kv, false);
+    out->used_bytes = usage.charged_bytes;
+    out->quota_bytes = limits->app_bytes_max;
+    out->keys_and_secrets_bytes = usage.internal_bytes;
+    out->value_count = usage.key_count;
+    out->tombstone_count = usage.tombstone_count;
+    out->max_tombstones = limits->tombstone_count_max;
+    out->tombstone_retention_ms = limits->tombstone_retention_ms;
+    out->max_value_bytes = shared->value_bytes_max;
+    out->rate_limit_per_minute = shared->rate_limit_per_minute;
     return SERVICE_ANSWERED;
 }

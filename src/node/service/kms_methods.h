@@ -64,6 +64,7 @@ struct service_shared {
                              const uint8_t *newest);
     void *branch_ctx;
     uint64_t value_bytes_max;
+    uint64_t rate_limit_per_minute; /* Only reported here. 0: off. */
     uint64_t read_wait_ms;
     struct service_durability_stats *durability_stats;
     struct audit *audit; /* NULL: auditing is off. */
@@ -166,6 +167,7 @@ struct service_method {
     X(put_if, PutIfRequest, PutIfResponse, put_if_response)                         \
     X(delete_if, DeleteIfRequest, DeleteIfResponse, delete_if_response)             \
     X(get_latest, GetLatestRequest, GetLatestResponse, get_latest_response)         \
+    X(get_usage, GetUsageRequest, GetUsageResponse, get_usage_response)             \
     X(who_am_i, WhoAmIRequest, WhoAmIResponse, who_am_iresponse)
 
 #define SERVICE_KEY_METHOD_MAP(X)                                                         \

@@ -46,6 +46,7 @@ const (
 	KmsService_PutIf_FullMethodName       = "/novakms.v1.KmsService/PutIf"
 	KmsService_DeleteIf_FullMethodName    = "/novakms.v1.KmsService/DeleteIf"
 	KmsService_GetLatest_FullMethodName   = "/novakms.v1.KmsService/GetLatest"
+	KmsService_GetUsage_FullMethodName    = "/novakms.v1.KmsService/GetUsage"
 )
 
 // KmsServiceClient is the client API for KmsService service.
@@ -79,6 +80,9 @@ type KmsServiceClient interface {
 	DeleteIf(ctx context.Context, in *DeleteIfRequest, opts ...grpc.CallOption) (*DeleteIfResponse, error)
 	// Reads the current value and its version. NOT_FOUND when the key holds no value.
 	GetLatest(ctx context.Context, in *GetLatestRequest, opts ...grpc.CallOption) (*GetLatestResponse, error)
+	// Returns how much the caller's app stores on this node, and the limits that the node's settings
+	// define. UNIMPLEMENTED from a node or an agent of release 0.2.0 or older.
+	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error)
 }
 
 type kmsServiceClient struct {
@@ -197,6 +201,15 @@ func (c *kmsServiceClient) GetLatest(ctx context.Context, in *GetLatestRequest, 
 	return out, nil
 }
 
+func (c *kmsServiceClient) GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error) {
+	out := new(GetUsageResponse)
+	err := c.cc.Invoke(ctx, KmsService_GetUsage_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // KmsServiceServer is the server API for KmsService service.
 // All implementations must embed UnimplementedKmsServiceServer
 // for forward compatibility
@@ -228,6 +241,9 @@ type KmsServiceServer interface {
 	DeleteIf(context.Context, *DeleteIfRequest) (*DeleteIfResponse, error)
 	// Reads the current value and its version. NOT_FOUND when the key holds no value.
 	GetLatest(context.Context, *GetLatestRequest) (*GetLatestResponse, error)
+	// Returns how much the caller's app stores on this node, and the limits that the node's settings
+	// define. UNIMPLEMENTED from a node or an agent of release 0.2.0 or older.
+	GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error)
 	mustEmbedUnimplementedKmsServiceServer()
 }
 
@@ -270,6 +286,9 @@ func (UnimplementedKmsServiceServer) DeleteIf(context.Context, *DeleteIfRequest)
 }
 func (UnimplementedKmsServiceServer) GetLatest(context.Context, *GetLatestRequest) (*GetLatestResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method GetLatest not implemented")
+}
+func (UnimplementedKmsServiceServer) GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetUsage not implemented")
 }
 func (UnimplementedKmsServiceServer) mustEmbedUnimplementedKmsServiceServer() {}
 
@@ -500,6 +519,24 @@ func _KmsService_GetLatest_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KmsService_GetUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetUsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KmsServiceServer).GetUsage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KmsService_GetUsage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KmsServiceServer).GetUsage(ctx, req.(*GetUsageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // KmsService_ServiceDesc is the grpc.ServiceDesc for KmsService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -554,6 +591,10 @@ var KmsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetLatest",
 			Handler:    _KmsService_GetLatest_Handler,
+		},
+		{
+			MethodName: "GetUsage",
+			Handler:    _KmsService_GetUsage_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -228,6 +228,32 @@ class GetResponse(_message.Message):
     value: bytes
     def __init__(self, value: _Optional[bytes] = ..., stamp: _Optional[_Union[_frame_pb2.Stamp, _Mapping]] = ..., expires_unix_ms: _Optional[int] = ..., may_miss: bool = ...) -> None: ...
 
+class GetUsageRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class GetUsageResponse(_message.Message):
+    __slots__ = ["keys_and_secrets_bytes", "max_tombstones", "max_value_bytes", "quota_bytes", "rate_limit_per_minute", "tombstone_count", "tombstone_retention_ms", "used_bytes", "value_count"]
+    KEYS_AND_SECRETS_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MAX_TOMBSTONES_FIELD_NUMBER: _ClassVar[int]
+    MAX_VALUE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    QUOTA_BYTES_FIELD_NUMBER: _ClassVar[int]
+    RATE_LIMIT_PER_MINUTE_FIELD_NUMBER: _ClassVar[int]
+    TOMBSTONE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    TOMBSTONE_RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
+    USED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    VALUE_COUNT_FIELD_NUMBER: _ClassVar[int]
+    keys_and_secrets_bytes: int
+    max_tombstones: int
+    max_value_bytes: int
+    quota_bytes: int
+    rate_limit_per_minute: int
+    tombstone_count: int
+    tombstone_retention_ms: int
+    used_bytes: int
+    value_count: int
+    def __init__(self, used_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., keys_and_secrets_bytes: _Optional[int] = ..., value_count: _Optional[int] = ..., tombstone_count: _Optional[int] = ..., max_tombstones: _Optional[int] = ..., tombstone_retention_ms: _Optional[int] = ..., max_value_bytes: _Optional[int] = ..., rate_limit_per_minute: _Optional[int] = ...) -> None: ...
+
 class ItemStatus(_message.Message):
     __slots__ = ["code", "message"]
     CODE_FIELD_NUMBER: _ClassVar[int]

@@ -74,6 +74,11 @@ class KmsServiceStub(object):
                 request_serializer=novakms_dot_v1_dot_kms__pb2.GetLatestRequest.SerializeToString,
                 response_deserializer=novakms_dot_v1_dot_kms__pb2.GetLatestResponse.FromString,
                 )
+        self.GetUsage = channel.unary_unary(
+                '/novakms.v1.KmsService/GetUsage',
+                request_serializer=novakms_dot_v1_dot_kms__pb2.GetUsageRequest.SerializeToString,
+                response_deserializer=novakms_dot_v1_dot_kms__pb2.GetUsageResponse.FromString,
+                )
 
 
 class KmsServiceServicer(object):
@@ -179,6 +184,14 @@ class KmsServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetUsage(self, request, context):
+        """Returns how much the caller's app stores on this node, and the limits that the node's settings
+        define. UNIMPLEMENTED from a node or an agent of release 0.2.0 or older.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_KmsServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -241,6 +254,11 @@ def add_KmsServiceServicer_to_server(servicer, server):
                     servicer.GetLatest,
                     request_deserializer=novakms_dot_v1_dot_kms__pb2.GetLatestRequest.FromString,
                     response_serializer=novakms_dot_v1_dot_kms__pb2.GetLatestResponse.SerializeToString,
+            ),
+            'GetUsage': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetUsage,
+                    request_deserializer=novakms_dot_v1_dot_kms__pb2.GetUsageRequest.FromString,
+                    response_serializer=novakms_dot_v1_dot_kms__pb2.GetUsageResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -453,5 +471,22 @@ class KmsService(object):
         return grpc.experimental.unary_unary(request, target, '/novakms.v1.KmsService/GetLatest',
             novakms_dot_v1_dot_kms__pb2.GetLatestRequest.SerializeToString,
             novakms_dot_v1_dot_kms__pb2.GetLatestResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def GetUsage(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/novakms.v1.KmsService/GetUsage',
+            novakms_dot_v1_dot_kms__pb2.GetUsageRequest.SerializeToString,
+            novakms_dot_v1_dot_kms__pb2.GetUsageResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
