@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replaces mbedTLS's slowest primitives with faster ones: AES-GCM from crypto/aes_gcm.h, and P-256
- * and X25519 from curves.h.
+/* Replaces mbedTLS's slowest primitives with faster ones: AES-GCM from crypto/aes_gcm.h, and P-256,
+ * P-384 and X25519 from curves.h.
  *
  * A program opts in with nova_accelerate in CMakeLists.txt. It is then linked with an unpatched
  * static mbedTLS, and the linker (--wrap) redirects calls of the public functions below to this
@@ -41,7 +41,7 @@ ACCEL_WRAP(gcm_finish);
 ACCEL_WRAP(gcm_update_ad);
 #endif
 
-/* mbedTLS still handles curves other than P-256 and X25519, except for verifications on P-384.
+/* mbedTLS still handles curves other than P-256, P-384 and X25519, and signing on P-384.
  * It still validates keys and points. */
 ACCEL_WRAP(ecp_mul);
 ACCEL_WRAP(ecp_mul_restartable);

@@ -15,8 +15,6 @@
 #include "base/secret.h"
 #include "crypto/random.h"
 
-#define LIMB_COUNT (ACCEL_KEY_BYTES / sizeof(mp_limb_t))
-#define P384_BYTES 48
 #define SIGNATURE_BYTES_MAX(number_bytes) (2 * (number_bytes) + 8)
 #define POINT_UNCOMPRESSED 0x04
 #define DER_SEQUENCE 0x30
@@ -40,19 +38,19 @@ RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_
 
 /* The static functions below allocate from the caller's scratch. */
 
-static void load_key(struct ecc_scalar *out, const uint8_t key[static ACCEL_KEY_BYTES]) {
-    ecc_scalar_init(out, nettle_get_secp_256r1());
-    memset(out->p, 0, ACCEL_KEY_BYTES);
-    for (size_t i = 0; i < ACCEL_KEY_BYTES; i++) {
-        mp_limb_t byte = key[ACCEL_KEY_BYTES - 1 - i];
+static void load_key(struct ecc_scalar *out, const struct ecc_curve *curve, const uint8_t *key) {
+    const size_t len = ecc_bit_size(curve) / 8;
+    ecc_scalar_init(out, curve);
+    memset(out->p, 0, len);
+    for (size_t i = 0; i < len; i++) {
+        mp_limb_t byte = key[len - 1 - i];
         out->p[i / sizeof(mp_limb_t)] |= byte << (8 * (i % sizeof(mp_limb_t)));
     }
 }
 
-static void store_coordinate(const mp_limb_t *limbs, uint8_t out[static ACCEL_KEY_BYTES]) {
-    for (size_t i = 0; i < ACCEL_KEY_BYTES; i++) {
-        out[ACCEL_KEY_BYTES - 1 - i] =
-            (uint8_t)(limbs[i / sizeof(mp_limb_t)] >> (8 * (i % sizeof(mp_limb_t))));
+static void store_coordinate(const mp_limb_t *limbs, uint8_t *out, size_t len) {
+    for (size_t i = 0; i < len; i++) {
+        out[len - 1 - i] = (uint8_t)(limbs[i / sizeof(mp_limb_t)] >> (8 * (i % sizeof(mp_limb_t))));
     }
 }
 
@@ -67,30 +65,41 @@ static bool load_point(struct ecc_point *out, const struct ecc_curve *curve, con
     return point[0] == POINT_UNCOMPRESSED && ecc_point_set(out, x, y) == 1;
 }
 
-RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
-                       uint8_t out[static ACCEL_P256_POINT_BYTES]) {
+static RC multiply(const struct ecc_curve *curve, const uint8_t *key, const uint8_t *point,
+                   uint8_t *out) {
+    const size_t len = ecc_bit_size(curve) / 8;
     AUTO(accel_scratch_close) struct accel_scratch scratch = { 0 };
     struct ecc_scalar factor = { 0 };
     struct ecc_point product = { 0 };
     accel_scratch_init(&scratch);
-    load_key(&factor, key);
-    ecc_point_init(&product, nettle_get_secp_256r1());
+    load_key(&factor, curve, key);
+    ecc_point_init(&product, curve);
     if (point == NULL) {
         ecc_point_mul_g(&product, &factor);
     } else {
         struct ecc_point peer = { 0 };
-        ENSURE(load_point(&peer, nettle_get_secp_256r1(), point), CRYPTO);
+        ENSURE(load_point(&peer, curve, point), CRYPTO);
         ecc_point_mul(&product, &factor, &peer);
     }
     out[0] = POINT_UNCOMPRESSED;
-    store_coordinate(product.p, out + 1);
-    store_coordinate(product.p + LIMB_COUNT, out + 1 + ACCEL_KEY_BYTES);
+    store_coordinate(product.p, out + 1, len);
+    store_coordinate(product.p + len / sizeof(mp_limb_t), out + 1 + len, len);
     return OK;
+}
+
+RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
+                       uint8_t out[static ACCEL_P256_POINT_BYTES]) {
+    return multiply(nettle_get_secp_256r1(), key, point, out);
+}
+
+RC accel_p384_multiply(const uint8_t key[static ACCEL_P384_KEY_BYTES], const uint8_t *point,
+                       uint8_t out[static ACCEL_P384_POINT_BYTES]) {
+    return multiply(nettle_get_secp_384r1(), key, point, out);
 }
 
 static size_t write_integer(const mpz_t number, uint8_t *out) {
     size_t len = nettle_mpz_sizeinbase_256_s(number);
-    ASSERT(len <= P384_BYTES + 1);
+    ASSERT(len <= ACCEL_P384_KEY_BYTES + 1);
     out[0] = DER_INTEGER;
     out[1] = (uint8_t)len;
     nettle_mpz_get_str_256(len, out + 2, number);
@@ -121,7 +130,7 @@ static RC read_integer(struct reader *r, size_t number_bytes, mpz_t out) {
 static RC read_signature(struct span der, size_t number_bytes, struct dsa_signature *out) {
     struct reader r = { der.ptr, der.len };
     struct span head = SPAN_EMPTY;
-    uint8_t strict[SIGNATURE_BYTES_MAX(P384_BYTES)] = { 0 };
+    uint8_t strict[SIGNATURE_BYTES_MAX(ACCEL_P384_KEY_BYTES)] = { 0 };
     ENSURE(der.len <= SIGNATURE_BYTES_MAX(number_bytes), TOO_BIG);
     dsa_signature_init(out);
     TRY(read_span(&r, 2, &head));
@@ -169,7 +178,7 @@ RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,
     struct ecc_scalar secret = { 0 };
     struct dsa_signature signature = { 0 };
     accel_scratch_init(&scratch);
-    load_key(&secret, key);
+    load_key(&secret, nettle_get_secp_256r1(), key);
     dsa_signature_init(&signature);
     ecdsa_sign(&secret, &nonce, nonce_cb, hash.len, hash.ptr, &signature);
     *len = write_signature(&signature, out);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Constant-time curve operations on byte strings: P-256 from nettle and X25519 from libsodium.
+/* Constant-time curve operations on byte strings: P-256 and P-384 from nettle, X25519 from libsodium.
  * The caller has validated the private keys. No function uses the heap. Every function returns
  * CRYPTO if the library fails or rejects a point. Any thread. */
 #pragma once
@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 
 #define ACCEL_KEY_BYTES 32
+#define ACCEL_P384_KEY_BYTES 48
 #define ACCEL_P256_POINT_BYTES 65 /* SEC 1, uncompressed. */
 #define ACCEL_P384_POINT_BYTES 97
 #define ACCEL_P256_SIGNATURE_BYTES_MAX 72
@@ -18,6 +19,9 @@ RC accel_x25519_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_
 /* Like accel_x25519_multiply, on P-256 and big-endian. */
 RC accel_p256_multiply(const uint8_t key[static ACCEL_KEY_BYTES], const uint8_t *point,
                        uint8_t out[static ACCEL_P256_POINT_BYTES]);
+/* The same on P-384. The proof of an enclave key needs one. */
+RC accel_p384_multiply(const uint8_t key[static ACCEL_P384_KEY_BYTES], const uint8_t *point,
+                       uint8_t out[static ACCEL_P384_POINT_BYTES]);
 /* Writes an ECDSA signature in DER, and its length to *len. The nonce depends on the key, the hash
  * and the kernel's randomness, so weak randomness does not reveal the key. */
 RC accel_p256_sign(const uint8_t key[static ACCEL_KEY_BYTES], struct span hash,

@@ -24,7 +24,7 @@
 typedef int (*random_fn)(void *ctx, unsigned char *out, size_t len);
 
 struct operands {
-    uint8_t key[ACCEL_KEY_BYTES];
+    uint8_t key[ACCEL_P384_KEY_BYTES];
     uint8_t point[ACCEL_P384_POINT_BYTES];
     size_t point_len;
 };
@@ -37,10 +37,17 @@ static bool is_p256(const mbedtls_ecp_group *group) {
     return group->id == MBEDTLS_ECP_DP_SECP256R1;
 }
 
+static bool is_p384(const mbedtls_ecp_group *group) {
+    return group->id == MBEDTLS_ECP_DP_SECP384R1;
+}
+
 static int take_key(struct operands *o, const mbedtls_ecp_group *group, const mbedtls_mpi *key) {
     PASS(mbedtls_ecp_check_privkey(group, key));
-    return is_p256(group) ? mbedtls_mpi_write_binary(key, o->key, sizeof(o->key))
-                          : mbedtls_mpi_write_binary_le(key, o->key, sizeof(o->key));
+    if (is_p384(group)) {
+        return mbedtls_mpi_write_binary(key, o->key, ACCEL_P384_KEY_BYTES);
+    }
+    return is_p256(group) ? mbedtls_mpi_write_binary(key, o->key, ACCEL_KEY_BYTES)
+                          : mbedtls_mpi_write_binary_le(key, o->key, ACCEL_KEY_BYTES);
 }
 
 static int take_point(struct operands *o, const mbedtls_ecp_group *group,
@@ -57,19 +64,26 @@ static int code_of(struct rc rc) {
     return rc.err == E_BAD_AUTH ? MBEDTLS_ERR_ECP_VERIFY_FAILED : MBEDTLS_ERR_ECP_ALLOC_FAILED;
 }
 
+static RC multiply(const mbedtls_ecp_group *group, struct operands *o, const uint8_t *peer) {
+    if (is_p384(group)) {
+        return accel_p384_multiply(o->key, peer, o->point);
+    }
+    return is_p256(group) ? accel_p256_multiply(o->key, peer, o->point)
+                          : accel_x25519_multiply(o->key, peer, o->point);
+}
+
 /* NOLINTBEGIN(readability-function-size): mbedTLS's parameters. */
 
 int accel_ecp_mul(mbedtls_ecp_group *group, mbedtls_ecp_point *out, const mbedtls_mpi *key,
                   const mbedtls_ecp_point *point, random_fn rng, void *rng_ctx) {
-    if (!is_p256(group) && group->id != MBEDTLS_ECP_DP_CURVE25519) {
+    if (!is_p256(group) && !is_p384(group) && group->id != MBEDTLS_ECP_DP_CURVE25519) {
         return stock_ecp_mul(group, out, key, point, rng, rng_ctx);
     }
     AUTO(operands_close) struct operands o = { 0 };
     PASS(take_key(&o, group, key));
     PASS(take_point(&o, group, point));
     const uint8_t *peer = point == &group->G ? NULL : o.point;
-    PASS(code_of(is_p256(group) ? accel_p256_multiply(o.key, peer, o.point)
-                                : accel_x25519_multiply(o.key, peer, o.point)));
+    PASS(code_of(multiply(group, &o, peer)));
     return mbedtls_ecp_point_read_binary(group, out, o.point, o.point_len);
 }
 
@@ -110,8 +124,7 @@ int accel_ecdsa_write_signature(mbedtls_ecdsa_context *pair, mbedtls_md_type_t m
 
 int accel_ecdsa_read_signature(mbedtls_ecdsa_context *pair, const unsigned char *hash,
                                size_t hash_len, const unsigned char *signature, size_t len) {
-    const bool is_p384 = PART(pair, grp)->id == MBEDTLS_ECP_DP_SECP384R1;
-    if (!is_p256(PART(pair, grp)) && !is_p384) {
+    if (!is_p256(PART(pair, grp)) && !is_p384(PART(pair, grp))) {
         return stock_ecdsa_read_signature(pair, hash, hash_len, signature, len);
     }
     struct operands o = { 0 };
@@ -119,6 +132,6 @@ int accel_ecdsa_read_signature(mbedtls_ecdsa_context *pair, const unsigned char 
     const struct span point = { o.point, o.point_len };
     const struct span digest = { hash, hash_len };
     const struct span der = { signature, len };
-    return code_of(is_p384 ? accel_p384_verify(point, digest, der)
-                           : accel_p256_verify(point, digest, der));
+    return code_of(is_p384(PART(pair, grp)) ? accel_p384_verify(point, digest, der)
+                                            : accel_p256_verify(point, digest, der));
 }

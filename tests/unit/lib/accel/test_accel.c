@@ -164,6 +164,7 @@ static void compare_signatures(mbedtls_ecp_keypair *p) {
 static void compare_curve(void) {
     static const mbedtls_ecp_group_id curves[] = { MBEDTLS_ECP_DP_CURVE25519,
                                                    MBEDTLS_ECP_DP_SECP256R1,
+                                                   MBEDTLS_ECP_DP_SECP384R1,
                                                    MBEDTLS_ECP_DP_SECP256K1 };
     const mbedtls_ecp_group_id curve = curves[seed % TEST_ROWS(curves)];
     PAIR(a, curve);
@@ -187,7 +188,7 @@ static void compare_curve(void) {
 static void test_as_mbedtls(void **state) {
     (void)state;
     run_seeds("ACCEL_SEED", 100, compare_gcm);
-    run_seeds("ACCEL_SEED", 18, compare_curve);
+    run_seeds("ACCEL_SEED", 24, compare_curve);
 }
 
 static void test_a_signature_of_zeros(void **state) {
@@ -333,6 +334,28 @@ static void test_p256_extremes(void **state) {
                      MBEDTLS_ERR_ECP_VERIFY_FAILED);
 }
 
+static int refuse_to_draw(void *ctx, unsigned char *out, size_t len) {
+    (void)ctx;
+    memset(out, 0, len);
+    return -1;
+}
+
+/* mbedTLS's own multiplication needs randomness, so this also fails if nettle is bypassed. */
+static void test_p384_extremes(void **state) {
+    (void)state;
+    static const int offsets[] = { 1, 2, 16, -1, -2, -16 };
+    PAIR(a, MBEDTLS_ECP_DP_SECP384R1);
+    PAIR(b, MBEDTLS_ECP_DP_SECP384R1);
+    for (size_t i = 0; i < 2 * TEST_ROWS(offsets); i++) {
+        const mbedtls_ecp_point *point = i % 2 == 0 ? &b.grp.G : &a.grp.G;
+        assert_false(mbedtls_mpi_lset(&a.d, offsets[i / 2]));
+        assert_false(mbedtls_mpi_mod_mpi(&a.d, &a.d, &a.grp.N));
+        assert_false(stock_ecp_mul(&a.grp, &a.Q, &a.d, &a.grp.G, draw, NULL));
+        assert_false(mbedtls_ecp_mul(&b.grp, &b.Q, &a.d, point, refuse_to_draw, NULL));
+        assert_false(mbedtls_ecp_point_cmp(&a.Q, &b.Q));
+    }
+}
+
 /* An operation runs on a stack of the test's own, which is then searched for its secrets. */
 static struct {
     alignas(4096) uint8_t stack[1 << 20];
@@ -463,6 +486,7 @@ int main(void) {
         cmocka_unit_test(test_nonces_survive_weak_randomness),
         cmocka_unit_test(test_only_strict_der_verifies),
         cmocka_unit_test(test_p256_extremes),
+        cmocka_unit_test(test_p384_extremes),
         cmocka_unit_test(test_p256_leaves_no_secret_on_the_stack),
         cmocka_unit_test(test_gcm_empty_message_needs_no_buffers),
         cmocka_unit_test(test_gcm_refuses),
