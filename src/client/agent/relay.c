@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Forwards the application's gRPC calls to the cluster. */
+/* Forwards the application's calls to the cluster. */
 #include "agent/relay.h"
 
 #include "base/clock.h"
+#include "rpc/flow.h"
 
 /* A tenth of a call's time, up to this much, is reserved for reporting why it timed out. */
 #define RESERVE_MS_MAX 100u
@@ -11,15 +12,47 @@
 struct way_back {
     struct rpc_call *call;
     ProtobufCClosure closure;
+    struct agent_upstream *upstream;
+    const ProtobufCMessage *request;
+    struct client_raw raw;
+    /* A shallow copy of the request for each attempt. The client points the timestamps in it at memory
+     * that is freed with the attempt. */
+    max_align_t copy[];
 };
 
-static void on_ended(void *ctx, const struct agent_outcome *outcome) {
-    const struct way_back *back = ctx;
-    if (outcome->answer != NULL) {
-        back->closure(outcome->answer, back->call);
-    } else {
-        rpc_call_fail(back->call, &outcome->why, &outcome->details);
+static void forward(void *ctx);
+
+/* These methods change nothing, and only they have responses much larger than their requests. */
+static bool is_lookup(const char *method) {
+    const struct span name = span_str(method);
+    return span_has_prefix(name, SPAN_LIT("Get")) || span_has_prefix(name, SPAN_LIT("List")) ||
+           span_equal(name, SPAN_LIT("BatchGet"));
+}
+
+static bool postpone(struct way_back *back, const ProtobufCMessage *answer) {
+    /* A lost write is reported only once, so such a response is never dropped. */
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(answer->descriptor, "may_miss");
+    protobuf_c_boolean may_miss = 0;
+    if (field != NULL) {
+        memcpy(&may_miss, (const uint8_t *)answer + field->offset, sizeof(may_miss));
     }
+    return may_miss == 0 &&
+           flow_postpone(back->call, protobuf_c_message_get_packed_size(answer), back, forward);
+}
+
+static void on_ended(void *ctx, const struct agent_outcome *outcome) {
+    struct way_back *back = ctx;
+    if (outcome->answer == NULL) {
+        rpc_call_fail(back->call, &outcome->why, &outcome->details);
+        return;
+    }
+    if (!is_lookup(back->raw.method)) { /* If the response finds no memory, nobody may retry. */
+        rpc_call_set_executed(back->call, &outcome->details);
+    } else if (postpone(back, outcome->answer)) {
+        return;
+    }
+    back->closure(outcome->answer, back->call);
 }
 
 static uint32_t timeout_of(const struct rpc_call *call, uint32_t limit_ms) {
@@ -30,31 +63,39 @@ static uint32_t timeout_of(const struct rpc_call *call, uint32_t limit_ms) {
     return limit_ms != 0 && limit_ms < left_ms ? limit_ms : left_ms;
 }
 
+static void forward(void *ctx) {
+    struct way_back *back = ctx;
+    back->raw.request =
+        memcpy(back->copy, back->request, back->request->descriptor->sizeof_message);
+    back->raw.timeout_ms = timeout_of(back->call, back->upstream->options->where.timeout_ms);
+    const struct agent_ask ask = {
+        .raw = back->raw,
+        .held_bytes = rpc_call_held_bytes(back->call),
+        .ctx = back,
+        .ended_cb = on_ended,
+    };
+    struct agent_call *started = agent_call_start(back->upstream, &ask);
+    if (started != NULL) {
+        rpc_call_on_end(back->call, agent_call_abandon, started);
+    }
+}
+
 static void invoke(ProtobufCService *service, unsigned method_idx, const ProtobufCMessage *request,
                    ProtobufCClosure closure, void *closure_data) {
     struct agent_upstream *upstream = ((struct agent_relay *)service)->upstream;
     struct rpc_call *call = rpc_call_from(closure_data);
-    struct way_back *back = arena_take(rpc_call_arena(call), sizeof(*back));
+    struct way_back *back =
+        arena_take(rpc_call_arena(call), sizeof(*back) + request->descriptor->sizeof_message);
     if (back == NULL) {
         static const struct status why = { STATUS_RESOURCE_EXHAUSTED,
                                            "the request takes too much memory" };
         rpc_call_fail(call, &why, NULL);
         return;
     }
-    *back = (struct way_back){ call, closure };
-    const struct agent_ask ask = {
-        .raw = { .service = service->descriptor,
-                 .method = service->descriptor->methods[method_idx].name,
-                 .request = request,
-                 .timeout_ms = timeout_of(call, upstream->options->where.timeout_ms) },
-        .held_bytes = rpc_call_held_bytes(call),
-        .ctx = back,
-        .ended_cb = on_ended,
-    };
-    struct agent_call *started = agent_call_start(upstream, &ask);
-    if (started != NULL) {
-        rpc_call_on_end(call, agent_call_abandon, started);
-    }
+    const struct client_raw raw = { .service = service->descriptor,
+                                    .method = service->descriptor->methods[method_idx].name };
+    *back = (struct way_back){ call, closure, upstream, request, raw };
+    forward(back);
 }
 
 void agent_relay_init(struct agent_relay *relay, const ProtobufCServiceDescriptor *descriptor,

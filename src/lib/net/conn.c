@@ -327,7 +327,8 @@ void net_conn_update_events(struct net_conn *conn) {
     }
     bool reads = !conn->is_at_eof;
     if (conn->state == CONN_OPEN) {
-        reads = reads && takes_input(conn);
+        /* Input ends a yield too: the socket of a peer that only writes never becomes writable. */
+        reads = reads && (takes_input(conn) || conn->is_yielding);
     }
     bool writes = conn->output.len > 0 || conn->is_yielding; /* So the next poll wakes it. */
     int events = (reads ? UV_READABLE : 0) | (writes ? UV_WRITABLE : 0);

@@ -57,7 +57,7 @@ struct net_conn_ops {
      * The rest is passed again, ahead of new input. Not called while the connection is paused or
      * backlogged, so a consumer that must wait pauses and returns. */
     size_t (*data)(struct net_conn *conn, struct span input);
-    /* For protocols that defer output. Called before the loop sleeps if a backlog has cleared or
+    /* For protocols that defer output. Called before the loop sleeps if buffered output was sent or
      * the open connection's state has otherwise changed. May be NULL. */
     void (*ready)(struct net_conn *conn);
     /* The peer will send no more (half-close or close_notify); output is still sent. If NULL, the
@@ -144,7 +144,7 @@ bool net_conn_is_backlogged(const struct net_conn *conn);
 /* Stop and restart reading and calls of data. Pending input is passed again after a resume. */
 void net_conn_pause(struct net_conn *conn);
 void net_conn_resume(struct net_conn *conn);
-/* Pauses until the loop has served the other connections and the socket is writable. */
+/* Pauses until the loop has served the other connections and the socket is readable or writable. */
 void net_conn_yield(struct net_conn *conn);
 
 /* Throttles work that unauthenticated clients can request cheaply. Such work gets a tenth of the

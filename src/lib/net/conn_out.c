@@ -82,7 +82,7 @@ void net_conn_send_kept(struct net_conn *conn) {
     }
     conn->output_at_ms = uv_now(conn->io->loop);
     net_buffer_consume(&conn->output, n, conn->budget);
-    if (was_backlogged && !net_conn_is_backlogged(conn)) {
+    if (conn->ops->ready != NULL || (was_backlogged && !net_conn_is_backlogged(conn))) {
         net_conn_make_ready(conn);
     }
     net_conn_shut_when_sent(conn);

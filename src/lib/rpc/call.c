@@ -9,6 +9,8 @@
 #include "rpc/shared.h"
 #include "wire/fields.h"
 
+#define BACKLOG_RETRY_MS 100u
+
 /* ---- Memory ---- */
 
 static void *take_memory(void *data, size_t len) {
@@ -81,6 +83,7 @@ static struct rpc_session *leave_session(struct rpc_call *call) {
     }
     struct rpc_worker *w = s->worker;
     DL_DELETE(s->calls, call);
+    flow_end_call(s, call);
     s->call_count--;
     call->is_in_flight = false;
     deadlines_remove(&w->deadlines, call);
@@ -178,6 +181,13 @@ static bool pass_check(struct rpc_call *call, bool is_recheck) {
     return false;
 }
 
+/* Returns true if a large response would exceed the output limit. That would close the connection
+ * and fail all its calls. A sixteenth of the limit is kept for small responses. */
+static bool overflows(const struct net_conn *conn, size_t len) {
+    return conn != NULL && len >= FLOW_LARGE_BYTES && net_conn_is_backlogged(conn) &&
+           conn->output.len + len > conn->limits.output_bytes_max / 16 * 15;
+}
+
 /* The closure that stubs get. */
 static void answer(const ProtobufCMessage *message, void *closure_data) {
     struct rpc_call *call = rpc_call_from(closure_data);
@@ -193,6 +203,14 @@ static void answer(const ProtobufCMessage *message, void *closure_data) {
     if (len > call->answer_bytes_max) {
         fail_text(call, STATUS_RESOURCE_EXHAUSTED,
                   "the answer is larger than a frame may be; ask for less at once");
+        return;
+    }
+    if (overflows(call->session->conn, len)) {
+        static const struct status why = {
+            STATUS_RESOURCE_EXHAUSTED,
+            "no memory left for more calls; make fewer large ones at once"
+        };
+        fail_call(call, &why, BACKLOG_RETRY_MS);
         return;
     }
     struct rpc_session *s = leave_session(call);
@@ -312,6 +330,7 @@ void call_run(struct rpc_call *call, const ProtobufCMessage *request, struct spa
         give_call(w, call);
         return;
     }
+    flow_begin_call(call->session, call, payload.len);
     put_in_flight(w, call->session, call);
 }
 

@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
+#include "net/conn_internal.h"
 #include "rpc/channel_impl.h"
 
 /* A connection with input more recent than this is assumed to be open. */
@@ -30,9 +31,12 @@ static void write_frame(struct channel_link *link, const novakms_v1_FrameHeader 
     }
 }
 
+/* A cancelled call frees its share of the window even if its request is unsent, so the output is
+ * checked as well. */
 bool channel_link_has_capacity(const struct channel_link *link, size_t packed_len) {
     return link->is_open && !link->is_draining && link->doubted_at_ms == 0 &&
            !net_conn_is_closing(link->conn) && link->in_flight_count < RPC_CHANNEL_IN_FLIGHT_MAX &&
+           link->conn->output.len <= CHANNEL_WINDOW_BYTES &&
            (link->in_flight_count == 0 ||
             packed_len <= CHANNEL_WINDOW_BYTES - link->window_used_bytes);
 }
@@ -359,6 +363,11 @@ static size_t on_data(struct net_conn *conn, struct span input) {
     return input.len - in.len;
 }
 
+static void on_ready(struct net_conn *conn) {
+    const struct channel_link *link = net_conn_user(conn);
+    link->channel->ops->flush(link->channel);
+}
+
 static void on_eof(struct net_conn *conn) {
     net_conn_close(conn, ERR(CLOSED), "the server closed it");
 }
@@ -456,7 +465,7 @@ uint64_t channel_link_keepalive(struct channel_link *link, uint64_t now_ms) {
 
 RC channel_link_init(struct rpc_channel *c, const struct net_wire *wire) {
     static const struct net_conn_ops ops = {
-        .open = on_open, .data = on_data, .eof = on_eof, .closed = on_closed
+        .open = on_open, .data = on_data, .ready = on_ready, .eof = on_eof, .closed = on_closed
     };
     struct channel_link *link = calloc(1, sizeof(*link));
     struct net_conn_cfg cfg = {

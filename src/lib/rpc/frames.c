@@ -298,6 +298,14 @@ static bool takes_frames(const struct link *link) {
            !frames->is_full && !net_conn_is_closing(conn) && !net_conn_is_backlogged(conn);
 }
 
+/* Leaves the rest of a large, incomplete frame in its sender until there is room for it. */
+static void await_frame(struct link *link, struct span begun) {
+    const size_t len = begun.len + frame_missing(begun);
+    if (len >= FLOW_LARGE_BYTES && !flow_receive(link, len)) {
+        net_conn_pause(link->session.conn);
+    }
+}
+
 static size_t on_data(struct net_conn *conn, struct span input) {
     struct link *link = net_conn_user(conn);
     struct rpc_worker *w = link->session.worker;
@@ -307,12 +315,14 @@ static size_t on_data(struct net_conn *conn, struct span input) {
         const char *why = NULL;
         struct rc rc = frame_read(&r, frames_of(link)->frame_bytes_max, &w->frame, &why);
         if (rc.err == E_AGAIN) {
+            await_frame(link, (struct span){ r.ptr, r.len });
             break;
         }
         if (rc.err != E_OK) {
             refuse_input(link, rc.err, why);
             return input.len;
         }
+        (void)flow_receive(link, 0);
         take_frame(link, &w->frame);
     }
     return input.len - r.len;

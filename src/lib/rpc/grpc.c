@@ -380,11 +380,16 @@ static void on_gone(struct h2 *h2, struct h2_stream *stream) {
     free(stream_of(stream)->failure);
 }
 
+static bool on_receive(struct h2 *h2, size_t len) {
+    return flow_receive(&owner_of(h2)->link, len);
+}
+
 static const struct h2_ops stream_ops = {
     .stream_bytes = sizeof(struct stream),
     .field = on_field,
     .news = on_news,
     .trailers = on_trailers,
+    .receive = on_receive,
     .gone = on_gone,
 };
 
@@ -418,7 +423,7 @@ static void on_admit(struct rpc_session *s) {
     struct grpc *g = grpc_of(s);
     if (g->state == GRPC_ADMITTING) {
         g->state = GRPC_ACTIVE;
-        g->h2.guard.is_trusted = true;
+        h2_trust(&g->h2);
         link_admit(&g->link);
     }
 }
@@ -538,20 +543,26 @@ static void begin(struct link *link) {
     g->h2 = (struct h2){ .ops = &stream_ops,
                          .conn = s->conn,
                          .body_bytes_max = s->worker->server->cfg.frame_bytes_max,
-                         .guard = { .is_trusted = is_local, .is_unmetered = is_local } };
+                         .guard = { .is_unmetered = is_local } };
     struct rc rc = h2_init(&g->h2, s->has_wallet || is_local ? RPC_CALLS_IN_FLIGHT_MAX
                                                              : STREAM_COUNT_UNAUTHENTICATED);
     if (rc.err != E_OK) {
         net_conn_close(s->conn, rc, "no memory left for HTTP/2");
     } else if (s->has_wallet) {
         link_offer(link);
-    } else if (!is_local && tls_peer_has_certificate(s->conn->tls)) {
+    } else if (is_local) {
+        h2_trust(&g->h2);
+    } else if (tls_peer_has_certificate(s->conn->tls)) {
         refuse_calls(g, tls_peer_why(s->conn->tls));
     }
 }
 
 static void decline(struct net_conn *conn, const struct status *why) {
     h2_decline(conn, why->text);
+}
+
+static size_t unsent_len(const struct link *link) {
+    return ((const struct grpc *)(const void *)link)->h2.unsent_len;
 }
 
 const struct protocol grpc_protocol = {
@@ -562,4 +573,5 @@ const struct protocol grpc_protocol = {
     .decline = decline,
     .begin = begin,
     .tick = tick,
+    .unsent_len = unsent_len,
 };

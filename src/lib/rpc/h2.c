@@ -15,6 +15,10 @@
 /* Unsent response bytes at which request processing pauses. */
 #define UNSENT_BYTES_TRUSTED ((size_t)1024 * 1024)
 #define UNSENT_BYTES_UNAUTHENTICATED ((size_t)8 * 1024)
+/* Output in the connection at which response bodies stay in their streams. It is well below the
+ * backlog that stops input, and leaves the rest to header and control frames. */
+#define BODY_BACKLOG_BYTES ((size_t)128 * 1024)
+#define BACKLOG_BYTES_TRUSTED ((size_t)1024 * 1024)
 /* Frames are processed in batches of this size. An unauthenticated client gets one batch per
  * turn. */
 #define BATCH_BYTES ((size_t)256)
@@ -95,6 +99,9 @@ static void let_bodies_in(struct h2 *h2) {
         if (h2->let_in_len > 0 && h2->let_in_len + at->expected_len > h2->body_bytes_max) {
             return;
         }
+        if (!h2->ops->receive(h2, h2->let_in_len + at->expected_len)) {
+            return;
+        }
         at->is_let_in = true;
         at->asked_at_ms = now_of(h2);
         h2->let_in_len += at->expected_len;
@@ -115,6 +122,7 @@ static void drop_input(struct h2 *h2, struct h2_stream *stream) {
     net_buffer_close(&stream->in, h2->conn->budget);
     if (stream->is_let_in) {
         h2->let_in_len -= stream->expected_len;
+        (void)h2->ops->receive(h2, h2->let_in_len);
     } else if (stream->expected_len > 0) {
         h2->waiting_count--;
     }
@@ -165,6 +173,9 @@ static ssize_t measure_body_cb(nghttp2_session *session, int32_t id, uint8_t *sp
     (void)session, (void)id, (void)space;
     struct h2 *h2 = user;
     struct h2_stream *stream = source->ptr;
+    if (h2->conn->output.len >= BODY_BACKLOG_BYTES) {
+        return NGHTTP2_ERR_PAUSE;
+    }
     size_t len = stream->out.len < bytes ? stream->out.len : bytes;
     if (stream->output == H2_ANSWERED && len == stream->out.len) {
         *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -187,7 +198,7 @@ static int write_body_cb(nghttp2_session *session, nghttp2_frame *frame, const u
     h2->unsent_len -= len;
     h2->sent_at_ms = now_of(h2);
     h2_guard_sent(&h2->guard, len);
-    return net_conn_is_backlogged(h2->conn) ? NGHTTP2_ERR_PAUSE : 0;
+    return 0;
 }
 
 /* NOLINTEND(readability-function-size,readability-non-const-parameter) */
@@ -528,6 +539,11 @@ RC h2_init(struct h2 *h2, uint32_t stream_count_max) {
                                                     CONN_WINDOW_BYTES));
     send_frames(h2);
     return OK;
+}
+
+void h2_trust(struct h2 *h2) {
+    h2->guard.is_trusted = true;
+    h2->conn->limits.backlog_bytes_max = BACKLOG_BYTES_TRUSTED;
 }
 
 void h2_close(struct h2 *h2) {

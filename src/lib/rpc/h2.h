@@ -5,7 +5,11 @@
  * Bodies are never stored in nghttp2's memory: it reads them in place and lets us write them. They
  * live in buffers that are charged to the connection's budget and wiped. Output is sent before the
  * loop sleeps. If memory for it is exhausted the connection is closed, so callers need no error
- * path. */
+ * path.
+ *
+ * Some clients read nothing while their own write is blocked. Unread response bodies therefore never
+ * stop input: whatever the windows have granted is read. Only a flood of unread control frames
+ * does. */
 #pragma once
 
 #include <nghttp2/nghttp2.h>
@@ -51,12 +55,14 @@ struct h2_ops {
     void (*news)(struct h2 *h2, struct h2_stream *stream);
     /* The body has been sent after h2_end_body. Must call h2_send_trailers. */
     void (*trailers)(struct h2 *h2, struct h2_stream *stream);
+    /* The admitted bodies are about to total len bytes. Returns false if an increase has to wait;
+     * h2_work then asks again. */
+    bool (*receive)(struct h2 *h2, size_t len);
     /* The stream is about to be freed. Never called from inside the stream functions below. */
     void (*gone)(struct h2 *h2, struct h2_stream *stream);
 };
 
-/* Embed it in its owner, which sets the first fields before h2_init and may set guard.is_trusted at
- * any time. */
+/* Embed it in its owner, which sets the first fields before h2_init. */
 struct h2 {
     const struct h2_ops *ops;
     struct net_conn *conn;
@@ -78,6 +84,8 @@ struct h2 {
 
 /* Sends our SETTINGS. Errors: NOMEM. Call h2_close even after an error. */
 RC h2_init(struct h2 *h2, uint32_t stream_count_max);
+/* Gives the peer the limits of an authorized client. */
+void h2_trust(struct h2 *h2);
 /* Frees all streams, when the connection is gone. */
 void h2_close(struct h2 *h2);
 /* For the connection's data and ready (struct net_conn_ops). */

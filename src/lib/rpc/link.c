@@ -45,6 +45,7 @@ static void on_owner_closed(struct net_conn *conn) {
     struct link *link = conn->owner;
     struct rpc_worker *w = link->session.worker;
     session_end(&link->session);
+    flow_end_link(link);
     DL_DELETE(w->links, link);
     link->parts.tls = conn->tls;
     conn->tls = NULL;
@@ -74,7 +75,8 @@ static struct net_conn_limits limits_of(const struct link *link) {
     limits.idle_timeout_ms = is_known ? cfg->idle_timeout_ms : cfg->anonymous_idle_timeout_ms;
     limits.input_timeout_ms = cfg->frame_timeout_ms;
     limits.stall_timeout_ms = cfg->frame_timeout_ms;
-    limits.output_bytes_max = 4 * cfg->frame_bytes_max;
+    /* An adopted connection needs room for the responses to all that flow.c admits. */
+    limits.output_bytes_max = (link->origin == LINK_TLS ? 4u : 8u) * cfg->frame_bytes_max;
     return limits;
 }
 

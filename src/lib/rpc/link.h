@@ -26,6 +26,8 @@ struct protocol {
     void (*begin)(struct link *link);
     /* Once a second. May be NULL. */
     void (*tick)(struct link *link, uint64_t now_ms);
+    /* Returns the size of the responses that the protocol has not yet written. May be NULL. */
+    size_t (*unsent_len)(const struct link *link);
 };
 extern const struct protocol frames_protocol; /* novakms/1: frames.c. */
 extern const struct protocol grpc_protocol;   /* h2: grpc.c. */
@@ -55,6 +57,7 @@ struct link {
     uint64_t identity_until_ms;    /* Monotonic expiry of the binding, or 0. */
     uint32_t anonymous_call_count; /* Since anonymous_second_at_ms. */
     uint64_t anonymous_second_at_ms;
+    struct flow_link flow;
 };
 
 /* Mailbox function: starts serving a link from the handshake pool. */

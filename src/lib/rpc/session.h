@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "rpc/flow.h"
 #include "rpc/server.h"
 #include "wire/method.h"
 
@@ -66,6 +67,7 @@ struct rpc_call {
     size_t heap_idx;
     void (*end_cb)(void *ctx);
     void *end_ctx;
+    struct flow_call flow;
     struct arena arena;
     ProtobufCAllocator allocator; /* Allocates from the arena. */
     bool is_over_budget;          /* The arena's bytes_max was reached. */

@@ -20,6 +20,7 @@ struct rpc_worker {
     struct rpc_call *free_calls;
     uint32_t free_call_count;
     uint32_t begun_count; /* Calls being invoked; more than one if they nest. */
+    struct flow flow;
     struct deadlines deadlines;
     uv_timer_t deadline_timer; /* At the first deadline. */
     uint64_t deadline_set_ms;  /* What the timer is set to; UINT64_MAX: stopped. */

@@ -207,6 +207,29 @@ static void test_big_both_ways(void **state) {
     close_world(w);
 }
 
+/* Their requests would otherwise exceed the output limit, which closes the connection. */
+static void test_cancelled_requests_do_not_pile_up(void **state) {
+    (void)state;
+    static uint8_t big[1024 * 1024];
+    struct world *w = open_world((struct rpc_channel_cfg){ 0 });
+    struct answer *cancelled = calloc(48, sizeof(*cancelled));
+    struct answer a;
+    assert_non_null(cancelled);
+    rpc_channel_set_timeout(w->channel, 120000);
+    get_and_wait(w, &a, "before");
+    start_get(w, &a, "beside");
+    for (size_t i = 0; i < 48; i++) {
+        start_get_of(w, &cancelled[i], (struct span){ big, sizeof(big) });
+        rpc_channel_cancel(w->channel, cancelled[i].id);
+    }
+    RUN_UNTIL(w, a.count > 0);
+    assert_answered(&a, "beside");
+    get_and_wait(w, &a, "after");
+    assert_answered(&a, "after");
+    close_world(w);
+    free(cancelled);
+}
+
 static void test_answer_over_limit(void **state) {
     (void)state;
     struct world *w = open_world((struct rpc_channel_cfg){ .frame_bytes_max = 32 * 1024 });
@@ -427,6 +450,7 @@ int main(void) {
         cmocka_unit_test(test_services),
         cmocka_unit_test(test_largest_request),
         cmocka_unit_test(test_big_both_ways),
+        cmocka_unit_test(test_cancelled_requests_do_not_pile_up),
         cmocka_unit_test(test_answer_over_limit),
         cmocka_unit_test(test_full_queue_says_when_to_try_again),
         cmocka_unit_test(test_queue_bytes),
