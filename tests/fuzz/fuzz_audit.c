@@ -15,9 +15,17 @@ static void problem_cb(void *ctx, const char *text) {
     ASSERT(text[0] != '\0');
 }
 
+static void gap_cb(void *ctx, const struct audit_gap *gap) {
+    const struct audit_filter all = { 0 };
+    (void)ctx;
+    ASSERT(audit_filter_meets(&all, gap));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct span input = { data, size };
-    struct audit_verifier verifier = { .cfg = { .event = event_cb, .problem = problem_cb } };
+    struct audit_verifier verifier = {
+        .cfg = { .event = event_cb, .problem = problem_cb, .gap = gap_cb }
+    };
     struct audit_body body;
     struct rc rc = audit_verify(&verifier, input);
     ASSERT(rc.err == E_OK);

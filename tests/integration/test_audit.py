@@ -20,6 +20,7 @@ from test_owner import OTHER, PERMISSION, USAGE, App, key_file, run
 Event = dict[str, Any]
 BUDGET_BYTES = 262144
 SECP256K1 = 2
+RELEASED = harness.ROOT / "tests/vectors/0ad05b44"
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +33,14 @@ def audited(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 def events(*words: object) -> list[Event]:
     return [json.loads(line) for line in run("audit", "--json", *words).stdout.splitlines()]
+
+
+def gaps(*words: object) -> set[str]:
+    """Returns the causes of the gaps, and checks that the verdict agrees."""
+    done = run("audit", "--json", *words)
+    causes = {e["cause"] for e in map(json.loads, done.stdout.splitlines()) if e["kind"] == "audit.gap"}
+    assert ("No event is missing" in done.stderr) == (not causes) != ("may be missing" in done.stderr)
+    return causes
 
 
 def total(found: list[Event], kind: str, **fields: object) -> int:
@@ -139,7 +148,7 @@ def test_an_export_is_verified_offline(audited: Node, tmp_path: pathlib.Path) ->
                                               "--out", path).stderr)[0]
     assert signer in run("status", "--dev-dir", audited.dir).stdout.lower()
     offline = "--file", path, "--signer", signer
-    assert events(*offline) == found
+    assert events(*offline, "--kind", "key,path") == found
     assert "is not signed by" in run("audit", *offline[:3], Wallet().text, code=OTHER).stderr
 
     whole = path.read_bytes()
@@ -182,15 +191,86 @@ def test_a_flood_of_paths_pushes_out_only_its_own(audited: Node, tmp_path: pathl
         send_paths()
         eventually("the drops are counted", every_s=0.3, condition=lambda: total(
             events(*as_owner(flood), "--kind", "audit"), "audit.dropped", method="batch_derive"))
+        assert "dropped" in gaps(*as_owner(flood), "--kind", "path")
         eventually("the oldest events are deleted", is_trimmed, every_s=0.5)
         quiet.conn.call("Derive", path=b"during")
     found = await_total(as_owner(quiet), 2, "path.derived")
     assert [e["name"] for e in found if e["kind"] == "path.derived"] == ["before", "during"]
     assert total(found, "audit.dropped") == 0
+    assert not gaps(*as_owner(quiet)) and not gaps(*as_owner(flood), "--kind", "key.created")
+    assert "trimmed" in gaps(*as_owner(flood), "--kind", "path", "--since", "1h")
     assert total(events(*as_owner(flood)), "key.created") == 1
     assert metric(audited, 'audit_dropped_events_total{lane="usage"}') > 0
     eventually("the log is within its budget", lambda: metric(audited, "audit_bytes") < BUDGET_BYTES)
     assert (metric(audited, "store_keys"), metric(audited, "store_tombstones")) == (records, 0)
+
+
+def test_an_instance_cannot_push_out_its_owners_events(audited: Node, tmp_path: pathlib.Path) -> None:
+    app, name = App(audited, tmp_path), "k" * 128
+    app.ctl("secret", "set", "TOKEN", "tok-123")
+    with app.conn:
+        app.conn.call("KeyService/CreateKey", name=name, type=SECP256K1)
+        await_total(as_owner(app), 1, "key.created")
+        for _ in range(400):
+            app.conn.call("KeyService/RotateKey", name=name)
+    eventually("the lane is trimmed", lambda: not total(events(*as_owner(app)), "key.created"),
+               every_s=0.3)
+    assert total(events(*as_owner(app)), "secret.set") == 1
+    assert not gaps(*as_owner(app), "--kind", "secret")
+    for reader in as_owner(app), ("--dev-dir", audited.dir):
+        assert "trimmed" in gaps(*reader, "--kind", "key.created", "--since", "1h")
+    export = events(*as_owner(app), "--out", tmp_path / "export")[0]
+    assert not export["complete"] and export["gaps"][0]["lane"] == "instances"
+    assert "trimmed" in gaps("--file", export["file"], "--signer", export["signer"])
+
+
+def test_an_export_says_what_it_does_not_cover(audited: Node, tmp_path: pathlib.Path) -> None:
+    app = App(audited, tmp_path)
+    app.conn.close()
+    kind, since = ("--kind", "secret"), ("--since", "2020-01-01")
+    export = events(*as_owner(app), *kind, *since, "--out", tmp_path / "export")[0]
+    offline = "--file", export["file"], "--signer", export["signer"]
+    assert not gaps(*offline, "--kind", "secret.set", "--since", "1h")
+    for question in ((), kind, ("--kind", "key", *since), (*kind, *since, "--app-id", app.id + 1),
+                     (*kind, "--since", "2100-01-01"), (*kind, *since, "--before", "2100-01-01")):
+        assert gaps(*offline, *question) == {"filtered"}
+
+
+def test_an_export_of_0_2_0_cannot_show_that_it_is_complete() -> None:
+    signers = json.loads((RELEASED / "signers.json").read_text())
+    assert gaps("--file", RELEASED / "app.audit", "--signer", signers["1"]) == {"unknown"}
+
+
+def test_a_small_export_needs_little_memory() -> None:
+    program = pathlib.Path(harness.program("novakmsctl"))
+    if re.search(b"__[amt]san_init", program.read_bytes()):
+        return  # A sanitizer reserves terabytes.
+    signer = json.loads((RELEASED / "signers.json").read_text())["1"]
+    subprocess.run(["sh", "-c", 'ulimit -v 500000 && exec "$@"', "sh", program, "audit", "--file",
+                    RELEASED / "app.audit", "--signer", signer], check=True, timeout=harness.DEADLINE_S,
+                   env=harness.plain_environment())
+
+
+def test_refusals_selectors_and_confirmations_are_named(audited: Node, tmp_path: pathlib.Path) -> None:
+    app = App(audited, tmp_path)
+    with app.conn as conn:
+        conn.call("KeyService/CreateKey", name="cards", type="KEY_TYPE_XAES_256_GCM")
+        old = conn.call("KeyService/Encrypt", name="cards").ciphertext
+        conn.call("KeyService/RotateKey", name="cards", from_version=1, generation=0, confirm_reuse=True)
+        conn.call("KeyService/DisableKey", name="cards", version=1)
+        conn.call("KeyService/BatchDecrypt", name="cards", entries=[{"input": old}] * 2)
+        for name in "cards", "cards@0", "misplaced secret":
+            with pytest.raises(harness.CallError):
+                conn.call("KeyService/Decrypt", name=name, ciphertext=old)
+        found = await_total(as_owner(app), 3, "call.failed", method="decrypt")
+        refused = [e for e in found if "version 1 of the key is disabled" in e.get("detail", "")]
+        assert total(refused, "call.failed", name="cards", method="decrypt") == 1
+        assert total(refused, "call.failed", name="cards@0") == 1 and "misplaced" not in str(found)
+        new = conn.call("KeyService/Encrypt", name="cards").ciphertext
+        conn.call("KeyService/Decrypt", name="cards@0", ciphertext=new)
+    await_total(as_owner(app), 2, "call.failed", name="cards", method="batch_decrypt")
+    await_total(as_owner(app), 1, "key.used", name="cards", detail="selector=generation generation=0")
+    assert details(found, "key.rotated") == {"confirm_reuse=yes"}
 
 
 def test_follow_prints_each_event_once(audited: Node, tmp_path: pathlib.Path) -> None:
@@ -228,6 +308,10 @@ def test_a_stop_and_a_rotation_keep_the_events(tmp_path: pathlib.Path) -> None:
         run("rotate", "--yes", *dev)
         await_total(dev, 1, "rotation.switched", detail="generation=1")
         assert total(events(*dev), "backup.taken") == 1  # Generation 0 has signed it.
+        signers = re.findall(r"(?m)^signers +(\S+)", run("status", *dev).stdout)[0]
+        assert not gaps(*dev, "--signer", signers)  # Neither the restart nor that restore lost events.
+        first = signers.split(",")[0]
+        assert "new generation" in run("audit", *dev, "--follow", "--signer", first, code=OTHER).stderr
     finally:
         node.stop()
 

@@ -310,6 +310,10 @@ def test_a_multisig_signs_every_action(chain: Chain, cluster: Cluster, custodian
     assert done.returncode == PERMISSION, done.stderr
     done = ctl(node, "recovery", "resume", "--signature", multisig.sign(text))
     assert done.returncode == DONE, done.stderr
+    shown = show("audit", "--show-text")
+    done = ctl(node, "audit", "--issued", shown["issued"], "--signature", multisig.sign(shown["text"]))
+    assert re.search(r"events up to \S+ may be missing: the cluster lost its data", done.stderr), done
+    assert done.returncode == DONE and "No event is missing" not in done.stderr
 
     words = "restore", backup, "--app-id", SAMPLE_APP, "--yes"
     done = ctl(node, *words, "--signature", multisig.sign(show(*words)["text"], 3))

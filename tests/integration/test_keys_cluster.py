@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Named keys on three real nodes: changes that other nodes see at once, races, and a partition.
 The tests share the cluster."""
+import concurrent.futures
 import json
+import threading
 import time
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -14,6 +16,7 @@ from harness import (ALREADY_EXISTS, DEADLINE_S, FAILED_PRECONDITION, NOT_FOUND,
                      CallError, Conn, eventually, fails)
 from test_cluster_conditional import TRANSIENT, code_of, outcome, settled
 from test_keys import DIGEST, ED25519, P256, PUBLISHED, SECP256K1, XAES
+from test_owner import run
 
 BOUND_S = 3  # After a disable, as docs/reference/named-keys.md promises.
 
@@ -97,6 +100,35 @@ def test_simultaneous_changes_on_all_nodes(conns: list[Conn]) -> None:
         key = call(conns[turn % 3], "DescribeKey", name).key
         assert len(set(made)) == len(made) and max(made, default=2) <= key.newest_version <= 5
         assert key.lowest_enabled_version == 3 or code_of(disabled) != OK
+
+
+def test_instances_on_all_nodes_cannot_starve_the_owner(cluster: Cluster, conns: list[Conn]) -> None:
+    app_id, is_over = conns[0].call("WhoAmI").app_id, threading.Event()
+    call(conns[0], "CreateKey", "busy", type=XAES)
+    for version in range(1, 7):
+        rotate(conns[0], "busy", version)
+
+    def keep_rotating(conn: Conn) -> None:
+        sent = [conn.send_call("KeyService/RotateKey", name="busy") for _ in range(64)]
+        for finish in sent:
+            outcome(finish)
+            if not is_over.is_set() and len(sent) < 20000:
+                sent.append(conn.send_call("KeyService/RotateKey", name="busy"))
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        floods = [pool.submit(keep_rotating, conn) for conn in conns]
+        try:
+            for version in range(1, 7):
+                node = cluster.node(1 + version % 3)
+                run("key", "disable", "busy", "--version", version, "--app-id", app_id, "--server",
+                    node["listen"], "--server-wallet", node["wallet"], "--timeout", "30s", "--identity",
+                    cluster.net.dir / "owner.key")
+        finally:
+            is_over.set()
+    for flood in floods:
+        flood.result()
+    key = call(conns[0], "DescribeKey", "busy").key
+    assert key.lowest_enabled_version == 7 < key.newest_version
 
 
 def test_a_partitioned_node_refuses_a_disabled_version_within_the_bound(

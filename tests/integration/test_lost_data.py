@@ -109,6 +109,12 @@ def await_voters(node: LiveNode, kms: Conn, count: int) -> None:
                     lambda: node.page("/status")[1]["cluster"].get("seats") == count and is_written())
 
 
+def audit_gaps(node: LiveNode, key: pathlib.Path, cause: str, *words: object) -> list[tuple[int, int]]:
+    """Returns the periods of which the audit log may lack events, in Unix milliseconds."""
+    lines = map(json.loads, ctl(node, "audit", "--json", "--identity", key, *words).splitlines())
+    return [(line["from_unix_ms"], line["unix_ms"]) for line in lines if line.get("cause") == cause]
+
+
 def test_a_lost_majority_may_have_had_other_data(owner: tuple[pathlib.Path, str],
                                                  tmp_path: pathlib.Path) -> None:
     def backup_date(*words: str) -> int:
@@ -134,6 +140,7 @@ def test_a_lost_majority_may_have_had_other_data(owner: tuple[pathlib.Path, str]
                     signer_of(kms, name, version)
         proven_ms = backup_date()
         proven = (tmp_path / "backup").read_bytes()
+        assert not audit_gaps(survivor, owner[0], "majority-lost")
         for node in others:
             node.kill()
         harness.eventually("the survivor's data stops getting younger", lambda: (
@@ -142,6 +149,8 @@ def test_a_lost_majority_may_have_had_other_data(owner: tuple[pathlib.Path, str]
             cluster.chain.stop_instance(node.odyn.wallet)
         with survivor.connect_known(cluster.caller) as kms:
             await_voters(survivor, kms, 1)
+            survivor.eventually("the audit log admits the loss",
+                                lambda: audit_gaps(survivor, owner[0], "majority-lost"))
             with fails(INVALID_ARGUMENT, "confirm_reuse: is required"):
                 kms.call("KeyService/RotateKey", name="after")
             with fails(FAILED_PRECONDITION, "generation: is required"):
@@ -166,6 +175,7 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
             derived = kms.call("Derive", path=b"p").key
             kms.call("KeyService/CreateKey", name="wallet", type="KEY_TYPE_SECP256K1")
         ctl(old, "backup", tmp_path / "backup", "--identity", key)
+        backup_ms = time.time() * 1000
         with old.connect_known(cluster.caller) as kms:
             kms.call("KeyService/CreateKey", **LOST_KEY)
             public_key = kms.call("KeyService/GetPublicKey", name="lost").public_key
@@ -191,6 +201,13 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
 
         ctl(new, "restore", tmp_path / "backup", "--identity", key, "--yes")
         new.eventually("the data is back", lambda: contents(cluster, new) == values)
+        app_key = tmp_path / "app.key"
+        app_key.touch(0o600)
+        app_key.write_text(cluster.caller.key.hex())
+        for reader in key, app_key:
+            (begin_ms, end_ms), = audit_gaps(new, reader, "data-lost", "--kind", "key")
+            assert 0 < begin_ms < backup_ms < end_ms
+        assert not audit_gaps(new, key, "data-lost", "--before", "1h")
 
         with new.connect_known(cluster.caller) as kms:  # There is only one generation to choose from.
             await_voters(new, kms, 1)

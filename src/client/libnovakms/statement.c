@@ -46,51 +46,11 @@ static RC import(const struct novakms_statement *in, struct public_key_statement
     return OK;
 }
 
-/* Parses "GENERATION=0x...". */
-static RC read_pin(struct span pin, uint64_t *generation, struct wallet *signer) {
-    const struct span rest = text_find(pin, "=");
-    ENSURE(rest.len > 0, MALFORMED);
-    TRY(bytes_parse_decimal((struct span){ pin.ptr, pin.len - rest.len }, GENERATION_MAX,
-                            generation));
-    return text_read_wallet((struct span){ rest.ptr + 1, rest.len - 1 }, signer);
-}
-
-/* A pin names its generation, so that the signer of a leaked generation cannot sign for a later one. */
-static RC select_signer(struct span pins, uint32_t generation, struct wallet *out,
-                        struct status *why) {
-    bool is_pinned[GENERATION_MAX + 1] = { false };
-    if (text_read_wallet(pins, out).err == E_OK) {
-        return OK;
-    }
-    bool is_valid = pins.len > 0;
-    for (struct span pin = SPAN_EMPTY; is_valid && text_next(&pins, &pin);) {
-        uint64_t number = 0;
-        struct wallet signer = { 0 };
-        is_valid = read_pin(pin, &number, &signer).err == E_OK && !is_pinned[number];
-        if (is_valid) {
-            is_pinned[number] = true;
-            *out = number == generation ? signer : *out;
-        }
-    }
-    if (!is_valid) {
-        return refuse(why, STATUS_INVALID_ARGUMENT,
-                      "The signer must be 0x and 40 hex digits, or a list such as 0=0x...,1=0x... "
-                      "with one address for each generation.");
-    }
-    if (generation > GENERATION_MAX || !is_pinned[generation]) {
-        status_set(why, STATUS_INVALID_ARGUMENT,
-                   "The statement is of generation %lu, for which no signer is pinned.",
-                   (unsigned long)generation);
-        return ERR(BAD_AUTH);
-    }
-    return OK;
-}
-
 static RC verify(const struct public_key_statement *statement,
                  const struct novakms_verify_args *args, struct status *why) {
     struct public_key_expected expected = { .app_id = args->app_id };
-    TRY(select_signer(text_setting(args->signer == NULL ? "" : args->signer), statement->generation,
-                      &expected.signer, why));
+    TRY(public_key_select_signer(text_setting(args->signer == NULL ? "" : args->signer),
+                                 statement->generation, &expected.signer, why));
     if (args->app_id == 0 || args->name == NULL) {
         return refuse(why, STATUS_INVALID_ARGUMENT, "The expected app id and name are required.");
     }

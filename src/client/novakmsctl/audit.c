@@ -9,7 +9,10 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "crypto/generation.h"
 #include "crypto/random.h"
+#include "formats/public_key.h"
+#include "novakmsctl/audit_gaps.h"
 #include "novakmsctl/audit_print.h"
 #include "novakmsctl/connect.h"
 #include "novakmsctl/input.h"
@@ -38,12 +41,16 @@ struct session {
     bool is_quiet; /* Problems are only counted. */
     struct audit_verifier verifier;
     struct ctl_audit_rows rows;
+    struct ctl_audit_gaps *gaps;
+    struct wallet *signers; /* One for each possible generation. */
 };
 
 static void session_close(struct session *s) {
     novakms_free(&s->failure);
     novakms_close(&s->app_client);
     free(s->export.ptr);
+    free(s->gaps);
+    free(s->signers);
     audit_verifier_close(&s->verifier);
     ctl_audit_rows_close(&s->rows);
 }
@@ -75,14 +82,43 @@ static void problem_cb(void *ctx, const char *text) {
     }
 }
 
+static void gap_cb(void *ctx, const struct audit_gap *gap) {
+    struct session *s = ctx;
+    const struct audit_filter filter = filter_of(s->o);
+    if (audit_filter_meets(&filter, gap)) {
+        ctl_audit_gaps_add(s->gaps, gap);
+    }
+}
+
+static bool pin_signers(struct session *s, struct span pins) {
+    size_t count = 0;
+    for (uint32_t generation = 0; generation <= GENERATION_MAX; generation++) {
+        struct wallet signer = { 0 };
+        struct status why;
+        if (public_key_select_signer(pins, generation, &signer, &why).err == E_OK &&
+            !wallet_is_zero(&signer) && !wallet_equal(&signer, &s->signers[0])) {
+            s->signers[count++] = signer;
+        }
+    }
+    s->verifier.cfg.signers = s->signers;
+    s->verifier.cfg.signer_count = count;
+    return count > 0;
+}
+
 static bool session_init(struct session *s, const struct ctl_options *o) {
     s->o = o;
-    s->verifier.cfg =
-        (struct audit_verifier_cfg){ .event = event_cb, .problem = problem_cb, .ctx = s };
-    if (o->signer != NULL &&
-        (text_read_wallet(text_setting(o->signer), &s->verifier.cfg.signer).err != E_OK ||
-         wallet_is_zero(&s->verifier.cfg.signer))) {
-        ctl_complain("--signer must be an address: 0x and 40 hex digits, not all zero.");
+    s->gaps = calloc(1, sizeof(*s->gaps));
+    s->signers = calloc(GENERATION_MAX + 1, sizeof(*s->signers));
+    if (s->gaps == NULL || s->signers == NULL) {
+        ctl_complain("out of memory.");
+        return false;
+    }
+    s->verifier.cfg = (struct audit_verifier_cfg){
+        .event = event_cb, .problem = problem_cb, .gap = gap_cb, .ctx = s
+    };
+    if (o->signer != NULL && !pin_signers(s, text_setting(o->signer))) {
+        ctl_complain("--signer must be an address: 0x and 40 hex digits, not all zero; or a list "
+                     "such as 0=0x...,1=0x....");
         return false;
     }
     return ctl_check_audit_options(o);
@@ -111,6 +147,15 @@ static void tell_scope(const struct audit_verifier *v) {
     (void)fprintf(stderr, ".\n");
 }
 
+/* Prints the new events, or writes the export. Then names the new gaps. */
+static enum ctl_exit output(struct session *s) {
+    const struct ctl_options *o = s->o;
+    const struct novakms_span export = { s->export.ptr, s->export.len };
+    const enum ctl_exit code = o->out != NULL ? ctl_write_file(o->out, export, CTL_FORMAT_RAW)
+                                              : ctl_audit_rows_print(&s->rows, o->json);
+    return code == CTL_DONE ? ctl_audit_gaps_tell(s->gaps, o->json && o->out == NULL) : code;
+}
+
 static enum ctl_exit conclude(const struct session *s) {
     const struct audit_verifier *v = &s->verifier;
     char signer[WALLET_TEXT_BYTES];
@@ -120,18 +165,16 @@ static enum ctl_exit conclude(const struct session *s) {
         return CTL_OTHER;
     }
     tell_scope(v);
-    (void)fprintf(stderr,
-                  "Verified %" PRIu64 " chains, signed by %s. No event is missing or altered.\n",
-                  v->chain_count, wallet_format(&v->first.signer, signer));
-    if (v->shortened_count > 0) {
-        (void)fprintf(stderr,
-                      "The earlier events of %" PRIu64 " chains have expired, were over the "
-                      "budget, or are before --since.\n",
-                      v->shortened_count);
-    }
+    const bool is_complete = s->gaps->count == 0;
+    (void)fprintf(stderr, "Verified %" PRIu64 " chains, signed by %s. %s\n", v->chain_count,
+                  wallet_format(&v->first.signer, signer),
+                  is_complete ? "No event is missing or altered, within the retention periods."
+                              : "No event was altered, but the log may be incomplete: see above.");
     if (s->o->json && s->o->out != NULL) {
-        return ctl_json_print(json_pack("{s:o,s:s,s:o}", "file", ctl_json_text(s->o->out), "signer",
-                                        signer, "chains", ctl_json_u64(v->chain_count)));
+        return ctl_json_print(json_pack("{s:o,s:s,s:o,s:b,s:o}", "file", ctl_json_text(s->o->out),
+                                        "signer", signer, "chains", ctl_json_u64(v->chain_count),
+                                        "complete", is_complete, "gaps",
+                                        ctl_audit_gaps_json(s->gaps)));
     }
     if (s->rows.has_counts) {
         (void)fprintf(stderr,
@@ -146,24 +189,24 @@ enum ctl_exit ctl_audit_file(const struct ctl_options *o) {
     if (!session_init(&s, o)) {
         return CTL_USAGE;
     }
-    const bool is_read = ctl_input_init(&input, strcmp(o->file, "-") == 0 ? NULL : o->file,
-                                        "an audit log", READ_BYTES_MAX);
-    /* The session frees the buffer. The input would wipe it, and so touch READ_BYTES_MAX of memory. */
-    s.export = (struct writer){ input.bytes, input.len, input.len };
-    input.bytes = NULL;
-    if (!is_read) {
+    if (!ctl_input_init(&input, strcmp(o->file, "-") == 0 ? NULL : o->file, "an audit log",
+                        READ_BYTES_MAX)) {
         return CTL_OTHER;
     }
-    if (!span_has_prefix(writer_span(&s.export), SPAN_LIT(AUDIT_EXPORT_MAGIC))) {
+    if (!span_has_prefix((struct span){ input.bytes, input.len }, SPAN_LIT(AUDIT_EXPORT_MAGIC))) {
         ctl_complain("%s is not a file that `novakmsctl audit --out` has written.", input.name);
         return CTL_OTHER;
     }
-    struct rc rc = audit_verify(
-        &s.verifier, (struct span){ s.export.ptr + MAGIC_LEN, s.export.len - MAGIC_LEN });
+    struct rc rc =
+        audit_verify(&s.verifier, (struct span){ input.bytes + MAGIC_LEN, input.len - MAGIC_LEN });
     if (rc.err != E_OK) {
         return fail_internal(rc);
     }
-    enum ctl_exit code = ctl_audit_rows_print(&s.rows, o->json);
+    if (!wallet_is_zero(&s.verifier.first.signer)) {
+        const struct audit_filter asked = filter_of(o);
+        ctl_audit_gaps_check_export(s.gaps, &s.verifier, &asked);
+    }
+    enum ctl_exit code = output(&s);
     return code == CTL_DONE ? conclude(&s) : code;
 }
 
@@ -329,6 +372,11 @@ static enum ctl_exit follow(struct session *s) {
     bool is_waiting = false;
     s->verifier.cfg.allows_partial = true;
     while (code == CTL_DONE) {
+        if (s->verifier.has_other_signer) {
+            ctl_complain("--signer cannot verify the log. After a rotation of the master secret, "
+                         "add the new generation's signer.");
+            return CTL_OTHER;
+        }
         (void)nanosleep(&(struct timespec){ .tv_sec = 1 }, NULL);
         struct rc rc = read_log(s, true);
         const bool is_transient =
@@ -342,7 +390,7 @@ static enum ctl_exit follow(struct session *s) {
             code = is_transient ? CTL_DONE : fail_read(s, rc);
             continue;
         }
-        code = ctl_audit_rows_print(&s->rows, s->o->json);
+        code = output(s);
         if (code == CTL_DONE && clock_mono_ms() - signed_at_ms > RESIGN_MS) {
             signed_at_ms = clock_mono_ms();
             (void)authorize(s, &code);
@@ -365,6 +413,7 @@ enum ctl_exit ctl_audit(const struct ctl_options *o, struct novakms *client) {
          i++) {
         audit_verifier_close(&s.verifier);
         s.rows.count = 0;
+        s.gaps->count = 0;
         s.is_quiet = i < ATTEMPT_COUNT_MAX;
         rc = read_log(&s, false);
     }
@@ -372,10 +421,7 @@ enum ctl_exit ctl_audit(const struct ctl_options *o, struct novakms *client) {
         return fail_read(&s, rc);
     }
     s.is_quiet = false;
-    code = o->out != NULL
-               ? ctl_write_file(o->out, (struct novakms_span){ s.export.ptr, s.export.len },
-                                CTL_FORMAT_RAW)
-               : ctl_audit_rows_print(&s.rows, o->json);
+    code = output(&s);
     if (code != CTL_DONE) {
         return code;
     }

@@ -69,7 +69,7 @@ static char *escape(struct span text, bool is_word) {
     return out;
 }
 
-static const char *time_text(uint64_t unix_ms, char text[static CLOCK_TEXT_BYTES]) {
+const char *ctl_audit_time_text(uint64_t unix_ms, char text[static CLOCK_TEXT_BYTES]) {
     (void)clock_text(unix_ms / 1000, text);
     char *blank = strchr(text, ' ');
     if (blank != NULL) {
@@ -114,7 +114,7 @@ static bool set_body(json_t *object, const struct audit_seen *row) {
 
 static enum ctl_exit print_json(const struct audit_seen *row) {
     char time[CLOCK_TEXT_BYTES];
-    json_t *object = json_pack("{s:s,s:o,s:o,s:o}", "time", time_text(row->unix_ms, time),
+    json_t *object = json_pack("{s:s,s:o,s:o,s:o}", "time", ctl_audit_time_text(row->unix_ms, time),
                                "unix_ms", ctl_json_u64(row->unix_ms), "app_id",
                                ctl_json_u64(row->app_id), "count", ctl_json_u64(row->count));
     if (object == NULL || !set_text(object, "kind", row->kind) ||
@@ -168,7 +168,7 @@ static enum ctl_exit print_line(struct ctl_audit_rows *rows, const struct audit_
     if (row->app_id != 0) {
         (void)snprintf(app, sizeof(app), "%" PRIu64, row->app_id);
     }
-    printf("%-20s %6s", time_text(row->unix_ms, time), app);
+    printf("%-20s %6s", ctl_audit_time_text(row->unix_ms, time), app);
     const bool has_kind = print_text("", row->kind, true, 23);
     printf(" %7" PRIu64, row->count);
     if (!has_kind || (row->has_body && !print_body(row))) {

@@ -3,6 +3,7 @@
  * from the log is printed as ASCII, with every other byte as \xNN. One thread. */
 #pragma once
 
+#include "base/clock.h"
 #include "formats/audit_verify.h"
 #include "novakmsctl/options.h"
 
@@ -20,3 +21,5 @@ RC ctl_audit_rows_add(struct ctl_audit_rows *rows, const struct audit_seen *seen
 /* Prints and removes the rows. Those without a body are summed for each minute, application and kind. */
 enum ctl_exit ctl_audit_rows_print(struct ctl_audit_rows *rows, bool is_json);
 void ctl_audit_rows_close(struct ctl_audit_rows *rows);
+/* Writes a time in RFC 3339, and returns text. */
+const char *ctl_audit_time_text(uint64_t unix_ms, char text[static CLOCK_TEXT_BYTES]);

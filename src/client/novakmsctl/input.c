@@ -11,14 +11,32 @@
 #include "base/text.h"
 #include "novakmsctl/output.h"
 
-static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t bytes_max) {
-    in->bytes = malloc(bytes_max + 1);
-    if (in->bytes == NULL) {
+#define FIRST_BYTES ((size_t)2 * 1024 * 1024)
+
+/* realloc would leave a copy of a secret behind. */
+static bool grow(struct ctl_input *in, size_t *capacity, size_t capacity_max) {
+    const size_t wanted = *capacity == 0 ? FIRST_BYTES : 2 * *capacity;
+    *capacity = wanted < capacity_max ? wanted : capacity_max;
+    uint8_t *grown = malloc(*capacity);
+    if (grown == NULL) {
         ctl_complain("out of memory.");
         return false;
     }
+    if (in->bytes != NULL) {
+        memcpy(grown, in->bytes, in->len);
+    }
+    ctl_free(in->bytes);
+    in->bytes = grown;
+    return true;
+}
+
+static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t bytes_max) {
+    size_t capacity = 0;
     while (in->len <= bytes_max) {
-        ssize_t n = read(fd, in->bytes + in->len, bytes_max + 1 - in->len);
+        if (in->len == capacity && !grow(in, &capacity, bytes_max + 1)) {
+            return false;
+        }
+        ssize_t n = read(fd, in->bytes + in->len, capacity - in->len);
         if (n < 0 && errno == EINTR) {
             continue;
         }

@@ -426,8 +426,12 @@ enum ctl_exit ctl_report(const struct novakms_result *result) {
                strstr(result->text, "the proxy") == NULL) {
         (void)snprintf(hint, sizeof(hint), " (start the node, or give another --server)");
     }
+    /* A node speaks only of the attempt that it has seen. */
+    const char *doubt = strstr(result->text, "nothing was written") != NULL
+                            ? " (in the last attempt; an earlier attempt may have made the write)"
+                            : " (the write may have been made anyway)";
     ctl_complain("%s%s%s", result->text[0] == '\0' ? novakms_code_name(result->code) : result->text,
-                 hint, result->maybe_executed ? " (the write may have been made anyway)" : "");
+                 hint, result->maybe_executed ? doubt : "");
     failure.result = (struct novakms_result){ .code = result->code,
                                               .retry_after_ms = result->retry_after_ms,
                                               .maybe_executed = result->maybe_executed,

@@ -19,3 +19,11 @@ const char *audit_lane_name(enum audit_lane lane) {
     ASSERT(lane < AUDIT_LANE_COUNT);
     return names[lane];
 }
+
+enum audit_lane audit_lane_of(enum audit_kind kind, bool is_by_instance) {
+    const enum audit_lane lane = audit_kind_info(kind)->lane;
+    if (is_by_instance) {
+        return lane == AUDIT_LANE_CHANGES ? AUDIT_LANE_INSTANCES : AUDIT_LANE_USAGE;
+    }
+    return kind == AUDIT_CALL_FAILED ? AUDIT_LANE_ACCESS : lane;
+}

@@ -5,12 +5,13 @@
 
 #include <stdbool.h>
 
-/* The cluster and each application have these three logs. Each log has its own budget, so that frequent events
+/* The cluster and each application have these logs. Each log has its own budget, so that frequent events
  * never push out rare ones. The numbers are stored. */
 #define AUDIT_LANE_MAP(X) \
     X(CHANGES, "changes") \
     X(ACCESS, "access")   \
-    X(USAGE, "usage")
+    X(USAGE, "usage")     \
+    X(INSTANCES, "instances")
 #define AUDIT_LANE_ENUM(name, text) AUDIT_LANE_##name,
 enum audit_lane { AUDIT_LANE_MAP(AUDIT_LANE_ENUM) AUDIT_LANE_COUNT };
 #undef AUDIT_LANE_ENUM
@@ -63,3 +64,6 @@ struct audit_kind_info {
 /* These return static data. Any thread. */
 const struct audit_kind_info *audit_kind_info(enum audit_kind kind);
 const char *audit_lane_name(enum audit_lane lane);
+/* Returns the lane of an event. Instances never share a lane with their owner, whose events they could
+ * otherwise push out. */
+enum audit_lane audit_lane_of(enum audit_kind kind, bool is_by_instance);

@@ -8,6 +8,7 @@
 #include "base/hex.h"
 
 #define FORMAT 1u
+#define GAP_TAG 0xffffu
 #define KIND_BYTES_MAX 64u
 
 /* ---- Fields ---- */
@@ -172,6 +173,36 @@ struct span audit_segment_text(const struct audit_segment *segment,
     return span_str(text);
 }
 
+/* ---- Gaps ---- */
+
+RC audit_gap_write(struct writer *w, const struct audit_gap *gap) {
+    TRY(write_u16(w, GAP_TAG));
+    TRY(write_u8(w, (uint8_t)gap->cause));
+    TRY(write_u8(w, gap->lane));
+    TRY(write_u64(w, gap->app_id));
+    TRY(write_u32(w, (uint32_t)(gap->from_unix_ms / 1000)));
+    return write_u64(w, gap->to_unix_ms);
+}
+
+RC audit_gap_read(struct reader *r, struct audit_gap *out) {
+    struct span bytes = SPAN_EMPTY;
+    uint16_t tag = 0;
+    uint8_t cause = 0;
+    uint32_t from_unix_s = 0;
+    *out = (struct audit_gap){ 0 };
+    TRY(read_span(r, AUDIT_SIGNER_BYTES, &bytes));
+    struct reader entry = { bytes.ptr, bytes.len };
+    TRY(read_u16(&entry, &tag));
+    ENSURE(tag == GAP_TAG, NOT_FOUND);
+    TRY(read_u8(&entry, &cause));
+    TRY(read_u8(&entry, &out->lane));
+    TRY(read_u64(&entry, &out->app_id));
+    TRY(read_u32(&entry, &from_unix_s));
+    out->cause = cause < AUDIT_GAP_UNKNOWN ? (enum audit_cause)cause : AUDIT_GAP_UNKNOWN;
+    out->from_unix_ms = (uint64_t)from_unix_s * 1000;
+    return read_u64(&entry, &out->to_unix_ms);
+}
+
 /* ---- Pages ---- */
 
 bool audit_kinds_match(struct span kinds, struct span kind) {
@@ -195,6 +226,30 @@ bool audit_filter_matches(const struct audit_filter *filter, uint64_t app_id,
            entry->unix_ms >= filter->since_unix_ms &&
            (filter->until_unix_ms == 0 || entry->unix_ms < filter->until_unix_ms) &&
            audit_kinds_match(filter->kinds, entry->kind);
+}
+
+static bool may_have_kind(const struct audit_gap *gap, enum audit_kind kind) {
+    const struct audit_kind_info *info = audit_kind_info(kind);
+    /* Instances change only keys. A counter's drops are in the lane `usage`, whatever their kind. */
+    if (gap->lane == AUDIT_LANE_INSTANCES) {
+        return kind == AUDIT_KEY_CREATED || kind == AUDIT_KEY_ROTATED ||
+               kind == AUDIT_KEY_DISABLED || kind == AUDIT_DROPPED;
+    }
+    return gap->lane >= AUDIT_LANE_COUNT || kind == AUDIT_DROPPED ||
+           gap->lane == audit_lane_of(kind, false) ||
+           (gap->lane == AUDIT_LANE_USAGE && info->is_counted);
+}
+
+bool audit_filter_meets(const struct audit_filter *filter, const struct audit_gap *gap) {
+    bool has_kind = false;
+    for (unsigned i = 0; i < AUDIT_KIND_COUNT && !has_kind; i++) {
+        has_kind = may_have_kind(gap, i) &&
+                   audit_kinds_match(filter->kinds, span_str(audit_kind_info(i)->name));
+    }
+    return has_kind &&
+           (filter->app_id == 0 || gap->lane == AUDIT_LANE_ALL || filter->app_id == gap->app_id) &&
+           gap->to_unix_ms >= filter->since_unix_ms &&
+           (filter->until_unix_ms == 0 || gap->from_unix_ms < filter->until_unix_ms);
 }
 
 static RC write_filter(struct writer *w, const struct audit_filter *filter) {

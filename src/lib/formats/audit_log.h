@@ -86,6 +86,38 @@ struct span audit_segment_text(const struct audit_segment *segment,
                                const struct audit_domain *domain,
                                char text[static AUDIT_TEXT_BYTES]);
 
+/* ---- Gaps ---- */
+
+/* Why events may be missing. The numbers are stored. */
+enum audit_cause {
+    AUDIT_GAP_NONE, /* Shows that the node reports gaps, which 0.2.0 does not. */
+    AUDIT_GAP_DATA_LOST,
+    AUDIT_GAP_MAJORITY_LOST,
+    AUDIT_GAP_TRIMMED,
+    AUDIT_GAP_DELAYED,
+    AUDIT_GAP_ISOLATED,
+    AUDIT_GAP_UNKNOWN, /* Also stands for the causes of later releases. */
+    /* The reader finds the rest. They are never in a page. */
+    AUDIT_GAP_DROPPED,
+    AUDIT_GAP_SHORTENED,
+    AUDIT_GAP_FILTERED,
+};
+#define AUDIT_LANE_ALL 0xffu
+
+/* A period of which events may be missing. */
+struct audit_gap {
+    enum audit_cause cause;
+    uint8_t lane; /* AUDIT_LANE_ALL: every lane of the cluster and of all applications. */
+    uint64_t app_id;
+    uint64_t from_unix_ms; /* A page rounds it down to a second. 0: unknown. */
+    uint64_t to_unix_ms;   /* Inclusive. */
+    uint64_t count;        /* Of dropped events; otherwise 0. */
+};
+/* A gap is an entry in a summary's list of signers, with a generation that cannot exist. The page's signature
+ * thus covers it, and readers of 0.2.0 skip it. Reading consumes one entry; NOT_FOUND if that is a signer. */
+RC audit_gap_write(struct writer *w, const struct audit_gap *gap);
+RC audit_gap_read(struct reader *r, struct audit_gap *out);
+
 /* ---- Pages ---- */
 
 struct audit_filter {
@@ -98,6 +130,8 @@ struct audit_filter {
 bool audit_kinds_match(struct span kinds, struct span kind);
 bool audit_filter_matches(const struct audit_filter *filter, uint64_t app_id,
                           const struct audit_entry *entry);
+/* Returns true if the gap may have had events that match the filter. */
+bool audit_filter_meets(const struct audit_filter *filter, const struct audit_gap *gap);
 
 /* What a node signs about a page. */
 struct audit_summary {
@@ -109,9 +143,10 @@ struct audit_summary {
     struct audit_filter filter;
     bool is_partial; /* Segments that have not changed since an earlier read are left out. */
     struct span after;
-    struct span next;    /* Empty on the last page. */
-    struct span signers; /* For each generation that signed a head: its number and its signer. */
-    struct span heads;   /* One for each segment of the page, in order. */
+    struct span next; /* Empty on the last page. */
+    struct span
+        signers;       /* The number and signer of each generation that signed a head; then gaps. */
+    struct span heads; /* One for each segment of the page, in order. */
 };
 RC audit_summary_write(struct writer *w, const struct audit_summary *summary);
 /* Returns true if the page must contain the body of this entry. */

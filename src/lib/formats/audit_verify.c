@@ -10,6 +10,7 @@
 #include "base/hex.h"
 
 #define PROBLEM_BYTES 320
+#define COUNT_PERIOD_MS 60000u
 #define SAME_BYTES(a, b) \
     span_equal((struct span){ (a), sizeof(a) }, (struct span){ (b), sizeof(b) })
 
@@ -18,6 +19,7 @@ struct audit_chain {
     struct audit_chain *next;
     uint8_t id[AUDIT_ID_BYTES];
     uint64_t end;
+    uint64_t last_unix_ms; /* Of the last event that was read, or 0. */
     uint8_t hash[SHA256_BYTES];
 };
 
@@ -96,8 +98,40 @@ static const char *segment_fault(const struct audit_summary *summary, const stru
     return is_linked ? NULL : "were altered: they do not continue the events before them";
 }
 
+/* Events were dropped during the minute that `seen` counts, or since the event before it. */
+static void tell_dropped(const struct audit_verifier *v, uint8_t lane,
+                         const struct audit_seen *seen, uint64_t previous_unix_ms) {
+    const uint64_t minute_unix_ms =
+        seen->unix_ms > COUNT_PERIOD_MS ? seen->unix_ms - COUNT_PERIOD_MS : 0;
+    const struct audit_gap gap = {
+        .cause = AUDIT_GAP_DROPPED,
+        .lane = lane,
+        .app_id = seen->app_id,
+        .from_unix_ms = previous_unix_ms < minute_unix_ms ? previous_unix_ms : minute_unix_ms,
+        .to_unix_ms = seen->unix_ms,
+        .count = seen->count,
+    };
+    v->cfg.gap(v->cfg.ctx, &gap);
+}
+
+/* Call it for the first segment that the read has of a chain. With `since`, the node skips earlier segments. */
+static void tell_shortened(const struct audit_verifier *v, const struct audit_summary *summary,
+                           const struct audit_segment *segment) {
+    struct reader r = { segment->entries.ptr, segment->entries.len };
+    struct audit_entry entry = { 0 };
+    if (segment->head.first > 0 && summary->filter.since_unix_ms == 0 &&
+        audit_entry_read(&r, &entry).err == E_OK) {
+        const struct audit_gap gap = { .cause = AUDIT_GAP_SHORTENED,
+                                       .lane = segment->head.lane,
+                                       .app_id = segment->head.app_id,
+                                       .to_unix_ms = entry.unix_ms };
+        v->cfg.gap(v->cfg.ctx, &gap);
+    }
+}
+
 static RC tell_events(struct audit_verifier *v, const struct audit_summary *summary,
-                      const struct audit_segment *segment, uint64_t known_end) {
+                      const struct audit_segment *segment, uint64_t known_end,
+                      struct audit_chain *chain) {
     struct reader r = { segment->entries.ptr, segment->entries.len };
     struct audit_seen seen = { .app_id = segment->head.app_id,
                                .node = segment->node,
@@ -111,6 +145,11 @@ static RC tell_events(struct audit_verifier *v, const struct audit_summary *summ
         seen.count = entry.count;
         seen.kind = entry.kind;
         seen.has_body = audit_body_read(entry.body, &seen.body).err == E_OK;
+        if (seen.number > known_end &&
+            span_equal(entry.kind, span_str(audit_kind_info(AUDIT_DROPPED)->name))) {
+            tell_dropped(v, segment->head.lane, &seen, chain->last_unix_ms);
+        }
+        chain->last_unix_ms = entry.unix_ms;
         if (seen.number > known_end &&
             audit_filter_matches(&summary->filter, seen.app_id, &entry)) {
             /* cppcheck-suppress returnDanglingLifetime ; A struct rc does not point to the argument. */
@@ -136,7 +175,6 @@ static struct audit_chain *open_chain(struct audit_verifier *v, const struct aud
         }
         *bucket = chain;
         v->chain_count++;
-        v->shortened_count += head->first > 0 ? 1 : 0;
     }
     return chain;
 }
@@ -164,7 +202,10 @@ static RC verify_segment(struct audit_verifier *v, const struct audit_summary *s
         report_events(v, head, fault);
         return OK;
     }
-    return tell_events(v, summary, segment, known_end);
+    if (chain->last_unix_ms == 0) {
+        tell_shortened(v, summary, segment);
+    }
+    return tell_events(v, summary, segment, known_end, chain);
 }
 
 /* ---- Pages ---- */
@@ -213,6 +254,34 @@ static bool is_same_read(const struct audit_summary *a, const struct audit_summa
            span_equal(a->filter.kinds, b->filter.kinds);
 }
 
+static void tell_gaps(const struct audit_verifier *v, const struct audit_summary *summary) {
+    struct reader r = { summary->signers.ptr, summary->signers.len };
+    struct audit_gap gap = { 0 };
+    bool reports_gaps = false;
+    while (r.len >= AUDIT_SIGNER_BYTES) {
+        reports_gaps = audit_gap_read(&r, &gap).err == E_OK || reports_gaps;
+        if (gap.cause != AUDIT_GAP_NONE) {
+            v->cfg.gap(v->cfg.ctx, &gap);
+        }
+    }
+    if (!reports_gaps) {
+        gap = (struct audit_gap){ .cause = AUDIT_GAP_UNKNOWN,
+                                  .lane = AUDIT_LANE_ALL,
+                                  .to_unix_ms = summary->unix_ms };
+        v->cfg.gap(v->cfg.ctx, &gap);
+    }
+}
+
+static bool is_trusted(const struct audit_verifier *v, const struct wallet *signer) {
+    for (size_t i = 0; i < v->cfg.signer_count; i++) {
+        if (wallet_equal(&v->cfg.signers[i], signer)) {
+            return true;
+        }
+    }
+    return v->cfg.signer_count == 0 &&
+           (wallet_is_zero(&v->first.signer) || wallet_equal(&v->first.signer, signer));
+}
+
 /* Returns false, after reporting why, if nothing in the page can be trusted. */
 static bool open_page(struct audit_verifier *v, struct span bytes, uint64_t number,
                       struct audit_page *out) {
@@ -221,14 +290,14 @@ static bool open_page(struct audit_verifier *v, struct span bytes, uint64_t numb
         return false;
     }
     const bool is_first = wallet_is_zero(&v->first.signer);
-    const struct wallet *signer =
-        wallet_is_zero(&v->cfg.signer) ? &v->first.signer : &v->cfg.signer;
-    if (!wallet_is_zero(signer) && !wallet_equal(signer, &out->signer)) {
+    if (!is_trusted(v, &out->signer)) {
+        const struct wallet *signer = v->cfg.signer_count == 0 ? &v->first.signer : v->cfg.signers;
         char text[WALLET_TEXT_BYTES];
         report(v,
                "page %" PRIu64 " is not signed by %s: it was altered, or it is of another "
                "cluster or generation",
-               number, wallet_format(signer, text));
+               number, v->cfg.signer_count > 1 ? "a pinned signer" : wallet_format(signer, text));
+        v->has_other_signer = v->cfg.signer_count > 0;
         return false;
     }
     if (is_first) {
@@ -272,6 +341,7 @@ RC audit_verify(struct audit_verifier *verifier, struct span read) {
         }
         next = page.summary.next;
         is_whole = next.len == 0;
+        tell_gaps(verifier, &page.summary);
         TRY(verify_segments(verifier, &page, number));
     }
     if (!is_whole) {

@@ -24,12 +24,16 @@ struct audit_seen {
 };
 
 struct audit_verifier_cfg {
-    /* Must have signed the pages. Zero: whoever has signed the first page of each read. */
-    struct wallet signer;
+    /* Borrowed. One of them must have signed each page. None: whoever has signed the first page of the read. */
+    const struct wallet *signers;
+    size_t signer_count;
     bool allows_partial; /* For a reader that follows the log, and has verified the rest before. */
     /* Receives the events that match the signed filter. An error ends the verification. */
     RC (*event)(void *ctx, const struct audit_seen *seen);
     void (*problem)(void *ctx, const char *text);
+    /* Receives the gaps that the log itself admits, whatever the filter. They are not problems. Each page
+     * repeats its node's gaps. */
+    void (*gap)(void *ctx, const struct audit_gap *gap);
     void *ctx;
 };
 
@@ -41,8 +45,8 @@ struct audit_verifier {
     struct audit_page first; /* Of the last read, from which it borrows. */
     uint64_t read_unix_ms;   /* Of its oldest page. The read proves nothing about later events. */
     uint64_t problem_count;
+    bool has_other_signer; /* A page was not signed by any of cfg.signers. */
     uint64_t chain_count;
-    uint64_t shortened_count; /* Chains whose first events the node has not returned. */
     struct audit_chain *chains[AUDIT_CHAIN_BUCKET_COUNT];
 };
 

@@ -5,7 +5,9 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "crypto/bech32.h"
+#include "crypto/generation.h"
 #include "crypto/keccak.h"
 
 #define COORDINATE_BYTES 32
@@ -177,7 +179,8 @@ RC public_key_verify(const struct public_key_statement *statement,
     if (rc.err != E_OK || statement->signature.bytes[ETH_SIGNATURE_BYTES - 1] < ETH_V_BASE ||
         !wallet_equal(&signer, &expected->signer)) {
         status_set(why, STATUS_INVALID_ARGUMENT,
-                   "The statement is not signed by %s: it was changed, or is from another cluster.",
+                   "The statement is not signed by %s: it was changed, or is from another cluster "
+                   "or generation.",
                    eth_format_checksummed(&expected->signer, text));
         return ERR(BAD_AUTH);
     }
@@ -186,6 +189,46 @@ RC public_key_verify(const struct public_key_statement *statement,
         status_set(why, STATUS_INVALID_ARGUMENT,
                    "The statement is about another key: \"%s\" of app %llu.", statement->name,
                    (unsigned long long)statement->app_id);
+        return ERR(BAD_AUTH);
+    }
+    return OK;
+}
+
+/* Parses "GENERATION=0x...". */
+static RC read_pin(struct span pin, uint64_t *generation, struct wallet *signer) {
+    const struct span rest = text_find(pin, "=");
+    ENSURE(rest.len > 0, MALFORMED);
+    TRY(bytes_parse_decimal((struct span){ pin.ptr, pin.len - rest.len }, GENERATION_MAX,
+                            generation));
+    return text_read_wallet((struct span){ rest.ptr + 1, rest.len - 1 }, signer);
+}
+
+/* A pin names its generation, so that the signer of a leaked generation cannot sign for a later one. */
+RC public_key_select_signer(struct span pins, uint32_t generation, struct wallet *out,
+                            struct status *why) {
+    bool is_pinned[GENERATION_MAX + 1] = { false };
+    if (text_read_wallet(pins, out).err == E_OK) {
+        return OK;
+    }
+    bool is_valid = pins.len > 0;
+    for (struct span pin = SPAN_EMPTY; is_valid && text_next(&pins, &pin);) {
+        uint64_t number = 0;
+        struct wallet signer = { 0 };
+        is_valid = read_pin(pin, &number, &signer).err == E_OK && !is_pinned[number];
+        if (is_valid) {
+            is_pinned[number] = true;
+            *out = number == generation ? signer : *out;
+        }
+    }
+    if (!is_valid) {
+        return FAIL(why, INVALID,
+                    "The signer must be 0x and 40 hex digits, or a list such as 0=0x...,1=0x... "
+                    "with one address for each generation.");
+    }
+    if (generation > GENERATION_MAX || !is_pinned[generation]) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "The statement is of generation %lu, for which no signer is pinned.",
+                   (unsigned long)generation);
         return ERR(BAD_AUTH);
     }
     return OK;

@@ -75,3 +75,8 @@ json_t *public_key_to_json(const struct public_key_statement *statement);
 /* Parses a statement's file, with or without a byte order mark. Does not verify it. MALFORMED or
  * TOO_BIG, with *why set (INVALID_ARGUMENT). */
 RC public_key_from_json(struct span file, struct public_key_statement *out, struct status *why);
+
+/* Finds a generation's signer in `pins`: one address for all generations, or a list such as "0=0x...,1=0x...".
+ * INVALID if it is neither, BAD_AUTH if the list lacks the generation; both set *why. */
+RC public_key_select_signer(struct span pins, uint32_t generation, struct wallet *out,
+                            struct status *why);

@@ -47,13 +47,27 @@ static void note_missing(const struct node *node, const struct voter_set *set,
     }
 }
 
+/* A node that joins also records the loss, in case the survivors ran 0.2.0 or have crashed since. It skips the
+ * large numbers that follow a loss of all nodes: a wait for a restore records its own gap. */
+static void watch_majority(struct node_audit *audit, uint64_t loss_number, bool is_held) {
+    if (loss_number != audit->loss_number &&
+        (loss_number == 0 || is_held || (audit->voters.count == 0 && loss_number > UINT32_MAX) ||
+         audit_writer_note_majority(&audit->writer, loss_number))) {
+        audit->loss_number = loss_number;
+    }
+}
+
 static void watch_voters(struct node *node) {
     struct replica_now now;
     struct replica_state state;
+    uint8_t hold[REPLICA_HOLD_BYTES];
     const struct store *store = service_lock_now(&node->shared, &now);
     replica_own_state(node->replica, store, &now, &state);
+    const uint64_t loss_number = replica_loss_number(node->replica);
+    const bool is_held = replica_is_held(node->replica, hold);
     service_kv_unlock(node->kv, false);
     if (state.voter_set.count > 0) {
+        watch_majority(&node->audit, loss_number, is_held);
         note_missing(node, &node->audit.voters, &state.voter_set, AUDIT_VOTER_REMOVED);
         note_missing(node, &state.voter_set, &node->audit.voters, AUDIT_VOTER_ADDED);
         node->audit.voters = state.voter_set;

@@ -16,6 +16,7 @@ struct node_audit {
     uint64_t period_at_ms; /* When the counts were last collected. */
     uint64_t trim_at_ms;
     struct voter_set voters; /* As last logged. */
+    uint64_t loss_number;    /* The last replica_loss_number whose gap is recorded. */
     bool is_flushing;
     atomic_uint flush_count; /* Workers that have not queued their last counts yet. */
 };

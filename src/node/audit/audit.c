@@ -109,7 +109,8 @@ static struct audit_queued *copy_event(const struct audit_event *event) {
 
 static void enqueue_cb(void *ctx, const struct audit_event *event, uint64_t count) {
     struct audit *audit = ctx;
-    const enum audit_lane lane = audit_kind_info(event->kind)->lane;
+    const enum audit_lane lane =
+        audit_lane_of(event->kind, event->app_id != 0 && event->instance_id != 0);
     struct stream *stream = open_stream(audit, event->app_id, lane);
     const bool has_share = event->app_id == 0 || audit->bytes < AUDIT_QUEUE_BYTES_MAX;
     const size_t share = has_share ? AUDIT_QUEUE_SHARE_BYTES : AUDIT_QUEUE_RESERVE_BYTES;

@@ -18,7 +18,7 @@ struct budget {
     struct budget *chain;
     uint64_t app_id;
     size_t entry_count;
-    size_t bytes[AUDIT_KIND_COUNT];
+    size_t bytes[2][AUDIT_KIND_COUNT]; /* Of the owner, and of the instances. */
 };
 
 struct entry {
@@ -102,6 +102,10 @@ static struct budget **find_budget(struct audit_counter *counter, uint64_t app_i
 
 /* ---- Adding ---- */
 
+static size_t *used_bytes(struct budget *budget, const struct audit_event *event) {
+    return &budget->bytes[event->instance_id == 0 ? 0 : 1][event->kind];
+}
+
 static size_t bytes_of(const struct audit_event *event) {
     return sizeof(struct entry) + event->name.len + event->detail.len;
 }
@@ -116,7 +120,7 @@ static struct span keep(struct span in, uint8_t *out) {
 static struct entry *insert(struct audit_counter *counter, const struct audit_event *event,
                             uint64_t hash, bool ignores_budget) {
     struct budget **link = find_budget(counter, event->app_id);
-    const size_t used = *link == NULL ? 0 : (*link)->bytes[event->kind];
+    const size_t used = *link == NULL ? 0 : *used_bytes(*link, event);
     const size_t share = counter->bytes < AUDIT_COUNTER_BYTES_MAX ? AUDIT_COUNTER_SHARE_BYTES
                                                                   : AUDIT_COUNTER_RESERVE_BYTES;
     if (used >= share && !ignores_budget) {
@@ -134,7 +138,7 @@ static struct entry *insert(struct audit_counter *counter, const struct audit_ev
     *link = entry->budget;
     entry->budget->app_id = event->app_id;
     entry->budget->entry_count++;
-    entry->budget->bytes[event->kind] += bytes_of(event);
+    *used_bytes(entry->budget, event) += bytes_of(event);
     counter->bytes += bytes_of(event);
     entry->hash = hash;
     entry->count = 1;
@@ -200,7 +204,7 @@ static void forget(struct audit_counter *counter, struct entry *entry) {
     }
     *link = entry->chain;
     counter->bytes -= bytes;
-    budget->bytes[entry->event.kind] -= bytes;
+    *used_bytes(budget, &entry->event) -= bytes;
     budget->entry_count--;
     if (budget->entry_count == 0) {
         *find_budget(counter, budget->app_id) = budget->chain;

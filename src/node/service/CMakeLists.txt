@@ -1,5 +1,5 @@
 nova_module(service
-  SOURCES audit_calls.c audit_records.c audit_service.c audit_writer.c
+  SOURCES audit_calls.c audit_gaps.c audit_records.c audit_service.c audit_writer.c priority.c
     absence.c attestation.c agreement.c backup.c backup_check.c backup_read.c backup_records.c own_records.c
     backup_restore.c backup_service.c
     batch.c checks.c clock.c conditional.c

@@ -1,8 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes changes of named keys and secrets as audit events (audit_calls.h). */
+/* Describes uses and changes of named keys and secrets as audit events (audit_calls.h). */
 #include "service/audit_calls.h"
 
-#include "service/key_record.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "service/key_use.h"
+
+void service_audit_key(const struct key_use *use, const struct named_key_id *id) {
+    /* A rewrap encrypts with the record's generation, whatever the selector. */
+    if (!use->has_selector || id->generation != use->generation) {
+        service_audit_use(use->worker, use->call, AUDIT_KEY_USED, id->name, id->version);
+    } else if (use->worker->counter != NULL && !use->call->is_unauthenticated) {
+        struct audit_event event = service_audit_event(use->call, AUDIT_KEY_USED);
+        char detail[48];
+        (void)snprintf(detail, sizeof(detail), "selector=%s generation=%" PRIu32,
+                       use->public_key_hex.len > 0 ? "public_key" : "generation", id->generation);
+        event.name = id->name;
+        event.number = id->version;
+        event.detail = span_str(detail);
+        service_audit_count(use->worker, &event);
+    }
+}
+
+/* Returns the request's `name`, with its selector. An invalid name is left out: it may be a misplaced secret. */
+static struct span name_of(const ProtobufCMessage *request) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "name");
+    const char *name = NULL;
+    if (field == NULL || field->type != PROTOBUF_C_TYPE_STRING ||
+        field->label == PROTOBUF_C_LABEL_REPEATED) {
+        return SPAN_EMPTY;
+    }
+    memcpy(&name, (const uint8_t *)request + field->offset, sizeof(name));
+    const struct span whole = span_str(name);
+    const struct span stem = { whole.ptr, strcspn(name, "@") };
+    const size_t selector_len = whole.len - stem.len;
+    const bool is_valid = named_key_is_name(stem) &&
+                          selector_len <= 3 + 2 * NAMED_KEY_PUBLIC_BYTES_MAX &&
+                          strspn(name + stem.len, "@x0123456789abcdefABCDEF") == selector_len;
+    return is_valid ? whole : SPAN_EMPTY;
+}
+
+void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
+                           const ProtobufCMessage *request, const struct status *why) {
+    if (worker->counter == NULL || call->is_unauthenticated) {
+        return;
+    }
+    struct audit_event event = service_audit_event(call, AUDIT_CALL_FAILED);
+    char detail[AUDIT_DETAIL_BYTES];
+    (void)snprintf(detail, sizeof(detail), "code=%.32s reason=\"%.200s\"", status_name(why->code),
+                   why->text);
+    event.name = name_of(request);
+    event.detail = span_str(detail);
+    service_audit_count(worker, &event);
+}
 
 bool service_audit_change(const struct service_call *call,
                           const struct service_record_change *change,
@@ -13,6 +65,7 @@ bool service_audit_change(const struct service_call *call,
     /* A deleted secret is remembered by a record that expires. */
     *out = service_audit_event(call, change->ttl_ms == 0 ? AUDIT_SECRET_SET : AUDIT_SECRET_DELETED);
     out->name = change->id.name;
+    out->detail = change->detail;
     if (change->id.kind == SERVICE_RECORD_SECRET) {
         return true;
     }

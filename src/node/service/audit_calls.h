@@ -17,6 +17,13 @@ static inline struct audit_event service_audit_event(const struct service_call *
                                  .method = call->method };
 }
 
+static inline void service_audit_count(const struct service_worker *worker,
+                                       const struct audit_event *event) {
+    if (!audit_counter_add(worker->counter, event)) {
+        audit_add(worker->shared->audit, event);
+    }
+}
+
 /* Counts a use of a path, a key or a secret, or with an empty name a call. Anybody can ask for a published key,
  * so such calls are not the application's. */
 static inline void service_audit_use(const struct service_worker *worker,
@@ -28,10 +35,15 @@ static inline void service_audit_use(const struct service_worker *worker,
     struct audit_event event = service_audit_event(call, kind);
     event.name = name;
     event.number = number;
-    if (!audit_counter_add(worker->counter, &event)) {
-        audit_add(worker->shared->audit, &event);
-    }
+    service_audit_count(worker, &event);
 }
+
+struct key_use; /* service/key_use.h */
+/* Counts a use of a key's version, with the selector that chose its generation. */
+void service_audit_key(const struct key_use *use, const struct named_key_id *id);
+/* Counts a failed call or item of a batch, with the reason and the key or secret that the request names. */
+void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
+                           const ProtobufCMessage *request, const struct status *why);
 
 /* Describes the change from a key's or secret's latest value to `next`. *out borrows the change's name. Returns
  * false if the change is not an event, because it leaves all versions of a key as they are. */

@@ -40,14 +40,13 @@ RC audit_key_read_head(const struct audit_key *key, struct audit_head *out) {
 
 static RC describe(const struct store_record *record, struct audit_listed *out) {
     struct reader r = { record->key.ptr, record->key.len };
-    uint8_t lane = 0;
     ENSURE(record->key.len == AUDIT_KEY_BYTES, MALFORMED);
     memcpy(out->key.bytes, record->key.ptr, AUDIT_KEY_BYTES);
     out->written_unix_ms = store_stamp_unix_ms(&record->stamp);
     out->position = record->position;
     out->bytes = STORE_RECORD_BYTES + record->key.len + record->ciphertext.len;
     TRY(read_u64(&r, &out->app_id));
-    TRY(read_u8(&r, &lane));
+    TRY(read_u8(&r, &out->lane));
     return read_u64(&r, &out->first_unix_ms);
 }
 

@@ -29,6 +29,7 @@ static inline struct span audit_key_span(const struct audit_key *key) {
 struct audit_listed {
     struct audit_key key;
     uint64_t app_id;
+    uint8_t lane;
     uint64_t first_unix_ms;
     uint64_t written_unix_ms;
     uint64_t position; /* In this node's log. */

@@ -5,6 +5,7 @@
 
 #include "crypto/generation.h"
 #include "service/audit_calls.h"
+#include "service/audit_gaps.h"
 #include "service/audit_records.h"
 #include "service/checks.h"
 #include "service/moment.h"
@@ -13,9 +14,9 @@
 #define PAGE_BYTES ((size_t)128 * 1024)
 #define PAGE_SEGMENT_COUNT_MAX 256u
 #define PAGE_LISTED_COUNT_MAX 8192u
-#define SUMMARY_BYTES_MAX                                                      \
-    (256 + AUDIT_KINDS_BYTES_MAX + (GENERATION_MAX + 1) * AUDIT_SIGNER_BYTES + \
-     PAGE_SEGMENT_COUNT_MAX * AUDIT_HEAD_BYTES)
+#define SIGNERS_BYTES_MAX ((GENERATION_MAX + 1 + AUDIT_GAP_COUNT_MAX) * AUDIT_SIGNER_BYTES)
+#define SUMMARY_BYTES_MAX \
+    (256 + AUDIT_KINDS_BYTES_MAX + SIGNERS_BYTES_MAX + PAGE_SEGMENT_COUNT_MAX * AUDIT_HEAD_BYTES)
 #define POSITION_BYTES (STORE_WRITER_BYTES + 8)
 
 /* One call's work, in its arena. */
@@ -33,7 +34,7 @@ struct paging {
     struct audit_walk walk;
     uint8_t prefix[8];
     uint8_t position[POSITION_BYTES];
-    uint8_t signer_bytes[(GENERATION_MAX + 1) * AUDIT_SIGNER_BYTES];
+    uint8_t signer_bytes[SIGNERS_BYTES_MAX];
     uint8_t head_bytes[PAGE_SEGMENT_COUNT_MAX * AUDIT_HEAD_BYTES];
     uint8_t entry_bytes[AUDIT_SEGMENT_BYTES_MAX];
     uint8_t segment_bytes[PAGE_BYTES + AUDIT_SEGMENT_BYTES_MAX];
@@ -189,6 +190,10 @@ static RC add_segments(struct paging *p) {
         }
     }
     p->summary.heads = writer_span(&p->heads);
+    /* After the segments, because a gap is recorded before its segments are deleted. */
+    const struct service_own own = { p->keys->shared, p->keys->root, p->walk.now_unix_ms };
+    TRY(audit_gaps_list(&own, p->summary.filter.app_id, &p->signers));
+    p->summary.signers = writer_span(&p->signers);
     return OK;
 }
 

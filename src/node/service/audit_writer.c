@@ -4,6 +4,7 @@
 
 #include "audit/queue.h"
 #include "base/log.h"
+#include "service/audit_gaps.h"
 #include "service/audit_records.h"
 #include "service/moment.h"
 
@@ -17,6 +18,8 @@
 #define OVERDRAFT_ALL_FACTOR 3u
 /* A stream is busy once this node has written this part of the budget to it in one day. */
 #define BUSY_PART 16u
+/* How long readers are told that events wait. Each trim renews it. */
+#define DELAY_MS 60000u
 #define TRIM_PASS_COUNT_MAX 8u
 #define TRIM_DELETE_COUNT_MAX 4096u
 
@@ -69,6 +72,11 @@ static RC change(const struct round *round, struct store_write write) {
     }
     service_kv_unlock(kv, rc.err == E_OK && round->notifies);
     return rc;
+}
+
+static uint64_t ttl_ms_of(uint8_t lane) {
+    return lane == AUDIT_LANE_ACCESS || lane == AUDIT_LANE_USAGE ? AUDIT_TTL_MS
+                                                                 : AUDIT_CHANGES_TTL_MS;
 }
 
 /* ---- Appending ---- */
@@ -195,11 +203,10 @@ static RC store_draft(struct draft *draft) {
     ENSURE(ciphertext != NULL, NOMEM);
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
     TRY(service_seal_encrypt(&seal, writer_span(&plain), ciphertext));
-    const bool is_change = segment->head.lane == AUDIT_LANE_CHANGES;
     return change(draft->round, (struct store_write){
                                     .key = seal.key,
                                     .ciphertext = { ciphertext, plain.len + SERVICE_SEAL_BYTES },
-                                    .ttl_ms = is_change ? AUDIT_CHANGES_TTL_MS : AUDIT_TTL_MS });
+                                    .ttl_ms = ttl_ms_of(segment->head.lane) });
 }
 
 /* Nothing fits in the draft: closes its segment, or else gives up the first event. That takes a MAX_VALUE_SIZE
@@ -292,44 +299,78 @@ void audit_writer_write(struct audit_writer *writer, bool is_cluster_only) {
 
 /* ---- Trimming ---- */
 
-struct trim {
-    struct round round;
-    uint64_t app_bytes_max; /* Of a stream of an application. */
-    uint32_t delete_count;
+/* The streams of the cluster, of all owners, or of all instances. */
+struct pool {
+    uint64_t stream_bytes_max;
     uint64_t total_bytes; /* This and the next are what a pass leaves. */
     uint64_t largest_bytes;
 };
 
+struct trim {
+    struct round round;
+    uint32_t delete_count;
+    struct pool cluster;
+    struct pool owners;
+    struct pool instances;
+};
+
+static struct pool *pool_of(struct trim *trim, const struct audit_listed *member) {
+    if (member->app_id == 0) {
+        return &trim->cluster;
+    }
+    return member->lane == AUDIT_LANE_CHANGES || member->lane == AUDIT_LANE_ACCESS
+               ? &trim->owners
+               : &trim->instances;
+}
+
+/* Each node has its own record, because a concurrent write could replace a later time with an earlier one. */
+static RC note_gap(const struct round *round, struct audit_gap gap, uint64_t ttl_ms) {
+    const struct audit_writer_cfg *cfg = &round->writer->cfg;
+    const struct service_own own = { cfg->shared, round->root, round->now_unix_ms };
+    const struct wallet node = service_status_wallet(cfg->status);
+    struct reader r = { node.bytes, sizeof(node.bytes) };
+    uint64_t id = 0;
+    TRY(read_u64(&r, &id));
+    return audit_gaps_note(&own, gap, id, ttl_ms);
+}
+
+/* *noted_unix_ms is the end of the stream's recorded gap. */
+static RC delete_segment(const struct round *round, const struct audit_listed *segment,
+                         uint64_t *noted_unix_ms) {
+    if (segment->written_unix_ms > *noted_unix_ms) {
+        const struct audit_gap gap = { .cause = AUDIT_GAP_TRIMMED,
+                                       .lane = segment->lane,
+                                       .app_id = segment->app_id,
+                                       .to_unix_ms = segment->written_unix_ms };
+        TRY(note_gap(round, gap, ttl_ms_of(segment->lane)));
+        *noted_unix_ms = gap.to_unix_ms;
+    }
+    return change(round, (struct store_write){ .key = audit_key_span(&segment->key) });
+}
+
 /* Shrinks the stream of that record, which has `bytes`, to its limit. */
 static void trim_stream(struct trim *trim, const struct audit_listed *member, uint64_t bytes) {
-    const struct audit_writer_cfg *cfg = &trim->round.writer->cfg;
-    const uint64_t bytes_max =
-        member->app_id == 0 ? cfg->bytes_max / AUDIT_STREAM_PART : trim->app_bytes_max;
-    struct audit_walk walk = { .kv = cfg->shared->kv,
+    struct pool *pool = pool_of(trim, member);
+    struct audit_walk walk = { .kv = trim->round.writer->cfg.shared->kv,
                                .now_unix_ms = trim->round.now_unix_ms,
                                .prefix = { member->key.bytes, AUDIT_KEY_STREAM_BYTES } };
-    while (bytes > bytes_max && trim->delete_count < TRIM_DELETE_COUNT_MAX) {
+    uint64_t noted_unix_ms = 0;
+    while (bytes > pool->stream_bytes_max && trim->delete_count < TRIM_DELETE_COUNT_MAX) {
         const struct audit_listed *oldest = audit_walk_next(&walk);
-        if (oldest == NULL ||
-            change(&trim->round, (struct store_write){ .key = audit_key_span(&oldest->key) }).err !=
-                E_OK) {
+        if (oldest == NULL || delete_segment(&trim->round, oldest, &noted_unix_ms).err != E_OK) {
             break;
         }
         bytes -= oldest->bytes < bytes ? oldest->bytes : bytes;
         trim->delete_count++;
     }
-    trim->total_bytes += bytes;
-    if (member->app_id != 0 && bytes > trim->largest_bytes) {
-        trim->largest_bytes = bytes;
-    }
+    pool->total_bytes += bytes;
+    pool->largest_bytes = bytes > pool->largest_bytes ? bytes : pool->largest_bytes;
 }
 
 static void trim_all(struct trim *trim) {
     struct audit_walk walk = { .kv = trim->round.writer->cfg.shared->kv,
                                .now_unix_ms = trim->round.now_unix_ms };
     const struct audit_listed *next = audit_walk_next(&walk);
-    trim->total_bytes = 0;
-    trim->largest_bytes = 0;
     while (next != NULL) {
         const struct audit_listed first = *next;
         const struct span stream = { first.key.bytes, AUDIT_KEY_STREAM_BYTES };
@@ -342,19 +383,54 @@ static void trim_all(struct trim *trim) {
     }
 }
 
+static void reset_pool(struct pool *pool, bool shrinks) {
+    const uint64_t less_bytes = pool->largest_bytes - pool->largest_bytes / 8;
+    *pool = (struct pool){ .stream_bytes_max = shrinks ? less_bytes : pool->stream_bytes_max };
+}
+
+/* Returns true if another pass is needed. What instances write never shrinks an owner's stream. The instances
+ * keep a part of the budget, whatever the owners write. */
+static bool plan_pass(struct trim *trim, uint64_t bytes_max) {
+    const uint64_t other_bytes = trim->cluster.total_bytes + trim->owners.total_bytes;
+    const bool shrinks_owners = other_bytes > bytes_max;
+    const bool shrinks_instances = other_bytes + trim->instances.total_bytes > bytes_max &&
+                                   trim->instances.total_bytes > bytes_max / AUDIT_STREAM_PART;
+    reset_pool(&trim->cluster, false);
+    reset_pool(&trim->owners, shrinks_owners);
+    reset_pool(&trim->instances, shrinks_instances);
+    return (shrinks_owners || shrinks_instances) && trim->delete_count < TRIM_DELETE_COUNT_MAX;
+}
+
 void audit_writer_trim(struct audit_writer *writer) {
     const uint64_t bytes_max = writer->cfg.bytes_max;
-    struct trim trim = { .app_bytes_max = bytes_max / AUDIT_STREAM_PART };
+    const struct pool pool = { .stream_bytes_max = bytes_max / AUDIT_STREAM_PART };
+    struct trim trim = { .cluster = pool, .owners = pool, .instances = pool };
     (void)pthread_mutex_lock(&writer->mutex);
     bool is_due = writer->has_grown && begin_round(writer, &trim.round) &&
-                  trim.round.stored_bytes > trim.app_bytes_max;
+                  trim.round.stored_bytes > pool.stream_bytes_max;
     writer->has_grown = false;
     (void)pthread_mutex_unlock(&writer->mutex);
+    if (is_due && trim.round.stored_bytes > OVERDRAFT_BUSY_FACTOR * bytes_max &&
+        audit_waiting_count(writer->cfg.shared->audit) > 0) {
+        const struct audit_gap gap = { .cause = AUDIT_GAP_DELAYED,
+                                       .lane = AUDIT_LANE_ALL,
+                                       .to_unix_ms = trim.round.now_unix_ms + DELAY_MS };
+        const struct rc rc = note_gap(&trim.round, gap, DELAY_MS);
+        (void)rc.err; /* The next trim retries. */
+    }
     for (unsigned i = 0; i < TRIM_PASS_COUNT_MAX && is_due; i++) {
         trim_all(&trim);
-        trim.app_bytes_max = trim.largest_bytes - trim.largest_bytes / 8;
-        is_due = trim.total_bytes > bytes_max && trim.delete_count < TRIM_DELETE_COUNT_MAX;
+        is_due = plan_pass(&trim, bytes_max);
     }
+}
+
+bool audit_writer_note_majority(struct audit_writer *writer, uint64_t loss_number) {
+    struct round round;
+    if (!begin_round(writer, &round)) {
+        return false;
+    }
+    const struct service_own own = { writer->cfg.shared, round.root, round.now_unix_ms };
+    return audit_gaps_note_majority(&own, loss_number).err == E_OK;
 }
 
 /* ---- Lifecycle ---- */

@@ -45,8 +45,11 @@ void audit_writer_close(struct audit_writer *writer);
  * stay queued while the node does not have the cluster's data. */
 void audit_writer_write(struct audit_writer *writer, bool is_cluster_only);
 /* Deletes the oldest segments of streams that are over their budget. If all together are still over the budget,
- * the largest streams of applications shrink. Walks the log only if this node has written since the last call,
+ * the largest streams of instances shrink; those of owners only if they exceed it without the instances. Records
+ * each gap first (audit_gaps.h). Walks the log only if this node has written since the last call,
  * and the log is large enough to need it. */
 void audit_writer_trim(struct audit_writer *writer);
+/* As audit_gaps_note_majority. Returns false if the node cannot write now. */
+bool audit_writer_note_majority(struct audit_writer *writer, uint64_t loss_number);
 /* Writes everything once more, after all other threads have stopped. */
 void audit_writer_finish(struct audit_writer *writer);

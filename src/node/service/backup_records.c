@@ -3,6 +3,7 @@
 #include "service/backup_records.h"
 
 #include "base/auth_rules.h"
+#include "service/audit_gaps.h"
 
 /* Each history has a key of its own, which ends with its id, and the first key in order is the current
  * one. So an older record that a restore or a returning node brings back changes nothing, whatever its
@@ -11,6 +12,7 @@
 #define HISTORY_KEY_BYTES (sizeof(HISTORY_PREFIX) - 1 + BACKUP_HISTORY_BYTES)
 #define HISTORY_RANDOM_BYTES (BACKUP_HISTORY_BYTES - 8)
 #define LOSS_KEY "data/lost"
+#define LOSS_VALUE "dated" /* 0.2.0 wrote one byte. */
 #define LAST_KEY "backup/last"
 #define ARENA_BYTES_MAX 16384
 
@@ -72,13 +74,27 @@ RC service_history_renew(const struct service_own *own) {
         return OK;
     }
     if (!replica_hold_is_takeover(hold)) { /* Before the history, which ends the retries. */
-        TRY(service_own_put(own, SPAN_LIT(LOSS_KEY), SPAN_LIT("1")));
+        TRY(audit_gaps_note_loss(own, hold, 0));
+        TRY(service_own_put(own, SPAN_LIT(LOSS_KEY), SPAN_LIT(LOSS_VALUE)));
     }
     return begin_history(own, current, random);
 }
 
 bool service_history_has_loss(const struct service_shared *shared, uint64_t now_unix_ms) {
     return service_kv_holds(shared->kv, AUTH_APP_ID_CLUSTER, SPAN_LIT(LOSS_KEY), now_unix_ms);
+}
+
+RC service_history_undated_loss(const struct service_own *own, uint64_t *unix_ms) {
+    const struct service_kv_query query = { .app_id = AUTH_APP_ID_CLUSTER,
+                                            .key = SPAN_LIT(LOSS_KEY),
+                                            .now_unix_ms = own->now_unix_ms,
+                                            .ciphertext_bytes_max = SERVICE_SEAL_BYTES + 1 };
+    struct service_kv_value value;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, ARENA_BYTES_MAX);
+    const struct rc rc = service_kv_get(own->shared->kv, &query, &arena, &value);
+    *unix_ms = rc.err == E_OK ? store_stamp_unix_ms(&value.stamp) : 0;
+    return rc.err == E_NOMEM ? rc : OK;
 }
 
 /* ---- The last backup ---- */

@@ -22,6 +22,9 @@ RC service_history_renew(const struct service_own *own);
 /* Returns true if the cluster has ever lost its data, even if a backup was restored afterwards. Every
  * service_history_renew records that, and nothing deletes the record. */
 bool service_history_has_loss(const struct service_shared *shared, uint64_t now_unix_ms);
+/* Sets *unix_ms to the end of the last loss if 0.2.0 ended it, which recorded no gap (audit_gaps.h), or else
+ * to 0. NOMEM. */
+RC service_history_undated_loss(const struct service_own *own, uint64_t *unix_ms);
 
 struct service_last_backup {
     uint64_t unix_ms;                 /* The date of the backup. 0: none is recorded. */

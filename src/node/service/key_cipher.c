@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "crypto/age.h"
+#include "service/audit_calls.h"
 #include "service/checks.h"
 #include "service/key_use.h"
 
@@ -293,12 +294,16 @@ enum service_outcome service_generate_data_key(struct service_worker *worker,
 
 /* ---- Batches ---- */
 
-static enum service_outcome run_item(const struct job *job, const Novakms__V1__BatchCipherEntry *in,
+static enum service_outcome run_item(const struct job *job,
+                                     const Novakms__V1__BatchCipherRequest *in, size_t idx,
                                      Novakms__V1__BatchCipherItem *item) {
-    struct entry entry = entry_of(in->input, in->associated_data);
+    struct entry entry = entry_of(in->entries[idx]->input, in->entries[idx]->associated_data);
     struct status why = { .code = STATUS_OK };
     novakms__v1__batch_cipher_item__init(item);
     SERVICE_TRY(run_entry(job, &entry, &why));
+    if (why.code != STATUS_OK) {
+        service_audit_failure(job->use.worker, job->use.call, &in->base, &why);
+    }
     item->output = entry.output;
     item->version = entry.version;
     struct rc rc = service_item_status(job->use.call->arena, &why, &item->status);
@@ -331,7 +336,7 @@ static enum service_outcome run_batch(struct job job, const Novakms__V1__BatchCi
         return service_fail_internal(call, ERR(NOMEM));
     }
     for (size_t i = 0; i < in->n_entries; i++) {
-        SERVICE_TRY(run_item(&job, in->entries[i], &items[i]));
+        SERVICE_TRY(run_item(&job, in, i, &items[i]));
         out->items[i] = &items[i];
     }
     out->n_items = in->n_entries;

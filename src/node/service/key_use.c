@@ -264,7 +264,7 @@ enum service_outcome key_use_derive(const struct key_use *use, const struct name
     if (rc.err != E_OK) {
         return service_fail_internal(use->call, rc);
     }
-    service_audit_use(use->worker, use->call, AUDIT_KEY_USED, id->name, id->version);
+    service_audit_key(use, id);
     return SERVICE_ANSWERED;
 }
 

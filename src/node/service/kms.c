@@ -123,8 +123,11 @@ static struct rpc_error_details details_of(const struct service_call *call,
 
 static void fail(const struct run *run, struct service_call *call) {
     log_fault(run, call);
-    service_audit_use(&run->kms->worker, call,
-                      run->is_store_call ? AUDIT_STORE_CALLED : AUDIT_CALL_FAILED, SPAN_EMPTY, 0);
+    if (run->is_store_call) {
+        service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
+    } else {
+        service_audit_failure(&run->kms->worker, call, run->in, &call->why);
+    }
     service_record_audit_unsettled(run->kms->worker.shared, call->records, &call->written);
     bool is_written = call->written.count > 0;
     if ((is_written || call->written.may_be_written) && call->why.code == STATUS_UNAVAILABLE) {
@@ -499,6 +502,11 @@ static void queue(struct run *run, struct service_call *call) {
 
 static bool may_wait(const struct run *run) {
     const struct service_waits *waits = &run->kms->waits;
+    /* Owners' changes have a reserve, which the waiting calls of instances cannot fill. */
+    if (run->caller != NULL && run->is_write) {
+        return atomic_load(&waits->count) < SERVICE_WAIT_COUNT_MAX + SERVICE_WAIT_COUNT_MAX / 16 &&
+               waits->bytes < SERVICE_WAIT_BYTES_MAX + SERVICE_WAIT_BYTES_MAX / 16;
+    }
     return service_waits_has_capacity(waits, run->call) &&
            (!run->is_unauthenticated ||
             atomic_load(&waits->count) < SERVICE_WAIT_UNAUTHENTICATED_COUNT_MAX);

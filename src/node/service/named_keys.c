@@ -281,6 +281,7 @@ struct edit {
     uint32_t generation;
     bool is_named;
     bool confirms_reuse;
+    bool is_by_owner;
     const struct service_worker *worker;
 };
 
@@ -316,6 +317,8 @@ static enum service_outcome edit_key(struct service_worker *worker, struct servi
         .decide = edit_cb,
         .ctx = edit,
         .ignores_quota = true,
+        .has_priority = edit->is_by_owner,
+        .detail = edit->confirms_reuse ? SPAN_LIT("confirm_reuse=yes") : SPAN_EMPTY,
     };
     struct service_record_changed changed = { 0 };
     if (!service_check_name("name", change.id.name, &call->why)) {
@@ -469,6 +472,7 @@ enum service_outcome service_switch_key(struct service_worker *worker, struct se
     const struct edit edit = { .name = in->name,
                                .version = in->version,
                                .issued_unix_ms = in->issued_unix_ms,
+                               .is_by_owner = true,
                                .apply = in->is_enable ? owner_enable : owner_disable };
     return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, out);
 }

@@ -22,20 +22,21 @@ RC service_own_key(struct keys_ring *ring, const uint8_t hash[static KEYS_HASH_B
 }
 
 /* Fills *out, which borrows `ciphertext`. */
-static RC encrypt(const struct service_own *own, const struct service_own_write *write,
+static RC encrypt(const struct service_own *own, uint64_t namespace_id,
+                  const struct service_own_write *write,
                   uint8_t ciphertext[static CIPHERTEXT_BYTES], struct store_write *out) {
     struct xaes_key data_key;
-    const struct service_seal seal = { &data_key, AUTH_APP_ID_CLUSTER, write->key };
+    const struct service_seal seal = { &data_key, namespace_id, write->key };
     ASSERT(write->value.len <= SERVICE_OWN_VALUE_BYTES_MAX);
     *out =
-        (struct store_write){ .app_id = AUTH_APP_ID_CLUSTER,
+        (struct store_write){ .app_id = namespace_id,
                               .key = write->key,
                               .ciphertext = { ciphertext, SERVICE_SEAL_BYTES + write->value.len },
                               .ttl_ms = write->ttl_ms,
                               .now_unix_ms = own->now_unix_ms,
                               .was_here = true };
     TRY(random_bytes(ciphertext, XAES_NONCE_BYTES));
-    TRY(service_own_key(own->shared->keys, own->secret_hash, AUTH_APP_ID_CLUSTER, &data_key));
+    TRY(service_own_key(own->shared->keys, own->secret_hash, namespace_id, &data_key));
     struct rc rc = service_seal_encrypt(&seal, write->value, ciphertext);
     xaes_key_close(&data_key);
     return rc;
@@ -45,18 +46,24 @@ RC service_own_put(const struct service_own *own, struct span key, struct span v
     uint8_t ciphertext[CIPHERTEXT_BYTES];
     struct store_write write = { 0 };
     struct store_written written;
-    TRY(encrypt(own, &(struct service_own_write){ key, value, 0 }, ciphertext, &write));
+    TRY(encrypt(own, AUTH_APP_ID_CLUSTER, &(struct service_own_write){ key, value, 0 }, ciphertext,
+                &write));
     return service_kv_put(own->shared->kv, &write, &written);
 }
 
 RC service_own_write(const struct service_own *own, const struct service_own_write *write,
                      struct store_stamp *stamp) {
+    return service_own_write_in(own, AUTH_APP_ID_CLUSTER, write, stamp);
+}
+
+RC service_own_write_in(const struct service_own *own, uint64_t namespace_id,
+                        const struct service_own_write *write, struct store_stamp *stamp) {
     uint8_t ciphertext[CIPHERTEXT_BYTES];
     struct store_write encrypted = { 0 };
     struct store_written written = { 0 };
     struct replica_state state;
     struct replica_now now;
-    TRY(encrypt(own, write, ciphertext, &encrypted));
+    TRY(encrypt(own, namespace_id, write, ciphertext, &encrypted));
     struct store *store = service_lock_now(own->shared, &now);
     replica_own_state(own->shared->replica, store, &now, &state);
     struct rc rc = span_equal((struct span){ state.secret_hash, KEYS_HASH_BYTES },

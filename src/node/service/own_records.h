@@ -27,6 +27,9 @@ struct service_own_write {
  * store holds another secret's data. Sets *stamp on success. */
 RC service_own_write(const struct service_own *own, const struct service_own_write *write,
                      struct store_stamp *stamp);
+/* The same in another namespace of the cluster. */
+RC service_own_write_in(const struct service_own *own, uint64_t namespace_id,
+                        const struct service_own_write *write, struct store_stamp *stamp);
 
 /* Reads a value; *value lives in the arena. NOT_FOUND, BAD_AUTH, TRUNCATED, CRYPTO, NOMEM. */
 RC service_own_get(const struct service_own *own, struct span key, struct arena *arena,

@@ -3,10 +3,12 @@
 #include "service/records.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/clock.h"
 #include "service/audit_calls.h"
 #include "service/checks.h"
+#include "service/priority.h"
 
 #define KEY_BYTES_MAX (1 + NAMED_KEY_NAME_BYTES_MAX)
 #define PAGE_BYTES_MAX ((size_t)1024 * 1024)
@@ -17,6 +19,9 @@
 #define SPREAD_MS 1000u
 /* Each lost race means that another write succeeded. */
 #define TRY_COUNT_MAX 32u
+/* A change with priority also loses to the writes that began before its claim arrived. */
+#define PRIORITY_TRY_COUNT_MAX 1024u
+#define RETRY_MS 25u
 
 enum phase { PHASE_READ, PHASE_DECIDE, PHASE_WRITE, PHASE_SETTLE, PHASE_SPREAD, PHASE_DONE };
 
@@ -27,6 +32,9 @@ struct progress {
     struct span key;
     enum phase phase;
     uint32_t try_count;
+    uint64_t begun_at_ms;
+    uint64_t retry_at_ms; /* The end of its last pause. */
+    bool has_claim;
     struct service_value latest;
     struct consensus_call write;
     struct store_stamp stamp; /* Of the write; none until it is made. */
@@ -287,21 +295,100 @@ static struct progress *progress_of(struct service_call *call, const struct serv
         at = at->next;
     }
     if (at == NULL && (at = arena_take(call->arena, sizeof(*at))) != NULL) {
-        *at = (struct progress){ .next = state->changes, .phase = PHASE_READ };
+        *at = (struct progress){ .next = state->changes,
+                                 .phase = PHASE_READ,
+                                 .begun_at_ms = clock_mono_ms() };
         at->key = key_of(id, at->key_bytes);
         state->changes = at;
     }
     return at;
 }
 
+static enum service_outcome fail_contended(struct service_call *call, const char *reason) {
+    status_set(&call->why, STATUS_UNAVAILABLE, "%s; try again", reason);
+    return SERVICE_FAILED;
+}
+
+static enum service_outcome retry_later(struct service_call *call, struct progress *at) {
+    at->retry_at_ms = clock_mono_ms() + RETRY_MS;
+    call->pause_until_ms = at->retry_at_ms;
+    return SERVICE_WAITS;
+}
+
+/* A pause ends early if the call is near its deadline, or cannot be parked. */
+static bool can_pause(const struct progress *at) {
+    return clock_mono_ms() >= at->retry_at_ms;
+}
+
+/* Claims priority, or waits for the change that has it. Without members, a change runs without a break. */
+static enum service_outcome await_priority(const struct service_worker *worker,
+                                           struct service_call *call,
+                                           const struct service_record_change *change,
+                                           struct progress *at) {
+    if (change->id.kind != SERVICE_RECORD_KEY || !has_members(worker->shared)) {
+        return SERVICE_ANSWERED;
+    }
+    if (change->has_priority) {
+        service_priority_set(worker->shared, call, true);
+        at->has_claim = true;
+    } else if (service_priority_is_claimed(worker->shared, call)) {
+        return can_pause(at) ? retry_later(call, at)
+                             : fail_contended(call, "the app's owner is changing a key");
+    }
+    return SERVICE_ANSWERED;
+}
+
+static void audit_unknown(const struct service_shared *shared, struct progress *at) {
+    if (!at->has_event) {
+        return;
+    }
+    const struct span known = at->event.detail;
+    struct audit_event event = at->event;
+    char detail[AUDIT_DETAIL_BYTES];
+    (void)snprintf(detail, sizeof(detail), "outcome=unknown%s%.*s", known.len > 0 ? " " : "",
+                   (int)known.len, known.len > 0 ? (const char *)known.ptr : "");
+    event.detail = span_str(detail);
+    audit_add(shared->audit, &event);
+    at->has_event = false;
+}
+
+/* Starts a change with priority again if competing operations may have caused its failure: they can use up
+ * the node's limit, or leave a write in doubt. */
+static enum service_outcome retry_or_fail(const struct service_shared *shared,
+                                          struct service_call *call, struct progress *at) {
+    struct status why;
+    if (!at->has_claim || !can_pause(at) ||
+        (call->why.code != STATUS_UNAVAILABLE && call->why.code != STATUS_UNKNOWN)) {
+        return SERVICE_FAILED;
+    }
+    (void)service_kv_lock(shared->kv);
+    const bool has_majority = replica_can_agree(shared->replica, &why);
+    service_kv_unlock(shared->kv, false);
+    /* With half of its time left, the client can try another node. The claim stays for that attempt. */
+    if (!has_majority || clock_mono_ms() >= at->begun_at_ms / 2 + call->deadline_at_ms / 2) {
+        at->has_claim = false;
+        return SERVICE_FAILED;
+    }
+    if (call->why.code == STATUS_UNKNOWN) {
+        audit_unknown(shared, at);
+    }
+    at->has_event = false;
+    at->phase = PHASE_READ;
+    call->agreements = NULL;
+    return retry_later(call, at);
+}
+
 static enum service_outcome read_latest(struct service_worker *worker, struct service_call *call,
+                                        const struct service_record_change *change,
                                         struct progress *at) {
     const struct consensus_call get = { .kind = CONSENSUS_GET, .key = at->key };
     bool is_written = false;
     if (!check_call(worker, call)) {
         return SERVICE_FAILED;
     }
-    SERVICE_TRY(agree(worker, call, &get, &at->latest, &is_written));
+    SERVICE_TRY(await_priority(worker, call, change, at));
+    const enum service_outcome outcome = agree(worker, call, &get, &at->latest, &is_written);
+    SERVICE_TRY(outcome == SERVICE_FAILED ? retry_or_fail(worker->shared, call, at) : outcome);
     at->phase = PHASE_DECIDE;
     return SERVICE_ANSWERED;
 }
@@ -309,10 +396,8 @@ static enum service_outcome read_latest(struct service_worker *worker, struct se
 static enum service_outcome
 decide(struct service_call *call, const struct service_record_change *change, struct progress *at) {
     struct span next = SPAN_EMPTY;
-    if (at->try_count++ == TRY_COUNT_MAX) {
-        status_set(&call->why, STATUS_UNAVAILABLE,
-                   "nothing was written: other calls keep changing the record; try again");
-        return SERVICE_FAILED;
+    if (at->try_count++ == (change->has_priority ? PRIORITY_TRY_COUNT_MAX : TRY_COUNT_MAX)) {
+        return fail_contended(call, "other calls keep changing the record");
     }
     enum service_record_action action = change->decide(change->ctx, call, &at->latest, &next);
     if (action == SERVICE_RECORD_REFUSE) {
@@ -338,7 +423,8 @@ static enum service_outcome write_next(struct service_worker *worker, struct ser
                                        struct progress *at) {
     struct service_value found = { 0 };
     bool is_written = false;
-    SERVICE_TRY(agree(worker, call, &at->write, &found, &is_written));
+    const enum service_outcome outcome = agree(worker, call, &at->write, &found, &is_written);
+    SERVICE_TRY(outcome == SERVICE_FAILED ? retry_or_fail(worker->shared, call, at) : outcome);
     if (is_written && at->has_event) {
         audit_add(worker->shared->audit, &at->event);
     }
@@ -378,8 +464,9 @@ static enum service_outcome step(struct service_worker *worker, struct service_c
                                  const struct service_record_change *change, struct progress *at) {
     switch (at->phase) {
     case PHASE_READ:
-        return read_latest(worker, call, at);
+        return read_latest(worker, call, change, at);
     case PHASE_DECIDE:
+        SERVICE_TRY(await_priority(worker, call, change, at));
         return decide(call, change, at);
     case PHASE_WRITE:
         return write_next(worker, call, at);
@@ -405,7 +492,12 @@ enum service_outcome service_record_change(struct service_worker *worker, struct
     }
     call->is_write = true;
     while (at->phase != PHASE_DONE) {
-        SERVICE_TRY(step(worker, call, change, at));
+        const enum service_outcome outcome = step(worker, call, change, at);
+        if (at->has_claim && (outcome == SERVICE_FAILED || at->phase > PHASE_WRITE)) {
+            service_priority_set(worker->shared, call, false);
+            at->has_claim = false;
+        }
+        SERVICE_TRY(outcome);
     }
     bool is_written = !store_stamp_is_none(&at->stamp);
     *out = (struct service_record_changed){
@@ -423,10 +515,6 @@ void service_record_audit_unsettled(const struct service_shared *shared,
         return;
     }
     for (struct progress *at = records->changes; at != NULL; at = at->next) {
-        if (at->has_event) {
-            at->event.detail = SPAN_LIT("outcome=unknown");
-            audit_add(shared->audit, &at->event);
-            at->has_event = false;
-        }
+        audit_unknown(shared, at);
     }
 }

@@ -60,6 +60,10 @@ struct service_record_change {
     uint64_t ttl_ms; /* For PUT. 0: the record does not expire. */
     /* For a PUT that must succeed even if the quota is full. The caller bounds the record's growth. */
     bool ignores_quota;
+    /* The app's other changes of keys wait for this one (priority.h). It must be the call's only change, and
+     * idempotent: it is retried even if its outcome is unknown. */
+    bool has_priority;
+    struct span detail; /* Static; for the audit event. */
 };
 struct service_record_changed {
     bool existed;      /* The record held a value before. */

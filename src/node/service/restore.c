@@ -18,6 +18,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "crypto/sha256.h"
+#include "service/audit_gaps.h"
 #include "service/backup.h"
 #include "service/own_records.h"
 
@@ -285,10 +286,19 @@ static RC await_replicas(const struct restore_job *job, struct status *why) {
     return is_replicated ? OK : FAIL(why, AGAIN, "the other members do not have the records yet");
 }
 
+/* Only a whole, proven file shows that the audit log is complete up to its date. */
+static RC date_loss(const struct restore_job *job, uint64_t now_unix_ms) {
+    const struct service_own own = { job->cfg->shared, job->root, now_unix_ms };
+    return is_full(&job->claim) && job->salvage_count == 0 && !job->header.is_unproven
+               ? audit_gaps_note_loss(&own, job->claim.terms.hold, job->begun_unix_ms)
+               : OK;
+}
+
 /* Data is served only when the other members have it. If this node crashed earlier, they would still be
  * awaiting a restore. */
 static RC finish(struct restore_job *job, const struct backup_step *step, struct status *why) {
     TRY(job->task.is_open ? OK : await_replicas(job, why));
+    TRY(date_loss(job, step->now_unix_ms));
     if (job->claim.terms.has_more) {
         TRY(join_series(job, true, step->now_unix_ms, why));
     } else if (is_full(&job->claim)) {
@@ -369,6 +379,7 @@ RC restore_job_init(struct restore_job **out, const struct backup_service_cfg *c
     memcpy(job->root, root, sizeof(job->root));
     job->header = *restorer->header;
     job->taken_unix_ms = restorer->end->unix_ms;
+    job->begun_unix_ms = restorer->end->begun_unix_ms;
     job->salvage_count = restorer->salvage_count;
     job->task.worker.shared = cfg->shared;
     job->task.worker.is_for_node = true;

@@ -34,6 +34,7 @@ struct restore_job {
     uint8_t root[KEYS_HASH_BYTES];
     struct backup_header header;
     uint64_t taken_unix_ms;
+    uint64_t begun_unix_ms; /* Of the backup. */
     uint64_t salvage_count;
     uint64_t called_at_ms;            /* Monotonic: the latest call. */
     unsigned repeat_count;            /* Consecutive parts that were staged already. */

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "formats/audit_verify.h"
 #include "service/audit_calls.h"
+#include "service/audit_gaps.h"
 #include "service/audit_records.h"
 #include "service/audit_service.h"
 #include "service/audit_writer.h"
@@ -34,6 +35,9 @@ static struct {
     uint64_t counts[APP_COUNT_MAX];
     uint64_t body_counts[APP_COUNT_MAX];
     uint64_t last_numbers[APP_COUNT_MAX];
+    struct wallet signer;
+    uint64_t gap_counts[AUDIT_GAP_FILTERED]; /* By cause, like the next. */
+    struct audit_gap last_gaps[AUDIT_GAP_FILTERED];
     char problems[2048];
 } found;
 
@@ -68,11 +72,12 @@ static int close_node(void **state) {
     return 0;
 }
 
-/* Logs events of a kind that is not counted, and runs the writer. */
+/* Logs events of a kind that is not counted, and runs the writer. Rotations are by an instance. */
 static void log_events(uint64_t app_id, enum audit_kind kind, unsigned count) {
     static const uint8_t name[NAME_BYTES] = { 'n' };
     const struct audit_event event = { .kind = kind,
                                        .app_id = app_id,
+                                       .instance_id = kind == AUDIT_KEY_ROTATED ? 1 : 0,
                                        .name = { name, sizeof(name) } };
     for (unsigned i = 0; i < count; i++) {
         audit_add(node.shared.audit, &event);
@@ -174,6 +179,12 @@ static void problem_cb(void *ctx, const char *text) {
     memcpy(found.problems + len + text_len, "\n", 2);
 }
 
+static void gap_cb(void *ctx, const struct audit_gap *gap) {
+    (void)ctx;
+    found.gap_counts[gap->cause]++;
+    found.last_gaps[gap->cause] = *gap;
+}
+
 /* Verifies an export of the pages that the digits name, against the newest generation's signer. */
 static void verify(struct span digits) {
     static uint8_t bytes[PAGE_COUNT_MAX * 160 * KIB];
@@ -185,8 +196,11 @@ static void verify(struct span digits) {
     }
     audit_verifier_close(&found.verifier);
     memset(&found, 0, sizeof(found));
+    found.signer = signer_of(keys_generation_newest(node.shared.keys, node.master.hash));
     found.verifier.cfg = (struct audit_verifier_cfg){
-        .signer = signer_of(keys_generation_newest(node.shared.keys, node.master.hash)),
+        .signers = &found.signer,
+        .signer_count = 1,
+        .gap = gap_cb,
         .event = event_cb,
         .problem = problem_cb,
     };
@@ -360,7 +374,7 @@ static void test_events_expire_by_their_lane(void **state) {
     set_clock(31 * DAY_MS + HOUR_MS);
     read_intact_as(0);
     assert_int_equal(found.counts[0], 2);
-    assert_int_equal(found.verifier.shortened_count, 1);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_SHORTENED], 1);
     set_clock(400 * DAY_MS - HOUR_MS);
     read_intact_as(0);
     assert_int_equal(found.counts[0], 0);
@@ -380,7 +394,7 @@ static void test_a_full_log_shrinks_only_the_largest_applications(void **state) 
     log_events(1, AUDIT_SECRET_SET, large);
     audit_writer_trim(&writer);
     read_intact_as(0);
-    assert_int_equal(found.verifier.shortened_count, 0);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_SHORTENED], 0);
 
     for (uint64_t app_id = 2; app_id <= 4; app_id++) {
         log_events(app_id, AUDIT_SECRET_SET, large);
@@ -401,7 +415,7 @@ static void test_a_full_log_shrinks_only_the_largest_applications(void **state) 
     audit_writer_trim(&writer);
     read_intact_as(0);
     assert_int_equal(found.counts[0], 2 * large);
-    assert_int_equal(found.verifier.shortened_count, 5);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_SHORTENED], 5);
 }
 
 /* Leaves tombstones, as trimming a flood does, until the log has more than `bytes`. */
@@ -430,6 +444,10 @@ static void test_the_tombstones_of_a_flood_delay_only_the_flood(void **state) {
     assert_int_equal(found.counts[0], flood + 1);
     assert_int_equal(found.counts[1], flood);
     assert_int_equal(found.counts[APP], 1);
+
+    audit_writer_trim(&writer);
+    read_intact_as(1);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_DELAYED], 1);
 
     set_clock(DAY_MS);
     audit_writer_write(&writer, false);
@@ -463,6 +481,54 @@ static void test_a_chain_is_verified_across_a_rotation(void **state) {
     }
 }
 
+static void test_instances_never_shrink_the_lane_of_an_owner(void **state) {
+    (void)state;
+    const unsigned large = 8 * PER_SEGMENT;
+    open_node(128 * KIB);
+    log_events(APP, AUDIT_SECRET_SET, large);
+    log_events(APP, AUDIT_KEY_ROTATED, 1);
+    for (uint64_t app_id = 1; app_id <= 5; app_id++) {
+        log_events(app_id, AUDIT_KEY_ROTATED, 2 * large);
+    }
+    audit_writer_trim(&writer);
+    assert_in_range(live_bytes(), 96 * KIB, 128 * KIB);
+    read_intact_as(APP);
+    assert_int_equal(found.counts[APP], large + 1);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_TRIMMED], 0);
+
+    read_intact_as(1);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_TRIMMED], 1);
+    const struct audit_gap *gap = &found.last_gaps[AUDIT_GAP_TRIMMED];
+    assert_true(audit_filter_meets(&(struct audit_filter){ .kinds = SPAN_LIT("key") }, gap));
+    assert_false(audit_filter_meets(&(struct audit_filter){ .kinds = SPAN_LIT("secret") }, gap));
+    assert_false(audit_filter_meets(&(struct audit_filter){ .app_id = APP }, gap));
+    assert_false(audit_filter_meets(
+        &(struct audit_filter){ .since_unix_ms = FIXTURE_NOW_MS + DAY_MS }, gap));
+}
+
+static void test_a_loss_begins_at_the_newest_restored_backup(void **state) {
+    (void)state;
+    static const uint8_t hold[REPLICA_HOLD_BYTES] = { [REPLICA_HOLD_BYTES - 1] = 1 };
+    const struct audit_gap *gap = &found.last_gaps[AUDIT_GAP_DATA_LOST];
+    open_node(1024 * KIB);
+    const struct service_own own = { &node.shared, node.master.hash, FIXTURE_NOW_MS };
+    assert_ok(audit_gaps_note_loss(&own, hold, FIXTURE_NOW_MS - DAY_MS));
+    assert_ok(audit_gaps_note_loss(&own, hold, FIXTURE_NOW_MS - 2 * DAY_MS));
+    assert_ok(audit_gaps_note_loss(&own, hold, 0));
+    read_intact_as(APP);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_DATA_LOST], 1);
+    assert_in_range(gap->from_unix_ms, FIXTURE_NOW_MS - DAY_MS - HOUR_MS, FIXTURE_NOW_MS - DAY_MS);
+    assert_int_equal(gap->to_unix_ms, FIXTURE_NOW_MS);
+
+    /* This is all that 0.2.0 records of a loss. */
+    assert_ok(service_own_put(&own, SPAN_LIT("data/lost"), SPAN_LIT("1")));
+    read_intact_as(APP);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_DATA_LOST], 2);
+    set_clock(401 * DAY_MS);
+    read_intact_as(APP);
+    assert_int_equal(found.gap_counts[AUDIT_GAP_DATA_LOST], 0);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, close_node)
 
 int main(void) {
@@ -476,6 +542,8 @@ int main(void) {
         TEST(test_events_expire_by_their_lane),
         TEST(test_a_full_log_shrinks_only_the_largest_applications),
         TEST(test_the_tombstones_of_a_flood_delay_only_the_flood),
+        TEST(test_instances_never_shrink_the_lane_of_an_owner),
+        TEST(test_a_loss_begins_at_the_newest_restored_backup),
         TEST(test_a_chain_is_verified_across_a_rotation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
