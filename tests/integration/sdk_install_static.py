@@ -82,6 +82,14 @@ def test_pip_install_and_pytest(user: User) -> None:
     assert "1 passed" in user.run("env/bin/pytest test_app.py")  # The programs are not on the PATH.
 
 
+def test_the_readmes_extras_name_the_wheel_with_the_agent(tmp_path: Path) -> None:
+    """uv replaces an installed wheel by another file of the same version."""
+    readme = (harness.ROOT / "src/sdk/python/README.md").read_text()
+    wheel = readme.split("with an extra, as in `pip install ")[1].split("[")[0] + '"'
+    listed = shell("/usr/bin/python3 -m zipfile -l " + wheel, tmp_path, PACKAGES=PACKAGES)
+    assert "scripts/novakms-agent" in listed
+
+
 def test_npm_install_and_node_test(user: User) -> None:
     assert [NPM_INSTALL] == blocks("src/sdk/typescript/testing/README.md", "sh")
     (user.project / "app.test.mjs").write_text(blocks(TESTING, "ts")[0])

@@ -25,6 +25,7 @@ import chain as chains
 import harness
 import sdk_cases
 import sdk_features
+import sdk_frames
 import sdk_helpers
 import sdk_keys
 import sdk_scripts
@@ -235,6 +236,12 @@ def test_the_table_of_transport_failures(sdk: Driver, path: Path) -> None:
     with sdk_transport.MockAgent(path) as mock:
         wrong = sdk_transport.run(sdk, mock)
     assert not wrong, "\n".join(wrong)
+
+
+@pytest.mark.parametrize("name", ["python", "asyncio"])
+def test_the_failures_of_frames(shop: Workshop, path: Path, name: str) -> None:
+    with shop.start(name, NOVAKMS_SOCKET=path) as sdk:
+        sdk_frames.run(sdk, path)
 
 
 def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver) -> None:

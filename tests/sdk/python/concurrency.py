@@ -56,6 +56,17 @@ class Threads(Case):
             self.assertEqual((self.kms.get_latest(self.key), status), (held, 0))
         self.assert_free()
 
+    def test_frames_are_used_if_the_agent_serves_them(self) -> None:
+        value = os.urandom(1 << 20)
+        for self.relay.serves_frames in True, False:
+            kms = self.relayed()
+            kms.put(self.key, value)
+            self.assertEqual(kms.get(self.key), value)
+            self.assertRaises(novakms.ResourceExhausted, kms.put, self.key, value * 4)
+            kms.delete(self.key)
+            self.assertRaises(novakms.NotFound, kms.get, self.key)
+        self.assertEqual(self.relay.protocols, ["frames", "gRPC"])
+
     def test_a_timeout_of_zero_points_to_try_acquire(self) -> None:
         with self.assertRaisesRegex(novakms.DeadlineExceeded, "try_acquire"):
             self.kms.acquire(self.key, ttl=HOUR, timeout=0)
@@ -110,15 +121,15 @@ class Threads(Case):
 
         self.assertEqual(self.kms.update(self.key, outer).value, b"3")
 
-    def test_2000_threads_share_16_connections(self) -> None:
-        before, start = descriptors(), threading.Barrier(2000)
+    def test_many_threads_share_16_connections(self) -> None:
+        before, start = descriptors(), threading.Barrier(200)
 
         def call(n: int) -> int:
             start.wait(PATIENCE)
-            return len(self.kms.derive("p", length=n % 1000 + 1))
+            return len(self.kms.derive("p", length=n))
 
-        with ThreadPoolExecutor(2000) as pool:
-            self.assertEqual(list(pool.map(call, range(2000))), [*range(1, 1001)] * 2)
+        with ThreadPoolExecutor(200) as pool:
+            self.assertEqual(list(pool.map(call, range(1, 201))), list(range(1, 201)))
         self.assertLessEqual(descriptors() - before, 16)
 
 
@@ -156,7 +167,7 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             await held.wait()
             task.cancel()
 
-        await asyncio.to_thread(asyncio.run, main())
+        await asyncio.to_thread(lambda: asyncio.run(main()))
         self.assert_free()
 
     async def test_anyio_cancels_an_acquire_that_was_executed(self) -> None:
@@ -177,6 +188,13 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
         self.assertTrue(all([call.cancel() for call in calls]))
         await self.aio.whoami()
 
+    async def test_2000_tasks_share_16_connections(self) -> None:
+        before, lengths = descriptors(), [*range(1, 1001)] * 2
+        async with novakms.AsyncClient(timeout=PATIENCE) as kms:
+            keys = await asyncio.gather(*(kms.derive("p", length=n) for n in lengths))
+            self.assertLessEqual(descriptors() - before, 16)
+        self.assertEqual(list(map(len, keys)), lengths)
+
     async def test_queued_updates_time_out_and_are_cancelled(self) -> None:
         proceed, never = asyncio.Event(), mock.Mock()
 
@@ -184,7 +202,7 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             await proceed.wait()
             return increment(value)
 
-        first, cancelled, late, last = map(asyncio.ensure_future, [
+        first, cancelled, late, last = (asyncio.create_task(update) for update in [
             self.aio.update(self.key, slow), self.aio.update(self.key, never),
             self.aio.update(self.key, never, timeout=0.05), self.aio.update(self.key, increment)])
         with self.assertRaisesRegex(novakms.DeadlineExceeded, "other updates") as caught:

@@ -10,6 +10,9 @@ from novakms_testing import DevKms
 options = json.loads(os.environ["OPTIONS"])
 with DevKms(options.get("settings"), programs=options.get("programs"),
             timeout=options["timeoutMs"] / 1000) as dev:
+    if os.fork() == 0:
+        sys.exit()  # A child that leaves the block must not stop the programs.
+    os.wait()
     key = dev.client().derive("k", timeout=120).hex()
     print(json.dumps({"socket": dev.socket, "devDir": str(dev.dev_dir), "key": key, "log": dev.log()}),
           flush=True)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A socket in front of the agent at $NOVAKMS_SOCKET, which can lose its responses."""
+"""A socket in front of the agent at $NOVAKMS_SOCKET, which can lose responses and refuse frames."""
 import contextlib
 import os
 import select
@@ -19,6 +19,8 @@ class Relay(socketserver.ThreadingUnixStreamServer):
         self.path = self.folder.name + "/socket"
         super().__init__(self.path, socketserver.BaseRequestHandler)
         self.mutes: bytes | None = None  # A request with these bytes is executed, but gets no response.
+        self.serves_frames = True
+        self.protocols: list[str] = []  # Of each connection that was passed on.
         self.muted = threading.Semaphore(0)  # Counts the lost responses.
         threading.Thread(target=self.serve_forever, args=[0.01]).start()
 
@@ -34,6 +36,11 @@ class Relay(socketserver.ThreadingUnixStreamServer):
 
     def finish_request(self, request: Any, client_address: object) -> None:
         with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(OSError):
+            has_frames = request.recv(1, socket.MSG_PEEK) == b"\0"
+            if has_frames and not self.serves_frames:
+                request.sendall(bytes.fromhex("000000040000000000"))  # SETTINGS, as from 0.2.0.
+                return
+            self.protocols.append("frames" if has_frames else "gRPC")
             agent.connect(os.environ["NOVAKMS_SOCKET"])
             is_muted = False
             while data := (source := select.select([agent, request], [], [])[0][0]).recv(1 << 16):

@@ -117,7 +117,7 @@ def at_once(count: int, call: Any) -> Any:
     if isinstance(kms, novakms.AsyncClient):
         return wait_for(in_tasks())
     with ThreadPoolExecutor(count) as pool:
-        return list(pool.map(lambda _: call(), range(count)))
+        return [future.result() for future in [pool.submit(call) for _ in range(count)]]
 
 
 def compound(order: Any) -> Any:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The methods of both clients. Each builds a request and says how to read the response."""
 import math
+import operator
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -20,6 +21,9 @@ _KDFS = {"nova-v1": pb.KDF_NOVA_V1, "nova-v2": pb.KDF_NOVA_V2}
 _DURABILITIES = {"local": pb.DURABILITY_LOCAL, "one-peer": pb.DURABILITY_ONE_PEER,
                  "quorum": pb.DURABILITY_QUORUM}
 _CONDITIONS = {"absent": pb.CONDITION_ABSENT, "none": pb.CONDITION_NONE}
+_VALUE = operator.attrgetter("value")
+_WITH_DEFAULTS = {pb.DeriveRequest, pb.BatchDeriveRequest, pb.PutRequest, pb.DeleteRequest,
+                  pb.BatchPutRequest}
 _PAGE_KEYS = 250
 _UNSET: Any = -1  # A KDF or durability in a request, until Defaults.fill replaces it. Nodes reject it.
 
@@ -75,7 +79,7 @@ class Identity:
     instance_id: int
 
 
-@dataclass(frozen=True)
+@dataclass  # Not frozen, which would slow down every call.
 class Call(Generic[T]):
     """A call that is ready to be sent. `result` converts the response message to the return value."""
     method: str
@@ -140,6 +144,8 @@ class Defaults:
                                    "local" if durability is None else durability)
 
     def fill(self, request: Any) -> None:
+        if type(request) not in _WITH_DEFAULTS:  # Looking up a field that a message lacks is slow.
+            return
         for item in request.items if isinstance(request, pb.BatchDeriveRequest) else [request]:
             if getattr(item, "kdf", None) == _UNSET:
                 item.kdf = self._kdf
@@ -232,7 +238,7 @@ def put(key: Data, value: Data, *, ttl: float | None = None, durability: Durabil
 
 def get(key: Data, *, timeout: float | None = None) -> Call[bytes]:
     """Returns the key's value, or raises NotFound."""
-    return Call("Get", read(key).request, lambda answer: bytes(answer.value), timeout)
+    return Call("Get", pb.GetRequest(key=as_bytes("key", key)), _VALUE, timeout)
 
 
 def read(key: Data, *, proven_absence: bool = False, timeout: float | None = None) -> Call[Value]:

@@ -8,12 +8,11 @@ import os
 import select
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
-from contextlib import closing
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from . import _calls, _key_calls, _tasks
 from ._calls import Call, Data, Defaults, Durability, Entry, Kdf
-from ._channel import Channel, Wait
+from ._channel import Channel
 from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
 from ._jwks import Jwks, jwks
@@ -105,14 +104,14 @@ def _blocking(make: Callable[P, Call[T]]) -> Callable[Concatenate["Client", P], 
     return method
 
 
-def _block_until(wait: Wait) -> None:
+def _block_until(fd: int, writes: bool, seconds: float) -> None:
     # eventlet removes poll and replaces select. The system's own select fails above descriptor 1023.
     if hasattr(select, "poll"):
         poll = select.poll()
-        poll.register(wait.fd, select.POLLIN | (select.POLLOUT if wait.writes else 0))
-        poll.poll(wait.seconds * 1000)
+        poll.register(fd, select.POLLIN | (select.POLLOUT if writes else 0))
+        poll.poll(seconds * 1000)
     else:
-        select.select([wait.fd], [wait.fd] if wait.writes else [], [], wait.seconds)
+        select.select([fd], [fd] if writes else [], [], seconds)
 
 
 class Client(_Base):
@@ -216,7 +215,7 @@ class Client(_Base):
                  timeout: float | None, *, waits: bool) -> Lock | None:
         if on_lost is not None and (not callable(on_lost) or inspect.iscoroutinefunction(on_lost)):
             raise TypeError("on_lost: must be a function; an async function needs AsyncClient")
-        perform = functools.partial(self._perform, is_urgent=True)
+        perform: Callable[[Steps[None]], Any] = functools.partial(self._perform, is_urgent=True)
         lock, cleans_up = Lock(lease, self._retry, perform), True
         try:
             if not self._perform(lease.acquire(self._retry(timeout), waits=waits)):
@@ -263,16 +262,17 @@ class Client(_Base):
     def _run(self, call: Call[T], is_urgent: bool = False) -> T:
         deadline = self._begin(call)
         ticket = Ticket(self._urgent_calls if is_urgent else self._calls, _CALLS_MAX)
+        steps = self._channel.call(call, deadline)
         try:
             if not (ticket.enter() or ticket.block(deadline - time.monotonic())):
                 raise DeadlineExceeded(_NO_TURN)
-            with closing(self._channel.call(call, deadline)) as steps:
-                while True:
-                    _block_until(next(steps))
+            while True:
+                _block_until(*next(steps))
         except StopIteration as end:
             return cast(T, end.value)
         finally:
             ticket.leave()
+            steps.close()
 
 
 def _awaiting(make: Callable[P, Call[T]]) -> Callable[Concatenate["AsyncClient", P],
@@ -284,17 +284,17 @@ def _awaiting(make: Callable[P, Call[T]]) -> Callable[Concatenate["AsyncClient",
     return method
 
 
-async def _until(wait: Wait) -> None:
+async def _until(fd: int, writes: bool, seconds: float) -> None:
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
-    loop.add_reader(wait.fd, ready.set)
-    if wait.writes:
-        loop.add_writer(wait.fd, ready.set)
+    loop.add_reader(fd, ready.set)
+    if writes:
+        loop.add_writer(fd, ready.set)
     try:
-        await wait_for_event(ready, wait.seconds)
+        await wait_for_event(ready, seconds)
     finally:
-        loop.remove_reader(wait.fd)
-        if wait.writes:
-            loop.remove_writer(wait.fd)
+        loop.remove_reader(fd)
+        if writes:
+            loop.remove_writer(fd)
 
 
 class AsyncClient(_Base):
@@ -395,7 +395,7 @@ class AsyncClient(_Base):
                        timeout: float | None, *, waits: bool) -> AsyncLock | None:
         if on_lost is not None and not callable(on_lost):
             raise TypeError("on_lost: must be a function")
-        perform = functools.partial(self._perform, is_urgent=True)
+        perform: Callable[[Steps[None]], Any] = functools.partial(self._perform, is_urgent=True)
         lock, cleans_up = AsyncLock(lease, self._retry, perform), True
         try:
             if not await self._perform(lease.acquire(self._retry(timeout), waits=waits)):
@@ -444,13 +444,14 @@ class AsyncClient(_Base):
     async def _run(self, call: Call[T], is_urgent: bool = False) -> T:
         deadline = self._begin(call)
         ticket = Ticket(self._urgent_calls if is_urgent else self._calls, _CALLS_MAX)
+        steps = self._channel.call(call, deadline)
         try:
             if not (ticket.enter() or await ticket.wait(deadline - time.monotonic())):
                 raise DeadlineExceeded(_NO_TURN)
-            with closing(self._channel.call(call, deadline)) as steps:
-                while True:
-                    await _until(next(steps))
+            while True:
+                await _until(*next(steps))
         except StopIteration as end:
             return cast(T, end.value)
         finally:
             ticket.leave()
+            steps.close()

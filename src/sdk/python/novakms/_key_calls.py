@@ -3,7 +3,6 @@
 import json
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any, TypeVar, cast
 
@@ -24,7 +23,6 @@ _METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.va
 _PAGE_NAMES = 250
 
 
-@dataclass(frozen=True)
 class _KeyCall(Call[T]):
     @property
     def service(self) -> str:
