@@ -33,6 +33,7 @@ SKEW_S = 120
 DELETED_KEEP_MS = 24 * 3600 * 1000
 NONCE_COUNT, NONCE_S = 4096, 120
 NONCE_BURST = 30
+REQUEST_BURST = 120  # Of a Python node, which refills as many in a minute.
 APP_BYTES_MAX = 10 * 1024 * 1024
 VALUE_BYTES_MAX = 1024 * 1024
 TOMBSTONE_COUNT_MAX = 10000
@@ -568,3 +569,27 @@ class EarlierNode:
         self.live(app, key)
         self.write(app, key, None)
         return {"key": key, "deleted": True}
+
+
+class PythonNode(EarlierNode):
+    """Adds what the Python node ff957a9 does differently. One rate limit covers all callers and all
+    paths except /health, and /sync is refused once the node has seen its own stop on chain."""
+    request_refill_s = 60 / REQUEST_BURST
+    requests_full_at = 0.0
+
+    def admits(self, target: str) -> bool:
+        with self.lock:
+            now = self.clock()
+            full_at = max(now, self.requests_full_at) + self.request_refill_s
+            if full_at - now > REQUEST_BURST * self.request_refill_s:
+                return False
+            self.requests_full_at = full_at
+            return True
+
+    def handle(self, method: str, target: str, headers: dict[str, str], body: bytes) -> Response:
+        fields = {"content-type": "application/json"}
+        if target != "/health" and not self.admits(target):
+            return 429, b'{"detail":"Rate limit exceeded. Try again later."}', fields
+        if target == "/sync" and self.why:
+            return 503, b"{}", fields
+        return super().handle(method, target, headers, body)

@@ -11,12 +11,13 @@ import pathlib
 import ssl
 import subprocess
 import threading
+import time
 from typing import Any, Callable, Iterator, Optional
 
 import pytest
 
 import chain as chains
-from earlier_node import EarlierNode, Response, canonical
+from earlier_node import EarlierNode, PythonNode, Response, canonical
 from harness import CHAIN_ID, DEADLINE_S, eventually, parse_address, plain_environment, program
 from nova_enclave import TestEnclave
 from nova_runtime import (Failure, Http, Instance, Json, Refused, Runtime, data_path, keccak256,
@@ -485,7 +486,7 @@ def test_nothing_is_lost_unless_the_owner_accepts_it(world: World, tmp_path: pat
     await_note(node, second, "responded 500")
     chain.stop_instance(*(o.enclave.address for o in old))
     hidden.close()
-    node.eventually("the stop is seen", lambda: entry_of(node, second)["state"] == "stopped")
+    node.eventually("the stop is seen", lambda: entry_of(node, second)["state"] != "active")
     check_only_a_current_snapshot_counts(node, second)
     second.fault = ""
 
@@ -535,3 +536,80 @@ def test_a_takeover_with_approval_on(world: World, tmp_path: pathlib.Path) -> No
         assert base64.b64decode(node.eventually("it serves data", read)) == b"value"
         node.eventually("admitted", lambda: node.page("/status")[1]["approval"]["admitted_count"] == 1)
     assert app.derive("path") == key
+
+
+# --- Python nodes -----------------------------------------------------------------------------------
+
+class BusyNode(PythonNode):
+    """`is_taken` says whether applications have used up the allowance just before a request."""
+    is_taken: Callable[[str], bool] = staticmethod(lambda target: False)
+
+    def admits(self, target: str) -> bool:
+        return not self.is_taken(target) and super().admits(target)
+
+
+def start_python_node(world: World) -> BusyNode:
+    world.chain.begin_enroll(2)
+    old: BusyNode = world.start_earlier(BusyNode)
+    world.set_hash(old)
+    world.runtime().put("key", b"value")
+    return old
+
+
+def test_a_rate_limit_raises_no_alarm(world: World, tmp_path: pathlib.Path) -> None:
+    old = start_python_node(world)
+    old.is_taken = lambda target: True
+    (tmp_path / "custodians.txt").write_text(CUSTODIANS)
+    node = world.start_node(version=2, RECOVERY_CUSTODIANS=str(tmp_path / "custodians.txt"))
+    node.await_reason("its rate limit is used up")
+    assert "of 2 custodians" not in node.output()
+
+    # Two of three requests for a nonce fail. A final snapshot needs an unbroken run of successes.
+    turns = itertools.cycle([True, True, False])
+    old.request_refill_s /= 60  # The node's timers are that much faster.
+    old.is_taken = lambda target: target == "/nonce" and next(turns)
+    old.refresh = lambda: None  # type: ignore[method-assign]  # It does not see its stop.
+    node.eventually("a snapshot", lambda: entry_of(node, old).get("records") == 1)
+    world.chain.stop_instance(old.enclave.address)
+    await_note(node, old, "its enclave may be shut down")
+
+
+def test_a_starting_takeover_is_quiet(world: World) -> None:
+    old = start_python_node(world)
+    seen: list[tuple[str, float]] = []
+
+    def record(target: str) -> bool:
+        seen.append((target, time.monotonic()))
+        return False
+
+    def times(path: str) -> list[float]:
+        return [at for target, at in seen if target == path]
+    old.is_taken = record
+    node = world.start_node(version=2, TAKEOVER_SETTLE_SECONDS="600")
+    takeover = node.eventually("the takeover begins", lambda: takeover_of(node))
+    assert not takeover["is_blocked"] and "do not stop an old node yet" in takeover["note"]
+
+    # One probe, and three attempts to connect with pauses of at least 2 and 4 seconds.
+    node.eventually("four upgrade requests", lambda: len(times("/novakms")) >= 4)
+    assert len(times("/status")) == 1
+    assert times("/novakms")[3] - times("/novakms")[0] > 5.9
+
+
+def test_a_stopped_node_that_refuses_snapshots_is_a_loss_to_accept(world: World) -> None:
+    old = start_python_node(world)
+    old.request_refill_s /= 60  # The node's timers are that much faster.
+    node = world.start_node(version=2)
+    node.eventually("a snapshot", lambda: entry_of(node, old).get("records") == 1)
+    world.chain.stop_instance(old.enclave.address)
+    await_takeover(node, "a loss", lambda t: t["loss"])
+    await_note(node, old, "responded 503")
+    assert entry_of(node, old)["state"] == "lost"
+    with pytest.raises(Failure, match="KMS HTTP 503"):
+        world.runtime().ask(world.instance(node), "GET", data_path("unknown"))
+    resume(world, "--signature", sign_loss(world, node, world.chain.owner))
+    app = world.runtime()
+
+    def read() -> Any:
+        with contextlib.suppress(Failure):
+            return app.ask(world.instance(node), "GET", data_path("key"))["value"]
+    assert base64.b64decode(node.eventually("the last snapshot is served", read)) == b"value"

@@ -271,6 +271,7 @@ static void on_answer(uv_poll_t *poll, int status, int events) {
     } else if (rc.err == E_MALFORMED && d->is_through && net_upgrade_retry(d->upgrade)) {
         reconnect(d);
     } else if (rc.err != E_OK) {
+        d->wire.refusal_code = d->is_through ? net_upgrade_code(d->upgrade) : 0;
         status_lead(&why, "%s ", d->is_through ? "the server" : "it");
         end_failed(d, why.text);
     } else if (d->is_through) {

@@ -39,12 +39,13 @@ RC net_target_parse(struct span text, struct net_target *out);
 /* Formats "host:port", with brackets where needed. Returns text. */
 const char *net_target_format(const struct net_target *target, char text[static NET_TARGET_BYTES]);
 
-/* The result of a dial. The receiver takes ownership of both fields. */
+/* The result of a dial. The receiver takes ownership of fd and carrier. */
 struct net_wire {
     int fd; /* A connected, non-blocking TCP socket, or -1. */
     /* The TLS session with a reverse proxy that tunnels all traffic on fd. NULL if the peer is the
      * node itself. */
     struct tls *carrier;
+    unsigned refusal_code; /* If fd is -1: the HTTP status of the response to the upgrade, or 0. */
 };
 
 /* Runs once, never inside net_dial_start. The callee takes ownership of wire's fields. On failure

@@ -27,6 +27,7 @@ struct net_upgrade {
     size_t sent_len;
     uint8_t head[NET_HEAD_BYTES_MAX + 1]; /* One extra byte detects data after the head. */
     size_t head_len;
+    unsigned code;
 };
 
 /* ---- The request ---- */
@@ -79,6 +80,7 @@ static const char *meaning_of(unsigned code) {
 static RC judge(struct net_upgrade *u, struct status *why) {
     struct net_head head = { 0 };
     TRY(net_head_read((struct span){ u->head, u->head_len }, &head, why));
+    u->code = head.code;
     if (head.code != 101) {
         status_set(why, STATUS_UNAVAILABLE, "answers %u%s", head.code, meaning_of(head.code));
         return ERR(DENIED);
@@ -192,6 +194,10 @@ static RC begin(struct net_upgrade *u) {
     struct rc rc = feed(u, SPAN_EMPTY, &why);
     ENSURE(rc.err == E_AGAIN, CRYPTO);
     return OK;
+}
+
+unsigned net_upgrade_code(const struct net_upgrade *upgrade) {
+    return upgrade->code;
 }
 
 bool net_upgrade_retry(struct net_upgrade *upgrade) {

@@ -20,6 +20,8 @@ bool net_upgrade_wants_to_write(const struct net_upgrade *upgrade);
  * when fd is ready. Other errors are final; the caller prepends "the server " to the message in
  * *why. */
 RC net_upgrade_step(struct net_upgrade *upgrade, int fd, struct status *why);
+/* Returns the HTTP status of the response, or 0 if there is none. */
+unsigned net_upgrade_code(const struct net_upgrade *upgrade);
 /* After MALFORMED: returns true if a retry with TLS 1.2 only may succeed, and prepares upgrade for
  * the new connection. */
 bool net_upgrade_retry(struct net_upgrade *upgrade);

@@ -14,6 +14,7 @@
 
 /* Bounds how long a stalled server can delay closing the channel. */
 #define CLOSE_STALL_MS 1000u
+#define QUIET_MIN_MS 2000u
 #define TIMER_LATE_MS 20u
 /* The retry_after_ms of a call that found the queue full. */
 #define QUEUE_RETRY_MS 100u
@@ -166,10 +167,23 @@ static void on_dial_closed(void *ctx) {
     }
 }
 
+/* A Python node responds 404, and counts each attempt against the rate limit of its applications. A 429 only
+ * continues a pause, because a node of this software that is overloaded must be tried again soon. */
+static void plan_quiet(struct rpc_channel *c, const struct net_wire *wire) {
+    c->has_connected = c->has_connected || wire->fd >= 0;
+    const bool is_other_server =
+        wire->refusal_code == 404 || (wire->refusal_code == 429 && c->quiet_ms != 0);
+    const uint32_t max_ms = is_other_server && !c->has_connected ? c->cfg.quiet_max_ms : 0;
+    const uint32_t next_ms = c->quiet_ms == 0 ? QUIET_MIN_MS : 2 * c->quiet_ms;
+    c->quiet_ms = next_ms < max_ms ? next_ms : max_ms;
+    c->quiet_until_ms = clock_mono_ms() + c->quiet_ms;
+}
+
 static void on_dial(void *ctx, const struct net_wire *wire, const struct status *why) {
     struct rpc_channel *c = ctx;
     const struct status failure = *why; /* why is freed with the dial. */
     net_dial_close(&c->dial, c, on_dial_closed);
+    plan_quiet(c, wire);
     if (wire->fd < 0) {
         connect_failed_with(c, &failure);
         return;
@@ -188,6 +202,11 @@ static void want_link(struct rpc_channel *c) {
     }
     if (clock_mono_ms() < c->connect_at_ms) {
         channel_arm(c, c->connect_at_ms);
+        return;
+    }
+    if (clock_mono_ms() < c->quiet_until_ms) {
+        const struct rpc_outcome same = { .status = c->last_failure, .executed = RPC_NOT_EXECUTED };
+        connect_failed(c, &same);
         return;
     }
     const struct net_dial_cfg cfg = { .loop = c->timer.loop,
@@ -496,12 +515,14 @@ RC rpc_channel_set_target(struct rpc_channel *channel, const char *target) {
     channel->knows_node = false;
     channel->failure_count = 0;
     channel->connect_at_ms = 0;
+    channel->quiet_until_ms = 0;
     return OK;
 }
 
 void rpc_channel_connect_now(struct rpc_channel *channel) {
     channel->failure_count = 0;
     channel->connect_at_ms = 0;
+    channel->quiet_until_ms = 0;
     channel_arm(channel, clock_mono_ms());
 }
 

@@ -77,8 +77,11 @@ struct rpc_channel_cfg {
     uint32_t recheck_ms; /* How often check is repeated on a connection in use. 0: never. */
     /* Ping after this much silence; disconnect after as much again. 0: no pings. */
     uint32_t keepalive_ms;
-    uint32_t backoff_min_ms;  /* After a failed connection; doubles, with jitter. 0: 50 ms. */
-    uint32_t backoff_max_ms;  /* 0: 2 s. */
+    uint32_t backoff_min_ms; /* After a failed connection; doubles, with jitter. 0: 50 ms. */
+    uint32_t backoff_max_ms; /* 0: 2 s. */
+    /* A server that has never been a node, and responds 404 to the upgrade, is left alone for a time that
+     * doubles up to this limit. Calls fail meanwhile as if it had responded again. 0: no such pause. */
+    uint32_t quiet_max_ms;
     uint32_t queue_count_max; /* Calls waiting for a connection or a slot. 0: 1024. */
     size_t queue_bytes_max;   /* Total size of their requests. 0: 32 MiB. */
     size_t frame_bytes_max;   /* In either direction. 0: 4 MiB. */

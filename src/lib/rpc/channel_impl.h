@@ -110,6 +110,9 @@ struct rpc_channel {
     size_t link_count;
     uint32_t failure_count; /* Consecutive connections without a response. */
     uint64_t connect_at_ms; /* Earliest next connection attempt. */
+    bool has_connected;
+    uint32_t quiet_ms; /* The latest pause for cfg.quiet_max_ms, or 0. */
+    uint64_t quiet_until_ms;
     struct status last_failure;
 
     uv_timer_t timer;

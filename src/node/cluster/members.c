@@ -13,6 +13,7 @@
 #define KEPT_MS 60000u
 #define CONNECT_TIMEOUT_MS 3000u
 #define KEEPALIVE_MS 10000u
+#define QUIET_MAX_MS 30000u
 #define HTTPS "https://"
 
 /* ---- Addresses ---- */
@@ -81,6 +82,7 @@ static void open_channel(struct peer *peer) {
         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
         .handshake_timeout_ms = CONNECT_TIMEOUT_MS,
         .keepalive_ms = KEEPALIVE_MS,
+        .quiet_max_ms = QUIET_MAX_MS,
         .frame_bytes_max = PEER_FRAME_BYTES_MAX,
     };
     struct status why = { 0 };

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "base/hex.h"
@@ -24,12 +25,25 @@
 /* Holds a snapshot in hex, its plaintext, and the copies made on the way. */
 #define ARENA_BYTES_MAX ((size_t)64 * 1024 * 1024)
 #define FIELD_BYTES 192
+/* The pause after a 429. A refused request costs nothing of the old node's allowance, and each unit of that goes
+ * to whoever asks first, so with a longer pause a busy application would get all of it. */
+#define LIMITED_PAUSE_MS 100L
+#define PROBE_COUNT_MAX (TAKEOVER_WEB_COUNT_MAX / 2)
+
+/* A recent probe that found an old node with a secret. */
+struct probed {
+    struct wallet wallet;
+    struct takeover_about about;
+    uint64_t until_ms;
+};
 
 struct takeover_client {
     struct takeover_client_cfg cfg;
     struct takeover_web *web;
     struct arena arena; /* Reset for each call. */
     struct takeover_request probes[TAKEOVER_WEB_COUNT_MAX];
+    struct probed recent[PROBE_COUNT_MAX]; /* A ring. */
+    size_t recent_idx;
 };
 
 /* ---- Identifying old nodes ---- */
@@ -64,6 +78,13 @@ static void take_status(struct span text, const struct wallet *wallet, struct ta
     out->has_secret = is_true(&node[3]);
 }
 
+/* Of all nodes, only a Python node has a rate limit for /status that responds in this form. */
+static bool is_python_limit(const struct takeover_request *r) {
+    struct secret_json_member detail = { .name = "detail" };
+    return r->code == 429 && read_object((struct span){ r->answer, r->answer_len }, &detail, 1) &&
+           detail.kind == SECRET_JSON_STRING;
+}
+
 /* Classifies a member by its responses to an upgrade request and to /status. A new node whose
  * TLS port is published directly also answers the upgrade with 404. */
 static void judge(const struct auth_instance *member, const struct takeover_request answers[2],
@@ -72,16 +93,18 @@ static void judge(const struct auth_instance *member, const struct takeover_requ
     *out = (struct takeover_about){ .kind = TAKEOVER_SILENT };
     if (answers[0].rc.err == E_OK && answers[0].code == 101) {
         out->kind = TAKEOVER_NEW;
-    } else if (answers[0].rc.err == E_OK && answers[0].code == 404 && answers[1].rc.err == E_OK &&
-               answers[1].code == 200) {
+    } else if (is_python_limit(&answers[1])) { /* Assume what makes this node wait. */
+        *out = (struct takeover_about){ .kind = TAKEOVER_OLD, .serves = true, .has_secret = true };
+    } else if (answers[0].rc.err == E_OK && (answers[0].code == 404 || answers[0].code == 429) &&
+               answers[1].rc.err == E_OK && answers[1].code == 200) {
         take_status(page, &member->wallet, out);
     }
 }
 
 static void probe_some(struct takeover_client *client, const struct auth_instance *const *members,
-                       size_t count, struct takeover_about *about) {
+                       size_t count, struct takeover_about *const *about) {
     static const char *const upgrade[] = { "Connection: Upgrade", "Upgrade: novakms", NULL };
-    char bases[TAKEOVER_WEB_COUNT_MAX / 2][URL_TARGET_BYTES];
+    char bases[PROBE_COUNT_MAX][URL_TARGET_BYTES];
     struct takeover_request *requests = client->probes;
     for (size_t i = 0; i < count; i++) {
         struct rc rc = url_target(members[i]->url, bases[i]);
@@ -97,18 +120,46 @@ static void probe_some(struct takeover_client *client, const struct auth_instanc
     }
     takeover_web_do(client->web, requests, 2 * count);
     for (size_t i = 0; i < count; i++) {
-        judge(members[i], &requests[2 * i], &about[i]);
+        judge(members[i], &requests[2 * i], about[i]);
+        if (about[i]->kind == TAKEOVER_OLD && about[i]->has_secret) {
+            client->recent[client->recent_idx] =
+                (struct probed){ members[i]->wallet, *about[i],
+                                 clock_mono_ms() + client->cfg.round_ms };
+            client->recent_idx = (client->recent_idx + 1) % PROBE_COUNT_MAX;
+        }
         takeover_request_close(&requests[2 * i]);
         takeover_request_close(&requests[2 * i + 1]);
     }
 }
 
+static bool recall(const struct takeover_client *client, const struct wallet *wallet,
+                   struct takeover_about *out) {
+    const uint64_t now_ms = clock_mono_ms();
+    for (size_t i = 0; i < PROBE_COUNT_MAX; i++) {
+        if (now_ms < client->recent[i].until_ms &&
+            wallet_equal(&client->recent[i].wallet, wallet)) {
+            *out = client->recent[i].about;
+            return true;
+        }
+    }
+    return false;
+}
+
 void takeover_client_probe(struct takeover_client *client,
                            const struct auth_instance *const *members, size_t count,
                            struct takeover_about *about) {
-    const size_t step = TAKEOVER_WEB_COUNT_MAX / 2;
-    for (size_t i = 0; i < count; i += step) {
-        probe_some(client, members + i, count - i < step ? count - i : step, about + i);
+    const struct auth_instance *due[PROBE_COUNT_MAX];
+    struct takeover_about *results[PROBE_COUNT_MAX];
+    size_t due_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!recall(client, &members[i]->wallet, &about[i])) {
+            due[due_count] = members[i];
+            results[due_count++] = &about[i];
+        }
+        if (due_count == PROBE_COUNT_MAX || (due_count > 0 && i + 1 == count)) {
+            probe_some(client, due, due_count, results);
+            due_count = 0;
+        }
     }
 }
 
@@ -132,6 +183,11 @@ static void talk_close(struct talk *talk) {
 static RC refuse(struct status *why, const struct takeover_request *r) {
     struct secret_json_member message = { .name = "message" };
     char text[LOG_PEER_TEXT_BYTES] = "";
+    if (r->code == 429) {
+        return FAIL(why, UNAVAILABLE,
+                    "its rate limit is used up (429 to %s): have applications call less often",
+                    r->path);
+    }
     if (read_object((struct span){ r->answer, r->answer_len }, &message, 1) &&
         message.kind == SECRET_JSON_STRING) {
         (void)log_peer_text(message.text, text);
@@ -146,6 +202,12 @@ static RC exchange(const struct talk *talk, struct takeover_request *r, struct s
     struct takeover_client *client = talk->client;
     r->base = talk->base;
     takeover_web_do(client->web, r, 1);
+    const uint64_t until_ms = clock_mono_ms() + 2 * (uint64_t)client->cfg.round_ms;
+    while (r->code == 429 && clock_mono_ms() < until_ms && !atomic_load(client->cfg.stop)) {
+        takeover_request_close(r);
+        (void)nanosleep(&(struct timespec){ .tv_nsec = LIMITED_PAUSE_MS * 1000000L }, NULL);
+        takeover_web_do(client->web, r, 1);
+    }
     struct rc rc = r->rc;
     if (rc.err != E_OK) {
         *talk->why = r->why;

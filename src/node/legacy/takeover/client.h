@@ -25,6 +25,9 @@ struct takeover_client_cfg {
     const char *odyn_url;
     struct keys_ring *keys;
     const struct service_clock *clock;
+    /* An old node with a secret is probed at most once in this time. Any other request that its rate limit
+     * refuses is retried for twice as long. */
+    uint32_t round_ms;
     const atomic_bool *stop; /* Once it is true, calls return within a second. */
 };
 

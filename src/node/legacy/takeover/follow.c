@@ -73,7 +73,7 @@ static bool is_safe(const struct takeover *t) {
 
 static const char *note_of(const struct takeover_watched *watched, const struct status *why) {
     const struct takeover_member *member = &watched->member;
-    if (member->phase == TAKEOVER_LOST) {
+    if (member->phase == TAKEOVER_LOST && watched->about.kind == TAKEOVER_SILENT) {
         return "it is stopped and silent, and has given no final snapshot";
     }
     if (member->is_current && member->findings.count > 0) {
@@ -99,14 +99,13 @@ void takeover_follow(struct takeover *t, struct takeover_watched *watched, bool 
     char wallet[WALLET_TEXT_BYTES];
     struct takeover_answer answer = { .asked_ms = clock_mono_ms(),
                                       .settle_ms = t->cfg.settle_ms,
-                                      .is_heard = watched->about.kind != TAKEOVER_SILENT,
                                       .serves = watched->about.serves };
     takeover_progress_list(&watched->progress, is_listed, answer.asked_ms);
     if (watched->progress.phase == TAKEOVER_DONE) {
         return;
     }
     (void)wallet_format(&member->instance.wallet, wallet);
-    if (answer.is_heard) {
+    if (watched->about.kind != TAKEOVER_SILENT) {
         struct rc rc = pull(t->rounds, watched, &answer.is_same, &why);
         answer.is_whole = rc.err == E_OK;
         if (!answer.is_whole) {

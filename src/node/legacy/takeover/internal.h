@@ -9,6 +9,9 @@
 #include "takeover/stage.h"
 #include "takeover/takeover.h"
 
+/* Rounds per settle_ms. */
+#define TAKEOVER_ROUNDS_PER_SETTLE 6u
+
 /* The old node that supplied a master secret. */
 struct takeover_taken {
     uint8_t hash[KEYS_HASH_BYTES]; /* All zero: no old node did. */
@@ -64,6 +67,7 @@ struct takeover {
     struct takeover_taken taken;
     struct takeover_book book; /* The latest copy. */
     bool was_under_way;        /* When the book was read. */
+    uint64_t began_at_ms;      /* When was_under_way became true. */
     bool has_accepted;         /* The owner has accepted a loss, which is not in the book yet. */
     uint8_t accepted[TAKEOVER_LOSS_ID_BYTES];
 };

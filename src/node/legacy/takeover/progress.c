@@ -35,8 +35,8 @@ static bool has_settled(const struct takeover_progress *progress,
 
 void takeover_progress_answer(struct takeover_progress *progress,
                               const struct takeover_answer *answer, uint64_t now_ms) {
-    if (answer->is_heard) {
-        progress->heard_ms = now_ms;
+    if (answer->is_whole) {
+        progress->whole_ms = now_ms;
     }
     if (!answer->is_whole) {
         progress->same_since_ms = 0;
@@ -50,7 +50,7 @@ void takeover_progress_answer(struct takeover_progress *progress,
         return;
     }
     uint64_t since_ms =
-        progress->heard_ms > progress->stopped_ms ? progress->heard_ms : progress->stopped_ms;
+        progress->whole_ms > progress->stopped_ms ? progress->whole_ms : progress->stopped_ms;
     if (has_settled(progress, answer, now_ms)) {
         progress->phase = TAKEOVER_DONE;
     } else if (now_ms - since_ms >= TAKEOVER_PATIENCE * answer->settle_ms) {

@@ -12,14 +12,14 @@
     X(ACTIVE, "active")   /* The registry lists it: applications use it. */             \
     X(STOPPED, "stopped") /* Stopped on chain; some of its data may be missing here. */ \
     X(DONE, "done")       /* All its data is here: the enclave may be shut down. */     \
-    X(LOST, "lost")       /* It is stopped and silent. The owner must accept that. */
+    X(LOST, "lost")       /* Stopped, and gives no snapshot. The owner must accept that. */
 #define TAKEOVER_PHASE_ENUM(name, text) TAKEOVER_##name,
 enum takeover_phase { TAKEOVER_PHASE_MAP(TAKEOVER_PHASE_ENUM) TAKEOVER_PHASE_COUNT };
 #undef TAKEOVER_PHASE_ENUM
 /* Returns, for example, "stopped". */
 const char *takeover_phase_name(enum takeover_phase phase);
 
-/* A stopped node that does not respond, or that keeps serving, is waited for this many times
+/* A stopped node that gives no snapshot, or that keeps serving, is waited for this many times
  * settle_ms. */
 #define TAKEOVER_PATIENCE 5u
 
@@ -27,7 +27,7 @@ const char *takeover_phase_name(enum takeover_phase phase);
 struct takeover_progress {
     enum takeover_phase phase;
     uint64_t stopped_ms; /* When this node saw the stop on chain. */
-    uint64_t heard_ms;   /* When the old node last responded. */
+    uint64_t whole_ms;   /* When the old node last returned a complete snapshot. */
     uint64_t
         /* When the first of the current run of identical snapshots was requested. 0: there is no
          * such run. */
@@ -40,8 +40,7 @@ void takeover_progress_list(struct takeover_progress *progress, bool is_listed, 
 struct takeover_answer {
     uint64_t asked_ms;
     uint64_t settle_ms; /* The minimum time between two identical snapshots. */
-    bool is_heard;      /* The node responded. */
-    bool is_whole;      /* It returned a complete snapshot. */
+    bool is_whole;      /* The node returned a complete snapshot. */
     bool is_same;       /* The snapshot has no change since the previous one. */
     bool is_safe;       /* Another new node, if there is one, has the staged data. */
     bool serves;        /* The node accepts applications' writes. */

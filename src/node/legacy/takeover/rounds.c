@@ -321,6 +321,7 @@ void takeover_read_book(struct takeover *t, bool is_under_way) {
     if (rc.err == E_OK) {
         t->book = t->rounds->book;
     }
+    t->began_at_ms = t->was_under_way ? t->began_at_ms : clock_mono_ms();
     t->was_under_way = is_under_way;
     (void)pthread_mutex_unlock(&t->mutex);
 }
@@ -387,6 +388,8 @@ RC takeover_rounds_init(struct takeover *t) {
                                                 .odyn_url = t->cfg.odyn_url,
                                                 .keys = t->cfg.shared->keys,
                                                 .clock = t->cfg.shared->clock,
+                                                .round_ms =
+                                                    t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE,
                                                 .stop = &t->is_stopping };
     r->kept.shared = t->cfg.shared;
     arena_init(&r->kept.arena, ARENA_BYTES_MAX);

@@ -2,8 +2,9 @@
 /* Builds the "takeover" object of /status, from which an operator follows the migration. */
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/hex.h"
-#include "takeover/takeover.h"
+#include "takeover/internal.h"
 
 /* Returns the wallet conflicts or, if not is_conflict, the losses. */
 static json_t *findings_array(const struct takeover_findings *findings, bool is_conflict) {
@@ -64,8 +65,23 @@ static const char *obstacle_of(const struct takeover_book *book) {
                : "";
 }
 
-static json_t *book_object(const struct takeover_book *book, bool is_under_way) {
-    const char *obstacle = is_under_way ? obstacle_of(book) : "";
+/* Returns true while an empty book is normal: the leader waits for the other members before its first round. */
+static bool is_starting(struct takeover *t, const struct takeover_book *book) {
+    const uint64_t start_ms = t->cfg.patience_ms + 2 * (uint64_t)t->cfg.settle_ms;
+    (void)pthread_mutex_lock(&t->mutex);
+    const bool is_early = !t->was_under_way || clock_mono_ms() - t->began_at_ms < start_ms;
+    (void)pthread_mutex_unlock(&t->mutex);
+    return is_early && book->count == 0 && book->note[0] == '\0';
+}
+
+static json_t *book_object(struct takeover *t, const struct takeover_book *book,
+                           bool is_under_way) {
+    const char *note = is_under_way ? obstacle_of(book) : "";
+    bool is_blocked = note[0] != '\0';
+    if (is_blocked && is_starting(t, book)) {
+        note = "waiting for the first snapshots: do not stop an old node yet";
+        is_blocked = false;
+    }
     json_t *members = json_array();
     for (size_t i = 0; i < book->count; i++) {
         if (json_array_append_new(members, member_object(&book->at[i])) != 0) {
@@ -74,7 +90,7 @@ static json_t *book_object(const struct takeover_book *book, bool is_under_way) 
         }
     }
     return json_pack("{s:b,s:b,s:s,s:o,s:o,s:o}", "is_under_way", (int)is_under_way, "is_blocked",
-                     (int)(obstacle[0] != '\0'), "note", obstacle, "earlier_nodes", members, "loss",
+                     (int)is_blocked, "note", note, "earlier_nodes", members, "loss",
                      loss_object(book), "wallet_conflicts", findings_array(&book->findings, true));
 }
 
@@ -87,7 +103,8 @@ json_t *takeover_status(struct takeover *takeover) {
         return NULL;
     }
     bool is_under_way = takeover_view(takeover, book);
-    json_t *page = is_under_way || book->count > 0 ? book_object(book, is_under_way) : json_null();
+    json_t *page =
+        is_under_way || book->count > 0 ? book_object(takeover, book, is_under_way) : json_null();
     free(book);
     return page;
 }

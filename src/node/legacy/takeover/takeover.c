@@ -11,9 +11,6 @@
 #include "base/threads.h"
 #include "takeover/internal.h"
 
-/* Rounds per settle_ms. */
-#define ROUNDS_PER_SETTLE 6u
-
 /* ---- The secret ---- */
 
 void takeover_set_wallet(struct takeover *takeover, const struct wallet *wallet) {
@@ -63,7 +60,7 @@ static bool is_under_way(const struct takeover *t, bool *is_ready) {
 
 /* Returns false if the thread is to stop. */
 static bool wait_for_round(struct takeover *t) {
-    uint64_t at_ms = clock_mono_ms() + t->cfg.settle_ms / ROUNDS_PER_SETTLE;
+    uint64_t at_ms = clock_mono_ms() + t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE;
     (void)pthread_mutex_lock(&t->mutex);
     while (!atomic_load(&t->is_stopping) && clock_mono_ms() < at_ms) {
         threads_wait_until(&t->changed, &t->mutex, at_ms);
@@ -137,6 +134,8 @@ static RC make_parts(struct takeover *t) {
                                                 .odyn_url = t->cfg.odyn_url,
                                                 .keys = t->cfg.shared->keys,
                                                 .clock = t->cfg.shared->clock,
+                                                .round_ms =
+                                                    t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE,
                                                 .stop = &t->is_stopping };
     t->listed = calloc(1, sizeof(*t->listed));
     ENSURE(t->listed != NULL, NOMEM);

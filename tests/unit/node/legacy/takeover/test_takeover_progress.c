@@ -29,14 +29,14 @@ static struct row {
     { "only_here", "oooooooooooooooq", TAKEOVER_DONE, 16 },
     { "it_ended", "-------------------------------", TAKEOVER_LOST, 31 },
     { "it_ended_later", "qqq-------------------------------", TAKEOVER_LOST, 33 },
-    { "too_large_is_not_lost", "ffffffffffffffffffffffffffffffffffffffff", TAKEOVER_STOPPED, 0 },
+    { "it_refuses", "fffffffffffffffffffffffffffffff", TAKEOVER_LOST, 31 },
+    { "it_refuses_later", "qqqfffffffffffffffffffffffffffffff", TAKEOVER_LOST, 33 },
 };
 
 static void answer(struct takeover_progress *p, char what, uint64_t now_ms) {
     const struct takeover_answer answer = {
         .asked_ms = now_ms,
         .settle_ms = SETTLE_MS,
-        .is_heard = what != '-',
         .is_whole = what != '-' && what != 'f',
         .is_same = what != 'w' && what != '-' && what != 'f',
         .is_safe = what != 'o',
