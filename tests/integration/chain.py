@@ -197,6 +197,14 @@ class Chain:
         return self.run(self.generations, "append(uint32,bytes32,bytes32,bytes32)", generation,
                         B32(secret_hash), B32(parent_hash), B32(encrypted_parent))
 
+    def approve(self, multisig, text, signatures):
+        """Has a DevMultisig approve the text on chain, and waits until nodes can see that."""
+        digest = B32(keccak256(b"\x19Ethereum Signed Message:\n%d%s" % (len(text), text.encode())))
+        self.run(multisig, "approve(bytes32,bytes)", digest, bytes.fromhex(signatures[2:]))
+        call = {"to": multisig, "data": calldata("isApproved(bytes32)", digest)}
+        eventually("the approval is visible", lambda: word(1).hex() in str(
+            self.helios.ask("eth_call", call, "latest")), every_s=0.1)
+
     def add_app(self, app, contract=ZERO_ADDRESS):
         """With version 1; gives the last transaction."""
         self.begin(self.apps, "createAppWithId(uint256,address,string,address)", app, contract,

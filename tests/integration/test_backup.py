@@ -338,6 +338,19 @@ def test_a_multisig_signs_every_action(chain: Chain, cluster: Cluster, custodian
         return b""
     node.eventually("the multisig itself may take a backup", read)
 
+    # A text that is approved on chain has an empty signature. A restore still works only once.
+    again = *words, "--nonce", 1
+    assert ctl(node, *again, "--signature", "").returncode == USAGE
+    assert ctl(node, *words, "--nonce", 2, "--signature", "0x").returncode == PERMISSION
+    for text in (show(*again)["text"], shown["text"]):
+        chain.approve(multisig.address, text, multisig.sign(text))
+    node.eventually("a restore", lambda: ctl(node, *again, "--signature", "0x").returncode == DONE)
+    assert "has been used already" in ctl(node, *again, "--signature", "0x").stderr
+    public = tmp_path / "public"
+    ctl(node, "permit", taker[1], "--until", shown["until"], "--signature", "0x", "--out", public)
+    node.eventually("a backup", lambda: ctl(node, "backup", tmp_path / "second", "--identity", taker[0],
+                                            "--permission", public).returncode == DONE)
+
 
 def dev(node: Node, *words: object) -> Done:
     return subprocess.run([program("novakmsctl"), "--dev-dir", node.dir, *map(str, words)], text=True,

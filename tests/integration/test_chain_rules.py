@@ -22,6 +22,8 @@ def test_app_and_version_of_a_caller(chain, make_live_node):
         chain.run(chain.apps, "revokeVersion(uint256,uint256)", app, 1)
         assert "version is REVOKED" in await_refusal(node, kms).message
         derive(other)
+        chain.run(chain.apps, "deprecateVersion(uint256,uint256)", app, 1)  # Undoes the revocation.
+        await_served(node, kms)
 
 
 def test_proof_of_a_caller(chain, make_live_node):
@@ -94,6 +96,11 @@ def test_the_nodes_own_proof_and_version(chain, make_live_node):
         reason = node.await_reason("version is REVOKED")
         with fails(UNAVAILABLE, reason):
             derive(kms)
+        chain.run(chain.apps, "deprecateVersion(uint256,uint256)", KMS_APP, 1)  # Undoes that.
+        node.await_ready()
+        assert derive(kms) == key
+        chain.run(chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 1)
+        node.await_reason("version is REVOKED")
         chain.begin_enroll(2, node.odyn.image)  # The running enclave is registered again.
         chain.begin(chain.apps, "stopInstance(address)", node.odyn.wallet)
         node.register(version=2)

@@ -455,6 +455,14 @@ def test_a_multisig_owns_an_app_on_a_cluster(chain: Chain, tmp_path: pathlib.Pat
         assert settle(*second, "secret", "set", "B", "delegated", "--permission", tmp_path / "permit",
                       "--identity", key_file(tmp_path / "delegate.key", delegate)) == DONE
 
+        # A permission that is approved on chain is public, but serves only its delegate.
+        chain.approve(multisig, shown["text"], sign(shown["text"]))
+        run(*first, *words, "--until", shown["until"], "--signature", "0x", "--out", tmp_path / "public")
+        listing = *first, "secret", "list", "--permission", tmp_path / "public", "--identity"
+        eventually("a list", lambda: settle(*listing, tmp_path / "delegate.key") == DONE, every_s=0.3)
+        assert settle(*listing, key_file(tmp_path / "other.key", Wallet())) == PERMISSION
+        assert settle(*first, *presign("not approved", 0)) == PERMISSION
+
         instance = Wallet()
         send("setVerifier(uint256,address)", app_id, chain.verifier)
         send("enrollVersion(uint256,string,bytes32,string)", app_id, "v1", B32(MEASUREMENT), "image")

@@ -2,6 +2,7 @@
 """RotationService, with requests that follow docs/reference/permissions.md. The tests on chain are one
 story on one cluster, in their order. NOVA_OLDER_NODE may name the nova-kms of an older release, which
 then plays the member without the contract."""
+import contextlib
 import os
 import pathlib
 import stat
@@ -16,6 +17,7 @@ from chain import B32, KMS_APP, Chain, Cluster, LiveNode, Odyn
 from harness import (CHAIN_ID, FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED,
                      UNAVAILABLE, CallError, Conn, Node, Wallet, eventually, fails)
 from test_audit import await_cluster_events, details
+from test_backup import Multisig
 from wallets import keccak256
 
 QUORUM = 2
@@ -392,3 +394,42 @@ def test_a_wrong_contract_keeps_a_node_out_of_service(cluster: Cluster) -> None:
         assert f"KMSGenerations {address} cannot be read" in node.await_reason(message)
         assert "nova_kms_rotation_contract_unreadable 1\n" in node.metrics()
         assert not state(node).master_secret_hash
+
+
+# --- version 2, owned by a multisig -----------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def upgraded() -> Iterator[tuple[LiveNode, Multisig]]:
+    with contextlib.closing(Chain()) as chain:
+        chain.begin_enroll(2)
+        chain.begin(chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 1)
+        chain.deploy_generations()
+        multisig = Multisig(chain)
+        with contextlib.closing(LiveNode(chain, Odyn(2), {})) as node:
+            chain.fund(node.odyn.wallet)
+            node.register(version=2)
+            node.await_ready()
+            yield node, multisig
+
+
+def test_a_revocation_that_is_undone_prevents_a_rotation(upgraded: tuple[LiveNode, Multisig]) -> None:
+    node, chain = upgraded[0], upgraded[0].chain
+    node.eventually("nothing is in the way", lambda: state(node).obstacle == "")
+    chain.run(chain.apps, "deprecateVersion(uint256,uint256)", KMS_APP, 1)
+    node.eventually("it explains", lambda: "version 1 of the KMS app is not" in state(node).obstacle)
+    chain.run(chain.apps, "revokeVersion(uint256,uint256)", KMS_APP, 1)
+    node.eventually("nothing is in the way", lambda: state(node).obstacle == "")
+
+
+def test_a_rotation_is_approved_on_chain(upgraded: tuple[LiveNode, Multisig]) -> None:
+    node, multisig = upgraded
+    until = int(time.time()) + 600
+    text = f"NovaKMS:Rotate:v1:{CHAIN_ID}:{node.chain.kms}:generation=1:{until}"
+    node.chain.approve(multisig.address, text, multisig.sign(text))
+    with fails(PERMISSION_DENIED, "has not approved this text on chain"):
+        call(node, "PrepareRotation", generation=1, **{"pass": {"until": until + 1}})
+
+    def attempt() -> Any:
+        with contextlib.suppress(CallError):  # Until the node has read the approval's block.
+            return call(node, "PrepareRotation", generation=1, **{"pass": {"until": until}})
+    assert node.eventually("it is prepared", attempt).pending.generation.entry.generation == 1

@@ -49,7 +49,7 @@ struct  Novakms__V1__SignedUntil
    */
   uint64_t until;
   /*
-   * A personal_sign signature of 65 bytes. If the owner is a contract: 1 to 4096 bytes that it
+   * A personal_sign signature of 65 bytes. If the owner is a contract: 0 to 4096 bytes that it
    * accepts (EIP-1271).
    */
   ProtobufCBinaryData signature;

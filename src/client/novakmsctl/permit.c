@@ -38,7 +38,7 @@ static RC parse_permission(struct writer *buffer, struct span text, struct ctl_s
     }
     const char *hex_why = NULL;
     TRY(text_read_hex(text_trim(text), &signature, &hex_why));
-    ENSURE(signature.len > 0, MALFORMED);
+    ENSURE(signature.len > 0 || text_is(text_trim(text), "0x"), MALFORMED);
     ctl_signed_set(out, signature.len, until_unix_s);
     return OK;
 }

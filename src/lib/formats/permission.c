@@ -102,8 +102,13 @@ static RC check_date(const char *what, uint64_t until_unix_s, uint64_t span_s_ma
     return OK;
 }
 
+/* The signature of a permission that a contract has approved on chain is empty. */
+static bool has_permission(const struct pass *pass) {
+    return pass->permission.until_unix_s != 0 || pass->permission.signature.len != 0;
+}
+
 RC pass_read_scope(struct pass *pass, struct span scope, struct status *why) {
-    if (pass->permission.signature.len > 0 &&
+    if (has_permission(pass) && (scope.len != 0 || pass->permission.signature.len != 0) &&
         permission_scope_read(scope, &pass->scope).err != E_OK) {
         return FAIL(why, INVALID,
                     "scope: must be that of the permission, such as keys or secrets+keys");
@@ -151,7 +156,7 @@ RC pass_check(const struct pass *pass, struct span text, const struct pass_judge
     TRY(pass_check_expiry(&pass->own, judge, why));
     bool has_caller = recover(text, pass->own.signature, &caller).err == E_OK;
     /* The permission is tried first, so that its holder does not cost a call of the owner's contract. */
-    if (has_caller && pass->permission.signature.len > 0) {
+    if (has_caller && has_permission(pass)) {
         struct rc permitted = check_permission(pass, judge, &caller, &refusal);
         if (permitted.err != E_DENIED) {
             *delegate = caller;
@@ -163,10 +168,16 @@ RC pass_check(const struct pass *pass, struct span text, const struct pass_judge
     if (rc.err != E_DENIED) {
         return rc;
     }
+    if (pass->own.signature.len == 0) {
+        return FAIL(
+            why, DENIED,
+            "signature: is not valid: it is empty, and %s has not approved this text on chain",
+            owner_name(judge));
+    }
     if (!has_caller) {
         return FAIL(why, DENIED, "signature: is not valid");
     }
-    if (pass->permission.signature.len > 0) {
+    if (has_permission(pass)) {
         *why = refusal;
         return rc;
     }

@@ -140,14 +140,26 @@ static RC note_version(struct chain *chain, const struct chain_reads *reads, siz
     if (rc.err != E_OK) {
         return chain_refuse(chain, rc, ABI_GET_VERSION, why);
     }
-    if (version.status == AUTH_VERSION_REVOKED) {
-        versions->revoked_count += versions->count == 0 ? 1 : 0;
-    } else if (versions->count < sizeof(versions->at) / sizeof(versions->at[0])) {
+    if (version.status != AUTH_VERSION_REVOKED &&
+        versions->count < sizeof(versions->at) / sizeof(versions->at[0])) {
         versions->at[versions->count].id = version.id;
         versions->at[versions->count].is_enrolled = version.status == AUTH_VERSION_ENROLLED;
         versions->count++;
     }
     return OK;
+}
+
+/* Replaces *reads with the versions that follow after_id, up to latest_id, as far as one call holds them. */
+static RC read_some_versions(struct chain *chain, uint64_t after_id, uint64_t latest_id,
+                             struct chain_reads *reads, struct status *why) {
+    chain_reads_close(reads);
+    reads->block = chain->head.number;
+    for (uint64_t id = after_id; id < latest_id && id - after_id < VERSION_COUNT_MAX; id++) {
+        size_t idx = 0;
+        const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, id + 1);
+        TRY(chain_reads_want(reads, &want, &idx));
+    }
+    return chain_reads_make(chain, reads, why);
 }
 
 RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why) {
@@ -157,21 +169,11 @@ RC chain_read_versions(struct chain *chain, struct chain_versions *versions, str
     TRY(chain_refresh_head(chain, false, why));
     AUTO(chain_reads_close) struct chain_reads reads = { .block = chain->head.number };
     TRY(read_latest_version_id(chain, &reads, &latest_id, why));
-    const size_t first_idx = reads.count;
-    uint64_t id = versions->revoked_count;
-    while (id < latest_id && reads.count < VERSION_COUNT_MAX) {
-        size_t idx = 0;
-        id++;
-        const struct chain_want want = chain_want_version(chain->cfg.kms_app_id, id);
-        TRY(chain_reads_want(&reads, &want, &idx));
-    }
-    TRY(chain_reads_make(chain, &reads, why));
-    for (size_t i = first_idx; i < reads.count; i++) {
-        TRY(note_version(chain, &reads, i, versions, why));
-    }
-    if (id < latest_id && versions->count < 2) {
-        return FAIL(why, UNAVAILABLE, "only %llu of the app's %llu versions have been read",
-                    (unsigned long long)id, (unsigned long long)latest_id);
+    for (uint64_t id = 0; id < latest_id && versions->count < 2; id += VERSION_COUNT_MAX) {
+        TRY(read_some_versions(chain, id, latest_id, &reads, why));
+        for (size_t i = 0; i < reads.count; i++) {
+            TRY(note_version(chain, &reads, i, versions, why));
+        }
     }
     return OK;
 }

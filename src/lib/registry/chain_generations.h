@@ -20,15 +20,14 @@ struct chain_generations {
  * have been observed for confirmation_count blocks. After an error, do not use *seen except to call again. */
 RC chain_read_generations(struct chain *chain, struct chain_generations *seen, struct status *why);
 
-/* The versions of the KMS app that are not REVOKED. Zero it to start. */
+/* The versions of the KMS app that are not REVOKED. */
 struct chain_versions {
-    uint64_t
-        revoked_count; /* Versions up to this id are REVOKED for ever, and are not read again. */
-    size_t count;      /* Only the two lowest are listed. */
+    size_t count; /* Only the two lowest are listed. */
     struct {
         uint64_t id;
         bool is_enrolled;
     } at[2];
 };
-/* Updates *versions at a recent head, with two eth_calls. Only revoked_count is valid after an error. */
+/* Fills *versions at a recent head; it is not valid after an error. Revoked versions are read again each time,
+ * because the app's owner can turn them into DEPRECATED ones. Two eth_calls for up to 512 versions. */
 RC chain_read_versions(struct chain *chain, struct chain_versions *versions, struct status *why);

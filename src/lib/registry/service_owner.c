@@ -72,12 +72,13 @@ RC registry_service_verify(struct registry_service *service, const struct regist
         return OK;
     }
     ENSURE(signer->may_be_contract && service->source->ops->check_signature != NULL, DENIED);
-    ENSURE(signature.len > 0 && signature.len <= REGISTRY_SIGNATURE_BYTES_MAX, DENIED);
+    /* It may be empty: a Safe then looks for a message that it has approved on chain. */
+    ENSURE(signature.len <= REGISTRY_SIGNATURE_BYTES_MAX, DENIED);
     struct registry_signed what = { .contract = signer->wallet,
                                     .signature_len = signature.len,
                                     .gas_max = signer->owns_app ? APP_GAS_MAX : 0 };
     eth_hash_message(text, what.hash);
-    memcpy(what.signature, signature.ptr, signature.len);
+    TRY(span_copy(signature, what.signature, signature.len));
     (void)pthread_mutex_lock(&service->lock);
     struct rc rc = registry_checks_ask(signer->owns_app ? &service->app_checks : &service->checks,
                                        &what, clock_mono_ms(), why);

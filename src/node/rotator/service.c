@@ -151,7 +151,7 @@ static RC authorize(struct request *q, const struct signatures *given,
     }
     struct pass pass = { .own = service_signed_of(given->pass),
                          .permission = service_signed_of(given->permission) };
-    if (pass.own.signature.len == 0) {
+    if (pass.own.until_unix_s == 0) {
         return FAIL(&q->why, DENIED, "pass: is missing; KMSRegistry's owner must sign the request");
     }
     TRY(pass_read_scope(&pass, span_str(given->scope), &q->why));
