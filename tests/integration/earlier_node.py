@@ -576,6 +576,7 @@ class PythonNode(EarlierNode):
     paths except /health, and /sync is refused once the node has seen its own stop on chain."""
     request_refill_s = 60 / REQUEST_BURST
     requests_full_at = 0.0
+    syncs_after_stop = False  # True from commit 6433325 on.
 
     def admits(self, target: str) -> bool:
         with self.lock:
@@ -590,6 +591,6 @@ class PythonNode(EarlierNode):
         fields = {"content-type": "application/json"}
         if target != "/health" and not self.admits(target):
             return 429, b'{"detail":"Rate limit exceeded. Try again later."}', fields
-        if target == "/sync" and self.why:
+        if target == "/sync" and self.why and not self.syncs_after_stop:
             return 503, b"{}", fields
         return super().handle(method, target, headers, body)

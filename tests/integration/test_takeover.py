@@ -568,7 +568,7 @@ def test_a_rate_limit_raises_no_alarm(world: World, tmp_path: pathlib.Path) -> N
     turns = itertools.cycle([True, True, False])
     old.request_refill_s /= 60  # The node's timers are that much faster.
     old.is_taken = lambda target: target == "/nonce" and next(turns)
-    old.refresh = lambda: None  # type: ignore[method-assign]  # It does not see its stop.
+    old.syncs_after_stop = True
     node.eventually("a snapshot", lambda: entry_of(node, old).get("records") == 1)
     world.chain.stop_instance(old.enclave.address)
     await_note(node, old, "its enclave may be shut down")

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/hex.h"
@@ -27,7 +26,7 @@
 #define FIELD_BYTES 192
 /* The pause after a 429. A refused request costs nothing of the old node's allowance, and each unit of that goes
  * to whoever asks first, so with a longer pause a busy application would get all of it. */
-#define LIMITED_PAUSE_MS 100L
+#define LIMITED_PAUSE_MS 100u
 #define PROBE_COUNT_MAX (TAKEOVER_WEB_COUNT_MAX / 2)
 
 /* A recent probe that found an old node with a secret. */
@@ -203,9 +202,9 @@ static RC exchange(const struct talk *talk, struct takeover_request *r, struct s
     r->base = talk->base;
     takeover_web_do(client->web, r, 1);
     const uint64_t until_ms = clock_mono_ms() + 2 * (uint64_t)client->cfg.round_ms;
-    while (r->code == 429 && clock_mono_ms() < until_ms && !atomic_load(client->cfg.stop)) {
+    while (r->code == 429 && clock_mono_ms() < until_ms &&
+           client->cfg.pause_cb(client->cfg.ctx, LIMITED_PAUSE_MS)) {
         takeover_request_close(r);
-        (void)nanosleep(&(struct timespec){ .tv_nsec = LIMITED_PAUSE_MS * 1000000L }, NULL);
         takeover_web_do(client->web, r, 1);
     }
     struct rc rc = r->rc;

@@ -29,6 +29,8 @@ struct takeover_client_cfg {
      * refuses is retried for twice as long. */
     uint32_t round_ms;
     const atomic_bool *stop; /* Once it is true, calls return within a second. */
+    void *ctx;
+    bool (*pause_cb)(void *ctx, uint32_t pause_ms); /* Waits; returns false once *stop is true. */
 };
 
 /* Creates a client that the caller owns; *out is NULL on error. Opens no connection. NOMEM. */

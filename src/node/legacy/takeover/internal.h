@@ -72,6 +72,11 @@ struct takeover {
     uint8_t accepted[TAKEOVER_LOSS_ID_BYTES];
 };
 
+/* ---- takeover.c ---- */
+
+/* Waits, and returns false as soon as the takeover is cancelled. Any thread, without the mutex. */
+bool takeover_pause(void *takeover, uint32_t pause_ms);
+
 /* ---- secret.c ---- */
 
 void takeover_make_questions(struct takeover *takeover);

@@ -384,13 +384,16 @@ RC takeover_rounds_init(struct takeover *t) {
     t->rounds = calloc(1, sizeof(*t->rounds));
     ENSURE(t->rounds != NULL, NOMEM);
     struct takeover_rounds *r = t->rounds;
-    const struct takeover_client_cfg client = { .proxy = t->cfg.proxy,
-                                                .odyn_url = t->cfg.odyn_url,
-                                                .keys = t->cfg.shared->keys,
-                                                .clock = t->cfg.shared->clock,
-                                                .round_ms =
-                                                    t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE,
-                                                .stop = &t->is_stopping };
+    const struct takeover_client_cfg client = {
+        .proxy = t->cfg.proxy,
+        .odyn_url = t->cfg.odyn_url,
+        .keys = t->cfg.shared->keys,
+        .clock = t->cfg.shared->clock,
+        .round_ms = t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE,
+        .stop = &t->is_stopping,
+        .ctx = t,
+        .pause_cb = takeover_pause,
+    };
     r->kept.shared = t->cfg.shared;
     arena_init(&r->kept.arena, ARENA_BYTES_MAX);
     r->members = calloc(1, sizeof(*r->members));

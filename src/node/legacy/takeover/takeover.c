@@ -58,9 +58,9 @@ static bool is_under_way(const struct takeover *t, bool *is_ready) {
     return is_held;
 }
 
-/* Returns false if the thread is to stop. */
-static bool wait_for_round(struct takeover *t) {
-    uint64_t at_ms = clock_mono_ms() + t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE;
+bool takeover_pause(void *takeover, uint32_t pause_ms) {
+    struct takeover *t = takeover;
+    uint64_t at_ms = clock_mono_ms() + pause_ms;
     (void)pthread_mutex_lock(&t->mutex);
     while (!atomic_load(&t->is_stopping) && clock_mono_ms() < at_ms) {
         threads_wait_until(&t->changed, &t->mutex, at_ms);
@@ -71,7 +71,7 @@ static bool wait_for_round(struct takeover *t) {
 
 static void *thread_main(void *arg) {
     struct takeover *t = arg;
-    while (wait_for_round(t)) {
+    while (takeover_pause(t, t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE)) {
         bool is_ready = false;
         if (is_under_way(t, &is_ready)) {
             takeover_round(t, is_ready);
@@ -130,13 +130,16 @@ static RC init_sync(struct takeover *t) {
 }
 
 static RC make_parts(struct takeover *t) {
-    const struct takeover_client_cfg client = { .proxy = t->cfg.proxy,
-                                                .odyn_url = t->cfg.odyn_url,
-                                                .keys = t->cfg.shared->keys,
-                                                .clock = t->cfg.shared->clock,
-                                                .round_ms =
-                                                    t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE,
-                                                .stop = &t->is_stopping };
+    const struct takeover_client_cfg client = {
+        .proxy = t->cfg.proxy,
+        .odyn_url = t->cfg.odyn_url,
+        .keys = t->cfg.shared->keys,
+        .clock = t->cfg.shared->clock,
+        .round_ms = t->cfg.settle_ms / TAKEOVER_ROUNDS_PER_SETTLE,
+        .stop = &t->is_stopping,
+        .ctx = t,
+        .pause_cb = takeover_pause,
+    };
     t->listed = calloc(1, sizeof(*t->listed));
     ENSURE(t->listed != NULL, NOMEM);
     TRY(takeover_client_init(&t->client, &client));
