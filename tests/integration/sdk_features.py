@@ -12,6 +12,8 @@ import signal
 import time
 from typing import Any
 
+from google.protobuf.json_format import ParseDict
+
 import harness
 from harness import FAILED_PRECONDITION, NOT_FOUND, Node, eventually
 from sdk_drivers import Driver
@@ -45,6 +47,7 @@ def keep_alive_renews_until_the_lock_is_taken(sdk: Driver, _: Node, kms: harness
 def a_loss_is_reported_while_a_renewal_hangs(sdk: Driver, node: Node, kms: harness.Conn,
                                              key: str) -> None:
     await_renewals(sdk, kms, key, 1)
+    assert node.process
     node.process.send_signal(signal.SIGSTOP)
     try:
         stopped_at = time.monotonic()
@@ -78,5 +81,14 @@ def a_key_set_has_the_enabled_versions(sdk: Driver, _: Node, kms: harness.Conn, 
     assert sdk.call("Jwks", name=prefix)["code"] == FAILED_PRECONDITION
 
 
+def usage_is_the_nodes(sdk: Driver, _: Node, kms: harness.Conn, key: str) -> None:
+    def agrees() -> bool:  # Another test's value may expire between the two calls.
+        expected = kms.call("GetUsage")
+        return bool(ParseDict(sdk.call("GetUsage")["response"], type(expected)()) == expected)
+
+    kms.call("Put", key=key.encode(), value=b"v")
+    eventually("the same usage", agrees)
+
+
 CHECKS = [keep_alive_renews_until_the_lock_is_taken, a_loss_is_reported_while_a_renewal_hangs,
-          updates_of_one_client_do_not_conflict, a_key_set_has_the_enabled_versions]
+          updates_of_one_client_do_not_conflict, a_key_set_has_the_enabled_versions, usage_is_the_nodes]

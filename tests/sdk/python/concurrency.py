@@ -88,8 +88,9 @@ class Threads(Case):
                                    daemon=True)
         renewal.start()
         self.relay.await_muted()
+        started_at = time.monotonic()
         lock.release()
-        self.assertTrue(renewal.is_alive())
+        self.assertLess(time.monotonic() - started_at, 9)  # The renewal's call times out after 10 s.
         self.assert_free()
 
     def test_a_release_stops_the_watcher_and_is_no_loss(self) -> None:

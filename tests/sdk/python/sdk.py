@@ -92,6 +92,9 @@ def fields(method: str, r: Any, timeout: float) -> dict[str, Any]:
         case "BatchPut":
             writes = [novakms.Item(e.key, e.value, e.ttl_ms / 1000 or None) for e in r.entries]
             return items(call(kms.batch_put, writes), "stamp")
+        case "GetUsage":
+            usage = dict(vars(call(kms.usage)))
+            return {"tombstone_retention_ms": round(usage.pop("tombstone_retention") * 1000), **usage}
     me = call(kms.whoami)
     return {**vars(me), "wallet": bytes.fromhex(me.wallet[2:])}
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python client of Nova KMS: derives keys, signs, encrypts and stores data through the local
 novakms-agent. The modules novakms.ethereum and novakms.statement have optional dependencies."""
-from ._calls import Data, DerivedKey, Durability, Entry, Identity, Item, Kdf, KeySpec, Value
+from ._calls import Data, DerivedKey, Durability, Entry, Identity, Item, Kdf, KeySpec, Usage, Value
 from ._client import AsyncClient, Client
 from ._conditions import Condition, Version, Versioned
 from ._errors import (AlreadyExists, Code, ConditionFailed, DeadlineExceeded, Error, InvalidArgument,
@@ -17,4 +17,5 @@ __all__ = ["AlreadyExists", "AsyncClient", "AsyncLock", "AsyncSigner", "CipherIt
            "DerivedKey", "Durability", "Entry", "Error", "Identity", "InvalidArgument", "Item", "Kdf",
            "KeyChanged", "KeyInfo", "KeySpec", "KeyType", "Lock", "LockLost", "NotFound",
            "PermissionDenied", "PublicKey", "ResourceExhausted", "Secret", "SecretInfo", "Signature",
-           "Signer", "Unavailable", "Value", "Version", "Versioned", "__version__", "ciphertext_version"]
+           "Signer", "Unavailable", "Usage", "Value", "Version", "Versioned", "__version__",
+           "ciphertext_version"]

@@ -79,6 +79,23 @@ class Identity:
     instance_id: int
 
 
+@dataclass(frozen=True)
+class Usage:
+    """What the application stores on one node, and that node's limits."""
+    used_bytes: int
+    quota_bytes: int
+    keys_and_secrets_bytes: int
+    """The part of used_bytes that named keys and secrets take."""
+    value_count: int
+    tombstone_count: int
+    max_tombstones: int
+    tombstone_retention: float
+    """In seconds."""
+    max_value_bytes: int
+    rate_limit_per_minute: int
+    """0 means no limit."""
+
+
 @dataclass  # Not frozen, which would slow down every call.
 class Call(Generic[T]):
     """A call that is ready to be sent. `result` converts the response message to the return value."""
@@ -316,6 +333,14 @@ def batch_put(items: Iterable[Item], *, durability: Durability | None = None,
     request = pb.BatchPutRequest(entries=entries,
                                  durability=_choice("durability", _DURABILITIES, durability))
     return Call("BatchPut", request, lambda answer: list(map(_write_failure, answer.items)), timeout)
+
+
+def usage(*, timeout: float | None = None) -> Call[Usage]:
+    """Returns this application's usage and quota. Needs an agent and a node newer than 0.2.0."""
+    return Call("GetUsage", pb.GetUsageRequest(),
+                lambda r: Usage(r.used_bytes, r.quota_bytes, r.keys_and_secrets_bytes, r.value_count,
+                                r.tombstone_count, r.max_tombstones, r.tombstone_retention_ms / 1000,
+                                r.max_value_bytes, r.rate_limit_per_minute), timeout)
 
 
 def whoami(*, timeout: float | None = None) -> Call[Identity]:

@@ -129,6 +129,7 @@ class Client(_Base):
     batch_derive = _blocking(_calls.batch_derive)
     batch_get = _blocking(_calls.batch_get)
     batch_put = _blocking(_calls.batch_put)
+    usage = _blocking(_calls.usage)
     whoami = _blocking(_calls.whoami)
 
     create_key = _blocking(_key_calls.create_key)
@@ -312,6 +313,7 @@ class AsyncClient(_Base):
     batch_derive = _awaiting(_calls.batch_derive)
     batch_get = _awaiting(_calls.batch_get)
     batch_put = _awaiting(_calls.batch_put)
+    usage = _awaiting(_calls.usage)
     whoami = _awaiting(_calls.whoami)
 
     create_key = _awaiting(_key_calls.create_key)
@@ -409,7 +411,7 @@ class AsyncClient(_Base):
             raise
         finally:
             if cleans_up and lease.may_be_stored:
-                await _tasks.finish(lambda: perform(lease.abandon()), CLEANUP_S_MAX)
+                await _tasks.finish(lambda: self._perform(lease.abandon(), True), CLEANUP_S_MAX)
 
     async def _pages(self, page: _Pages[C, T], cursor: C) -> AsyncIterator[T]:
         while True:
