@@ -1520,3 +1520,127 @@ tests:
               summary: "kms-1:8000 has not served for 30 s"
               description: "/health of kms-1:8000 has the reason."
               runbook: docs/operators/runbooks/node-out-of-service.md
+
+  - name: majority_lost_although_replacements_serve
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_replication_members{job="nova-kms",instance="a"}'
+        values: "2x60"
+      - series: 'nova_kms_replication_members{job="nova-kms",instance="b"}'
+        values: "3x60"
+      - series: 'nova_kms_replication_members{job="nova-kms",instance="c"}'
+        values: "3x60"
+      - series: 'nova_kms_degraded{job="nova-kms",instance="a",cause="majority_lost"}'
+        values: "0x6 1x50"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsQuorumLost"}', value: 1 }
+
+  - name: NovaKmsChainStale
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_degraded{job="nova-kms",instance="a",cause="chain_stale"}'
+        values: "0x6 1x50"
+      - series: 'nova_kms_degraded{job="nova-kms",instance="b",cause="chain_stale"}'
+        values: "0x60"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 90s
+        exp_samples:
+          - { labels: '{alertname="NovaKmsChainStale",instance="a"}', value: 1 }
+
+  - name: failing_signatures_among_many_derivations
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_calls_total{job="nova-kms",instance="a",method="novakms.v1.KmsService/Derive",code="OK"}'
+        values: "0+1000x130"
+      - series: 'nova_kms_calls_total{job="nova-kms",instance="a",method="novakms.v1.KeyService/Sign",code="UNAVAILABLE"}'
+        values: "0+1x130"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsCallsFailing",instance="a"}', value: 1 }
+
+  - name: NovaKmsServiceFailing
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_calls_total{job="nova-kms",instance="a",method="novakms.v1.OwnerService/DisableKey",code="UNAVAILABLE"}'
+        values: "0+1x130"
+      - series: 'nova_kms_calls_total{job="nova-kms",instance="b",method="novakms.v1.OwnerService/DisableKey",code="UNAVAILABLE"}'
+        values: "0+8x130"
+      - series: 'nova_kms_calls_total{job="nova-kms",instance="b",method="novakms.v1.OwnerService/DisableKey",code="OK"}'
+        values: "0+1x130"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 14m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsServiceFailing",instance="a"}', value: 1 }
+
+  - name: slow_signatures_among_many_derivations
+    interval: 10s
+    input_series:
+      - series: 'nova_kms_serving{job="nova-kms",instance="a"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="b"}'
+        values: "1x130"
+      - series: 'nova_kms_serving{job="nova-kms",instance="c"}'
+        values: "1x130"
+      - series: 'nova_kms_call_duration_seconds_bucket{job="nova-kms",instance="a",method="novakms.v1.KmsService/Derive",le="0.25"}'
+        values: "0+1000x90"
+      - series: 'nova_kms_call_duration_seconds_bucket{job="nova-kms",instance="a",method="novakms.v1.KmsService/Derive",le="1.0"}'
+        values: "0+1000x90"
+      - series: 'nova_kms_call_duration_seconds_bucket{job="nova-kms",instance="a",method="novakms.v1.KmsService/Derive",le="+Inf"}'
+        values: "0+1000x90"
+      - series: 'nova_kms_call_duration_seconds_bucket{job="nova-kms",instance="a",method="novakms.v1.KeyService/Sign",le="0.25"}'
+        values: "0+0x90"
+      - series: 'nova_kms_call_duration_seconds_bucket{job="nova-kms",instance="a",method="novakms.v1.KeyService/Sign",le="1.0"}'
+        values: "0+1x90"
+      - series: 'nova_kms_call_duration_seconds_bucket{job="nova-kms",instance="a",method="novakms.v1.KeyService/Sign",le="+Inf"}'
+        values: "0+1x90"
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NovaKmsCallsSlow",instance="a"}', value: 1 }

@@ -65,14 +65,17 @@ groups:
           description: "The registry does not list the node as an active, verified instance."
           runbook: docs/operators/runbooks/node-out-of-service.md
 
+      # Replacements serve without being voters, so the nodes' own verdict is needed as well as their number.
       - alert: NovaKmsQuorumLost
-        expr: sum by (job) (nova_kms_serving) <= max by (job) (nova_kms_replication_members + 1) / 2
+        expr: >-
+          sum by (job) (nova_kms_degraded{cause="majority_lost"}) > 0
+          or sum by (job) (nova_kms_serving) <= max by (job) (nova_kms_replication_members + 1) / 2
         for: 30s
         labels:
           severity: critical
         annotations:
-          summary: "Only {{ $value }} nodes of {{ $labels.job }} serve: no majority"
-          description: "QUORUM writes fail, and acknowledged writes are at risk."
+          summary: "Nodes of {{ $labels.job }} reach no majority of the voters"
+          description: "QUORUM writes fail, and signatures may. novakmsctl recovery status says what to do."
           runbook: docs/operators/runbooks/quorum-lost.md
       # The master secret and the data exist only in the nodes' memory.
       - alert: NovaKmsLastNode
@@ -269,7 +272,7 @@ groups:
           severity: warning
         annotations:
           summary: "The registry lists {{ $value }} instances that do not respond to {{ $labels.instance }}"
-          description: "These are usually earlier starts of nodes. cluster.silent_instances in /status has the command that stops them on chain."
+          description: "These are usually earlier starts of nodes. cluster.silent_instances in /status has the command that stops them on chain. First check that they have exited."
           runbook: docs/operators/runbooks/node-down.md
       - alert: NovaKmsForgedRecords
         expr: increase(nova_kms_replication_forged_records_total[1h]) > 0
@@ -319,6 +322,15 @@ groups:
           summary: "The TLS credential of {{ $labels.instance }} is not renewed"
           description: "Renewal is due at half of the lifetime. When the credential expires, the node leaves service."
           runbook: docs/operators/runbooks/node-out-of-service.md
+      # It fires at once, because only about two minutes are left for a proven backup.
+      - alert: NovaKmsChainStale
+        expr: nova_kms_degraded{cause="chain_stale"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The view of the chain on {{ $labels.instance }} is about to expire"
+          description: "Every call then fails. Take a backup now. degraded in its /status has the error."
+          runbook: docs/operators/runbooks/slow-light-client.md
       - alert: NovaKmsRegistryUnreadable
         expr: increase(nova_kms_registry_failed_reads_total[5m]) > 5
         for: 1m
@@ -408,7 +420,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} serves keys but no data"
+          summary: "{{ $labels.instance }} serves derived keys, but no data, named keys or secrets"
           description: "If another node serves data, fix the network between them. Otherwise restore a backup, or resume without one."
           runbook: docs/operators/recovery.md
       - alert: NovaKmsNoCustodians
@@ -530,17 +542,39 @@ groups:
 
   - name: nova-kms-calls
     rules:
+      # Each service counts separately, so that many derivations do not hide failing signatures.
       - alert: NovaKmsCallsFailing
         expr: >-
-          sum by (job, instance) (rate(nova_kms_calls_total{method=~".*KmsService.*",
-          code=~"INTERNAL|UNKNOWN|DATA_LOSS|UNAVAILABLE|DEADLINE_EXCEEDED"}[5m]))
-          > 0.05 * sum by (job, instance) (rate(nova_kms_calls_total{method=~".*KmsService.*"}[5m]))
+          sum by (job, instance, service) (label_replace(
+          rate(nova_kms_calls_total{method=~".*KmsService/.*|.*KeyService/.*",
+          code=~"INTERNAL|UNKNOWN|DATA_LOSS|UNAVAILABLE|DEADLINE_EXCEEDED"}[5m]),
+          "service", "$1", "method", ".*[.](.*)/.*"))
+          > 0.05 * sum by (job, instance, service) (label_replace(
+          rate(nova_kms_calls_total{method=~".*KmsService/.*|.*KeyService/.*"}[5m]),
+          "service", "$1", "method", ".*[.](.*)/.*"))
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "More than 5 % of the calls to {{ $labels.instance }} fail"
+          summary: "More than 5 % of the {{ $labels.service }} calls to {{ $labels.instance }} fail"
           description: "The callers are not at fault. See service.fault in the node's log, and the reason in /health."
+          runbook: docs/operators/runbooks/calls-failing.md
+      # All other services. They respond with UNAVAILABLE while a caller polls, hence the higher threshold.
+      - alert: NovaKmsServiceFailing
+        expr: >-
+          sum by (job, instance, service) (label_replace(
+          rate(nova_kms_calls_total{method!~".*KmsService/.*|.*KeyService/.*",
+          code=~"INTERNAL|UNKNOWN|DATA_LOSS|UNAVAILABLE|DEADLINE_EXCEEDED"}[5m]),
+          "service", "$1", "method", ".*[.](.*)/.*"))
+          > 0.9 * sum by (job, instance, service) (label_replace(
+          rate(nova_kms_calls_total{method!~".*KmsService/.*|.*KeyService/.*"}[5m]),
+          "service", "$1", "method", ".*[.](.*)/.*"))
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nearly all {{ $labels.service }} calls to {{ $labels.instance }} fail"
+          description: "Owners, custodians or members cannot use this service. Their error messages have the reason."
           runbook: docs/operators/runbooks/calls-failing.md
       - alert: NovaKmsCallsRefused
         expr: >-
@@ -560,15 +594,18 @@ groups:
           summary: "{{ $labels.instance }} drops audit events of the lane {{ $labels.lane }}"
           description: "The log has their number, but not their names or paths."
           runbook: docs/operators/runbooks/audit-events-dropped.md
+      # The excluded methods wait by design.
       - alert: NovaKmsCallsSlow
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
-          (rate(nova_kms_call_duration_seconds_bucket{method=~".*KmsService.*"}[5m]))) > 0.25
+          histogram_quantile(0.99, sum by (job, instance, service, le) (label_replace(
+          rate(nova_kms_call_duration_seconds_bucket{
+          method!~".*/Pull|.*/FetchMasterSecret|.*/GetAttestation|.*/ReadBackup|.*/RestoreBackup"}[5m]),
+          "service", "$1", "method", ".*[.](.*)/.*"))) > 0.25
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "1 % of the calls to {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
+          summary: "1 % of the {{ $labels.service }} calls to {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
           description: "The node is overloaded, or writes wait for other members."
           runbook: docs/operators/runbooks/calls-failing.md
       - alert: NovaKmsHandshakesFailing

@@ -329,6 +329,8 @@ def test_an_upgrade_waits_for_approval_and_then_fails_no_call(world: World) -> N
                    every_s=0.2)
         assert "nova_kms_approval_waiting_members 2\n" in http(
             "http://%s/metrics" % cluster.node(1)["http"])[1]
+        eventually("it knows that they run", lambda: {cluster.node(n)["wallet"] for n in (4, 5)} <= {
+            "0x" + m.wallet.hex() for m in call(cluster, 1, "NodeService/GetStatus").live_members})
         assert "waiting      " + measurement in ctl(cluster.node(1), "approve").stdout
         world.approve(1, measurement)
         world.approve(3, measurement, node=2)

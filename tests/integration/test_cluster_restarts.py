@@ -4,6 +4,7 @@ old ones on chain.
 
 NOVA_RESTARTS (4) is how many: 60 with a node every minute take an hour."""
 import os
+import re
 import time
 
 import devnet_base
@@ -54,7 +55,11 @@ def test_two_of_three_end_and_are_stopped_on_chain() -> None:
             key = conn.call("Derive", path=b"p").key
         for number in others:
             cluster.kill(number)
-        reason = eventually("it names them", lambda: cluster.page(first)["cluster"]["no_quorum"])
+        reason = eventually("it names them", lambda: re.fullmatch(
+            r".*instances \d+ \d+", cluster.page(first)["cluster"]["no_quorum"]))[0]
+        lost, = cluster.page(first)["degraded"]
+        assert lost["fails"].startswith("Signing, decryption and every other use")
+        assert "for id in %s; do cast send" % reason.split("instances ")[1] in lost["action"]
         metrics = devnet_base.http("http://%s/metrics" % cluster.node(first)["http"])[1]
         assert "\nnova_kms_conditional_writes_enabled 1\n" in metrics
         assert "\nnova_kms_conditional_writes_available 0\n" in metrics

@@ -191,7 +191,7 @@ def test_the_last_holder_dies_during_a_transfer(owner: tuple[pathlib.Path, str],
         old.kill()
         cluster.chain.stop_instance(old.odyn.wallet)
         new.await_ready()
-        assert "serves keys, but no data" in ctl(new, "recovery", "status")
+        assert "serves derived keys, but no data, named keys" in ctl(new, "recovery", "status")
         with new.connect_known(cluster.caller) as kms:
             assert kms.call("Derive", path=b"p").key == derived
             with fails(UNAVAILABLE, "has not received a member's complete data"):

@@ -2,8 +2,10 @@
 """Alerts, dashboard and operators' pages agree with a node's metrics, settings and sources."""
 import json
 import re
+import struct
 import subprocess
 import sys
+import time
 
 import pytest
 
@@ -17,6 +19,9 @@ import monitoring_lib as monitoring  # noqa: E402
 SPARSE = {"code"}
 # What Prometheus adds.
 ADDED = {"job", "instance"}
+METHODS = [f"novakms.v1.{service}/{method}" for path in harness.ROOT.glob("proto/novakms/v1/*.proto")
+           for service, body in re.findall(r"(?ms)^service (\w+) \{(.*?)^\}", path.read_text())
+           for method in re.findall(r"(?m)^ +rpc (\w+)", body)]
 
 
 CUSTODIANS = """needed 2
@@ -64,6 +69,8 @@ def check(expr, series):
             if label in ADDED:
                 continue
             assert values, f"{name} has no label {label}"
+            if label == "method":  # A development node has no peers.
+                values |= {method for method in METHODS if ".PeerService/" in method}
             if label not in SPARSE:
                 # Also of what is left out: a name that nothing has leaves out nothing.
                 for part in wanted.split("|") if operator in ("=~", "!~") else [wanted]:
@@ -72,6 +79,7 @@ def check(expr, series):
 
 
 def test_the_files_were_understood():
+    assert "novakms.v1.KeyService/Sign" in METHODS
     assert len(monitoring.alert_exprs()) > 30
     assert len(monitoring.dashboard_exprs()) > 50
     assert all("nova_kms_" in expr for name, expr in monitoring.alert_exprs().items()
@@ -86,6 +94,43 @@ def test_alert(series, alert):
 def test_dashboard(series):
     for expr in monitoring.dashboard_exprs() + monitoring.dashboard_queries():
         check(expr, series)
+
+
+@pytest.mark.parametrize("service", sorted({method.split("/")[0] for method in METHODS}))
+def test_every_service_is_watched(service):
+    def watches(exprs, metric, **labels):
+        return any(name == metric and all(
+            matches(labels[label], operator, wanted) != operator.startswith("!")
+            for label, operator, wanted in matchers if label not in ADDED)
+            for expr in exprs for name, matchers in monitoring.selectors(expr))
+    methods = [method for method in METHODS if method.startswith(service + "/")]
+    for exprs in monitoring.alert_exprs().values(), monitoring.dashboard_exprs():
+        assert all(watches(exprs, "nova_kms_calls_total", method=m, code="UNAVAILABLE") for m in methods)
+        assert any(watches(exprs, "nova_kms_call_duration_seconds_bucket", method=m) for m in methods)
+
+
+def test_every_cause_of_degradation_is_watched(series):
+    for labels in series["nova_kms_degraded"]:
+        for exprs in monitoring.alert_exprs().values(), monitoring.dashboard_exprs():
+            assert any('cause="%s"' % labels["cause"] in expr for expr in exprs)
+
+
+def test_a_development_node_lists_no_instance_to_stop(make_node, tmp_path):
+    """Its clocks start 11 minutes behind, and then catch up."""
+    if time.monotonic() < 700:
+        pytest.skip("the monotonic clock is too young to be set back")
+    clock = tmp_path / "clock"
+    clock.write_bytes(struct.pack("=q", -660))
+    node = make_node(**harness.preload("wallclock.so"), NOVA_WALLCLOCK=clock, NOVA_MONOTONIC_TOO=1)
+    with clock.open("r+b") as file:
+        file.write(struct.pack("=q", 0))
+    node.enrol(harness.Wallet(), json.loads(node.get("/status")[2])["node"]["kms_app_id"])
+    harness.eventually("it reads the list again", lambda: json.loads(
+        node.get("/status")[2])["cluster"]["total_instances"] == 2)
+    status = json.loads(node.get("/status")[2])
+    assert status["uptime_seconds"] > 600
+    assert status["cluster"]["silent_instances"] == {"count": 0, "stop": ""}
+    assert status["degraded"] == []
 
 
 def test_the_shipped_job_discovers_the_members(make_node, tmp_path):

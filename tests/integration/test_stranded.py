@@ -129,6 +129,12 @@ def test_without_the_chain_a_node_gives_shares(site: Site) -> None:
         site.custodians[1].fetch(site.node)
 
 
+def test_status_shows_a_stranded_node(site: Site) -> None:
+    shown = site.run("recovery", "status").stdout
+    assert "is stranded: " in shown and "nodes-stranded.md" in shown and "degraded" not in shown
+    assert ctl(site.cluster, "status")["nodes"][0]["recovery"]["is_stranded"]
+
+
 def test_give_does_not_count_on_a_stranded_node(site: Site) -> None:
     assert "shares are needed" in site.give(site.custodians[0], UNAVAILABLE)
     site.chain.stop_instance(site.node.odyn.wallet)
@@ -179,9 +185,12 @@ def test_files_of_two_histories_are_not_merged(site: Site) -> None:
     assert "another history" in site.run("restore", "first", "second", code=OTHER).stderr
     files = ["second.unproven", "second"]
     signatures = site.sign(*files)
+    assert "restore a backup" in site.run("recovery", "status").stdout
     assert "stopped at second." in site.restore(files, signatures[:1] * 2, PERMISSION).stderr
     assert "another history" in site.restore(["first"], site.sign("first"), OTHER).stderr
     assert recovery_of(site.node).is_data_held
+    shown = site.run("recovery", "status").stdout
+    assert "unfinished, with 1 of them merged" in shown and "resume" not in shown
     site.restore(files, signatures)
     with site.node.connect_known(site.cluster.caller) as kms:
         assert kms.call("Get", key=b"changed").value == b"last"
@@ -222,12 +231,17 @@ def test_a_wrong_entry_strands_neither_the_data_nor_the_recovery(tmp_path: pathl
                 "data": calldata("append(uint32,bytes32,bytes32,bytes32)", 1, *map(B32, entry))}))
             site.node.eventually("it lacks that", lambda: recovery_of(site.node).generations.missing)
             site.backup("last")
+            site.fetch(site.custodians[1])
             helios.set(follows=False)
             site.node.await_reason("is not known")
             site.backup("last", "--unproven")
-            site.start(1)
+            site.start(1, PINNED_GENERATION_HASH="0x" + entry[0].hex())
             site.node.await_reason("waiting for 2 of 2 custodians")
             assert "stops it on chain" in site.give(site.custodians[0], UNAVAILABLE)
             chain.stop_instance(site.cluster.nodes[0].odyn.wallet)
             site.backup("later", "--unproven", at=0)
             assert site.give(site.custodians[0])["given"] == 1
+            site.give(site.custodians[1])
+            site.node.eventually("it lacks the pin", lambda: recovery_of(site.node).generations.missing)
+            shown = site.run("recovery", "status").stdout
+            assert "The build pins a generation" in shown and "--skip" not in shown

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Preloaded into a node by tests: its wall clock runs ahead of the real one by as many seconds as
  * the file NOVA_WALLCLOCK holds, 8 bytes in this machine's order, which may change while it runs.
- * The monotonic clock stays as it is. A host can do as much to an enclave. */
+ * A host can do as much to an enclave. The monotonic clock moves only with NOVA_MONOTONIC_TOO. */
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 static const volatile int64_t *ahead_s;
+static int moves_monotonic;
 
 __attribute__((constructor)) static void open_file(void) {
     const char *path = getenv("NOVA_WALLCLOCK");
@@ -22,6 +23,7 @@ __attribute__((constructor)) static void open_file(void) {
     }
     (void)close(fd);
     ahead_s = at;
+    moves_monotonic = getenv("NOVA_MONOTONIC_TOO") != NULL;
 }
 
 /* The system call, not the next clock_gettime: a sanitizer's may call this one back. */
@@ -29,7 +31,8 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp) {
     if (syscall(SYS_clock_gettime, clock_id, tp) != 0) {
         return -1;
     }
-    if ((clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE) && ahead_s != NULL) {
+    if ((clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE || moves_monotonic) &&
+        ahead_s != NULL) {
         tp->tv_sec += (time_t)*ahead_s;
     }
     return 0;

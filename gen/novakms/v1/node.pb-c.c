@@ -97,6 +97,96 @@ void   novakms__v1__get_status_response__free_unpacked
   assert(message->base.descriptor == &novakms__v1__get_status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   novakms__v1__degradation__init
+                     (Novakms__V1__Degradation         *message)
+{
+  static const Novakms__V1__Degradation init_value = NOVAKMS__V1__DEGRADATION__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__degradation__get_packed_size
+                     (const Novakms__V1__Degradation *message)
+{
+  assert(message->base.descriptor == &novakms__v1__degradation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__degradation__pack
+                     (const Novakms__V1__Degradation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__degradation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__degradation__pack_to_buffer
+                     (const Novakms__V1__Degradation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__degradation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__Degradation *
+       novakms__v1__degradation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__Degradation *)
+     protobuf_c_message_unpack (&novakms__v1__degradation__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__degradation__free_unpacked
+                     (Novakms__V1__Degradation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__degradation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   novakms__v1__live_member__init
+                     (Novakms__V1__LiveMember         *message)
+{
+  static const Novakms__V1__LiveMember init_value = NOVAKMS__V1__LIVE_MEMBER__INIT;
+  *message = init_value;
+}
+size_t novakms__v1__live_member__get_packed_size
+                     (const Novakms__V1__LiveMember *message)
+{
+  assert(message->base.descriptor == &novakms__v1__live_member__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t novakms__v1__live_member__pack
+                     (const Novakms__V1__LiveMember *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &novakms__v1__live_member__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t novakms__v1__live_member__pack_to_buffer
+                     (const Novakms__V1__LiveMember *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &novakms__v1__live_member__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Novakms__V1__LiveMember *
+       novakms__v1__live_member__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Novakms__V1__LiveMember *)
+     protobuf_c_message_unpack (&novakms__v1__live_member__descriptor,
+                                allocator, len, data);
+}
+void   novakms__v1__live_member__free_unpacked
+                     (Novakms__V1__LiveMember *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &novakms__v1__live_member__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   novakms__v1__statement_signer__init
                      (Novakms__V1__StatementSigner         *message)
 {
@@ -430,7 +520,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_descriptors[20] =
 {
   {
     "serving",
@@ -648,15 +738,41 @@ static const ProtobufCFieldDescriptor novakms__v1__get_status_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "degraded",
+    30,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__GetStatusResponse, n_degraded),
+    offsetof(Novakms__V1__GetStatusResponse, degraded),
+    &novakms__v1__degradation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "live_members",
+    31,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Novakms__V1__GetStatusResponse, n_live_members),
+    offsetof(Novakms__V1__GetStatusResponse, live_members),
+    &novakms__v1__live_member__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_status_response__field_indices_by_name[] = {
   5,   /* field[5] = chain_id */
   14,   /* field[14] = collected_from */
   13,   /* field[13] = collecting */
   9,   /* field[9] = data_store */
+  18,   /* field[18] = degraded */
   11,   /* field[11] = former_secret_hashes */
   16,   /* field[16] = generations_contract */
   6,   /* field[6] = kms_app_id */
+  19,   /* field[19] = live_members */
   7,   /* field[7] = master_secret_hash */
   12,   /* field[12] = next_secret_hash */
   1,   /* field[1] = reason */
@@ -669,12 +785,13 @@ static const unsigned novakms__v1__get_status_response__field_indices_by_name[] 
   4,   /* field[4] = wallet */
   8,   /* field[8] = writers */
 };
-static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange novakms__v1__get_status_response__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 20, 16 },
   { 25, 17 },
-  { 0, 18 }
+  { 30, 18 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
 {
@@ -684,11 +801,139 @@ const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor =
   "Novakms__V1__GetStatusResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetStatusResponse),
-  18,
+  20,
   novakms__v1__get_status_response__field_descriptors,
   novakms__v1__get_status_response__field_indices_by_name,
-  3,  novakms__v1__get_status_response__number_ranges,
+  4,  novakms__v1__get_status_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__degradation__field_descriptors[4] =
+{
+  {
+    "cause",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Degradation, cause),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "detail",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Degradation, detail),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fails",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Degradation, fails),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "action",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Degradation, action),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__degradation__field_indices_by_name[] = {
+  3,   /* field[3] = action */
+  0,   /* field[0] = cause */
+  1,   /* field[1] = detail */
+  2,   /* field[2] = fails */
+};
+static const ProtobufCIntRange novakms__v1__degradation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor novakms__v1__degradation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.Degradation",
+  "Degradation",
+  "Novakms__V1__Degradation",
+  "novakms.v1",
+  sizeof(Novakms__V1__Degradation),
+  4,
+  novakms__v1__degradation__field_descriptors,
+  novakms__v1__degradation__field_indices_by_name,
+  1,  novakms__v1__degradation__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__degradation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor novakms__v1__live_member__field_descriptors[2] =
+{
+  {
+    "wallet",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__LiveMember, wallet),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "age_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__LiveMember, age_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned novakms__v1__live_member__field_indices_by_name[] = {
+  1,   /* field[1] = age_ms */
+  0,   /* field[0] = wallet */
+};
+static const ProtobufCIntRange novakms__v1__live_member__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor novakms__v1__live_member__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "novakms.v1.LiveMember",
+  "LiveMember",
+  "Novakms__V1__LiveMember",
+  "novakms.v1",
+  sizeof(Novakms__V1__LiveMember),
+  2,
+  novakms__v1__live_member__field_descriptors,
+  novakms__v1__live_member__field_indices_by_name,
+  1,  novakms__v1__live_member__number_ranges,
+  (ProtobufCMessageInit) novakms__v1__live_member__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor novakms__v1__statement_signer__field_descriptors[2] =

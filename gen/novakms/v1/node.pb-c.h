@@ -17,6 +17,8 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Novakms__V1__GetStatusRequest Novakms__V1__GetStatusRequest;
 typedef struct Novakms__V1__GetStatusResponse Novakms__V1__GetStatusResponse;
+typedef struct Novakms__V1__Degradation Novakms__V1__Degradation;
+typedef struct Novakms__V1__LiveMember Novakms__V1__LiveMember;
 typedef struct Novakms__V1__StatementSigner Novakms__V1__StatementSigner;
 typedef struct Novakms__V1__DataStoreStatus Novakms__V1__DataStoreStatus;
 typedef struct Novakms__V1__ListNodesRequest Novakms__V1__ListNodesRequest;
@@ -102,10 +104,56 @@ struct  Novakms__V1__GetStatusResponse
    */
   size_t n_statement_signers;
   Novakms__V1__StatementSigner **statement_signers;
+  /*
+   * Why a node that serves is degraded. Empty if it is not, if it does not serve, and in older releases.
+   */
+  size_t n_degraded;
+  Novakms__V1__Degradation **degraded;
+  /*
+   * The other members that are known to run, whether or not they serve.
+   */
+  size_t n_live_members;
+  Novakms__V1__LiveMember **live_members;
 };
 #define NOVAKMS__V1__GET_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, {0,NULL}, 0,NULL, NULL, 0, 0,NULL, {0,NULL}, 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, 0,NULL }
+
+
+struct  Novakms__V1__Degradation
+{
+  ProtobufCMessage base;
+  /*
+   * "majority_lost" or "chain_stale"; later releases may add causes. The other fields are for people.
+   */
+  char *cause;
+  char *detail;
+  /*
+   * Which calls fail, or are about to.
+   */
+  char *fails;
+  /*
+   * What the operator should do.
+   */
+  char *action;
+};
+#define NOVAKMS__V1__DEGRADATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__degradation__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Novakms__V1__LiveMember
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData wallet;
+  /*
+   * The time since any member last had contact with it.
+   */
+  uint64_t age_ms;
+};
+#define NOVAKMS__V1__LIVE_MEMBER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__live_member__descriptor) \
+    , {0,NULL}, 0 }
 
 
 struct  Novakms__V1__StatementSigner
@@ -242,6 +290,44 @@ Novakms__V1__GetStatusResponse *
                       const uint8_t       *data);
 void   novakms__v1__get_status_response__free_unpacked
                      (Novakms__V1__GetStatusResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__Degradation methods */
+void   novakms__v1__degradation__init
+                     (Novakms__V1__Degradation         *message);
+size_t novakms__v1__degradation__get_packed_size
+                     (const Novakms__V1__Degradation   *message);
+size_t novakms__v1__degradation__pack
+                     (const Novakms__V1__Degradation   *message,
+                      uint8_t             *out);
+size_t novakms__v1__degradation__pack_to_buffer
+                     (const Novakms__V1__Degradation   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__Degradation *
+       novakms__v1__degradation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__degradation__free_unpacked
+                     (Novakms__V1__Degradation *message,
+                      ProtobufCAllocator *allocator);
+/* Novakms__V1__LiveMember methods */
+void   novakms__v1__live_member__init
+                     (Novakms__V1__LiveMember         *message);
+size_t novakms__v1__live_member__get_packed_size
+                     (const Novakms__V1__LiveMember   *message);
+size_t novakms__v1__live_member__pack
+                     (const Novakms__V1__LiveMember   *message,
+                      uint8_t             *out);
+size_t novakms__v1__live_member__pack_to_buffer
+                     (const Novakms__V1__LiveMember   *message,
+                      ProtobufCBuffer     *buffer);
+Novakms__V1__LiveMember *
+       novakms__v1__live_member__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   novakms__v1__live_member__free_unpacked
+                     (Novakms__V1__LiveMember *message,
                       ProtobufCAllocator *allocator);
 /* Novakms__V1__StatementSigner methods */
 void   novakms__v1__statement_signer__init
@@ -384,6 +470,12 @@ typedef void (*Novakms__V1__GetStatusRequest_Closure)
 typedef void (*Novakms__V1__GetStatusResponse_Closure)
                  (const Novakms__V1__GetStatusResponse *message,
                   void *closure_data);
+typedef void (*Novakms__V1__Degradation_Closure)
+                 (const Novakms__V1__Degradation *message,
+                  void *closure_data);
+typedef void (*Novakms__V1__LiveMember_Closure)
+                 (const Novakms__V1__LiveMember *message,
+                  void *closure_data);
 typedef void (*Novakms__V1__StatementSigner_Closure)
                  (const Novakms__V1__StatementSigner *message,
                   void *closure_data);
@@ -452,6 +544,8 @@ void novakms__v1__node_service__get_attestation(ProtobufCService *service,
 
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__get_status_response__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__degradation__descriptor;
+extern const ProtobufCMessageDescriptor novakms__v1__live_member__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__statement_signer__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__data_store_status__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__list_nodes_request__descriptor;

@@ -817,7 +817,7 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__get_recovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[13] =
+static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_descriptors[14] =
 {
   {
     "needed",
@@ -975,6 +975,18 @@ static const ProtobufCFieldDescriptor novakms__v1__get_recovery_response__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_stranded",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GetRecoveryResponse, is_stranded),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[] = {
   12,   /* field[12] = can_hand_over */
@@ -984,6 +996,7 @@ static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[
   9,   /* field[9] = held_data */
   6,   /* field[6] = hold_id */
   5,   /* field[5] = is_data_held */
+  13,   /* field[13] = is_stranded */
   3,   /* field[3] = is_waiting */
   7,   /* field[7] = kms_registry */
   2,   /* field[2] = master_secret_hash */
@@ -991,14 +1004,15 @@ static const unsigned novakms__v1__get_recovery_response__field_indices_by_name[
   11,   /* field[11] = requires_approval */
   8,   /* field[8] = takeover_loss */
 };
-static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[5 + 1] =
+static const ProtobufCIntRange novakms__v1__get_recovery_response__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 20, 8 },
   { 30, 10 },
   { 35, 11 },
   { 50, 12 },
-  { 0, 13 }
+  { 60, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor =
 {
@@ -1008,14 +1022,14 @@ const ProtobufCMessageDescriptor novakms__v1__get_recovery_response__descriptor 
   "Novakms__V1__GetRecoveryResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GetRecoveryResponse),
-  13,
+  14,
   novakms__v1__get_recovery_response__field_descriptors,
   novakms__v1__get_recovery_response__field_indices_by_name,
-  5,  novakms__v1__get_recovery_response__number_ranges,
+  6,  novakms__v1__get_recovery_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__get_recovery_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[6] =
+static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_descriptors[7] =
 {
   {
     "contract",
@@ -1089,10 +1103,23 @@ static const ProtobufCFieldDescriptor novakms__v1__recovery_generations__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lacks_pin",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__RecoveryGenerations, lacks_pin),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__recovery_generations__field_indices_by_name[] = {
   5,   /* field[5] = collecting */
   0,   /* field[0] = contract */
+  6,   /* field[6] = lacks_pin */
   3,   /* field[3] = missing */
   1,   /* field[1] = newest */
   2,   /* field[2] = pending */
@@ -1101,7 +1128,7 @@ static const unsigned novakms__v1__recovery_generations__field_indices_by_name[]
 static const ProtobufCIntRange novakms__v1__recovery_generations__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
 {
@@ -1111,7 +1138,7 @@ const ProtobufCMessageDescriptor novakms__v1__recovery_generations__descriptor =
   "Novakms__V1__RecoveryGenerations",
   "novakms.v1",
   sizeof(Novakms__V1__RecoveryGenerations),
-  6,
+  7,
   novakms__v1__recovery_generations__field_descriptors,
   novakms__v1__recovery_generations__field_indices_by_name,
   1,  novakms__v1__recovery_generations__number_ranges,
@@ -1524,7 +1551,7 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_request__descriptor =
   (ProtobufCMessageInit) novakms__v1__give_share_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__give_share_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor novakms__v1__give_share_response__field_descriptors[6] =
 {
   {
     "given",
@@ -1586,11 +1613,24 @@ static const ProtobufCFieldDescriptor novakms__v1__give_share_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lacks_pin",
+    32,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__GiveShareResponse, lacks_pin),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__give_share_response__field_indices_by_name[] = {
   3,   /* field[3] = generation */
   0,   /* field[0] = given */
   2,   /* field[2] = is_recovered */
+  5,   /* field[5] = lacks_pin */
   4,   /* field[4] = missing_generation */
   1,   /* field[1] = needed */
 };
@@ -1598,7 +1638,7 @@ static const ProtobufCIntRange novakms__v1__give_share_response__number_ranges[2
 {
   { 1, 0 },
   { 30, 3 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor novakms__v1__give_share_response__descriptor =
 {
@@ -1608,14 +1648,14 @@ const ProtobufCMessageDescriptor novakms__v1__give_share_response__descriptor =
   "Novakms__V1__GiveShareResponse",
   "novakms.v1",
   sizeof(Novakms__V1__GiveShareResponse),
-  5,
+  6,
   novakms__v1__give_share_response__field_descriptors,
   novakms__v1__give_share_response__field_indices_by_name,
   2,  novakms__v1__give_share_response__number_ranges,
   (ProtobufCMessageInit) novakms__v1__give_share_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__held_data__field_descriptors[2] =
+static const ProtobufCFieldDescriptor novakms__v1__held_data__field_descriptors[4] =
 {
   {
     "apps",
@@ -1641,15 +1681,41 @@ static const ProtobufCFieldDescriptor novakms__v1__held_data__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_restore_unfinished",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__HeldData, is_restore_unfinished),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "merged_files",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__HeldData, merged_files),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__held_data__field_indices_by_name[] = {
   0,   /* field[0] = apps */
+  2,   /* field[2] = is_restore_unfinished */
+  3,   /* field[3] = merged_files */
   1,   /* field[1] = records */
 };
 static const ProtobufCIntRange novakms__v1__held_data__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__held_data__descriptor =
 {
@@ -1659,7 +1725,7 @@ const ProtobufCMessageDescriptor novakms__v1__held_data__descriptor =
   "Novakms__V1__HeldData",
   "novakms.v1",
   sizeof(Novakms__V1__HeldData),
-  2,
+  4,
   novakms__v1__held_data__field_descriptors,
   novakms__v1__held_data__field_indices_by_name,
   1,  novakms__v1__held_data__number_ranges,

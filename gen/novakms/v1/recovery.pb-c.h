@@ -137,10 +137,14 @@ struct  Novakms__V1__GetRecoveryResponse
    * The node reads the chain and is a member, so it can pass a secret on even before it serves.
    */
   protobuf_c_boolean can_hand_over;
+  /*
+   * The node has the secret and the data, but cannot read the chain or is no longer a member.
+   */
+  protobuf_c_boolean is_stranded;
 };
 #define NOVAKMS__V1__GET_RECOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__get_recovery_response__descriptor) \
-    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0, 0 }
+    , 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, 0, 0, 0 }
 
 
 /*
@@ -175,10 +179,14 @@ struct  Novakms__V1__RecoveryGenerations
    * Clients submit to the node with the highest value, and among those to the lowest instance id.
    */
   uint32_t collecting;
+  /*
+   * The node lacks the generation that its build pins, which cannot be skipped.
+   */
+  protobuf_c_boolean lacks_pin;
 };
 #define NOVAKMS__V1__RECOVERY_GENERATIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__recovery_generations__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0,NULL, 0 }
+    , {0,NULL}, 0, 0, 0, 0,NULL, 0, 0 }
 
 
 struct  Novakms__V1__GetChallengeRequest
@@ -330,10 +338,14 @@ struct  Novakms__V1__GiveShareResponse
    */
   uint32_t generation;
   uint32_t missing_generation;
+  /*
+   * As in RecoveryGenerations.
+   */
+  protobuf_c_boolean lacks_pin;
 };
 #define NOVAKMS__V1__GIVE_SHARE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__give_share_response__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__HeldData
@@ -341,10 +353,15 @@ struct  Novakms__V1__HeldData
   ProtobufCMessage base;
   uint64_t apps;
   uint64_t records;
+  /*
+   * A restore of several files has begun, and has merged this many of them.
+   */
+  protobuf_c_boolean is_restore_unfinished;
+  uint64_t merged_files;
 };
 #define NOVAKMS__V1__HELD_DATA__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__held_data__descriptor) \
-    , 0, 0 }
+    , 0, 0, 0, 0 }
 
 
 struct  Novakms__V1__ResumeRequest

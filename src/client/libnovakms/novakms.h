@@ -365,6 +365,12 @@ struct novakms_node {
     bool is_self; /* Whether this is the node that responded. */
 };
 
+/* A reason why some calls fail, or are about to, on a node that serves. */
+struct novakms_degradation {
+    const char *cause; /* "majority_lost" or "chain_stale"; later releases may add causes. */
+    const char *detail, *fails, *action; /* Sentences for people. */
+};
+
 struct novakms_key_info;
 struct novakms_secret_info;
 struct novakms_signer;
@@ -422,6 +428,8 @@ struct novakms_result {
     size_t signer_count;
     uint32_t newest_generation;            /* derive, batch_derive: see novakms_generations.h. */
     const struct novakms_app_usage *usage; /* usage. */
+    const struct novakms_degradation *degraded; /* status. */
+    size_t degraded_count;
 };
 
 /* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any

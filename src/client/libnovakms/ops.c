@@ -495,6 +495,27 @@ static bool take_signers(struct client_result *r, const Novakms__V1__GetStatusRe
     return true;
 }
 
+static bool take_degraded(struct client_result *r, const Novakms__V1__GetStatusResponse *m) {
+    if (m->n_degraded == 0) {
+        return true;
+    }
+    struct novakms_degradation *list = client_result_array(r, m->n_degraded, sizeof(*list));
+    if (list == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < m->n_degraded; i++) {
+        if (!client_result_text(r, &list[i].cause, m->degraded[i]->cause) ||
+            !client_result_text(r, &list[i].detail, m->degraded[i]->detail) ||
+            !client_result_text(r, &list[i].fails, m->degraded[i]->fails) ||
+            !client_result_text(r, &list[i].action, m->degraded[i]->action)) {
+            return false;
+        }
+    }
+    r->public.degraded = list;
+    r->public.degraded_count = m->n_degraded;
+    return true;
+}
+
 static bool read_status(struct client_result *r, const ProtobufCMessage *in,
                         struct novakms_stamp *highest) {
     (void)highest;
@@ -515,6 +536,7 @@ static bool read_status(struct client_result *r, const ProtobufCMessage *in,
     return client_result_text(r, &n->reason, m->reason) &&
            client_result_text(r, &n->version, m->version) &&
            take(r, &n->master_secret_hash, m->master_secret_hash) && take_signers(r, m) &&
+           take_degraded(r, m) &&
            (m->statement_signer.len != NOVAKMS_WALLET_BYTES ||
             take(r, &r->public.statement_signer, m->statement_signer));
 }

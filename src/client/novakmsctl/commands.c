@@ -351,17 +351,22 @@ static json_t *signers_json(const struct novakms_result *result) {
 static json_t *status_json(const struct novakms_result *result) {
     const struct novakms_node_status *n = &result->node;
     const uint8_t *signer = result->statement_signer.ptr;
-    return json_pack("{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}", "serving",
-                     (int)n->serving, "reason", ctl_json_text(n->reason), "version",
-                     ctl_json_text(n->version), "uptime_ms", ctl_json_u64(n->uptime_ms), "wallet",
-                     ctl_json_wallet(n->wallet), "chain_id", ctl_json_u64(n->chain_id),
-                     "kms_app_id", ctl_json_u64(n->kms_app_id), "master_secret_hash",
-                     ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX), "statement_signer",
-                     signer == NULL ? json_null() : ctl_json_wallet(signer), "statement_signers",
-                     signers_json(result), "total_instances", ctl_json_u64(n->instance_count),
-                     "data_store", "namespaces", ctl_json_u64(n->namespace_count), "total_keys",
-                     ctl_json_u64(n->key_count), "total_bytes", ctl_json_u64(n->stored_bytes),
-                     "tombstones", ctl_json_u64(n->tombstone_count));
+    json_t *degraded = json_array();
+    for (size_t i = 0; i < result->degraded_count; i++) {
+        degraded = ctl_json_add_degradation(degraded, &result->degraded[i]);
+    }
+    return json_pack("{s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:{s:o,s:o,s:o,s:o}}",
+                     "serving", (int)n->serving, "reason", ctl_json_text(n->reason), "degraded",
+                     degraded, "version", ctl_json_text(n->version), "uptime_ms",
+                     ctl_json_u64(n->uptime_ms), "wallet", ctl_json_wallet(n->wallet), "chain_id",
+                     ctl_json_u64(n->chain_id), "kms_app_id", ctl_json_u64(n->kms_app_id),
+                     "master_secret_hash", ctl_json_bytes(n->master_secret_hash, CTL_FORMAT_HEX),
+                     "statement_signer", signer == NULL ? json_null() : ctl_json_wallet(signer),
+                     "statement_signers", signers_json(result), "total_instances",
+                     ctl_json_u64(n->instance_count), "data_store", "namespaces",
+                     ctl_json_u64(n->namespace_count), "total_keys", ctl_json_u64(n->key_count),
+                     "total_bytes", ctl_json_u64(n->stored_bytes), "tombstones",
+                     ctl_json_u64(n->tombstone_count));
 }
 
 static enum ctl_exit run_status(const struct ctl_options *o, struct novakms *client) {
@@ -380,7 +385,11 @@ static enum ctl_exit run_status(const struct ctl_options *o, struct novakms *cli
     }
     printf("serving      %s", n->serving ? "yes" : "no: ");
     ctl_print_text(stdout, n->serving ? "" : n->reason);
-    printf("\nversion      ");
+    printf("\n");
+    for (size_t i = 0; i < result->degraded_count; i++) {
+        ctl_print_degradation("degraded     ", &result->degraded[i]);
+    }
+    printf("version      ");
     ctl_print_text(stdout, n->version);
     printf("\nuptime       %" PRIu64 " s\nwallet       %s\n", n->uptime_ms / 1000,
            ctl_wallet_text(n->wallet, wallet));

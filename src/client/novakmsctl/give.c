@@ -357,7 +357,7 @@ static enum ctl_exit tell(const struct ctl_options *o, const struct share *share
     }
     if (missing != 0 &&
         (given->is_recovered || (has_text(share) && share->file->fields.generation < missing))) {
-        ctl_recovery_print_missing(stdout, missing);
+        ctl_recovery_print_missing(stdout, missing, given->lacks_pin);
     }
     return CTL_DONE;
 }

@@ -503,3 +503,23 @@ enum ctl_exit ctl_finish(enum ctl_exit code) {
     }
     return code;
 }
+
+void ctl_print_degradation(const char *lead, const struct novakms_degradation *d) {
+    const char *const lines[] = { d->detail, d->fails, d->action };
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        printf("%*s", (int)strlen(lead), i == 0 ? lead : "");
+        ctl_print_text(stdout, lines[i]);
+        printf("\n");
+    }
+}
+
+json_t *ctl_json_add_degradation(json_t *array, const struct novakms_degradation *d) {
+    json_t *object = json_pack("{s:o,s:o,s:o,s:o}", "cause", ctl_json_text(d->cause), "detail",
+                               ctl_json_text(d->detail), "fails", ctl_json_text(d->fails), "action",
+                               ctl_json_text(d->action));
+    if (json_array_append_new(array, object) != 0) {
+        json_decref(array);
+        return NULL;
+    }
+    return array;
+}

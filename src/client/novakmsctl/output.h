@@ -86,3 +86,8 @@ enum ctl_exit ctl_report_conditional(const struct novakms_result *result);
 /* Flushes stdout and, after a failure with --json, writes the error object. Returns the final exit
  * code. May be called more than once. */
 enum ctl_exit ctl_finish(enum ctl_exit code);
+
+/* Prints three lines: `lead` with the detail, and below the detail what fails and what to do. */
+void ctl_print_degradation(const char *lead, const struct novakms_degradation *d);
+/* Appends to a JSON array, and returns it. Without memory, frees the array and returns NULL. Accepts NULL. */
+json_t *ctl_json_add_degradation(json_t *array, const struct novakms_degradation *d);

@@ -204,13 +204,22 @@ struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes) {
     return best;
 }
 
-void ctl_recovery_print_missing(FILE *out, uint32_t generation) {
+void ctl_recovery_print_missing(FILE *out, uint32_t generation, bool lacks_pin) {
     (void)fprintf(out,
                   "generation %" PRIu32 " of the master secret is missing, and older shares do not "
                   "yield it: custodians submit their files share-N-generation-%" PRIu32
-                  "-*.age with `novakmsctl recovery give`. Only if no such shares exist, the owner "
-                  "skips it with `novakmsctl rotate --skip %" PRIu32 "`\n",
-                  generation, generation, generation);
+                  "-*.age with `novakmsctl recovery give`. ",
+                  generation, generation);
+    if (lacks_pin) {
+        (void)fprintf(
+            out,
+            "The build pins a generation, and serves only with shares of it or of a descendant\n");
+    } else {
+        (void)fprintf(out,
+                      "Only if no such shares exist, the owner skips it with `novakmsctl rotate "
+                      "--skip %" PRIu32 "`\n",
+                      generation);
+    }
 }
 
 /* ---- status ---- */
@@ -237,20 +246,39 @@ static json_t *bytes_json(ProtobufCBinaryData bytes) {
     return ctl_json_bytes((struct novakms_span){ bytes.data, bytes.len }, CTL_FORMAT_HEX);
 }
 
+static bool is_stranded(const struct ctl_node *node) {
+    const recovery_state *state = ctl_node_recovery(node);
+    return state != NULL && state->is_stranded;
+}
+
+/* Returns NULL unless the node has part of a restore of several files. */
+static const Novakms__V1__HeldData *unfinished_restore(const struct ctl_node *node) {
+    const recovery_state *state = ctl_node_recovery(node);
+    const Novakms__V1__HeldData *data = state == NULL ? NULL : state->held_data;
+    return data != NULL && data->is_restore_unfinished ? data : NULL;
+}
+
+static struct novakms_degradation degradation_of(const Novakms__V1__Degradation *d) {
+    return (struct novakms_degradation){ d->cause, d->detail, d->fails, d->action };
+}
+
 static json_t *state_json(const struct ctl_node *node) {
     const recovery_state *state = ctl_node_recovery(node);
     const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
     if (state == NULL) {
         return json_null();
     }
-    return json_pack("{s:I,s:o,s:o,s:b,s:o,s:b,s:o,s:I,s:I,s:I}", "needed",
+    const Novakms__V1__HeldData *restore = unfinished_restore(node);
+    return json_pack("{s:I,s:o,s:o,s:b,s:o,s:b,s:o,s:I,s:I,s:I,s:b,s:b,s:o}", "needed",
                      (json_int_t)state->needed, "custodians", custodians_json(state),
                      "master_secret_hash", bytes_json(state->master_secret_hash), "is_waiting",
                      state->is_waiting, "collector", bytes_json(state->collector), "is_data_held",
                      state->is_data_held, "hold_id", bytes_json(state->hold_id), "generation",
                      (json_int_t)generations->newest, "pending_generation",
                      (json_int_t)generations->pending, "missing_generation",
-                     (json_int_t)generations->missing);
+                     (json_int_t)generations->missing, "lacks_pin", generations->lacks_pin,
+                     "is_stranded", state->is_stranded, "merged_files",
+                     restore == NULL ? json_null() : ctl_json_u64(restore->merged_files));
 }
 
 /* "" for a node that serves. */
@@ -262,12 +290,17 @@ static const char *reason_of(const struct ctl_node *node) {
 static json_t *node_json(const struct ctl_node *node) {
     const struct wallet wallet = ctl_node_wallet(node);
     const node_status *status = ctl_node_status(node);
+    json_t *degraded = json_array();
+    for (size_t i = 0; status != NULL && i < status->n_degraded; i++) {
+        const struct novakms_degradation d = degradation_of(status->degraded[i]);
+        degraded = ctl_json_add_degradation(degraded, &d);
+    }
     return json_pack(
-        "{s:o,s:o,s:o,s:b,s:b,s:o,s:o,s:b}", "server", ctl_json_text(node->server), "wallet",
+        "{s:o,s:o,s:o,s:b,s:b,s:o,s:o,s:b,s:o}", "server", ctl_json_text(node->server), "wallet",
         wallet_is_zero(&wallet) ? json_null() : ctl_json_wallet(wallet.bytes), "instance_id",
         ctl_json_u64(node->instance_id), "answers", status != NULL, "serving",
         status != NULL && status->serving, "reason", ctl_json_text(reason_of(node)), "recovery",
-        state_json(node), "ignored", node->standing == CTL_NODE_IGNORED);
+        state_json(node), "ignored", node->standing == CTL_NODE_IGNORED, "degraded", degraded);
 }
 
 static enum ctl_exit print_json(const struct ctl_nodes *nodes) {
@@ -292,12 +325,18 @@ static void print_node(const struct ctl_node *node, bool is_collector) {
         printf("  instance %" PRIu64 "  version %" PRIu64, node->instance_id, node->version_id);
     }
     const recovery_state *state = ctl_node_recovery(node);
-    const char *serves =
-        state != NULL && state->is_data_held ? "serves keys, but no data" : "serves";
+    const char *serves = state != NULL && state->is_data_held
+                             ? "serves derived keys, but no data, named keys or secrets"
+                             : "serves";
     const char *absent = node->standing == CTL_NODE_IGNORED ? "is ignored: " : "does not answer: ";
-    printf("\n    %s", status == NULL ? absent : status->serving ? serves : "");
+    const char *idle = is_stranded(node) ? "is stranded: " : "";
+    printf("\n    %s", status == NULL ? absent : status->serving ? serves : idle);
     ctl_print_text(stdout, reason_of(node));
     printf("%s\n", is_collector ? " (collects the shares)" : "");
+    for (size_t i = 0; status != NULL && i < status->n_degraded; i++) {
+        const struct novakms_degradation d = degradation_of(status->degraded[i]);
+        ctl_print_degradation("    degraded: ", &d);
+    }
 }
 
 static const char *custodian_text(const Novakms__V1__Custodian *c, bool is_collecting) {
@@ -322,9 +361,33 @@ static void print_custodians(const recovery_state *state, bool is_collecting) {
         printf("%" PRIu32 " of these %zu can recover a lost master secret\n", state->needed,
                state->n_custodians);
     }
-    if (state->is_data_held) {
-        printf("data is not served: restore a backup, or resume without one with `novakmsctl "
-               "recovery resume`\n");
+}
+
+/* Returns false if no node has an unfinished restore. */
+static bool print_unfinished_restore(const struct ctl_nodes *nodes) {
+    const Novakms__V1__HeldData *most = NULL;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const Novakms__V1__HeldData *data = unfinished_restore(&nodes->at[i]);
+        most =
+            data != NULL && (most == NULL || data->merged_files > most->merged_files) ? data : most;
+    }
+    if (most != NULL) {
+        printf("data is not served: a restore of several files is unfinished, with %" PRIu64
+               " of them merged. Unless it is still running, repeat `novakmsctl restore` with all "
+               "files\n",
+               most->merged_files);
+    }
+    return most != NULL;
+}
+
+static void print_stranded(const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (is_stranded(&nodes->at[i])) {
+            printf("a stranded node has the master secret and the data, but cannot hand them over. "
+                   "Leave it running. If no node serves data, follow "
+                   "docs/operators/runbooks/nodes-stranded.md before any share is given\n");
+            return;
+        }
     }
 }
 
@@ -333,7 +396,7 @@ static void print_generations(const struct ctl_node *node, bool is_collecting) {
     const Novakms__V1__RecoveryGenerations *generations = ctl_recovery_generations(node);
     if (is_collecting) {
         if (generations->missing != 0) {
-            ctl_recovery_print_missing(stdout, generations->missing);
+            ctl_recovery_print_missing(stdout, generations->missing, generations->lacks_pin);
         }
         return;
     }
@@ -374,6 +437,10 @@ static void print_summary(const struct ctl_nodes *nodes, const struct ctl_node *
     const bool is_collecting =
         ctl_node_recovery(chosen)->is_waiting || ctl_recovery_is_incomplete(nodes, 0);
     print_custodians(ctl_node_recovery(chosen), is_collecting);
+    if (ctl_node_recovery(chosen)->is_data_held && !print_unfinished_restore(nodes)) {
+        printf("data is not served: restore a backup, or resume without one with `novakmsctl "
+               "recovery resume`\n");
+    }
     print_generations(chosen, is_collecting);
     if (is_collecting && ctl_node_recovery(chosen)->requires_approval) {
         printf("approval is on, so custodians trust only code that they accept: if the collector's "
@@ -405,6 +472,7 @@ enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes 
     if (code == CTL_DONE) {
         printf("\n");
         print_summary(nodes, collector);
+        print_stranded(nodes);
     } else if (ctl_nodes_ignored_count(nodes) > 0) {
         printf("\nonly ignored nodes respond; they may have the master secret, so leave them "
                "running\n");
@@ -500,6 +568,7 @@ static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_nod
         return CTL_DONE;
     }
     print_data(find_most_data(nodes));
+    (void)print_unfinished_restore(nodes);
     printf("Resume only if there is no backup to restore. ");
     ctl_show_text_to_sign("KMSRegistry", text);
     printf(

@@ -50,4 +50,4 @@ bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generati
  * same nodes choose the same. */
 struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes);
 /* Prints what to do about a generation that the cluster lacks. */
-void ctl_recovery_print_missing(FILE *out, uint32_t generation);
+void ctl_recovery_print_missing(FILE *out, uint32_t generation, bool lacks_pin);

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "ethereum/abi.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/recovery.h"
 
 #define APPEND "append(uint32,bytes32,bytes32,bytes32)"
 #define WORD_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_WORD_BYTES))
@@ -191,15 +192,24 @@ static void show_switching(FILE *out, const struct ctl_nodes *nodes,
     }
 }
 
-static void show_missing(FILE *out, const struct ctl_rotation *state) {
+static void show_missing(FILE *out, const struct ctl_nodes *nodes,
+                         const struct ctl_rotation *state) {
     char hash[WORD_TEXT_BYTES];
     write_word(state->entry.hash, hash);
+    (void)fprintf(out,
+                  "No responding node has the secret of entry %" PRIu32
+                  " on chain. Its hash is %s.\n"
+                  "If custodians have shares of it, they submit them: novakmsctl recovery give\n",
+                  state->generation, hash);
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (ctl_recovery_generations(&nodes->at[i])->lacks_pin) {
+            return; /* No skip replaces a pinned generation. */
+        }
+    }
     (void)fprintf(
         out,
-        "No responding node has the secret of entry %" PRIu32 " on chain. Its hash is %s.\n"
-        "If custodians have shares of it, they submit them: novakmsctl recovery give\n"
         "If the entry was a mistake, the owner skips it: novakmsctl rotate --skip %" PRIu32 "\n",
-        state->generation, hash, state->generation);
+        state->generation);
 }
 
 static void show_reappend(FILE *out, const struct ctl_rotation *state) {
@@ -237,7 +247,7 @@ void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
         show_switching(out, nodes, state);
         break;
     case CTL_STEP_MISSING:
-        show_missing(out, state);
+        show_missing(out, nodes, state);
         break;
     case CTL_STEP_REAPPEND:
         show_reappend(out, state);

@@ -75,3 +75,31 @@ size_t replica_voter_wallets(const struct replica *r, struct wallet out[static V
 bool replica_can_agree(const struct replica *r, struct status *why) {
     return voters_have_majority(r->voters, why);
 }
+
+void replica_health(const struct replica *r, struct voters_health *out) {
+    voters_health(r->voters, out);
+}
+
+void replica_note_alive(struct replica *r, const struct wallet *member, uint64_t at_ms) {
+    struct member *m = member_find(r, member);
+    if (m != NULL && at_ms > m->peer.alive_ms) {
+        m->peer.alive_ms = at_ms;
+    }
+}
+
+void replica_note_deaf(struct replica *r, uint64_t now_ms) {
+    r->membership.deaf_ms = now_ms;
+}
+
+size_t replica_alive(const struct replica *r,
+                     struct replica_alive out[static REPLICA_MEMBER_COUNT_MAX]) {
+    size_t count = 0;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct peer *p = &r->members[i].peer;
+        const uint64_t at_ms = membership_alive_ms(&r->membership, p);
+        if (at_ms != 0) {
+            out[count++] = (struct replica_alive){ p->wallet, at_ms };
+        }
+    }
+    return count;
+}

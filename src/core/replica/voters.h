@@ -31,3 +31,19 @@ bool replica_hear_voters(struct replica *r, const struct wallet *sender,
 /* Records that voter `voter_idx` has handed over all its proposals. The replica pulls from that voter
  * again: a proposal may have moved into the voter's store before the handover reached it. */
 void replica_note_handover(struct replica *r, uint32_t voter_idx);
+
+/* ---- Reports to operators. Nothing here affects a quorum. Times are monotonic. ---- */
+
+void replica_health(const struct replica *r, struct voters_health *out);
+/* Records that the member was running at that time. Ignores a wallet that is not listed. */
+void replica_note_alive(struct replica *r, const struct wallet *member, uint64_t at_ms);
+/* Records that this node cannot tell which members run, so that their silence until now proves nothing. */
+void replica_note_deaf(struct replica *r, uint64_t now_ms);
+
+struct replica_alive {
+    struct wallet wallet;
+    uint64_t at_ms;
+};
+/* Copies the other members with a recent sign of life, and returns their number. */
+size_t replica_alive(const struct replica *r,
+                     struct replica_alive out[static REPLICA_MEMBER_COUNT_MAX]);

@@ -27,6 +27,11 @@ bool membership_is_silent(const struct membership *ms, const struct peer *p) {
     return ms->now_ms >= (heard_ms == 0 ? ms->set_ms : heard_ms) + ms->cfg.voter_silence_ms;
 }
 
+uint64_t membership_alive_ms(const struct membership *ms, const struct peer *p) {
+    uint64_t alive_ms = p->alive_ms > peer_heard_ms(p) ? p->alive_ms : peer_heard_ms(p);
+    return ms->now_ms < alive_ms + ms->cfg.voter_silence_ms ? alive_ms : 0;
+}
+
 bool membership_is_living(const struct membership *ms, const struct peer *p) {
     return p->said.in_service && peer_heard_ms(p) != 0 && !membership_is_silent(ms, p);
 }

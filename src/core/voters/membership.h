@@ -61,6 +61,7 @@ struct peer {
     struct report report; /* Written by voters_hear. */
     struct pass pass;     /* Written by voters_note_pass. */
     enum reach reach;
+    uint64_t alive_ms; /* Its latest sign of life outside replication; 0: none. Only for reports. */
     uint64_t asked_in_service_ms; /* When it last sent a request while in service; 0: never. */
     bool has_asked; /* The replica holds the version vector of a request from this peer. */
 };
@@ -102,7 +103,8 @@ struct membership {
     size_t count;
     struct peer *peers[MEMBERSHIP_PEER_COUNT_MAX]; /* Borrowed from the replica. */
 
-    uint64_t set_ms; /* When this node learned of the current voter set. */
+    uint64_t deaf_ms; /* When this node was last unable to tell who runs. Only for reports. */
+    uint64_t set_ms;  /* When this node learned of the current voter set. */
     /* The first read of the list after set_ms, or the last incomplete read; 0: none yet. */
     uint64_t set_list_ms;
 
@@ -123,6 +125,8 @@ const struct peer *membership_find(const struct membership *ms, const struct wal
 bool membership_has_left(const struct membership *ms);
 /* Returns true if the peer has not been heard for voter_silence_ms, so that it may be voted out. */
 bool membership_is_silent(const struct membership *ms, const struct peer *p);
+/* Returns the time of the peer's latest sign of life of any kind; 0 if it had none for voter_silence_ms. */
+uint64_t membership_alive_ms(const struct membership *ms, const struct peer *p);
 /* Returns true if the peer is in service and was heard recently. */
 bool membership_is_living(const struct membership *ms, const struct peer *p);
 

@@ -289,51 +289,66 @@ bool voters_have_quorum(const struct voters *v, const struct voters_question *q)
 
 /* ---- Reporting a missing majority ---- */
 
+static bool is_working(const struct peer *p, const uint8_t incarnation[static STORE_WRITER_BYTES],
+                       const void *arg) {
+    return quorum_is_responding(p, incarnation, arg) && p->reach != REACH_STARTING &&
+           p->reach != REACH_SILENT;
+}
+
 /* Without a voter set, as after a recovery, all listed members count. */
-static struct count count_responding(const struct voters *v) {
+static struct count count_members(const struct voters *v, const struct voters_question *q) {
     const struct membership *ms = v->ms;
-    const struct voters_question q = { .holds = quorum_is_responding, .arg = ms, .own = true };
     if (v->set.number != 0) {
-        return count_voters(v, NULL, &q);
+        return count_voters(v, NULL, q);
     }
     struct count count = { .all = (uint32_t)membership_other_count(ms) + 1, .yes = 1 };
     for (size_t i = 0; i < ms->count; i++) {
-        count.yes += membership_is_silent(ms, ms->peers[i]) ? 0 : 1;
+        count.yes += q->holds(ms->peers[i], ms->peers[i]->incarnations.present, q->arg) ? 1 : 0;
     }
     return count;
 }
 
-/* Returns true if the peer counts towards the quorum and does not respond. */
-static bool is_missing(const struct voters *v, const struct peer *p) {
-    for (uint32_t i = 0; i < v->set.count; i++) {
-        const struct voter *voter = &v->set.voters[i];
-        if (wallet_equal(&voter->wallet, &p->wallet) &&
-            !quorum_is_responding(p, voter->incarnation, v->ms)) {
-            return true;
+/* A stop on chain is final, so a voter is named only if this node has listened for it in vain. Returns false if
+ * the list may be incomplete. */
+static bool list_lifeless(const struct voters *v, char ids[static VOTERS_IDS_BYTES]) {
+    const struct membership *ms = v->ms;
+    const bool has_listened = ms->now_ms >= ms->deaf_ms + ms->cfg.voter_silence_ms;
+    size_t len = 0;
+    ids[0] = '\0';
+    for (size_t i = 0; has_listened && i < ms->count && len < VOTERS_IDS_BYTES - ID_TEXT_BYTES;
+         i++) {
+        const struct peer *p = ms->peers[i];
+        if ((v->set.number == 0 || voters_include(v, p)) && membership_is_silent(ms, p) &&
+            membership_alive_ms(ms, p) == 0) {
+            len += (size_t)snprintf(ids + len, VOTERS_IDS_BYTES - len, " %" PRIu64, p->instance_id);
         }
     }
-    return v->set.number == 0 && membership_is_silent(v->ms, p);
+    return len < VOTERS_IDS_BYTES - ID_TEXT_BYTES;
 }
 
 bool voters_have_majority(const struct voters *v, struct status *why) {
-    const struct membership *ms = v->ms;
+    const struct voters_question q = { .holds = quorum_is_responding, .arg = v->ms, .own = true };
+    const struct count count = count_members(v, &q);
     *why = (struct status){ 0 };
-    struct count count = count_responding(v);
-    if (ms->cfg.voter_silence_ms == 0 || is_enough(count, false)) {
+    if (v->ms->cfg.voter_silence_ms == 0 || is_enough(count, false)) {
         return true;
     }
-    char ids[STATUS_TEXT_BYTES / 2] = "";
-    size_t len = 0;
-    for (size_t i = 0; i < ms->count && len < sizeof(ids) - ID_TEXT_BYTES; i++) {
-        const struct peer *p = ms->peers[i];
-        if (is_missing(v, p)) {
-            len += (size_t)snprintf(ids + len, sizeof(ids) - len, " %" PRIu64, p->instance_id);
-        }
-    }
-    status_set(why, STATUS_UNAVAILABLE,
-               "only %" PRIu32 " of %" PRIu32 " voters respond; stop on chain those that have "
-               "exited: instances%s%s",
-               count.yes, count.all - count.gone, ids,
-               len < sizeof(ids) - ID_TEXT_BYTES ? "" : " ...");
+    char ids[VOTERS_IDS_BYTES];
+    const bool is_complete = list_lifeless(v, ids);
+    status_set(why, STATUS_UNAVAILABLE, "only %" PRIu32 " of %" PRIu32 " voters respond; %s%s%s",
+               count.yes, count.all - count.gone,
+               ids[0] == '\0' ? "the others may still be running"
+                              : "stop on chain those that have exited: instances",
+               ids, is_complete ? "" : " ...");
     return false;
+}
+
+void voters_health(const struct voters *v, struct voters_health *out) {
+    const struct voters_question q = { .holds = is_working, .arg = v->ms, .own = true };
+    const struct count count = count_members(v, &q);
+    *out = (struct voters_health){ .count = count.all - count.gone,
+                                   .working_count = count.yes,
+                                   .can_write = is_enough(count, false),
+                                   .can_read = is_enough(count, true) };
+    (void)list_lifeless(v, out->lifeless);
 }

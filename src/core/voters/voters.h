@@ -119,8 +119,21 @@ uint32_t voters_read_count(const struct voters *v);
 bool voters_is_caught_up(const struct voters *v);
 /* Returns true if the peer has caught up since the last clean pass from it. */
 bool voters_has_newly_caught_up(const struct voters *v, const struct peer *p);
-/* Returns true if a majority responds. Otherwise *why names the instances that do not. */
+/* Returns true if a majority responds. Otherwise *why names the instances without a sign of life. */
 bool voters_have_majority(const struct voters *v, struct status *why);
+
+#define VOTERS_IDS_BYTES 256
+
+/* For reports. Unlike voters_have_majority, it does not count a voter whose last pull has failed. */
+struct voters_health {
+    uint32_t count; /* The voters that are not gone. */
+    uint32_t working_count;
+    bool can_write;
+    bool can_read;
+    /* The instance ids of the voters without a sign of life, each after a space; as many as fit. */
+    char lifeless[VOTERS_IDS_BYTES];
+};
+void voters_health(const struct voters *v, struct voters_health *out);
 
 /* ---- Older releases ----
  * A pre-voting member runs a release without voter sets, and counts all listed members. */

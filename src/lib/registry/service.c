@@ -202,7 +202,7 @@ static RC choose(struct registry_service *service, const struct registry_listing
     for (size_t i = 0; i < listing->count; i++) {
         is_heard[i] = registry_living_is_heard(&service->living, &listing->at[i]->wallet, now_ms);
     }
-    registry_living_find_silent(&service->living, listing, now_ms, clock_unix_ms(), silent);
+    registry_living_find_silent(&service->alive, listing, now_ms, clock_unix_ms(), silent);
     (void)pthread_mutex_unlock(&service->lock);
     struct rc rc = registry_choose(listing, is_heard, service->members_next);
     free(is_heard);
@@ -232,10 +232,13 @@ static void locked_take_members(struct registry_service *service, const struct r
 static void locked_hear_callers(struct registry_service *service, uint64_t now_ms) {
     for (size_t i = 0; i < service->taken_count; i++) {
         const struct question *question = service->taken[i];
-        if (is_in_use(service, question, now_ms) &&
-            question->asked.facts.instance.app_id == service->source->kms_app_id &&
-            (service->cfg.prefers_cb == NULL ||
-             service->cfg.prefers_cb(service->cfg.ctx, &question->node.wallet))) {
+        if (!is_in_use(service, question, now_ms) ||
+            question->asked.facts.instance.app_id != service->source->kms_app_id) {
+            continue;
+        }
+        registry_living_hear(&service->alive, &question->node.wallet, question->used_ms);
+        if (service->cfg.prefers_cb == NULL ||
+            service->cfg.prefers_cb(service->cfg.ctx, &question->node.wallet)) {
             registry_living_hear(&service->living, &question->node.wallet, question->used_ms);
         }
     }
@@ -405,6 +408,7 @@ static RC memory_init(struct registry_service *service) {
         cfg->refresh_count_max + cfg->unknown_count_max + cfg->unknown_http_count_max + 1;
     TRY(auth_table_init(&service->table, slot_count, sizeof(struct question), cfg->hash_key));
     TRY(registry_living_init(&service->living, cfg->hash_key, clock_mono_ms()));
+    TRY(registry_living_init(&service->alive, cfg->hash_key, clock_mono_ms()));
     service->taken = calloc(slot_count, sizeof(*service->taken));
     service->asked = calloc(slot_count, sizeof(*service->asked));
     ENSURE(service->taken != NULL && service->asked != NULL, NOMEM);
@@ -478,6 +482,7 @@ void registry_service_close(struct registry_service **service) {
     registry_close(&self->source);
     auth_table_close(&self->table);
     registry_living_close(&self->living);
+    registry_living_close(&self->alive);
     free(self->taken);
     free(self->asked);
     free(self->members);
@@ -596,6 +601,20 @@ size_t registry_service_others(struct registry_service *service, struct registry
 void registry_service_hear(struct registry_service *service, const struct wallet *wallet) {
     (void)pthread_mutex_lock(&service->lock);
     registry_living_hear(&service->living, wallet, clock_mono_ms());
+    (void)pthread_mutex_unlock(&service->lock);
+    registry_service_note_alive(service, wallet);
+}
+
+void registry_service_note_alive(struct registry_service *service, const struct wallet *wallet) {
+    (void)pthread_mutex_lock(&service->lock);
+    registry_living_hear(&service->alive, wallet, clock_mono_ms());
+    (void)pthread_mutex_unlock(&service->lock);
+}
+
+void registry_service_note_deaf(struct registry_service *service) {
+    (void)pthread_mutex_lock(&service->lock);
+    service->alive.since_ms = clock_mono_ms();
+    service->silent = (struct registry_silent){ 0 };
     (void)pthread_mutex_unlock(&service->lock);
 }
 

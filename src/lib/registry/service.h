@@ -80,6 +80,10 @@ size_t registry_service_others(struct registry_service *service, struct registry
 /* Records that the instance with this wallet is alive, which gives it priority for tracking. An
  * instance that has a connection to this node is recorded automatically. */
 void registry_service_hear(struct registry_service *service, const struct wallet *wallet);
+/* Records that the instance runs, so that it is not silent. That gives it no priority. */
+void registry_service_note_alive(struct registry_service *service, const struct wallet *wallet);
+/* Records that this node cannot tell which instances run. None is silent for the next REGISTRY_SILENT_MS. */
+void registry_service_note_deaf(struct registry_service *service);
 /* Copies the instances of the latest member list that have been silent for a long time. */
 void registry_service_silent(struct registry_service *service, struct registry_silent *out);
 

@@ -64,6 +64,7 @@ struct registry_service {
     bool has_members;
     struct status members_failure; /* OK if the last read succeeded. */
     struct registry_living living;
+    struct registry_living alive; /* Also has the instances that run but get no priority. */
     struct registry_silent silent;
     struct registry_checks checks;     /* For KMSRegistry's owner. */
     struct registry_checks app_checks; /* For the owners of apps. */

@@ -57,7 +57,7 @@ else()
 endif()
 nova_module(app
   SOURCES approvals.c args.c attestation.c audit.c authority.c config.c data.c driver.c hash_tx.c node.c on_chain.c owners.c post.c privileges.c signals.c tasks.c tls.c
-    rotation.c watch.c ${build_sources}
+    rotation.c watch.c condition.c ${build_sources}
   MODULES admission approval ${legacy_modules} pages platform http rotator recovery cluster service attest rpc net registry odyn identity backup keys audit auth rotation bootstrap consensus replica store
     crypto base
   LIBRARIES Uv::Uv Threads::Threads)

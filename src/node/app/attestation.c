@@ -35,6 +35,7 @@ struct rpc_service node_make_node_service(struct node *node, uint32_t worker_idx
     struct node_worker *worker = &node->workers[worker_idx];
     const struct service_node_cfg cfg = {
         .status = node->status,
+        .shared = &node->shared,
         .issuer = node->attest_issuer,
         .members = node->attest_members,
         .worker = { worker->loop, node_post_run, &node->post, worker_idx },

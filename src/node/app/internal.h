@@ -69,6 +69,9 @@ struct node {
     atomic_bool is_data_held;
     struct registry_service *registry;
     uint32_t registry_refresh_ms;
+    atomic_uint_least64_t facts_at_ms; /* The older of the driver's two reads. Any thread. */
+    unsigned degraded_mask;            /* As logged; bit n is enum degraded_cause n. */
+    uint64_t registry_failed_at_ms;
     uint64_t registry_failed_count;   /* At the last check. */
     struct registry_members *members; /* The watch timer's copy of the member list. */
     uint64_t members_at_ms;      /* The time of the list that was last passed to the cluster. */
@@ -177,3 +180,8 @@ RC node_on_chain_start(struct node *node);
 void node_on_chain_stop(struct node *node);
 void node_on_chain_free(struct node *node); /* Frees what the workers used. */
 void node_on_chain_close(struct node *node);
+
+/* ---- condition.c ---- */
+
+/* Call it about once a second, after the members were read. */
+void node_watch_condition(struct node *node);

@@ -31,6 +31,9 @@ static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
     if (!service_is_stranded(&node->readiness)) {
         service_clock_mark(&node->clock, clock_mono_ms());
     }
+    const uint64_t hash_at_ms = bootstrap->hashes.as_of_mono_ms;
+    const uint64_t entry_at_ms = bootstrap->membership_as_of_ms;
+    atomic_store(&node->facts_at_ms, hash_at_ms < entry_at_ms ? hash_at_ms : entry_at_ms);
     atomic_store(&node->readiness.standing,
                  (bootstrap_is_blind(bootstrap) ? STANDING_BLIND : 0U) |
                      (bootstrap->is_member ? 0U : STANDING_EXCLUDED) |
@@ -247,6 +250,7 @@ RC node_on_chain_prepare(struct node *node) {
         .sync_interval_ms = config->data_sync_interval_s * 1000,
         .members_ttl_ms = config->peer_cache_ttl_s * 1000,
         .fetch_timeout_ms = 2 * (uint32_t)config->helios_rpc_timeout_ms + FETCH_MARGIN_MS,
+        .checks_liveness = true,
         .reason_cb = cluster_reason_cb,
         .report_cb = report_cb,
         .ctx = node,

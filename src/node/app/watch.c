@@ -93,6 +93,7 @@ static void watch_failures(struct node *node) {
                     stats.failed_count - node->registry_failed_count, stats.failed_count,
                     stats.failure.text);
         node->registry_failed_count = stats.failed_count;
+        node->registry_failed_at_ms = clock_mono_ms();
     }
 }
 
@@ -232,6 +233,7 @@ static void watch_cb(uv_timer_t *timer) {
     } else {
         watch_registry(node);
     }
+    node_watch_condition(node);
     struct status why;
     if (node->phase == NODE_STARTING && service_readiness_reason(&node->readiness, &why)) {
         node->phase = NODE_SERVING;

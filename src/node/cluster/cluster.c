@@ -213,6 +213,7 @@ static void timer_cb(uv_timer_t *timer) {
     at_ms = votes_at_ms < at_ms ? votes_at_ms : at_ms;
     cluster_drop_peers(c, false);
     tell_node(c);
+    cluster_check_liveness(c);
     compare_clocks(c);
     log_durability_reset(c);
     trim_shelf(c);

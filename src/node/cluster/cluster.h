@@ -36,6 +36,7 @@ struct cluster_cfg {
     uint64_t sync_interval_ms; /* DATA_SYNC_INTERVAL_SECONDS. */
     uint64_t members_ttl_ms;   /* An older list of members is not used. */
     uint32_t fetch_timeout_ms; /* Per member, when fetching the master secret. 0: 15 s. */
+    bool checks_liveness;      /* Also ask the members which of them run. */
     /* Reports why replication keeps the node from serving: its data is incomplete, or it is far
      * behind. NULL means that it may serve. Called on the cluster's thread whenever this
      * changes. */

@@ -28,6 +28,7 @@ struct peer {
     uint64_t pull_call;                /* That pull's call on the channel. */
     const char *why;                   /* Why no connection is possible, or NULL. */
     struct service_clock_witness date; /* Its wall clock at its last response; zero if none. */
+    uint64_t liveness_at_ms;           /* When the open request of liveness.c was sent, or 0. */
     bool is_listed;
     bool has_contract;      /* Its last response named this node's KMSGenerations contract. */
     bool was_off_branch;    /* Its last response failed cluster_shares_branch. */
@@ -83,6 +84,7 @@ struct cluster {
     uint64_t snapshot_at_us; /* When the snapshot's first page was requested; 0: none is running. */
     uint64_t snapshot_record_count; /* This and the next: the counters at that time. */
     uint64_t snapshot_applied_count;
+    uint64_t liveness_at_ms;
     uint64_t logged_at_ms;
     struct replica_stats logged;
     uint64_t durability_reset_count; /* As logged. */
@@ -159,6 +161,13 @@ const char *cluster_response_fault(struct peer *peer, const Novakms__V1__PeerSta
 /* Asks a peer that has a channel for its contract, and then sends or fails the pull. Returns false if memory
  * is out. */
 bool cluster_probe(struct peer *peer, const struct replica_todo *todo);
+
+/* ---- liveness.c ---- */
+
+/* Records a member's sign of life. Takes the store's lock. */
+void cluster_note_alive(const struct cluster *c, const struct wallet *member, uint64_t at_ms);
+/* Asks the members for their status, once per sync interval. */
+void cluster_check_liveness(struct cluster *c);
 
 /* ---- vote.c ---- */
 

@@ -53,6 +53,7 @@ static void set_url(struct peer *peer, const char *url) {
 static RC check_cb(void *ctx, const struct identity_peer *identity, struct status *why) {
     const struct peer *peer = ctx;
     if (wallet_equal(&identity->wallet, &peer->wallet)) {
+        cluster_note_alive(peer->cluster, &peer->wallet, clock_mono_ms());
         return OK;
     }
     char want[WALLET_TEXT_BYTES];

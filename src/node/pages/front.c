@@ -74,7 +74,10 @@ static struct state state_of_self(const struct http_front *front) {
     if (!front->now->serving) {
         return (struct state){ "bad", "not in service" };
     }
-    return lacks_data(front) ? (struct state){ "warn", "keys only" }
+    if (front->degraded->is_any) {
+        return (struct state){ "warn", "degraded" };
+    }
+    return lacks_data(front) ? (struct state){ "warn", "derived keys only" }
                              : (struct state){ "good", "in service" };
 }
 
@@ -99,7 +102,7 @@ static struct state state_of(const struct http_front *front, const struct http_m
         return (struct state){ "warn", "not in service" };
     }
     /* If it served data too, this node would soon have that data. */
-    return lacks_data(front) ? (struct state){ "warn", "serves keys" }
+    return lacks_data(front) ? (struct state){ "warn", "derived keys only" }
                              : (struct state){ "good", "in service" };
 }
 
@@ -287,9 +290,11 @@ static void write_silent(struct page *page) {
     }
     PRINT(page,
           "<h2>Silent instances</h2>\n<div class=\"card note\"><p>The registry lists %s instance%s "
-          "that this node has not heard from for a while. Every start of a node registers a new "
+          "that no reachable member has heard from for a while. Every start of a node registers a "
+          "new "
           "instance. The old instance stays listed until the app's owner stops "
-          "it:</p>\n<pre>%s</pre></div>\n",
+          "it. That is final, so first check on the platform that it has "
+          "exited:</p>\n<pre>%s</pre></div>\n",
           html_count(page->arena, front->silent_count), front->silent_count == 1 ? "" : "s",
           ESCAPE(page, front->silent_stop));
 }
@@ -390,14 +395,18 @@ static struct headline headline_of(struct page *page) {
     }
     if (front->recovery->is_data_held) {
         return (struct headline){ "bad", "b3473d", "Data is missing",
-                                  "This node serves derived keys. Reads and writes of "
-                                  "stored data are refused until it is restored." };
+                                  "This node serves derived keys. Named keys, secrets and "
+                                  "stored data are refused until they are restored." };
     }
     if (front->recovery->is_taking_over) {
         return (
             struct headline){ "warn", "9a6209", "Takeover in progress",
                               "This node serves derived keys. Stored data is served "
                               "when the takeover from the Python and Rust nodes has finished." };
+    }
+    if (front->degraded->is_any) {
+        return (struct headline){ "warn", "9a6209", "Degraded",
+                                  "This node is degraded: some calls fail, or are about to." };
     }
     return (struct headline){ "good", "2f7d5c", "In service",
                               "This node serves derived keys and stored data." };
@@ -418,9 +427,22 @@ static void write_start(struct page *page) {
           headline.class, headline.title, headline.text);
 }
 
+static void write_degraded(struct page *page) {
+    for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
+        const struct service_degradation *d = &page->front->degraded->at[i];
+        if (d->applies) {
+            PRINT(page,
+                  "<div class=\"card note notice warn\"><p><strong>%s</strong> "
+                  "%s</p>\n<pre>%s</pre></div>\n",
+                  ESCAPE(page, d->detail), ESCAPE(page, d->fails), ESCAPE(page, d->action));
+        }
+    }
+}
+
 void http_front_write(const struct http_front *front, struct arena *arena, struct http_text *out) {
     struct page page = { .front = front, .arena = arena, .out = out };
     write_start(&page);
+    write_degraded(&page);
     const struct auth_instance *collector = instance_of(front, &front->recovery->collector);
     http_write_recovery_notice(front, collector == NULL ? "" : collector->url, arena, out);
     http_write_rotation_notice(&front->rotation, arena, out);

@@ -11,6 +11,7 @@
 #include "recovery/recovery.h"
 #include "registry/registry.h"
 #include "rotator/rotator.h"
+#include "service/degraded.h"
 #include "service/status.h"
 
 /* The page's data. All pointers are borrowed during the call. */
@@ -18,6 +19,7 @@ struct http_front {
     const struct service_status_cfg *cfg;
     struct service_signers signers;
     const struct service_snapshot *now;
+    const struct service_degraded *degraded;
     const struct recovery_view *recovery;
     const struct recovery_peers *peers;
     struct store_stats own_records; /* Of the cluster's own namespace. */

@@ -18,6 +18,7 @@
 #include "pages/replication.h"
 #include "pages/samples.h"
 #include "pages/tee_key.h"
+#include "service/degraded.h"
 
 static void write_node(const struct http_node *node, const struct service_snapshot *now,
                        struct http_text *body) {
@@ -47,6 +48,18 @@ static void write_node(const struct http_node *node, const struct service_snapsh
     for (unsigned gate = 0; gate < READINESS_CHECK_COUNT; gate++) {
         http_text_printf(body, "nova_kms_gate_closed{gate=\"%s\"} %d\n", readiness_check_name(gate),
                          (int)service_readiness_is_closed(cfg->readiness, gate));
+    }
+}
+
+__attribute__((noinline)) static void write_degraded(const struct http_node *node,
+                                                     struct http_text *body) {
+    struct service_degraded state;
+    service_degraded_read(node->shared, node->status, node->now_ms(), &state);
+    http_metric_head(body, "degraded", "gauge",
+                     "Whether the node serves, but is degraded for this cause.");
+    for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
+        http_text_printf(body, "nova_kms_degraded{cause=\"%s\"} %d\n", state.at[i].cause,
+                         (int)state.at[i].applies);
     }
 }
 
@@ -223,6 +236,7 @@ void http_write_metrics(struct http_node *node, const struct service_snapshot *n
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
     write_node(node, now, body);
+    write_degraded(node, body);
     write_process(body);
     write_store(node, now, body);
     write_server(node, body);

@@ -123,17 +123,35 @@ static json_t *data_store_object(const struct service_snapshot *now) {
         (json_int_t)now->store.tombstone_count, "conflicts", (json_int_t)now->store.conflict_count);
 }
 
+__attribute__((noinline)) static json_t *degraded_array(const struct http_node *node) {
+    struct service_degraded state;
+    json_t *array = json_array();
+    service_degraded_read(node->shared, node->status, node->now_ms(), &state);
+    for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
+        const struct service_degradation *d = &state.at[i];
+        if (d->applies &&
+            json_array_append_new(array, json_pack("{s:s,s:s,s:s,s:s}", "cause", d->cause, "detail",
+                                                   d->detail, "fails", d->fails, "action",
+                                                   d->action)) != 0) {
+            json_decref(array);
+            return NULL;
+        }
+    }
+    return array;
+}
+
 static void write_status(const struct http_node *node, const struct service_snapshot *now,
                          struct http_text *body) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
     struct recovery_view recovery;
     recovery_view(node->recovery, node->now_ms(), &recovery);
     json_t *legacy = node->legacy_status == NULL ? json_null() : node->legacy_status(node->ctx);
-    append_json(body, json_pack("{s:s,s:s,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "status",
-                                now->serving ? "healthy" : "unavailable", "reason", now->why.text,
-                                "version", cfg->version, "uptime_seconds",
-                                (json_int_t)(now->uptime_ms / 1000), "node", node_object(node, now),
-                                "cluster", http_cluster_object(node, now), "data_store",
+    append_json(body, json_pack("{s:s,s:s,s:o,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}",
+                                "status", now->serving ? "healthy" : "unavailable", "reason",
+                                now->why.text, "degraded", degraded_array(node), "version",
+                                cfg->version, "uptime_seconds", (json_int_t)(now->uptime_ms / 1000),
+                                "node", node_object(node, now), "cluster",
+                                http_cluster_object(node, now), "data_store",
                                 data_store_object(now), "recovery", http_recovery_object(&recovery),
                                 "approval", http_approval_object(node->admission), "rotation",
                                 http_rotation_object(node->rotator), "takeover", legacy, "tee_key",
@@ -215,9 +233,12 @@ static bool read_cluster(const struct http_node *node, struct arena *arena,
                                                                sizeof(*instances.at)) };
     struct http_member *others = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*others));
     struct recovery_peers *peers = arena_take(arena, sizeof(*peers));
-    if (instances.at == NULL || others == NULL || peers == NULL) {
+    struct service_degraded *degraded = arena_take(arena, sizeof(*degraded));
+    if (instances.at == NULL || others == NULL || peers == NULL || degraded == NULL) {
         return false;
     }
+    service_degraded_read(node->shared, node->status, front->now_ms, degraded);
+    front->degraded = degraded;
     recovery_peers(node->recovery, peers);
     front->peers = peers;
     service_status_signers(node->status, &front->signers);

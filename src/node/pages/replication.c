@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "pages/samples.h"
+#include "service/degraded.h"
 #include "service/moment.h"
 
 bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out) {
@@ -60,12 +61,12 @@ uint64_t http_silent_read(const struct http_node *node, char stop[static HTTP_ST
     if (silent.count == 0) {
         return 0;
     }
-    size_t len = (size_t)snprintf(stop, HTTP_STOP_BYTES, "for id in");
+    char ids[REGISTRY_SILENT_COUNT_MAX * 21 + 1] = "";
+    size_t len = 0;
     for (size_t i = 0; i < silent.at_count; i++) {
-        len += (size_t)snprintf(stop + len, HTTP_STOP_BYTES - len, " %" PRIu64, silent.at[i].id);
+        len += (size_t)snprintf(ids + len, sizeof(ids) - len, " %" PRIu64, silent.at[i].id);
     }
-    (void)snprintf(stop + len, HTTP_STOP_BYTES - len,
-                   "; do cast send %s 'updateInstanceStatus(uint256,uint8)' $id 1; done",
+    (void)snprintf(stop, HTTP_STOP_BYTES, SERVICE_STOP_FORMAT, ids,
                    wallet_format(&service_status_cfg(node->status)->app_registry, registry));
     return silent.count;
 }

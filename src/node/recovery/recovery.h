@@ -112,6 +112,7 @@ struct recovery_generations {
     uint8_t pending_hash[KEYS_HASH_BYTES];
     uint32_t missing; /* The newest entry for which rotation_is_missing holds, or 0. */
     bool is_skipped[GENERATION_MAX + 1]; /* By number: skipped, and not in use. */
+    bool lacks_pin;                      /* The build's pinned generation is not in use. */
     bool lacks_any;                      /* An entry is missing or skipped. */
 };
 

@@ -4,7 +4,11 @@
 #include "recovery/service.h"
 
 #include "formats/share_text.h"
+#include "recovery/internal.h"
 #include "rpc/server.h"
+#include "service/backup.h"
+#include "service/own_records.h"
+#include "service/stranded.h"
 
 static struct recovery *recovery_of(Novakms__V1__RecoveryService_Service *service) {
     return ((struct recovery_service *)service)->recovery;
@@ -68,6 +72,7 @@ static void list_generations(struct recovery_view *view, struct listing *out) {
     message->newest = view->generations.newest;
     message->pending = view->generations.pending;
     message->missing = view->generations.missing;
+    message->lacks_pin = view->generations.lacks_pin;
     message->collecting = view->collecting;
     message->skipped = out->skipped;
     for (uint32_t number = 1; number <= GENERATION_MAX; number++) {
@@ -102,6 +107,8 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
         out.master_secret_hash = (ProtobufCBinaryData){ sizeof(view.hash), view.hash };
     }
     out.can_hand_over = view.can_hand_over;
+    const struct service_shared *shared = recovery_of(service)->cfg.shared;
+    out.is_stranded = service_is_stranded(shared->readiness);
     out.is_waiting = view.is_waiting;
     if (view.is_waiting) {
         out.collector = (ProtobufCBinaryData){ WALLET_BYTES, view.collector.bytes };
@@ -110,6 +117,10 @@ static void get_recovery(Novakms__V1__RecoveryService_Service *service,
     Novakms__V1__HeldData held = NOVAKMS__V1__HELD_DATA__INIT;
     if (view.is_data_held) {
         recovery_count_data(recovery_of(service), &held.apps, &held.records);
+        const struct service_own own = { shared, view.hash,
+                                         service_clock_unix_ms(shared->clock, now_ms_of(call)) };
+        held.is_restore_unfinished = service_restore_has_begun(
+            &own, (struct span){ view.hold, sizeof(view.hold) }, &held.merged_files);
         out.held_data = &held;
         out.hold_id = (ProtobufCBinaryData){ sizeof(view.hold), view.hold };
     }
@@ -222,6 +233,9 @@ static void give_share(Novakms__V1__RecoveryService_Service *service,
     out.needed = given.needed;
     out.is_recovered = given.is_recovered;
     out.generation = given.generation;
+    struct recovery_view view;
+    recovery_view(recovery_of(service), now_ms_of(call), &view);
+    out.lacks_pin = view.generations.lacks_pin;
     out.missing_generation = given.missing_generation;
     closure(&out, closure_data);
 }

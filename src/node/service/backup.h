@@ -27,3 +27,9 @@ RC service_backup_take(struct service_kv *kv, struct service_backup *backup, str
 /* Runs backup_restorer_step once, under the store's lock. */
 RC service_backup_restore_step(struct service_kv *kv, struct backup_restorer *restorer,
                                const struct backup_step *step, struct status *why);
+
+struct service_own;
+/* Returns true if a restore of several files has begun during this wait for a restore, and sets *merged_count to
+ * the number of its files that are complete. */
+bool service_restore_has_begun(const struct service_own *own, struct span hold,
+                               uint64_t *merged_count);

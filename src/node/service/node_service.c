@@ -2,7 +2,10 @@
 /* The GetStatus and ListNodes methods of NodeService (node_service.h). */
 #include "service/node_service.h"
 
+#include "base/clock.h"
+#include "replica/voters.h"
 #include "rpc/server.h"
+#include "service/degraded.h"
 
 static void fail_nomem(struct rpc_call *call) {
     struct status why = { 0 };
@@ -68,6 +71,57 @@ static bool add_signers(struct service_status *status, struct arena *arena,
     return true;
 }
 
+/* Returns false without memory. */
+static bool add_degraded(const struct service_node_cfg *cfg, struct arena *arena,
+                         Novakms__V1__GetStatusResponse *out) {
+    struct service_degraded *state = arena_take(arena, sizeof(*state));
+    Novakms__V1__Degradation *items = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(*items));
+    out->degraded = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(Novakms__V1__Degradation *));
+    if (state == NULL || items == NULL || out->degraded == NULL) {
+        return false;
+    }
+    service_degraded_read(cfg->shared, cfg->status, clock_mono_ms(), state);
+    for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
+        if (state->at[i].applies) {
+            novakms__v1__degradation__init(&items[i]);
+            items[i].cause = state->at[i].cause;
+            items[i].detail = state->at[i].detail;
+            items[i].fails = state->at[i].fails;
+            items[i].action = state->at[i].action;
+            out->degraded[out->n_degraded++] = &items[i];
+        }
+    }
+    return true;
+}
+
+/* Returns false without memory. */
+static bool add_live_members(const struct service_shared *shared, struct arena *arena,
+                             Novakms__V1__GetStatusResponse *out) {
+    struct replica_alive *alive = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*alive));
+    if (alive == NULL) {
+        return false;
+    }
+    (void)service_kv_lock(shared->kv);
+    const size_t count = replica_alive(shared->replica, alive);
+    service_kv_unlock(shared->kv, false);
+    if (count == 0) {
+        return true;
+    }
+    Novakms__V1__LiveMember *items = arena_take(arena, count * sizeof(*items));
+    out->live_members = arena_take(arena, count * sizeof(Novakms__V1__LiveMember *));
+    if (items == NULL || out->live_members == NULL) {
+        return false;
+    }
+    const uint64_t now_ms = clock_mono_ms();
+    for (size_t i = 0; i < count; i++) {
+        novakms__v1__live_member__init(&items[i]);
+        items[i].wallet = (ProtobufCBinaryData){ WALLET_BYTES, alive[i].wallet.bytes };
+        items[i].age_ms = now_ms - alive[i].at_ms;
+        out->live_members[out->n_live_members++] = &items[i];
+    }
+    return true;
+}
+
 static void get_status(Novakms__V1__NodeService_Service *service,
                        const Novakms__V1__GetStatusRequest *in,
                        Novakms__V1__GetStatusResponse_Closure closure, void *closure_data) {
@@ -107,7 +161,8 @@ static void get_status(Novakms__V1__NodeService_Service *service,
     ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
     add_kept(&now.kept, former, &out);
     if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
-        !add_signers(node->cfg.status, arena, &out)) {
+        !add_signers(node->cfg.status, arena, &out) || !add_degraded(&node->cfg, arena, &out) ||
+        !add_live_members(node->cfg.shared, arena, &out)) {
         fail_nomem(call);
         return;
     }

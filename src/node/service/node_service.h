@@ -9,9 +9,12 @@
 #include "service/status.h"
 #include "service/waits.h"
 
+struct service_shared;
+
 /* All pointers are borrowed while calls run. */
 struct service_node_cfg {
     struct service_status *status;
+    const struct service_shared *shared;
     struct attest_issuer *issuer; /* This and `members` are NULL on a development node. */
     struct attest_members *members;
     struct service_worker_cfg worker;

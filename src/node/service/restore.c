@@ -228,6 +228,14 @@ static RC read_series(const struct service_own *own, struct span hold, struct ba
     return read_u64(&r, &out->merged_count);
 }
 
+bool service_restore_has_begun(const struct service_own *own, struct span hold,
+                               uint64_t *merged_count) {
+    struct backup_series series = { 0 };
+    const struct rc rc = read_series(own, hold, &series);
+    *merged_count = series.merged_count;
+    return rc.err == E_OK && series.newest_unix_ms != 0;
+}
+
 /* Called before and after a file is merged. The record is replicated after the file's records, so the next file
  * may go to any node that has it. */
 static RC join_series(const struct restore_job *job, bool is_merged, uint64_t now_unix_ms,

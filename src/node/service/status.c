@@ -23,6 +23,7 @@ struct service_status {
     uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX];
     size_t tee_pubkey_len;
     struct service_tee_key tee_key;
+    struct service_chain_view chain;
     struct registry_members members;
 };
 
@@ -136,6 +137,19 @@ void service_status_set_tee_pubkey(struct service_status *status, struct span de
 void service_status_set_scheme(struct service_status *status, enum service_scheme scheme) {
     (void)pthread_mutex_lock(&status->mutex);
     status->tee_key.scheme = scheme;
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
+void service_status_set_chain(struct service_status *status,
+                              const struct service_chain_view *view) {
+    (void)pthread_mutex_lock(&status->mutex);
+    status->chain = *view;
+    (void)pthread_mutex_unlock(&status->mutex);
+}
+
+void service_status_chain(struct service_status *status, struct service_chain_view *out) {
+    (void)pthread_mutex_lock(&status->mutex);
+    *out = status->chain;
     (void)pthread_mutex_unlock(&status->mutex);
 }
 

@@ -103,6 +103,16 @@ void service_status_set_scheme(struct service_status *status, enum service_schem
 void service_status_set_collecting(struct service_status *status, uint32_t collecting,
                                    uint32_t collected_from);
 
+/* How long the node's view of the chain lasts. Times are monotonic. All zero on a development node. */
+struct service_chain_view {
+    uint64_t stale_at_ms; /* From then on a refresh is overdue. */
+    uint64_t expires_at_ms;
+    struct status failure; /* Of a read since the last refresh, or empty. */
+};
+/* Both copy the view. */
+void service_status_set_chain(struct service_status *status, const struct service_chain_view *view);
+void service_status_chain(struct service_status *status, struct service_chain_view *out);
+
 /* Sets the expiry of the current TLS credential; 0 if there is none. */
 void service_status_set_tls(struct service_status *status, uint64_t not_after_unix_s);
 

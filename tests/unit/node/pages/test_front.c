@@ -108,6 +108,7 @@ struct world {
 
 /* A healthy node with two others. */
 static void open_world(struct world *world) {
+    static const struct service_degraded not_degraded;
     *world = (struct world){
         .cfg = { .version = "1.2.3", .chain_id = 84532, .kms_app_id = 49 },
         .now = { .serving = true,
@@ -133,6 +134,7 @@ static void open_world(struct world *world) {
                                         .recovery = &world->recovery,
                                         .peers = &world->peers,
                                         .now = &world->now,
+                                        .degraded = &not_degraded,
                                         .now_ms = NOW_MS,
                                         .store_bytes_max = 1 << 20,
                                         .instances = world->instances,
@@ -322,6 +324,21 @@ static void test_silent_instances(void **state) {
     close_world(&world);
 }
 
+static void test_degraded(void **state) {
+    (void)state;
+    static const struct service_degraded degraded = {
+        .is_any = true,
+        .at = { { .applies = true, .detail = "<why>", .fails = "Signing", .action = "Wait" } },
+    };
+    struct world world;
+    open_world(&world);
+    world.front.degraded = &degraded;
+    const char *page = write_page(&world);
+    assert_has(page, ">Degraded</h1>");
+    assert_has(page, "&lt;why&gt;</strong> Signing</p>\n<pre>Wait");
+    close_world(&world);
+}
+
 /* Others choose their URLs, and what they answer ends up in errors. */
 static void test_nothing_of_others_is_html(void **state) {
     (void)state;
@@ -354,7 +371,7 @@ static void test_fields(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(number_rows) + TEST_ROWS(accept_rows) + 11];
+    struct CMUnitTest tests[TEST_ROWS(number_rows) + TEST_ROWS(accept_rows) + 12];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_number, number_rows);
     TEST_ADD_ROWS(tests, count, test_accept, accept_rows);
@@ -364,6 +381,7 @@ int main(void) {
         cmocka_unit_test(test_out_of_service),
         cmocka_unit_test(test_lag),
         cmocka_unit_test(test_silent_instances),
+        cmocka_unit_test(test_degraded),
         cmocka_unit_test(test_nothing_of_others_is_html),
         cmocka_unit_test(test_fields),
         cmocka_unit_test(test_no_custodians),

@@ -17,6 +17,18 @@ class DataStoreStatus(_message.Message):
     total_keys: int
     def __init__(self, namespaces: _Optional[int] = ..., total_keys: _Optional[int] = ..., total_bytes: _Optional[int] = ..., tombstones: _Optional[int] = ...) -> None: ...
 
+class Degradation(_message.Message):
+    __slots__ = ["action", "cause", "detail", "fails"]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    DETAIL_FIELD_NUMBER: _ClassVar[int]
+    FAILS_FIELD_NUMBER: _ClassVar[int]
+    action: str
+    cause: str
+    detail: str
+    fails: str
+    def __init__(self, cause: _Optional[str] = ..., detail: _Optional[str] = ..., fails: _Optional[str] = ..., action: _Optional[str] = ...) -> None: ...
+
 class GetAttestationRequest(_message.Message):
     __slots__ = ["nonce"]
     NONCE_FIELD_NUMBER: _ClassVar[int]
@@ -34,14 +46,16 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "former_secret_hashes", "generations_contract", "kms_app_id", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
+    __slots__ = ["chain_id", "collected_from", "collecting", "data_store", "degraded", "former_secret_hashes", "generations_contract", "kms_app_id", "live_members", "master_secret_hash", "next_secret_hash", "reason", "serving", "statement_signer", "statement_signers", "total_instances", "uptime_ms", "version", "wallet", "writers"]
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
     COLLECTED_FROM_FIELD_NUMBER: _ClassVar[int]
     COLLECTING_FIELD_NUMBER: _ClassVar[int]
     DATA_STORE_FIELD_NUMBER: _ClassVar[int]
+    DEGRADED_FIELD_NUMBER: _ClassVar[int]
     FORMER_SECRET_HASHES_FIELD_NUMBER: _ClassVar[int]
     GENERATIONS_CONTRACT_FIELD_NUMBER: _ClassVar[int]
     KMS_APP_ID_FIELD_NUMBER: _ClassVar[int]
+    LIVE_MEMBERS_FIELD_NUMBER: _ClassVar[int]
     MASTER_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     NEXT_SECRET_HASH_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -57,9 +71,11 @@ class GetStatusResponse(_message.Message):
     collected_from: int
     collecting: int
     data_store: DataStoreStatus
+    degraded: _containers.RepeatedCompositeFieldContainer[Degradation]
     former_secret_hashes: _containers.RepeatedScalarFieldContainer[bytes]
     generations_contract: bytes
     kms_app_id: int
+    live_members: _containers.RepeatedCompositeFieldContainer[LiveMember]
     master_secret_hash: bytes
     next_secret_hash: bytes
     reason: str
@@ -71,7 +87,7 @@ class GetStatusResponse(_message.Message):
     version: str
     wallet: bytes
     writers: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ...) -> None: ...
+    def __init__(self, serving: bool = ..., reason: _Optional[str] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., wallet: _Optional[bytes] = ..., chain_id: _Optional[int] = ..., kms_app_id: _Optional[int] = ..., master_secret_hash: _Optional[bytes] = ..., writers: _Optional[_Iterable[bytes]] = ..., data_store: _Optional[_Union[DataStoreStatus, _Mapping]] = ..., total_instances: _Optional[int] = ..., former_secret_hashes: _Optional[_Iterable[bytes]] = ..., next_secret_hash: _Optional[bytes] = ..., collecting: _Optional[int] = ..., collected_from: _Optional[int] = ..., statement_signer: _Optional[bytes] = ..., generations_contract: _Optional[bytes] = ..., statement_signers: _Optional[_Iterable[_Union[StatementSigner, _Mapping]]] = ..., degraded: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., live_members: _Optional[_Iterable[_Union[LiveMember, _Mapping]]] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = []
@@ -82,6 +98,14 @@ class ListNodesResponse(_message.Message):
     NODES_FIELD_NUMBER: _ClassVar[int]
     nodes: _containers.RepeatedCompositeFieldContainer[Node]
     def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ...) -> None: ...
+
+class LiveMember(_message.Message):
+    __slots__ = ["age_ms", "wallet"]
+    AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    WALLET_FIELD_NUMBER: _ClassVar[int]
+    age_ms: int
+    wallet: bytes
+    def __init__(self, wallet: _Optional[bytes] = ..., age_ms: _Optional[int] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ["instance_id", "is_self", "url", "version_id", "wallet"]

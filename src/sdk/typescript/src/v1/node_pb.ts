@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file novakms/v1/node.proto.
  */
 export const file_novakms_v1_node: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCLZAwoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyIjYKD1N0YXRlbWVudFNpZ25lchISCgpnZW5lcmF0aW9uGAEgASgNEg8KB2FkZHJlc3MYAiABKAwiYgoPRGF0YVN0b3JlU3RhdHVzEhIKCm5hbWVzcGFjZXMYASABKAQSEgoKdG90YWxfa2V5cxgCIAEoBBITCgt0b3RhbF9ieXRlcxgDIAEoBBISCgp0b21ic3RvbmVzGAQgASgEIhIKEExpc3ROb2Rlc1JlcXVlc3QiXQoETm9kZRIOCgZ3YWxsZXQYASABKAwSEwoLaW5zdGFuY2VfaWQYAiABKAQSEgoKdmVyc2lvbl9pZBgDIAEoBBILCgN1cmwYBCABKAkSDwoHaXNfc2VsZhgFIAEoCCI0ChFMaXN0Tm9kZXNSZXNwb25zZRIfCgVub2RlcxgBIAMoCzIQLm5vdmFrbXMudjEuTm9kZSImChVHZXRBdHRlc3RhdGlvblJlcXVlc3QSDQoFbm9uY2UYASABKAwiKgoWR2V0QXR0ZXN0YXRpb25SZXNwb25zZRIQCghkb2N1bWVudBgBIAEoDDL6AQoLTm9kZVNlcnZpY2USSAoJR2V0U3RhdHVzEhwubm92YWttcy52MS5HZXRTdGF0dXNSZXF1ZXN0Gh0ubm92YWttcy52MS5HZXRTdGF0dXNSZXNwb25zZRJICglMaXN0Tm9kZXMSHC5ub3Zha21zLnYxLkxpc3ROb2Rlc1JlcXVlc3QaHS5ub3Zha21zLnYxLkxpc3ROb2Rlc1Jlc3BvbnNlElcKDkdldEF0dGVzdGF0aW9uEiEubm92YWttcy52MS5HZXRBdHRlc3RhdGlvblJlcXVlc3QaIi5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("ChVub3Zha21zL3YxL25vZGUucHJvdG8SCm5vdmFrbXMudjEiEgoQR2V0U3RhdHVzUmVxdWVzdCKyBAoRR2V0U3RhdHVzUmVzcG9uc2USDwoHc2VydmluZxgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIRCgl1cHRpbWVfbXMYBCABKAQSDgoGd2FsbGV0GAUgASgMEhAKCGNoYWluX2lkGAYgASgEEhIKCmttc19hcHBfaWQYByABKAQSGgoSbWFzdGVyX3NlY3JldF9oYXNoGAggASgMEg8KB3dyaXRlcnMYCSADKAwSLwoKZGF0YV9zdG9yZRgKIAEoCzIbLm5vdmFrbXMudjEuRGF0YVN0b3JlU3RhdHVzEhcKD3RvdGFsX2luc3RhbmNlcxgLIAEoBBIcChRmb3JtZXJfc2VjcmV0X2hhc2hlcxgMIAMoDBIYChBuZXh0X3NlY3JldF9oYXNoGA0gASgMEhIKCmNvbGxlY3RpbmcYDiABKA0SFgoOY29sbGVjdGVkX2Zyb20YDyABKA0SGAoQc3RhdGVtZW50X3NpZ25lchgQIAEoDBIcChRnZW5lcmF0aW9uc19jb250cmFjdBgUIAEoDBI2ChFzdGF0ZW1lbnRfc2lnbmVycxgZIAMoCzIbLm5vdmFrbXMudjEuU3RhdGVtZW50U2lnbmVyEikKCGRlZ3JhZGVkGB4gAygLMhcubm92YWttcy52MS5EZWdyYWRhdGlvbhIsCgxsaXZlX21lbWJlcnMYHyADKAsyFi5ub3Zha21zLnYxLkxpdmVNZW1iZXIiSwoLRGVncmFkYXRpb24SDQoFY2F1c2UYASABKAkSDgoGZGV0YWlsGAIgASgJEg0KBWZhaWxzGAMgASgJEg4KBmFjdGlvbhgEIAEoCSIsCgpMaXZlTWVtYmVyEg4KBndhbGxldBgBIAEoDBIOCgZhZ2VfbXMYAiABKAQiNgoPU3RhdGVtZW50U2lnbmVyEhIKCmdlbmVyYXRpb24YASABKA0SDwoHYWRkcmVzcxgCIAEoDCJiCg9EYXRhU3RvcmVTdGF0dXMSEgoKbmFtZXNwYWNlcxgBIAEoBBISCgp0b3RhbF9rZXlzGAIgASgEEhMKC3RvdGFsX2J5dGVzGAMgASgEEhIKCnRvbWJzdG9uZXMYBCABKAQiEgoQTGlzdE5vZGVzUmVxdWVzdCJdCgROb2RlEg4KBndhbGxldBgBIAEoDBITCgtpbnN0YW5jZV9pZBgCIAEoBBISCgp2ZXJzaW9uX2lkGAMgASgEEgsKA3VybBgEIAEoCRIPCgdpc19zZWxmGAUgASgIIjQKEUxpc3ROb2Rlc1Jlc3BvbnNlEh8KBW5vZGVzGAEgAygLMhAubm92YWttcy52MS5Ob2RlIiYKFUdldEF0dGVzdGF0aW9uUmVxdWVzdBINCgVub25jZRgBIAEoDCIqChZHZXRBdHRlc3RhdGlvblJlc3BvbnNlEhAKCGRvY3VtZW50GAEgASgMMvoBCgtOb2RlU2VydmljZRJICglHZXRTdGF0dXMSHC5ub3Zha21zLnYxLkdldFN0YXR1c1JlcXVlc3QaHS5ub3Zha21zLnYxLkdldFN0YXR1c1Jlc3BvbnNlEkgKCUxpc3ROb2RlcxIcLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVxdWVzdBodLm5vdmFrbXMudjEuTGlzdE5vZGVzUmVzcG9uc2USVwoOR2V0QXR0ZXN0YXRpb24SIS5ub3Zha21zLnYxLkdldEF0dGVzdGF0aW9uUmVxdWVzdBoiLm5vdmFrbXMudjEuR2V0QXR0ZXN0YXRpb25SZXNwb25zZWIGcHJvdG8z");
 
 /**
  * @generated from message novakms.v1.GetStatusRequest
@@ -146,6 +146,20 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
    * @generated from field: repeated novakms.v1.StatementSigner statement_signers = 25;
    */
   statementSigners: StatementSigner[];
+
+  /**
+   * Why a node that serves is degraded. Empty if it is not, if it does not serve, and in older releases.
+   *
+   * @generated from field: repeated novakms.v1.Degradation degraded = 30;
+   */
+  degraded: Degradation[];
+
+  /**
+   * The other members that are known to run, whether or not they serve.
+   *
+   * @generated from field: repeated novakms.v1.LiveMember live_members = 31;
+   */
+  liveMembers: LiveMember[];
 };
 
 /**
@@ -154,6 +168,68 @@ export type GetStatusResponse = Message<"novakms.v1.GetStatusResponse"> & {
  */
 export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE__*/
   messageDesc(file_novakms_v1_node, 1);
+
+/**
+ * @generated from message novakms.v1.Degradation
+ */
+export type Degradation = Message<"novakms.v1.Degradation"> & {
+  /**
+   * "majority_lost" or "chain_stale"; later releases may add causes. The other fields are for people.
+   *
+   * @generated from field: string cause = 1;
+   */
+  cause: string;
+
+  /**
+   * @generated from field: string detail = 2;
+   */
+  detail: string;
+
+  /**
+   * Which calls fail, or are about to.
+   *
+   * @generated from field: string fails = 3;
+   */
+  fails: string;
+
+  /**
+   * What the operator should do.
+   *
+   * @generated from field: string action = 4;
+   */
+  action: string;
+};
+
+/**
+ * Describes the message novakms.v1.Degradation.
+ * Use `create(DegradationSchema)` to create a new message.
+ */
+export const DegradationSchema: GenMessage<Degradation> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 2);
+
+/**
+ * @generated from message novakms.v1.LiveMember
+ */
+export type LiveMember = Message<"novakms.v1.LiveMember"> & {
+  /**
+   * @generated from field: bytes wallet = 1;
+   */
+  wallet: Uint8Array;
+
+  /**
+   * The time since any member last had contact with it.
+   *
+   * @generated from field: uint64 age_ms = 2;
+   */
+  ageMs: bigint;
+};
+
+/**
+ * Describes the message novakms.v1.LiveMember.
+ * Use `create(LiveMemberSchema)` to create a new message.
+ */
+export const LiveMemberSchema: GenMessage<LiveMember> = /*@__PURE__*/
+  messageDesc(file_novakms_v1_node, 3);
 
 /**
  * @generated from message novakms.v1.StatementSigner
@@ -177,7 +253,7 @@ export type StatementSigner = Message<"novakms.v1.StatementSigner"> & {
  * Use `create(StatementSignerSchema)` to create a new message.
  */
 export const StatementSignerSchema: GenMessage<StatementSigner> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 2);
+  messageDesc(file_novakms_v1_node, 4);
 
 /**
  * @generated from message novakms.v1.DataStoreStatus
@@ -213,7 +289,7 @@ export type DataStoreStatus = Message<"novakms.v1.DataStoreStatus"> & {
  * Use `create(DataStoreStatusSchema)` to create a new message.
  */
 export const DataStoreStatusSchema: GenMessage<DataStoreStatus> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 3);
+  messageDesc(file_novakms_v1_node, 5);
 
 /**
  * @generated from message novakms.v1.ListNodesRequest
@@ -226,7 +302,7 @@ export type ListNodesRequest = Message<"novakms.v1.ListNodesRequest"> & {
  * Use `create(ListNodesRequestSchema)` to create a new message.
  */
 export const ListNodesRequestSchema: GenMessage<ListNodesRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 4);
+  messageDesc(file_novakms_v1_node, 6);
 
 /**
  * @generated from message novakms.v1.Node
@@ -265,7 +341,7 @@ export type Node = Message<"novakms.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 5);
+  messageDesc(file_novakms_v1_node, 7);
 
 /**
  * @generated from message novakms.v1.ListNodesResponse
@@ -282,7 +358,7 @@ export type ListNodesResponse = Message<"novakms.v1.ListNodesResponse"> & {
  * Use `create(ListNodesResponseSchema)` to create a new message.
  */
 export const ListNodesResponseSchema: GenMessage<ListNodesResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 6);
+  messageDesc(file_novakms_v1_node, 8);
 
 /**
  * @generated from message novakms.v1.GetAttestationRequest
@@ -302,7 +378,7 @@ export type GetAttestationRequest = Message<"novakms.v1.GetAttestationRequest"> 
  * Use `create(GetAttestationRequestSchema)` to create a new message.
  */
 export const GetAttestationRequestSchema: GenMessage<GetAttestationRequest> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 7);
+  messageDesc(file_novakms_v1_node, 9);
 
 /**
  * @generated from message novakms.v1.GetAttestationResponse
@@ -321,7 +397,7 @@ export type GetAttestationResponse = Message<"novakms.v1.GetAttestationResponse"
  * Use `create(GetAttestationResponseSchema)` to create a new message.
  */
 export const GetAttestationResponseSchema: GenMessage<GetAttestationResponse> = /*@__PURE__*/
-  messageDesc(file_novakms_v1_node, 8);
+  messageDesc(file_novakms_v1_node, 10);
 
 /**
  * @generated from service novakms.v1.NodeService

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the node's reports to operators true: tracks the age of its view of the chain, decides whether a
+ * member's silence means anything, and logs when the node becomes degraded. Runs on the controlling thread. */
+#include "app/internal.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "replica/voters.h"
+#include "service/degraded.h"
+
+/* A result ages from its block's timestamp, so even a fresh one may be two blocks old. */
+#define BLOCK_LAG_MS 4000u
+
+static uint64_t lesser(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* Returns the age at which a result that is read every period_ms has used a quarter of its spare time. */
+static uint64_t stale_age_ms(uint64_t period_ms, uint64_t ttl_ms) {
+    const uint64_t grace_ms = (ttl_ms - period_ms) / 4;
+    return lesser(period_ms + (grace_ms > BLOCK_LAG_MS ? grace_ms : BLOCK_LAG_MS), ttl_ms);
+}
+
+/* The registry's thread reads the members and the callers; the driver reads the node's entry and the hash. */
+static void publish_chain_view(struct node *node) {
+    const struct node_config *config = node->cfg->config;
+    const uint64_t ttl_ms = config->registry_cache_ttl_s * 1000;
+    const uint64_t list_ttl_ms = lesser(ttl_ms, config->peer_cache_ttl_s * 1000);
+    const uint64_t tick_ms = lesser(config->tick_s * 1000, ttl_ms / 2);
+    const uint64_t facts_at_ms = atomic_load(&node->facts_at_ms);
+    struct service_chain_view view = { 0 };
+    if (facts_at_ms == 0 || node->members_at_ms == 0) {
+        return;
+    }
+    view.stale_at_ms =
+        lesser(node->members_at_ms + stale_age_ms(node->registry_refresh_ms, list_ttl_ms),
+               facts_at_ms + stale_age_ms(tick_ms, ttl_ms));
+    view.expires_at_ms = lesser(node->members_at_ms, facts_at_ms) + ttl_ms;
+    if (node->registry_failed_at_ms > node->members_at_ms) {
+        struct registry_service_stats stats = { 0 };
+        registry_service_stats(node->registry, &stats);
+        view.failure = stats.failure;
+    }
+    service_status_set_chain(node->status, &view);
+}
+
+/* Silence proves nothing to a node that contacts nobody, or whose own network may be at fault. The old nodes
+ * of a takeover do not speak this protocol. */
+__attribute__((noinline)) static void publish_liveness(struct node *node, bool is_chain_stale) {
+    struct replica_alive alive[REPLICA_MEMBER_COUNT_MAX];
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    (void)service_kv_lock(node->kv);
+    const bool is_deaf = !node->cfg->is_on_chain || is_chain_stale ||
+                         !service_readiness_allows(&node->readiness) ||
+                         (replica_is_held(node->replica, hold) && replica_hold_is_takeover(hold));
+    if (is_deaf) {
+        replica_note_deaf(node->replica, clock_mono_ms());
+    }
+    const size_t count = replica_alive(node->replica, alive);
+    service_kv_unlock(node->kv, false);
+    if (is_deaf) {
+        registry_service_note_deaf(node->registry);
+    }
+    for (size_t i = 0; i < count; i++) {
+        registry_service_note_alive(node->registry, &alive[i].wallet);
+    }
+    registry_service_note_alive(node->registry, &node->wallet);
+}
+
+void node_watch_condition(struct node *node) {
+    struct service_degraded state;
+    publish_chain_view(node);
+    service_degraded_read(&node->shared, node->status, clock_mono_ms(), &state);
+    publish_liveness(node, state.at[DEGRADED_CHAIN_STALE].applies);
+    for (unsigned i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
+        if (state.at[i].applies != ((node->degraded_mask >> i & 1U) != 0)) {
+            node->degraded_mask ^= 1U << i;
+            LOG(WARN, "node.degraded", "cause=%s applies=%s", state.at[i].cause,
+                state.at[i].applies ? "yes" : "no");
+        }
+    }
+}
