@@ -27,10 +27,10 @@ def source(commit: str) -> pathlib.Path:
     return tree
 
 
-def build(commit: str) -> str:
-    """Returns the path of a commit's nova-kms."""
+def build(commit: str, *targets: str) -> str:
+    """Returns the path of a commit's nova-kms. Also builds the other targets."""
     tree = source(commit)
     run(tree / "tools/setup")  # The commit may need other packages.
     run("cmake", "-S", tree, "-B", tree / "build", "-G", "Ninja", "-DNOVA_TESTS=OFF")
-    run("ninja", "-C", tree / "build", "nova-kms")
+    run("ninja", "-C", tree / "build", "nova-kms", *targets)
     return next(str(path) for path in (tree / "build").rglob("nova-kms") if path.is_file())

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/devnet disaster --rotate, in its short form: the smallest cluster, with short timers. It has
-every step of the drill without --rotate."""
+"""tools/devnet disaster, in its short form: the smallest cluster, with short timers.
+test_histories.py runs the steps that --rotate adds."""
 import os
 import re
 import subprocess
@@ -13,8 +13,7 @@ SETTINGS = ("REGISTRY_REFRESH_SECONDS=1", "HASH_CONFIRMATIONS=1", "START_WAIT_SE
 
 
 def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
-    quick = ["--nodes", "2", "--call-ms", "100", "--register-after", "0", "--rotate",
-             "--pause", "0.5"]
+    quick = ["--nodes", "2", "--call-ms", "100", "--register-after", "0", "--pause", "1"]
     for setting in SETTINGS:
         quick += ["--set", setting]
     done = subprocess.run(
@@ -23,17 +22,11 @@ def test_the_drill_shows_each_step_and_passes(tmp_path: Path) -> None:
         timeout=8 * DEADLINE_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     at = 0
-    for step in ("rotate refuses: ", "Custodian 5 has left, and is refused",
-                 "Every responding node uses generation 1.", " calls failed",
-                 "everything is killed at once", "which open: an old ciphertext\n",
-                 "which open: an old ciphertext, the newest backup, a new ciphertext, a new derived key",
-                 "Custodian 5 submits a share: the master secret is back", "node-4 does not serve: ",
-                 "Custodian 6 submits a share: the master secret is back",
+    for step in ("everything is killed at once", "submits a share: the master secret is back",
                  "data is not served: ", "Versions that were disabled later are enabled again",
-                 "all 2 nodes derive the same ", "the key of generation 1 is the same too",
-                 "all 2 nodes hold every one of the backup's ",
+                 "all 2 nodes derive the same ", "all 2 nodes hold every one of the backup's ",
                  "the wallet has the same address, and old ciphertexts decrypt", "the disaster passed"):
         assert step in done.stdout[at:], "%r is missing:\n%s" % (step, done.stdout)
         at += done.stdout[at:].index(step)
-    assert len(re.findall(r"^ +\d+\.\d s  \S", done.stdout, re.M)) == 20
+    assert len(re.findall(r"^ +\d+\.\d s  \S", done.stdout, re.M)) == 4
     assert not list(tmp_path.iterdir())

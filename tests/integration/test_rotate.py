@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """novakmsctl rotate, on a development node and on a cluster without custodians. The drill in
-test_devnet_disaster.py has custodians, and test_ctl_rotate.c has nodes that disagree."""
+test_histories.py has custodians, and test_ctl_rotate.c has nodes that disagree."""
 import concurrent.futures
 import json
 import os

@@ -24,6 +24,7 @@ STOP_S = 5  # How long a process may take to end, unless it has more to do.
 
 Thing = TypeVar("Thing")
 Process = dict[str, Any]  # name, pid, started, log: as devnet.json has it.
+SERVERS: list[subprocess.Popen[bytes]] = []  # Those that this process has started.
 
 
 class Failure(Exception):
@@ -156,10 +157,10 @@ def stop(processes: Iterable[Process | None], term_s: float = STOP_S) -> None:
 
 
 def reap() -> None:
-    """Collects children that ended, so that they do not stay as zombies of a foreground devnet."""
-    with contextlib.suppress(ChildProcessError):
-        while os.waitpid(-1, os.WNOHANG)[0] != 0:
-            pass
+    """Collects servers that exited, so that they do not stay as zombies of a foreground devnet.
+    It leaves other children alone, because subprocess would then report their exit status as 0."""
+    for server in SERVERS:
+        server.poll()
 
 
 def last_line(path: str | pathlib.Path) -> str:

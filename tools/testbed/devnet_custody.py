@@ -32,10 +32,10 @@ def other_host(url: str) -> str:
 
 
 def make_custodians(directory: pathlib.Path, numbers: Iterable[int] = range(1, COUNT + 1),
-                    name: str = FIRST_LIST) -> pathlib.Path:
+                    name: str = FIRST_LIST, needed: int = NEEDED) -> pathlib.Path:
     """Writes the custodians' keys, and returns their list. With the first list, shares and anchors of an
     earlier devnet in this directory are deleted: its chain is gone."""
-    lines = ["needed %d" % NEEDED]
+    lines = ["needed %d" % needed]
     for path in anchor_dir(directory).glob("*-0x*") if name == FIRST_LIST else ():
         path.unlink()
     for number in numbers:

@@ -50,26 +50,21 @@ class Refused(Failure):
 
 
 class Client:
-    """Somebody with a key, the sample app's unless told otherwise, and novakmsctl, which finds the nodes
-    in the registry."""
+    """The sample app with novakmsctl, which finds the nodes in the registry."""
 
-    def __init__(self, net: Devnet, key_file: pathlib.Path | None = None,
-                 is_anonymous: bool = False) -> None:
+    def __init__(self, net: Devnet) -> None:
         self.base = [net.state["programs"]["novakmsctl"], "--json", "--timeout", "%ds" % CALL_S,
-                     "--registry", net.state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID)]
-        if not is_anonymous:
-            self.base += ["--identity", str(key_file or net.state["sample_app"]["key_file"])]
+                     "--registry", net.state["nova_app_registry"], "--kms-app-id", str(KMS_APP_ID),
+                     "--identity", net.state["sample_app"]["key_file"]]
         self.environment = {**os.environ, **CLIENT_ENVIRONMENT, "NOVAKMS_RPC_URL": net.state["rpc_url"],
                             "NOVAKMS_ANCHOR_DIR": str(anchor_dir(net.dir)),
                             "https_proxy": "http://" + net.state["proxy"]}
-        self.stderr = ""  # Of the latest call.
 
     def call(self, *words: str, server: str | None = None) -> Any:
         """On one server, or on the first that answers."""
         chosen = ["--server", server] if server else []
         done = subprocess.run([*self.base, *chosen, *words], capture_output=True, text=True,
                               check=False, timeout=6 * CALL_S, env=self.environment)
-        self.stderr = done.stderr
         if done.returncode != 0:
             with contextlib.suppress(ValueError, KeyError):
                 raise Refused(done.returncode, json.loads(done.stdout)["error"]["message"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import functools
 import hashlib
 import json
 import os
@@ -16,7 +17,7 @@ from typing import Any
 
 import devnet_custody
 from attestation_lib import image_of, measured_pcrs
-from devnet_base import (Failure, Process, http, is_running, last_line, program, reap, run, say,
+from devnet_base import (SERVERS, Failure, Process, http, is_running, last_line, program, reap, run, say,
                          started_at, stop, until)
 from devnet_chain import (ADMIN, ADMIN_KEY, APP_STATUS, CHAIN_ID, CONTRACTS, KMS_APP_ID, MULTICALL,
                           NOBODY, PROGRAMS, SAMPLE_APP_ID, Chain, artifact, cast, deployed_addresses)
@@ -27,6 +28,7 @@ START_S = 120
 ORDER_S = 10  # How long a wire may take to obey.
 
 
+@functools.cache
 def kms_measurement(version_id: int) -> str:
     return cast("keccak", "0x" + measured_pcrs(image_of(version_id)).hex())
 
@@ -91,6 +93,7 @@ class Devnet:
             child = subprocess.Popen(command, cwd=self.dir, env=environment,
                                      stdin=subprocess.DEVNULL, stdout=out, stderr=out,
                                      start_new_session=True)
+        SERVERS.append(child)
         process = {"name": name, "pid": child.pid, "started": started_at(child.pid),
                    "log": str(log)}
         if before:

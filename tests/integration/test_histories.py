@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The short form of tools/lifecycle, its plans, and proof that its model rejects false observations."""
+import itertools
+import os
+import pathlib
+import subprocess
+from collections import Counter
+from collections.abc import Callable
+
+import pytest
+
+from harness import BUILD, DEADLINE_S, ROOT
+from lifecycle_history import ACTIONS, APPLICATION, OPERATOR
+from lifecycle_model import Backup, Key, Model, Violation
+from lifecycle_plan import count_pairs, describe_pairs, plan
+
+FIRST, LOST, USURPER = Key("wallet", 1, 0), Key("wallet", 2, 0), Key("wallet", 2, 1)
+VALUES, SECRETS, RECORDS = {"a": "saved"}, {"S": "saved"}, {"wallet": (1, 0, 2)}
+
+
+def run_tool(directory: pathlib.Path, *words: object) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        [str(ROOT / "tools/lifecycle"), *map(str, words)], capture_output=True, text=True,
+        env={**os.environ, "TMPDIR": str(directory)}, timeout=8 * DEADLINE_S, check=False)
+
+
+def test_a_short_history_passes(tmp_path: pathlib.Path) -> None:
+    """With this seed, approval is on, a wallet's version is lost, and old shares are tried first."""
+    done = run_tool(tmp_path, "--build", BUILD, "--seed", 14, "--keep", "--play",
+                    "rotate-key,secret,derive,change-custodians,rotate-master,create-key,restore-old,"
+                    "rotate-key,use-key,disable-key,enable-key,restore-selected")
+    assert done.returncode == 0 and "12 steps passed" in done.stdout, done.stdout + done.stderr
+    rest = steps = next(tmp_path.glob("*/steps.log")).read_text()
+    for text in ("rotate refuses: ", " has left, and is refused",
+                 "Every responding node uses generation 1.", " calls failed",
+                 "which open: an old ciphertext\n",
+                 "which open: an old ciphertext, the newest backup, a new ciphertext, a new derived key",
+                 "the master secret is back", " does not serve: waiting for generation 1",
+                 "the master secret is back", "version 2 of wallet-0", "with a confirmation"):
+        assert text in rest, f"{text!r} is missing:\n{steps}"
+        rest = rest.partition(text)[2]
+
+
+def test_a_failure_says_how_to_repeat_it(tmp_path: pathlib.Path) -> None:
+    done = run_tool(tmp_path, "--build", tmp_path, "--seed", 7, "--histories", 2)
+    assert done.returncode == 1
+    for text in "is not built", "--seed 7 --histories 2 --only 2\n", "\n0 of ", "; 2 of 2 histories":
+        assert text in done.stdout
+
+
+def test_a_seed_fixes_a_plan_with_every_action_and_pair() -> None:
+    first, again, other = (plan(seed, 10, 100, OPERATOR, APPLICATION) for seed in (1, 1, 2))
+    assert first == again != other
+    assert set(itertools.chain(*first)) == set(ACTIONS)
+    assert set(count_pairs(first, OPERATOR)) >= set(itertools.permutations(OPERATOR, 2))
+
+
+def test_a_pair_counts_only_neighbours_in_one_history() -> None:
+    assert count_pairs(["AxBC", "BA"], "ABC") == {("A", "B"): 1, ("B", "C"): 1, ("B", "A"): 1}
+    assert "1 of 3 pairs" in describe_pairs(["AxBC", "BA"], "ABC")
+
+
+@pytest.fixture
+def model() -> Model:
+    """After a restore that has lost the wallet's version 2, and a rotation of the master secret."""
+    made = Model()
+    made.add_version(FIRST, b"first")
+    made.data.records["wallet"].lowest_enabled = 2
+    made.data.values["a"] = made.data.secrets["S"] = "saved"
+    made.backups.append(Backup("file", "history", True, 3, made.snapshot(), {"concurrent": "x"}))
+    made.add_version(LOST, b"lost")
+    made.data.values["a"] = "later"
+    made.see_derived("path", 0, "key")
+    made.see_statement(LOST, b"statement")
+    made.see_token(5)
+    made.restore(made.backups[0])
+    made.generation = 1
+    return made
+
+
+def test_the_model_accepts_the_truth(model: Model) -> None:
+    model.see_data(VALUES, SECRETS, RECORDS)
+    model.see_audit_verdict(model.data.events, claims_complete=False)
+    model.see_caution("wallet")
+    model.add_version(USURPER, b"other", is_confirmed=True)
+    model.see_use(LOST, b"lost")
+    model.see_use(FIRST, "version 1 is disabled")
+    model.see_token(6)
+
+
+FALSEHOODS: dict[str, Callable[[Model], None]] = {
+    "stable: another derived key": lambda m: m.see_derived("path", 0, "other"),
+    "stable: another statement": lambda m: m.see_statement(LOST, b"other"),
+    "stable: another public key": lambda m: m.add_version(LOST, b"other"),
+    "reuse: without a confirmation": lambda m: m.add_version(USURPER, b"other"),
+    "usable: refused": lambda m: m.see_use(LOST, "not found"),
+    "usable: another signer": lambda m: m.see_use(LOST, b"other"),
+    "usable: although disabled": lambda m: m.see_use(FIRST, b"first"),
+    "usable: an outage is no disable": lambda m: m.see_use(FIRST, "unavailable"),
+    "rewrap: to an older version": lambda m: m.see_rewrap(LOST, 1),
+    "data: a lost value": lambda m: m.see_data({}, SECRETS, RECORDS),
+    "data: an extra value": lambda m: m.see_data({**VALUES, "b": ""}, SECRETS, RECORDS),
+    "data: another secret": lambda m: m.see_data(VALUES, {"S": "other"}, RECORDS),
+    "data: a lost disable": lambda m: m.see_data(VALUES, SECRETS, {"wallet": (1, 0, 1)}),
+    "data: a wrong count": lambda m: m.restore(m.backups[0], ["concurrent"]),
+    "data: a lost event": lambda m: m.see_settled_audit(Counter(), claims_complete=False),
+    "fencing: the same token": lambda m: m.see_token(5),
+    "exit: a skipped version": lambda m: m.add_version(Key("wallet", 3, 1), b"third"),
+    "exit: a needless refusal": lambda _: Model().see_caution("wallet"),
+    "state: green": lambda m: m.see_state("status", False, "the majority is lost"),
+    "state: a false alarm": lambda m: m.see_state("status", True, None),
+    "audit: called complete": lambda m: m.see_audit_verdict(m.data.events, claims_complete=True),
+    "audit: a false alarm": lambda _: Model().see_settled_audit(Counter(), claims_complete=False),
+}
+
+
+@pytest.mark.parametrize("name", FALSEHOODS)
+def test_the_model_rejects(model: Model, name: str) -> None:
+    with pytest.raises(Violation) as caught:
+        FALSEHOODS[name](model)
+    assert caught.value.rule == name.split(":")[0]

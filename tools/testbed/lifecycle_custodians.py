@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What custodians do: docs/operators/recovery.md, anchor.md and approval.md."""
+from __future__ import annotations
+
+import pathlib
+from collections.abc import Collection
+
+from devnet_custody import key_file, make_custodians, other_host
+from devnet_demo import note
+from lifecycle_site import (DONE, NOT_FOUND, OTHER, PERMISSION, Result, Site, Version, eventually,
+                            is_0_2_0)
+
+
+def write_list(site: Site, version: Version) -> None:
+    path = make_custodians(site.net.dir, version.custodians, site.list_file(version).name,
+                           version.threshold)
+    if version.has_approval:
+        path.write_text(path.read_text() + "approval on\n")
+
+
+def anchor(site: Site, verb: str, version: Version) -> None:
+    if not is_0_2_0(site.client_build):
+        site.ctl("anchor", verb, site.measurement(version))
+
+
+def trust(site: Site) -> tuple[str, ...]:
+    """Custodians name the code if they have no anchor, or if approval has been switched off."""
+    if is_0_2_0(site.client_build) or site.has_had_approval and not site.version.has_approval:
+        return "--measurement", site.measurement(site.version)
+    return ()
+
+
+def fetch(site: Site, number: int, expect: Collection[int] = (DONE,)) -> Result:
+    """Each list of custodians gets a new folder."""
+    folder = f"shares-{number}-of-list-{max(site.version.custodians)}"
+    return site.ctl("recovery", "fetch", "--out", folder, *trust(site),
+                    who=key_file(site.net.dir, number), expect=expect)
+
+
+def fetch_all(site: Site) -> None:
+    site.shares[site.model.generation] = {
+        number: site.net.dir / fetch(site, number)["share"] for number in site.version.custodians}
+    site.first_shares = site.first_shares or site.shares[0]
+
+
+def check_leavers(site: Site) -> None:
+    for number in sorted(set(site.first_shares) - set(site.version.custodians)):
+        refused = fetch(site, number, expect=(OTHER, NOT_FOUND, PERMISSION))
+        note(f"Custodian {number} has left, and is refused: {refused['error']['message']}")
+
+
+def approve(site: Site, version: Version) -> None:
+    for number in site.rng.sample(site.version.custodians, site.version.threshold):
+        text = site.shares[site.model.generation][number].with_suffix(".txt")
+        site.ctl("approve", site.measurement(version), "--text", text, "--yes", *trust(site),
+                 who=key_file(site.net.dir, number))
+
+
+def give(site: Site, number: int, share: pathlib.Path, expect: Collection[int] = (DONE,)) -> Result:
+    url = site.net.state["rpc_url"]
+    second = other_host(site.nodes[-1].get("helios_url", url))
+    return site.ctl("recovery", "give", share, "--yes", "--chain-rpc", url, "--chain-rpc", second,
+                    *trust(site), who=key_file(site.net.dir, number), expect=expect)
+
+
+def await_collector(site: Site) -> None:
+    def check() -> None:
+        collectors = {site.page(node)["recovery"]["collector"] for node in site.nodes}
+        site.model.require("service", len(collectors) == 1, f"the collectors are {collectors}")
+    version = site.version
+    site.await_health(f"waiting for {version.threshold} of {len(version.custodians)} custodians, none")
+    eventually(check)
+
+
+def give_threshold(site: Site, shares: dict[int, pathlib.Path]) -> None:
+    needed = site.version.threshold
+    for count, number in enumerate(site.rng.sample(sorted(shares), needed), 1):
+        said = give(site, number, shares[number])
+        found = said["given"], said["needed"], said["is_recovered"]
+        site.model.require("exit", found == (count, needed, count == needed),
+                           f"share {count} of {needed} is acknowledged with {said.out}")
+        note(f"Custodian {number} submits a share: "
+             + ("the master secret is back" if count == needed else f"{count} of {needed}"))

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replacing all nodes by another version, under load: docs/operators/upgrade.md and approval.md."""
+from __future__ import annotations
+
+import dataclasses
+from typing import Any
+
+import lifecycle_app as app
+import lifecycle_custodians as custodians
+from devnet_chain import KMS_APP_ID
+from devnet_demo import note
+from lifecycle_load import Load
+from lifecycle_observe import await_audit
+from lifecycle_site import OTHER, Site, Version
+
+
+def enroll(site: Site, **changes: Any) -> Version:
+    """Everybody upgrades novakmsctl first, as the notes for 0.2.0 say."""
+    if site.client_build != site.build:
+        site.client_build = site.build
+        custodians.anchor(site, "add", site.version)
+    site.version_count += 1
+    version = dataclasses.replace(site.version, number=site.version_count, build=site.build, **changes)
+    custodians.write_list(site, version)
+    site.net.enroll_version(KMS_APP_ID)
+    return version
+
+
+def upgrade(site: Site, **changes: Any) -> None:
+    old, old_nodes = site.version, site.nodes
+    new = enroll(site, **changes)
+    note(f"approval is {'on' if old.has_approval else 'off'}, "
+         f"and will be {'on' if new.has_approval else 'off'}")
+    with Load(site) as load:
+        new_nodes = site.start(site.size, new)
+        if old.has_approval:
+            site.await_health("custodians to approve", new_nodes)
+            custodians.approve(site, new)
+        else:
+            custodians.anchor(site, "add", new)
+        site.await_voters()
+        app.lock(site)
+        site.ctl("backup", "--check", site.model.backups[0].file, who=site.owner, on=new_nodes[0])
+        await_audit(site)
+        load.move_to(new_nodes)  # A write to a node that is being killed has an unknown outcome.
+        for node in old_nodes:
+            site.kill([node])
+            site.stop_on_chain([node])
+            site.await_voters()
+        site.version = new
+        site.has_had_approval |= new.has_approval
+        # A new instance of the old version would hand the next secret's shares to the old list.
+        refused = site.ctl("rotate", "--yes", who=site.owner, expect=(OTHER,))
+        note("rotate refuses: " + refused.err.strip())
+        site.revoke(old)
+        custodians.fetch_all(site)
+        custodians.anchor(site, "remove", old)
+
+
+def switch_approval(site: Site) -> None:
+    upgrade(site, has_approval=not site.version.has_approval)
+
+
+def change_custodians(site: Site) -> None:
+    listed = site.version.custodians
+    leaver = site.rng.choice(listed)
+    upgrade(site, custodians=(*(number for number in listed if number != leaver), max(listed) + 1))
+    custodians.check_leavers(site)
