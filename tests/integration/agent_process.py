@@ -84,6 +84,12 @@ class Agent:
         self.kill_count += 1
         self.pid()
 
+    def connect(self) -> Any:
+        sock = socket.socket(socket.AF_UNIX)
+        sock.connect(str(self.socket))
+        sock.settimeout(DEADLINE_S)
+        return sock
+
     def begin(self, name: str, /, **fields: Any) -> Any:
         return method(self.channel, name).future(fields, timeout=DEADLINE_S)
 
@@ -99,11 +105,17 @@ class FrameConn(harness.Conn):
     """Length-prefixed frames on the agent's socket."""
 
     def __init__(self, agent: Agent) -> None:
-        sock: Any = socket.socket(socket.AF_UNIX)
-        sock.connect(str(agent.socket))
-        sock.settimeout(DEADLINE_S)
-        self.sock = self.tls = sock
         self.input, self.next_id, self.responses, self.goaway, self.pings = b"", 1, {}, None, []
+        eventually("the ping is in time", lambda: self.greet(agent))
+        self.read_frame()
+
+    def greet(self, agent: Agent) -> bool:
+        self.sock = self.tls = agent.connect()
+        self.send_frame(harness.frame_pb.FrameHeader(ping={"token": 1}))
+        if self.sock.recv(6, socket.MSG_PEEK)[4:] != bytes(2):
+            return True
+        self.close()
+        return False
 
 
 def platform(agent: Agent) -> "contextlib.closing[http.client.HTTPConnection]":

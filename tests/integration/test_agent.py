@@ -133,10 +133,12 @@ def test_a_wrong_stamp_spoils_only_its_call(agent: Agent, stamp: dict[str, Any])
 
 
 def frames(agent: Agent) -> "contextlib.closing[h2.Client]":
-    sock = socket.socket(socket.AF_UNIX)
-    sock.connect(str(agent.socket))
-    sock.settimeout(DEADLINE_S)
-    return contextlib.closing(h2.Client(sock))
+    return contextlib.closing(h2.Client(agent.connect()))
+
+
+def test_a_silent_client_gets_settings(agent: Agent) -> None:
+    with agent.connect() as sock:
+        assert sock.recv(9)[3] == h2.SETTINGS
 
 
 def test_the_socket_serves_frames_too(agent: Agent) -> None:
@@ -179,8 +181,7 @@ def test_a_full_agent_says_that_nothing_was_executed(node: Node) -> None:
             assert surplus.end() == (h2.REFUSED_STREAM, "too many connections; close some, or try later")
             assert surplus.last_accepted == 0
         with FrameConn(agent) as conn:
-            conn.begin("KmsService/WhoAmI")
-            assert conn.drain().status == harness.RESOURCE_EXHAUSTED and not conn.responses
+            assert conn.drain().status == harness.RESOURCE_EXHAUSTED
         assert held[-1].call(h2.KMS + "WhoAmI").status == (0, "")
         stack.close()
         eventually("a new connection is served", lambda: not agent.begin("WhoAmI").exception())

@@ -30,7 +30,7 @@ def connect(agent: Agent, node: Node, port: str) -> "contextlib.closing[h2.Clien
         wallet = harness.Wallet(bytes.fromhex((node.dir / "app.key").read_text()))
         return contextlib.closing(h2.connect(node.rpc, harness.Binding(wallet).make()))
     if port == "socket":
-        return contextlib.closing(h2.Client(FrameConn(agent).sock))
+        return contextlib.closing(h2.Client(agent.connect()))
     address = "127.0.0.1", int(agent.logged(r" grpc=127.0.0.1:(\d+)"))
     return contextlib.closing(h2.Client(socket.create_connection(address, DEADLINE_S)))
 
@@ -71,6 +71,7 @@ def test_large_requests_wait_for_a_slow_node(agent: Agent, node: Node) -> None:
         with FrameConn(agent) as conn:
             conn.call("Put", timeout_ms=300000, key=b"large", value=VALUE)
 
+    assert node.process
     with ThreadPoolExecutor(24) as pool:
         node.process.send_signal(signal.SIGSTOP)
         try:

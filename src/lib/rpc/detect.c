@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the protocol of an adopted Unix socket, which has no ALPN, by the client's first byte. A
  * frame is shorter than 16 MiB, so its length starts with 0. HTTP/2 starts with "PRI". */
-#include "rpc/link.h"
+#include "rpc/shared.h"
 
-/* How long a connection beyond the limit may stay silent before it is refused as gRPC. */
-#define SURPLUS_SILENT_MS 1000u
+/* A client that is silent for this long gets gRPC: the Go SDK waits for the server's SETTINGS. */
+#define SILENT_MS 10u
 
 static void choose(struct link *link, const struct protocol *protocol) {
     link->protocol = protocol;
@@ -16,30 +16,35 @@ static size_t on_data(struct net_conn *conn, struct span input) {
     return net_conn_is_closing(conn) ? input.len : conn->ops->data(conn, input);
 }
 
+static void on_silence(uv_timer_t *timer) {
+    const struct rpc_worker *w = timer->data;
+    for (struct link *link = w->links; link != NULL; link = link->next) {
+        const struct net_conn *conn = link->session.conn;
+        if (link->protocol != &detect_protocol || net_conn_is_closing(conn)) {
+            continue;
+        }
+        if (uv_now(timer->loop) - conn->created_at_ms < SILENT_MS || net_conn_has_unread(conn)) {
+            (void)uv_timer_start(timer, on_silence, SILENT_MS, 0);
+        } else {
+            choose(link, &grpc_protocol);
+        }
+    }
+}
+
 /* Clients of both protocols understand HTTP/2's refusal: nothing was executed. */
-static void decline(struct net_conn *conn, const struct status *why) {
-    grpc_protocol.decline(conn, why);
-    net_conn_finish(conn);
-}
-
-static void on_expired(struct net_conn *conn, const char *text) {
-    const struct link *link = net_conn_user(conn);
-    struct status why;
-    status_set(&why, STATUS_UNAVAILABLE, "%s", link->is_surplus ? RPC_TOO_MANY_CONNECTIONS : text);
-    decline(conn, &why);
-}
-
 static void on_leave(struct rpc_session *s, const struct status *why) {
-    decline(s->conn, why);
+    grpc_protocol.decline(s->conn, why);
+    net_conn_finish(s->conn);
 }
 
 static void begin(struct link *link) {
     static const struct wire wire = { .leave = on_leave };
-    static const struct net_conn_ops ops = { .data = on_data, .expired = on_expired };
+    static const struct net_conn_ops ops = { .data = on_data };
+    uv_timer_t *timer = &link->session.worker->detect_timer;
     link->session.wire = &wire;
     link->session.conn->ops = &ops;
-    if (link->is_surplus) {
-        net_conn_limits(link->session.conn)->idle_timeout_ms = SURPLUS_SILENT_MS;
+    if (uv_is_active((uv_handle_t *)timer) == 0) {
+        (void)uv_timer_start(timer, on_silence, SILENT_MS, 0);
     }
 }
 

@@ -9,9 +9,11 @@
 static RC init_handles(struct rpc_worker *w) {
     TRY(net_thread_init(&w->thread));
     (void)uv_timer_init(&w->thread.loop, &w->deadline_timer);
+    (void)uv_timer_init(&w->thread.loop, &w->detect_timer);
     (void)uv_timer_init(&w->thread.loop, &w->flow.timer);
     (void)uv_timer_init(&w->thread.loop, &w->drain_timer);
     w->deadline_timer.data = w;
+    w->detect_timer.data = w;
     w->flow.timer.data = w;
     w->drain_timer.data = w;
     w->deadline_set_ms = UINT64_MAX;
@@ -62,6 +64,7 @@ static void close_loop(struct rpc_worker *w) {
         net_io_close(w->io, NULL, NULL);
     }
     uv_close((uv_handle_t *)&w->deadline_timer, NULL);
+    uv_close((uv_handle_t *)&w->detect_timer, NULL);
     uv_close((uv_handle_t *)&w->flow.timer, NULL);
     uv_close((uv_handle_t *)&w->drain_timer, NULL);
     if (!net_thread_close(&w->thread)) {

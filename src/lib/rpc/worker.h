@@ -21,6 +21,7 @@ struct rpc_worker {
     uint32_t free_call_count;
     uint32_t begun_count; /* Calls being invoked; more than one if they nest. */
     struct flow flow;
+    uv_timer_t detect_timer; /* Runs while a link has no protocol yet: detect.c. */
     struct deadlines deadlines;
     uv_timer_t deadline_timer; /* At the first deadline. */
     uint64_t deadline_set_ms;  /* What the timer is set to; UINT64_MAX: stopped. */
