@@ -28,6 +28,7 @@ import sdk_features
 import sdk_frames
 import sdk_helpers
 import sdk_keys
+import sdk_load
 import sdk_scripts
 import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
@@ -573,3 +574,10 @@ def test_the_lines_for_stock_tools(shop: Workshop, node: Node) -> None:
     for language in "python", "go":
         source, = blocks("docs/developers/grpc.md", language)
         assert shop.run_example(language, source, NODE=address).strip() == first_key(node)
+
+
+@pytest.mark.parametrize("name", ["asyncio", "threads", "grpcio", "typescript", "go"])
+def test_the_short_load_table(shop: Workshop, make_node: Any, name: str) -> None:
+    if name == "go":
+        shell('cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/load" ./load', shop.dir)
+    sdk_load.run(make_node(), sdk_load.commands()[name], shop.dir, sdk_load.SHORT)

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs rows of the load table, as tools/sdk-load describes.
+import { createInterface } from "node:readline";
+import { Client } from "novakms";
+
+const kms = new Client({ timeoutMs: 300000 });
+
+async function call({ method, size, cancels }, data, index) {
+  const signal = cancels && index % 2 ? AbortSignal.timeout(index % 50) : undefined;
+  try {
+    const result = await (method === "get"
+      ? kms.get(String(size), { signal })
+      : kms.encrypt("load", data, { signal }));
+    return result.length < size ? "too short" : "ok";
+  } catch (error) {
+    return signal?.aborted ? "ok" : error.message;
+  }
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const row = JSON.parse(line);
+  const data = Buffer.alloc(row.size);
+  const calls = Array.from({ length: row.calls }, (_, index) => call(row, data, index));
+  const counts = {};
+  for (const outcome of await Promise.all(calls)) counts[outcome] = (counts[outcome] ?? 0) + 1;
+  console.log(JSON.stringify(counts));
+}

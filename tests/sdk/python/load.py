@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs rows of the load table, as tools/sdk-load describes. Argument: asyncio, threads or grpcio."""
+import asyncio
+import collections
+import json
+import os
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import novakms
+
+TIMEOUT_S = 300
+
+
+class Threads:
+    """The blocking client. A cancelled call runs on in its thread."""
+
+    def __init__(self) -> None:
+        self.kms = novakms.Client(timeout=TIMEOUT_S)
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(2000))
+
+    def __getattr__(self, method: str) -> Any:
+        return lambda *arguments: asyncio.to_thread(getattr(self.kms, method), *arguments)
+
+
+class Generated:
+    """grpcio with the generated messages."""
+
+    def __init__(self) -> None:
+        import grpc
+        from novakms.v1 import keys_pb2, kms_pb2
+        channel = grpc.aio.insecure_channel("unix:" + os.environ["NOVAKMS_SOCKET"])
+        get = channel.unary_unary("/novakms.v1.KmsService/Get")
+        encrypt = channel.unary_unary("/novakms.v1.KeyService/Encrypt")
+        self.get = lambda key: get(
+            kms_pb2.GetRequest(key=key.encode()).SerializeToString(), timeout=TIMEOUT_S)
+        self.encrypt = lambda name, data: encrypt(
+            keys_pb2.EncryptRequest(name=name, plaintext=data).SerializeToString(), timeout=TIMEOUT_S)
+
+
+async def call(kms: Any, row: Any, data: bytes, index: int) -> str:
+    cancel_s = index % 50 / 1000 if row["cancels"] and index % 2 else None
+    try:
+        started = kms.get(str(len(data))) if row["method"] == "get" else kms.encrypt("load", data)
+        return "too short" if len(await asyncio.wait_for(started, cancel_s)) < len(data) else "ok"
+    except Exception as error:
+        return "ok" if cancel_s is not None and isinstance(error, asyncio.TimeoutError) else str(error)
+
+
+async def main() -> None:
+    clients: Any = {"asyncio": lambda: novakms.AsyncClient(timeout=TIMEOUT_S), "threads": Threads,
+                    "grpcio": Generated}
+    kms = clients[sys.argv[1]]()
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        row = json.loads(line)
+        data = bytes(row["size"])
+        outcomes = await asyncio.gather(*(call(kms, row, data, index) for index in range(row["calls"])))
+        print(json.dumps(collections.Counter(outcomes)), flush=True)
+
+
+asyncio.run(main())
