@@ -314,7 +314,7 @@ struct  Novakms__V1__DecryptRequest
   ProtobufCMessage base;
   char *name;
   /*
-   * For an AGE key: a binary or armored age file with at most 1 MiB of plaintext.
+   * For an AGE key: a binary or armored age file with at most 1 MiB of plaintext and 16 recipients.
    */
   ProtobufCBinaryData ciphertext;
   /*
@@ -482,7 +482,7 @@ struct  Novakms__V1__SignResponse
   ProtobufCMessage base;
   /*
    * SECP256K1: r, s and a recovery id of 0 or 1; 65 bytes, with a low s and an RFC 6979 nonce.
-   * ED25519: 64 bytes. P256: r and s, 64 bytes, as in a JWT.
+   * ED25519: 64 bytes. P256: r and s, 64 bytes, as in a JWT; s is low, except from a node of 0.2.0.
    */
   ProtobufCBinaryData signature;
   uint32_t version;

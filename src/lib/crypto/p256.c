@@ -40,6 +40,26 @@ static RC read_scalar(uint8_t **at, const uint8_t *end, uint8_t *out) {
     return OK;
 }
 
+/* Replaces s with n - s if that is smaller. Both are valid and public, but many verifiers accept only the
+ * smaller one. */
+static void lower_s(uint8_t s[static SCALAR_BYTES]) {
+    static const uint8_t order[SCALAR_BYTES] = { 0xff, 0xff, 0xff, 0xff, 0x00, 0x00, 0x00, 0x00,
+                                                 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+                                                 0xbc, 0xe6, 0xfa, 0xad, 0xa7, 0x17, 0x9e, 0x84,
+                                                 0xf3, 0xb9, 0xca, 0xc2, 0xfc, 0x63, 0x25, 0x51 };
+    uint8_t negated[SCALAR_BYTES];
+    int borrow = 0;
+    for (size_t i = SCALAR_BYTES; i > 0; i--) {
+        const int difference = order[i - 1] - s[i - 1] - borrow;
+        negated[i - 1] = (uint8_t)difference;
+        borrow = difference < 0 ? 1 : 0;
+    }
+    if (span_compare((struct span){ negated, SCALAR_BYTES }, (struct span){ s, SCALAR_BYTES }) <
+        0) {
+        memcpy(s, negated, SCALAR_BYTES);
+    }
+}
+
 RC p256_sign(const uint8_t key[static P256_KEY_BYTES],
              const uint8_t digest[static P256_DIGEST_BYTES],
              uint8_t out[static P256_SIGNATURE_BYTES]) {
@@ -64,5 +84,7 @@ RC p256_sign(const uint8_t key[static P256_KEY_BYTES],
                0,
            CRYPTO);
     TRY(read_scalar(&at, end, out));
-    return read_scalar(&at, end, out + SCALAR_BYTES);
+    TRY(read_scalar(&at, end, out + SCALAR_BYTES));
+    lower_s(out + SCALAR_BYTES);
+    return OK;
 }

@@ -955,7 +955,7 @@ type DecryptRequest struct {
 	unknownFields protoimpl.UnknownFields
 
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// For an AGE key: a binary or armored age file with at most 1 MiB of plaintext.
+	// For an AGE key: a binary or armored age file with at most 1 MiB of plaintext and 16 recipients.
 	Ciphertext []byte `protobuf:"bytes,2,opt,name=ciphertext,proto3" json:"ciphertext,omitempty"`
 	// Must be empty for an AGE key.
 	AssociatedData []byte `protobuf:"bytes,3,opt,name=associated_data,json=associatedData,proto3" json:"associated_data,omitempty"`
@@ -1630,7 +1630,7 @@ type SignResponse struct {
 	unknownFields protoimpl.UnknownFields
 
 	// SECP256K1: r, s and a recovery id of 0 or 1; 65 bytes, with a low s and an RFC 6979 nonce.
-	// ED25519: 64 bytes. P256: r and s, 64 bytes, as in a JWT.
+	// ED25519: 64 bytes. P256: r and s, 64 bytes, as in a JWT; s is low, except from a node of 0.2.0.
 	Signature []byte  `protobuf:"bytes,1,opt,name=signature,proto3" json:"signature,omitempty"`
 	Version   uint32  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Type      KeyType `protobuf:"varint,3,opt,name=type,proto3,enum=novakms.v1.KeyType" json:"type,omitempty"`

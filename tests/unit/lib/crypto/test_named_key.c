@@ -172,7 +172,7 @@ static void test_p256_signatures(void **state) {
     uint8_t digest[SHA256_BYTES];
     size_t len = 0;
     bool is_short = false;
-    for (uint32_t i = 0; i < 8192 && !is_short; i++) {
+    for (uint32_t i = 0; i < 32 || (i < 8192 && !is_short); i++) {
         const struct span message = { (const uint8_t *)&i, i == 0 ? 0 : sizeof(i) };
         assert_ok(sha256(message, digest));
         bool is_digest = i % 2 == 1;
@@ -181,7 +181,8 @@ static void test_p256_signatures(void **state) {
                                  is_digest, signature, &len));
         assert_int_equal(len, 64);
         is_short = signature[0] == 0 || signature[32] == 0;
-        if (i < 4 || is_short) {
+        assert_true(signature[32] < 0x80); /* A low s. */
+        if (i < 16 || is_short) {
             assert_p256_verifies(&key, digest, signature);
         }
     }

@@ -425,7 +425,7 @@ export type DecryptRequest = Message<"novakms.v1.DecryptRequest"> & {
   name: string;
 
   /**
-   * For an AGE key: a binary or armored age file with at most 1 MiB of plaintext.
+   * For an AGE key: a binary or armored age file with at most 1 MiB of plaintext and 16 recipients.
    *
    * @generated from field: bytes ciphertext = 2;
    */
@@ -724,7 +724,7 @@ export const SignRequestSchema: GenMessage<SignRequest> = /*@__PURE__*/
 export type SignResponse = Message<"novakms.v1.SignResponse"> & {
   /**
    * SECP256K1: r, s and a recovery id of 0 or 1; 65 bytes, with a low s and an RFC 6979 nonce.
-   * ED25519: 64 bytes. P256: r and s, 64 bytes, as in a JWT.
+   * ED25519: 64 bytes. P256: r and s, 64 bytes, as in a JWT; s is low, except from a node of 0.2.0.
    *
    * @generated from field: bytes signature = 1;
    */
