@@ -119,11 +119,13 @@ def test_a_backup_of_another_history_is_kept(source: Node, fresh: Node, tmp_path
         "backup.kept-1": b"taken", "backup.kept-2": good, "backup.part.kept-1": good[:100000]}
 
 
-def test_a_backup_of_version_1_is_kept(source: Node, tmp_path: pathlib.Path) -> None:
+def test_a_backup_of_version_1_is_kept(request: Any, tmp_path: pathlib.Path) -> None:
     file = tmp_path / "backup"
-    old = (source.dir / "data.backup")
-    harness.eventually("the node has written its own file", old.exists)
-    file.write_bytes(data := old.read_bytes())
+    released = harness.ROOT / "tests/vectors/03c4a16/dev.tar.gz"
+    subprocess.run(["tar", "-xpzf", released, "--no-same-owner", "-C", tmp_path], check=True)
+    file.write_bytes(data := (tmp_path / "dev/data.backup").read_bytes())
+    source = Node(tmp_path / "dev", env={"MASTER_SECRET_HEX": ""})
+    request.addfinalizer(source.stop)
     assert data[14:16] == b"\0\1" and "intact, but not proven" in check(source, data).stdout
     assert pathlib.Path(take(source, file)["kept"]).read_bytes() == data
 

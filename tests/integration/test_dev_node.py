@@ -166,3 +166,22 @@ def test_the_log_says_when_keys_change(tmp_path: pathlib.Path) -> None:
         assert "keys differ from earlier starts" in node.output() and "the same" not in node.output()
     finally:
         node.stop()
+
+
+def test_a_restart_keeps_versions(make_node: Any) -> None:
+    node = make_node()
+    wallet, conn = node.new_app()
+    with conn:
+        plain = conn.call("Put", key=b"plain", value=b"v").stamp
+        lock = conn.call("PutIf", key=b"lock", value=b"v", ttl_ms=3600000, condition=harness.IF_ABSENT)
+    for _ in range(2):
+        ctl(node, "delete", "other")
+        node.stop()
+        node.start()
+    with node.connect(wallet) as conn:
+        read = conn.call("GetLatest", key=b"plain", seen=lock.stamp)
+        assert read.version == plain and not read.may_miss
+        conn.call("DeleteIf", key=b"lock", condition=harness.IF_VERSION, version=lock.version)
+        again = conn.call("PutIf", key=b"lock", value=b"v", condition=harness.IF_ABSENT)
+        assert again.version.hlc > lock.version.hlc
+    assert b" 0 of 200000" in ctl(node, "usage")  # Tombstones do not pile up over restarts.

@@ -75,7 +75,7 @@ static RC write_chunks(struct dev_data *data, struct backup_file *file, const st
 
 static RC write_file(struct dev_data *data, struct status *why) {
     const uint8_t *hash = data->shared->secret_hash;
-    struct backup_header header = { .version = BACKUP_VERSION_1 };
+    struct backup_header header = { .version = BACKUP_VERSION_2, .is_unproven = true };
     AUTO(backup_file_close) struct backup_file file = { 0 };
     AUTO(xaes_key_close) struct xaes_key key;
     TRY(random_bytes(header.id, sizeof(header.id)));
@@ -179,10 +179,14 @@ static RC read_chunk(struct dev_data *data, struct reading *reading, size_t idx,
 }
 
 static RC stage(struct dev_data *data, struct reading *reading, struct status *why) {
+    /* Records keep their versions, unless the file has none or the clock has gone back. */
+    const bool is_rewrite = reading->file.header.version == BACKUP_VERSION_1 ||
+                            reading->end.unix_ms > now_unix_ms(data);
     const struct backup_restorer_cfg cfg = { .limits = service_kv_cfg(data->shared->kv),
                                              .header = &reading->file.header,
                                              .end = &reading->end,
-                                             .is_rewrite = true };
+                                             .is_rewrite = is_rewrite,
+                                             .drops_dead = true };
     if (reading->end.number != reading->file.count - 1) {
         return FAIL(why, MALFORMED, "%s lacks a chunk", reading->file.path);
     }

@@ -29,6 +29,7 @@ struct backup_restorer {
     struct store_cfg limits;
     bool is_salvage;
     bool is_rewrite;
+    bool drops_dead;
     uint8_t writer[STORE_WRITER_BYTES]; /* Derived from the file's id. */
 
     struct store *staged;
@@ -74,6 +75,7 @@ RC backup_restorer_init(struct backup_restorer **out, const struct backup_restor
         .limits = *cfg->limits,
         .is_salvage = is_salvage,
         .is_rewrite = cfg->is_rewrite,
+        .drops_dead = cfg->drops_dead,
         .left_count = is_salvage ? cfg->salvage_count : end->number,
         .next_number = end->number + (end->is_end ? 0 : 1),
     };
@@ -544,7 +546,7 @@ static RC apply_record(struct backup_restorer *restorer, struct store *s,
     const struct store_record here = find(s, record->app_id, record->key);
     bool is_live_wallet = is_wallet(record->key) && is_live(&here, step->now_unix_ms);
     if (!is_live(record, step->now_unix_ms)) {
-        if (is_merge(restorer, step) && !is_live_wallet) {
+        if (is_merge(restorer, step) && !is_live_wallet && !restorer->drops_dead) {
             return merge(restorer, s, record, step->now_unix_ms, why);
         }
         count(record, &restorer->tally.expired_count);

@@ -24,6 +24,7 @@ struct backup_restorer_cfg {
     /* Not 0: salvage. The caller offers this many parts, and damaged or missing chunks are skipped. */
     uint64_t salvage_count;
     bool is_rewrite; /* Restore everything as new writes. For a store without replicas. */
+    bool drops_dead; /* Skip tombstones and expired values. For an empty store without replicas. */
 };
 /* Creates a restore that the caller owns; *out is NULL on error. Copies cfg. INVALID: cfg->end is not an
  * end. NOMEM, IO, CRYPTO. */
