@@ -5,6 +5,8 @@
 
 /* The most expired values that a write tries to free before it is refused for a quota. */
 #define PRESSURE_STEPS 32
+/* Holds the ciphertext of any lock of the SDKs: a holder id and a decimal sequence number. */
+#define LEASE_BYTES_MAX 96
 
 static struct rc refuse(struct store_written *out, enum store_refusal refusal, struct rc rc) {
     out->refusal = refusal;
@@ -109,9 +111,11 @@ static RC check_counts(const struct store *s, const struct change *c, struct sto
                       store_app_count(s) - s->pair_count < s->cfg.namespace_count_max ||
                       app_partner(s, c->app_id) != NULL,
                   NAMESPACES, QUOTA);
-    bool is_tombstone = c->record != NULL && (c->record->flags & RECORD_TOMBSTONE) != 0;
+    /* A value with a TTL, such as a lock, becomes a dead record of the same size whether it expires or is
+     * deleted. The byte quotas bound these records when they are created. */
+    bool is_timed = c->record != NULL && (c->record->flags & RECORD_TIMED) != 0;
     uint64_t tombstone_count = c->app == NULL ? 0 : c->app->sums.tombstone_count;
-    REFUSE_UNLESS(!c->tombstone || is_tombstone || tombstone_count < s->cfg.tombstone_count_max,
+    REFUSE_UNLESS(!c->tombstone || is_timed || tombstone_count < s->cfg.tombstone_count_max,
                   TOMBSTONES, QUOTA);
     return OK;
 }
@@ -172,6 +176,14 @@ RC store_delete(struct store *s, const struct store_write *w, struct store_writt
     return write_change(s, w, &c, out);
 }
 
+/* A lock's value grows when its sequence number gains a digit. LEASE_BYTES_MAX bounds the growth of each
+ * record, and the quotas bound the number of records. */
+static bool is_renewal(const struct store *s, const struct store_write *w) {
+    struct store_record held;
+    return w->ttl_ms != 0 && w->ciphertext.len <= LEASE_BYTES_MAX &&
+           store_get(s, w->app_id, w->key, w->now_unix_ms, &held).err == E_OK && held.ttl_ms != 0;
+}
+
 RC store_admit(struct store *s, const struct store_write *w, struct store_written *out) {
     *out = (struct store_written){ 0 };
     struct change c = { .app_id = w->app_id,
@@ -182,5 +194,7 @@ RC store_admit(struct store *s, const struct store_write *w, struct store_writte
     if (!c.tombstone) {
         TRY(check_put(s, w, out));
     }
-    return admit_change(s, w, &c, out);
+    struct store_write checked = *w;
+    checked.was_here = w->was_here || is_renewal(s, w);
+    return admit_change(s, &checked, &c, out);
 }

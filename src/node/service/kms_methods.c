@@ -177,6 +177,9 @@ enum service_outcome service_get_usage(struct service_worker *worker, struct ser
                                        const Novakms__V1__GetUsageRequest *in,
                                        Novakms__V1__GetUsageResponse *out) {
     (void)in;
+    if (!service_check_call(worker, call, NULL, NULL)) {
+        return SERVICE_FAILED;
+    }
     const struct service_shared *shared = worker->shared;
     const struct store_cfg *limits = service_kv_cfg(shared->kv);
     const struct store_usage usage =
