@@ -238,6 +238,21 @@ def test_a_key_that_only_age_can_use(cluster: Cluster, custodians: list[Custodia
     assert ctl(cluster, "fetch", *fetch, path=path)["number"] == 1
 
 
+def test_an_identity_with_a_passphrase_through_a_pipe(cluster: Cluster, custodians: list[Any],
+                                                      tmp_path: pathlib.Path) -> None:
+    """A fetch runs age twice. Reversed text stands in for the encryption, which needs a terminal."""
+    custodian = custodians[0]
+    (tmp_path / "age").write_text('#!/bin/bash\nexec /usr/bin/age -d -i <(sed 1d "$3" | rev)\n')
+    (tmp_path / "age").chmod(0o755)
+    reader, writer = os.pipe()
+    with open(writer, "w") as pipe:
+        pipe.write("age-encryption.org/v1\n" + pathlib.Path(custodian.key).read_text()[::-1])
+    with open(reader):
+        assert ctl(cluster, "fetch", "--identity", f"/proc/{os.getpid()}/fd/{reader}", "--recipient",
+                   custodian.recipient, "--out", tmp_path / "share",
+                   path="%s:%s" % (tmp_path, os.environ["PATH"]))["number"] == 1
+
+
 @pytest.fixture(scope="module")
 def lost(cluster: Cluster, keys: list[bytes]) -> list[LiveNode]:
     """Everything is killed; three new instances stand beside the dead ones in the registry."""

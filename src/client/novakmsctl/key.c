@@ -7,7 +7,9 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -196,6 +198,15 @@ static bool check_kind(const struct ctl_key *key, struct span text) {
     return false;
 }
 
+/* A pipe can be read only once, and age has another standard input. */
+static bool can_reopen(const char *path) {
+    struct stat file;
+    struct stat input;
+    return strcmp(path, "-") != 0 && stat(path, &file) == 0 && S_ISREG(file.st_mode) &&
+           (fstat(STDIN_FILENO, &input) != 0 || input.st_dev != file.st_dev ||
+            input.st_ino != file.st_ino);
+}
+
 enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
     AUTO(secret_close) struct secret buffer = { 0 };
     struct span text = SPAN_EMPTY;
@@ -218,11 +229,17 @@ enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
         ctl_complain("%s does not say whose key it is: --recipient age1...", key->path);
         return CTL_USAGE;
     }
+    if (key->identity_count == 0 && !can_reopen(key->path)) {
+        key->piped = buffer;
+        key->piped_len = text.len;
+        buffer = (struct secret){ 0 };
+    }
     return CTL_DONE;
 }
 
 void ctl_key_close(struct ctl_key *key) {
     secret_close(&key->identities);
+    secret_close(&key->piped);
     *key = (struct ctl_key){ 0 };
 }
 
@@ -290,6 +307,21 @@ static void close_pipe(int ends[static 2]) {
     }
 }
 
+/* Like spawn_age. A key that came through a pipe is passed on through a new pipe. */
+static int spawn_with_key(const struct ctl_key *key, int in, int out, pid_t *pid) {
+    if (key->piped_len == 0) {
+        return spawn_age(key->path, in, out, pid);
+    }
+    int ends[2] = { -1, -1 };
+    char path[sizeof("/dev/fd/-2147483648")];
+    const bool ok = pipe2(ends, O_CLOEXEC) == 0 && fcntl(ends[0], F_SETFD, 0) == 0 &&
+                    write(ends[1], key->piped.ptr, key->piped_len) == (ssize_t)key->piped_len;
+    (void)snprintf(path, sizeof(path), "/dev/fd/%d", ends[0]);
+    const int error = ok ? spawn_age(path, in, out, pid) : errno;
+    close_pipe(ends);
+    return error;
+}
+
 /* Decrypts a file, which must fit into a pipe, with age. Returns an errno value if age could not be
  * run, otherwise 0; age prints its own errors. */
 static int open_by_age(const struct ctl_key *key, struct span file, const struct secret *buffer,
@@ -299,7 +331,7 @@ static int open_by_age(const struct ctl_key *key, struct span file, const struct
     pid_t pid = 0;
     bool ok = pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0 &&
               write(in[1], file.ptr, file.len) == (ssize_t)file.len;
-    int error = ok ? spawn_age(key->path, in[0], out[1], &pid) : errno;
+    int error = ok ? spawn_with_key(key, in[0], out[1], &pid) : errno;
     close_pipe(in);
     if (error == 0) {
         int status = -1;

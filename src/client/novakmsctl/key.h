@@ -17,6 +17,8 @@ struct ctl_key {
     size_t identity_count;
     struct age_recipient recipients[CTL_KEY_COUNT_MAX]; /* Derived, or named in comments. */
     size_t recipient_count;
+    struct secret piped; /* A copy of the file for age, if age cannot read it from path. */
+    size_t piped_len;
 };
 
 /* Loads the key that --identity and --recipient name. Returns the exit code. */
