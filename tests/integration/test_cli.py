@@ -19,7 +19,7 @@ DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
-            "approve", "audit"]
+            "approve", "audit", "usage"]
 GROUPS = {"recovery": ["status", "fetch", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],
           "secret": ["set", "list", "delete"]}

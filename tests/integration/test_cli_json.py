@@ -16,6 +16,7 @@ VECTORS = json.loads((harness.ROOT / "tests/vectors/named-keys.json").read_text(
 # What follows each command, in an order in which they work against a development node.
 ARGUMENTS = {
     "derive": "db", "put": "key value", "get": "key", "list": "", "batch": "derive batch.json",
+    "usage": "",
     "whoami": "", "status": "", "nodes": "", "identity": "new taker.key", "certificate": "--out tls",
     "backup": "backup", "delete": "key", "restore": "backup --app-id 1001 --yes",
     "permit": "0x" + "12" * 20, "audit": "--out log.audit", "recovery status": "",

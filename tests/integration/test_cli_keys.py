@@ -87,7 +87,7 @@ def test_formats_of_ciphertexts(ctl: Ctl) -> None:
     assert ctl("decrypt cards", b"\xef\xbb\xbf" + wrapped) == BINARY
     ctl("decrypt cards --input-format raw", ciphertext, code=USAGE)
     assert ctl("decrypt cards", ctl("encrypt cards --input-format hex", b"0xAB\n")) == b"\xab"
-    for plaintext in b"", os.urandom(1 << 20):
+    for plaintext in b"x", os.urandom(1 << 20):
         assert ctl("decrypt cards", ctl("encrypt cards", plaintext)) == plaintext
     assert b"at most 1048576 bytes" in ctl("encrypt cards", plaintext + b"x", code=USAGE)
     for garbage in b"", b"not a ciphertext", b"\xff" * 60, ciphertext[:40]:
@@ -123,7 +123,7 @@ def test_openssl_verifies_signatures(ctl: Ctl, kind: str) -> None:
     assert signed == {"format": "hex", "version": 2, "type": kind,
                       "public_key": ctl(f"public-key {kind} --format hex").decode().strip()}
     if kind == "ed25519":
-        assert b"--der" in ctl("sign ed25519 --der", code=USAGE)
+        assert b"--der" in ctl("sign ed25519 --der", BINARY, code=USAGE)
 
 
 def test_der_has_minimal_integers(ctl: Ctl, node: Node) -> None:

@@ -44,6 +44,7 @@ USES = {
     "secret set": ["TOKEN value {app_owner}"],
     "secret list": ["= {app_owner}"],
     "secret delete": ["TOKEN {app_owner}"],
+    "usage": ["{app}"],
     "whoami": ["{app}"],
     "status": [""],
     "nodes": ["="],

@@ -203,6 +203,7 @@ def test_https_is_verified_with_the_systems_certificates(
             capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode > 0 and bool(Chain.requests) == is_trusted, done.stderr
     assert is_trusted or re.search(r"cert.*(file|CA|CN)", done.stderr), done.stderr
+    assert own or foreign or "SSL_CERT_FILE" in done.stderr, done.stderr
 
 
 @pytest.mark.parametrize("version", ["TLSv1_2", "TLSv1_3"])

@@ -143,6 +143,9 @@ RC agent_options_parse(struct agent_options *out, int argc, char *const argv[],
             return OK;
         }
     }
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        cli_warn_if_repeated(&line, i, "novakms-agent");
+    }
     if (out->secret_names != NULL && out->command == NULL) {
         return FAIL(why, INVALID, "--secrets-env needs a COMMAND, after --.");
     }

@@ -325,20 +325,6 @@ struct novakms_caller {
     bool is_kms_member;
 };
 
-/* What the caller's app stores on one node, and that node's limits. A later release may append
- * fields. */
-struct novakms_app_usage {
-    uint64_t used_bytes;             /* Values, locks, named keys and secrets, with overhead. */
-    uint64_t quota_bytes;            /* The limit of used_bytes. */
-    uint64_t keys_and_secrets_bytes; /* The part of used_bytes for named keys and secrets. */
-    uint64_t value_count;            /* Including locks. */
-    uint64_t tombstone_count;        /* Deletes that await garbage collection. */
-    uint64_t max_tombstones;         /* From here on, only values with a TTL can be deleted. */
-    uint64_t tombstone_retention_ms; /* The minimum time until a tombstone is collected. */
-    uint64_t max_value_bytes;        /* Of one value. */
-    uint64_t rate_limit_per_minute;  /* Calls of one wallet to one node; 0 means no limit. */
-};
-
 /* A node's status. */
 struct novakms_node_status {
     bool serving;
@@ -427,7 +413,7 @@ struct novakms_result {
     const struct novakms_signer *signers; /* status: of each generation that the node uses. */
     size_t signer_count;
     uint32_t newest_generation;            /* derive, batch_derive: see novakms_generations.h. */
-    const struct novakms_app_usage *usage; /* usage. */
+    const struct novakms_app_usage *usage; /* usage: see novakms_usage.h. */
     const struct novakms_degradation *degraded; /* status. */
     size_t degraded_count;
 };
@@ -591,12 +577,7 @@ NOVAKMS_API enum novakms_code novakms_batch_get(struct novakms *client,
 NOVAKMS_API enum novakms_code novakms_batch_put(struct novakms *client,
                                                 const struct novakms_batch_put_args *args,
                                                 struct novakms_result **out);
-/* Returns the app's usage and limits. args may be NULL. UNIMPLEMENTED from a node of 0.2.0 or older. */
-NOVAKMS_API enum novakms_code novakms_usage(struct novakms *client,
-                                            const struct novakms_plain_args *args,
-                                            struct novakms_result **out);
-/* These three return the caller's identity, the node's status and the cluster's members. args may
- * be NULL. */
+/* These return the caller's identity, the node's status and the members. args may be NULL. */
 NOVAKMS_API enum novakms_code novakms_whoami(struct novakms *client,
                                              const struct novakms_plain_args *args,
                                              struct novakms_result **out);
@@ -652,9 +633,6 @@ NOVAKMS_API uint64_t novakms_batch_get_start(struct novakms *client,
 NOVAKMS_API uint64_t novakms_batch_put_start(struct novakms *client,
                                              const struct novakms_batch_put_args *args, void *data,
                                              novakms_result_cb result_cb);
-NOVAKMS_API uint64_t novakms_usage_start(struct novakms *client,
-                                         const struct novakms_plain_args *args, void *data,
-                                         novakms_result_cb result_cb);
 NOVAKMS_API uint64_t novakms_whoami_start(struct novakms *client,
                                           const struct novakms_plain_args *args, void *data,
                                           novakms_result_cb result_cb);

@@ -5,6 +5,7 @@
 
 #include "libnovakms/novakms_generations.h"
 #include "libnovakms/novakms_keys.h"
+#include "libnovakms/novakms_usage.h"
 #include "novakms/v1/node.pb-c.h"
 
 /* ---- Requests ---- */
@@ -641,6 +642,7 @@ const struct client_op client_op_status = {
 const struct client_op client_op_nodes = { "ListNodes",       NODE,      true,        false,
                                            TIMEOUT_OF(plain), NO_STAMPS, build_nodes, read_nodes };
 
+CLIENT_DEFINE_CALL(usage, plain)
 CLIENT_DEFINE_CALL(derive_at, derive_at)
 CLIENT_DEFINE_CALL(batch_derive_at, batch_derive_at)
 

@@ -2,7 +2,7 @@ nova_module(ctl
   SOURCES anchor.c anchor_command.c approve.c audit.c audit_gaps.c audit_options.c audit_print.c
     backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c batch.c
     certificate.c commands.c condition.c fetch.c give.c input.c key.c named_key.c named_key_options.c
-    named_key_use.c nodes.c options.c output.c owner.c owner_key.c permit.c
+    named_key_use.c nodes.c options.c output.c overwrite.c owner.c owner_key.c permit.c
     public_key.c recovery.c restore.c restore_summary.c
     rotate.c rotate_request.c rotate_show.c rotate_state.c
     salvage.c secret.c share_file.c signing.c tables.c witness.c

@@ -151,7 +151,7 @@ static void tell_scope(const struct audit_verifier *v) {
 static enum ctl_exit output(struct session *s) {
     const struct ctl_options *o = s->o;
     const struct novakms_span export = { s->export.ptr, s->export.len };
-    const enum ctl_exit code = o->out != NULL ? ctl_write_file(o->out, export, CTL_FORMAT_RAW)
+    const enum ctl_exit code = o->out != NULL ? ctl_write_file(o, o->out, export, CTL_FORMAT_RAW)
                                               : ctl_audit_rows_print(&s->rows, o->json);
     return code == CTL_DONE ? ctl_audit_gaps_tell(s->gaps, o->json && o->out == NULL) : code;
 }

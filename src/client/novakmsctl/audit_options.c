@@ -37,6 +37,17 @@ bool ctl_parse_audit_time(const char *text, void *field) {
     return rc.err == E_OK;
 }
 
+/* Appends to the kinds of any earlier --kind. *kinds then points to static memory. */
+static bool add_kinds(const char *text, const char **kinds) {
+    static char all[AUDIT_KINDS_BYTES_MAX + 1];
+    struct writer w = { (uint8_t *)all, *kinds == NULL ? 0 : strlen(all), AUDIT_KINDS_BYTES_MAX };
+    const bool fits =
+        (w.len == 0 || write_u8(&w, ',').err == E_OK) && write_span(&w, span_str(text)).err == E_OK;
+    all[w.len] = '\0';
+    *kinds = all;
+    return fits;
+}
+
 bool ctl_parse_audit_kinds(const char *text, void *field) {
     for (const char *word = text;; word++) {
         const struct span name = { (const uint8_t *)word, strcspn(word, ",") };
@@ -46,8 +57,7 @@ bool ctl_parse_audit_kinds(const char *text, void *field) {
         }
         word += name.len;
         if (!is_known || *word == '\0') {
-            memcpy(field, &text, sizeof(text));
-            return is_known && strlen(text) <= AUDIT_KINDS_BYTES_MAX;
+            return is_known && add_kinds(text, field);
         }
     }
 }

@@ -231,7 +231,7 @@ static json_t *parse(const struct ctl_input *in) {
 
 static enum ctl_exit read_items(struct batch *b, const char *file) {
     AUTO(ctl_input_close) struct ctl_input in = { 0 };
-    if (!ctl_input_init(&in, strcmp(file, "-") == 0 ? NULL : file, "a batch", TEXT_BYTES_MAX)) {
+    if (!ctl_input_init(&in, file, "a batch", TEXT_BYTES_MAX)) {
         return CTL_OTHER;
     }
     json_auto_t *array = parse(&in);

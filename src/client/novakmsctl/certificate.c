@@ -16,6 +16,7 @@
 #include "libnovakms/raw.h"
 #include "net/dial.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/overwrite.h"
 
 #define LIFETIME_DEFAULT_S 3600u
 #define PEM_BYTES 8192
@@ -107,6 +108,19 @@ static void read_name(const mbedtls_x509_crt *crt, struct facts *out) {
     }
 }
 
+/* Checks all files before any is written. An earlier client.key in PEM may be replaced. */
+static RC check_files(const struct ctl_options *o, const char *dir, struct status *why) {
+    static const char *const names[] = { "client.key", "client.crt", "server.crt" };
+    char path[PATH_MAX];
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (snprintf(path, sizeof(path), "%s/%s", dir, names[i]) < PATH_MAX) {
+            TRY(ctl_check_overwrite(o, path, span_str(i == 0 ? "-----BEGIN PRIVATE KEY-----" : ""),
+                                    why));
+        }
+    }
+    return OK;
+}
+
 static RC write_files(const struct ctl_options *o, const struct novakms *client, struct facts *out,
                       struct status *why) {
     const char *address = NULL;
@@ -125,6 +139,7 @@ static RC write_files(const struct ctl_options *o, const struct novakms *client,
 
     char buf[PATH_MAX];
     const char *dir = ctl_path(o->out, buf);
+    TRY(check_files(o, dir, why));
     TRY(write_certificate(dir, "server.crt", tls_peer_certificate(tls), why));
     TRY(write_key(dir, identity_credential_key(own), why));
     return write_certificate(dir, "client.crt", identity_credential_crt(own), why);

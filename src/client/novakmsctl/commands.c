@@ -10,6 +10,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "libnovakms/novakms_usage.h"
 #include "novakmsctl/approve.h"
 #include "novakmsctl/audit.h"
 #include "novakmsctl/backup.h"
@@ -82,7 +83,9 @@ static bool read_value(const struct ctl_options *o, struct novakms_span *out) {
         return ctl_read_text("VALUE", novakms_text(o->operands[1]), o->format, out);
     }
     AUTO(ctl_input_close) struct ctl_input input = { 0 };
-    return ctl_input_init(&input, o->file, "a value", VALUE_BYTES_MAX) &&
+    return ctl_input_init(&input, o->file,
+                          "a value (novakmsctl usage shows the node's lower limit)",
+                          VALUE_BYTES_MAX) &&
            ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, o->format,
                          out);
 }
@@ -201,7 +204,7 @@ static enum ctl_exit run_get(const struct ctl_options *o, struct novakms *client
     enum ctl_format format = ctl_format_or(o->format, CTL_FORMAT_RAW);
     enum ctl_exit code = CTL_DONE;
     if (o->out != NULL) {
-        code = ctl_write_file(o->out, result->bytes, format);
+        code = ctl_write_file(o, o->out, result->bytes, format);
     } else if (!o->json) {
         code = ctl_write_bytes(STDOUT_FILENO, result->bytes, format);
     }
@@ -313,6 +316,37 @@ static enum ctl_exit run_list(const struct ctl_options *o, struct novakms *clien
                      "application's.");
     }
     return code;
+}
+
+static enum ctl_exit run_usage(const struct ctl_options *o, struct novakms *client) {
+    RESULT result = NULL;
+    if (novakms_usage(client, NULL, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    const struct novakms_app_usage *u = result->usage;
+    if (o->json) {
+        return ctl_json_print(json_pack(
+            "{s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "used_bytes", ctl_json_u64(u->used_bytes),
+            "quota_bytes", ctl_json_u64(u->quota_bytes), "keys_and_secrets_bytes",
+            ctl_json_u64(u->keys_and_secrets_bytes), "value_count", ctl_json_u64(u->value_count),
+            "tombstone_count", ctl_json_u64(u->tombstone_count), "max_tombstones",
+            ctl_json_u64(u->max_tombstones), "tombstone_retention_ms",
+            ctl_json_u64(u->tombstone_retention_ms), "max_value_bytes",
+            ctl_json_u64(u->max_value_bytes), "rate_limit_per_minute",
+            ctl_json_u64(u->rate_limit_per_minute)));
+    }
+    printf("storage           %" PRIu64 " of %" PRIu64 " bytes\n", u->used_bytes, u->quota_bytes);
+    printf("keys and secrets  %" PRIu64 " bytes\n", u->keys_and_secrets_bytes);
+    printf("values            %" PRIu64 ", each of at most %" PRIu64 " bytes\n", u->value_count,
+           u->max_value_bytes);
+    printf("tombstones        %" PRIu64 " of %" PRIu64 ", each kept for at least %" PRIu64 " s\n",
+           u->tombstone_count, u->max_tombstones, u->tombstone_retention_ms / 1000);
+    if (u->rate_limit_per_minute == 0) {
+        printf("rate limit        none\n");
+    } else {
+        printf("rate limit        %" PRIu64 " calls a minute\n", u->rate_limit_per_minute);
+    }
+    return CTL_DONE;
 }
 
 static enum ctl_exit run_whoami(const struct ctl_options *o, struct novakms *client) {
@@ -500,6 +534,7 @@ static const struct remote remotes[CTL_COMMAND_COUNT] = {
     [CTL_SECRET_SET] = { ctl_secret_set, IDENTITY_SIGNS },
     [CTL_SECRET_LIST] = { ctl_secret_list, IDENTITY_SIGNS },
     [CTL_SECRET_DELETE] = { ctl_secret_delete, IDENTITY_SIGNS },
+    [CTL_APP_USAGE] = { run_usage, IDENTITY_CALLS },
     [CTL_WHOAMI] = { run_whoami, IDENTITY_CALLS },
     [CTL_STATUS] = { run_status, IDENTITY_MAY_CALL },
     [CTL_NODES] = { run_nodes, IDENTITY_MAY_CALL },

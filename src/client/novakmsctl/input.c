@@ -30,7 +30,10 @@ static bool grow(struct ctl_input *in, size_t *capacity, size_t capacity_max) {
     return true;
 }
 
-static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t bytes_max) {
+static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t decoded_bytes_max,
+                     bool is_encoded) {
+    /* Leaves room for hex with spaces and line breaks. */
+    const size_t bytes_max = decoded_bytes_max * (is_encoded ? 4 : 1);
     size_t capacity = 0;
     while (in->len <= bytes_max) {
         if (in->len == capacity && !grow(in, &capacity, bytes_max + 1)) {
@@ -50,14 +53,20 @@ static bool read_all(struct ctl_input *in, int fd, const char *purpose, size_t b
         }
         in->len += (size_t)n;
     }
-    ctl_complain("%s is too large for %s; at most %zu bytes.", in->name, purpose, bytes_max);
+    ctl_complain("%s is too large for %s; at most %zu bytes.", in->name, purpose,
+                 decoded_bytes_max);
     return false;
 }
 
 bool ctl_input_init(struct ctl_input *in, const char *file, const char *purpose, size_t bytes_max) {
+    return ctl_input_init_encoded(in, file, purpose, bytes_max, false);
+}
+
+bool ctl_input_init_encoded(struct ctl_input *in, const char *file, const char *purpose,
+                            size_t bytes_max, bool is_encoded) {
     *in = (struct ctl_input){ .name = "standard input" };
-    if (file == NULL) {
-        return read_all(in, STDIN_FILENO, purpose, bytes_max);
+    if (file == NULL || strcmp(file, "-") == 0) {
+        return read_all(in, STDIN_FILENO, purpose, bytes_max, is_encoded);
     }
     in->name = ctl_path(file, in->path);
     int fd = open(in->name, O_RDONLY | O_CLOEXEC);
@@ -65,7 +74,7 @@ bool ctl_input_init(struct ctl_input *in, const char *file, const char *purpose,
         ctl_complain("%s could not be opened: %s.", in->name, strerror(errno));
         return false;
     }
-    bool ok = read_all(in, fd, purpose, bytes_max);
+    bool ok = read_all(in, fd, purpose, bytes_max, is_encoded);
     (void)close(fd);
     return ok;
 }

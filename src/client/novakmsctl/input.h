@@ -15,9 +15,12 @@ struct ctl_input {
     char path[PATH_MAX];
 };
 
-/* Reads file (borrowed), or standard input if it is NULL. purpose completes the message "too large
+/* Reads file (borrowed), or standard input if it is NULL or "-". purpose completes the message "too large
  * for ...". Returns false after printing an error. Call ctl_input_close in either case. */
 bool ctl_input_init(struct ctl_input *in, const char *file, const char *purpose, size_t bytes_max);
+/* Like ctl_input_init. If is_encoded, the input is hex or base64 of up to bytes_max bytes, and may be longer. */
+bool ctl_input_init_encoded(struct ctl_input *in, const char *file, const char *purpose,
+                            size_t bytes_max, bool is_encoded);
 /* Wipes and frees the bytes. Accepts a zeroed or closed input. */
 void ctl_input_close(struct ctl_input *in);
 

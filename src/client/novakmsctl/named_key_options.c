@@ -61,6 +61,11 @@ static const char *find_problem(const struct ctl_options *o) {
     if (o->json && uses_key && o->format == CTL_FORMAT_RAW && o->out == NULL) {
         return "--json writes hex or base64, not --format raw.";
     }
+    if (o->associated_data_file != NULL && strcmp(o->associated_data_file, "-") == 0 &&
+        (o->file == NULL || strcmp(o->file, "-") == 0)) {
+        return "the input and the associated data cannot both come from standard input; use --file "
+               "FILE.";
+    }
     if (o->associated_data != NULL && o->associated_data_file != NULL) {
         return "--associated-data and --associated-data-file exclude each other.";
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that pass standard input through a named key: sign, encrypt, decrypt and rewrap. */
 #include <ctype.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -8,9 +9,9 @@
 #include "novakmsctl/input.h"
 #include "novakmsctl/named_key.h"
 #include "novakmsctl/output.h"
+#include "novakmsctl/verify_input.h"
 
-/* More than the longest age file in hex. */
-#define ENCODED_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define MESSAGE_BYTES_MAX ((size_t)64 * 1024)
 #define ASSOCIATED_DATA_BYTES_MAX ((size_t)64 * 1024)
 #define SCALAR_BYTES ((size_t)32)
 #define DER_SEQUENCE 0x30
@@ -45,21 +46,58 @@ static enum ctl_format detect_format(struct span input) {
     return is_hex || text_has_0x(text) ? CTL_FORMAT_HEX : CTL_FORMAT_BASE64;
 }
 
+static bool decode_ciphertext(struct ctl_input *input, struct inputs *in) {
+    const struct span file = { input->bytes, input->len };
+    const struct span text = ctl_text_unwrap(file, "ciphertext");
+    in->format = ctl_format_or(in->format, detect_format(text));
+    if (in->format != CTL_FORMAT_BASE64) {
+        const struct span used = in->format == CTL_FORMAT_RAW ? file : text;
+        return ctl_read_text("the ciphertext", (struct novakms_span){ used.ptr, used.len },
+                             in->format, &in->data);
+    }
+    struct writer decoded = { input->bytes, 0, input->len }; /* In place. */
+    const char *why = "";
+    if (ctl_base64_decode(text, &decoded, &why).err != E_OK) {
+        ctl_complain("the ciphertext %s.", why);
+        return false;
+    }
+    in->data = (struct novakms_span){ decoded.ptr, decoded.len };
+    input->bytes = NULL;
+    return true;
+}
+
+/* Empty input usually means that the command before the pipe has failed. */
+static bool allow_empty(const struct ctl_options *o, const char *source) {
+    char path[PATH_MAX];
+    struct stat file;
+    if (o->out != NULL && !ctl_is_standard_output(o->out) &&
+        stat(ctl_path(o->out, path), &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0) {
+        ctl_complain("%s is empty, so %s is not replaced. If the input is meant to be empty, "
+                     "remove that file first.",
+                     source, o->out);
+        return false;
+    }
+    ctl_warn("warning: %s is empty.", source);
+    return true;
+}
+
 static bool read_data(const struct ctl_options *o, const char *purpose, struct inputs *in) {
     const bool is_ciphertext = o->command == CTL_DECRYPT || o->command == CTL_REWRAP;
     in->format =
         ctl_format_or(o->input_format, is_ciphertext ? CTL_FORMAT_DEFAULT : CTL_FORMAT_RAW);
-    const bool is_plain = !is_ciphertext && in->format == CTL_FORMAT_RAW;
+    const size_t bytes_max =
+        o->command == CTL_SIGN ? MESSAGE_BYTES_MAX : NOVAKMS_PLAINTEXT_BYTES_MAX;
     AUTO(ctl_input_close) struct ctl_input input = { 0 };
-    if (!ctl_input_init(&input, o->file, purpose,
-                        is_plain ? NOVAKMS_PLAINTEXT_BYTES_MAX : ENCODED_BYTES_MAX)) {
+    if (!ctl_input_init_encoded(&input, o->file, purpose, bytes_max,
+                                is_ciphertext || in->format != CTL_FORMAT_RAW)) {
         return false;
     }
-    if (in->format == CTL_FORMAT_DEFAULT) {
-        in->format = detect_format((struct span){ input.bytes, input.len });
+    if (is_ciphertext) {
+        return decode_ciphertext(&input, in);
     }
-    return ctl_read_text(is_ciphertext ? "the ciphertext" : input.name,
-                         (struct novakms_span){ input.bytes, input.len }, in->format, &in->data);
+    return ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, in->format,
+                         &in->data) &&
+           (in->data.len > 0 || allow_empty(o, input.name));
 }
 
 /* Reads the data and the associated data. purpose names the data in messages. Returns the exit code. */
@@ -114,7 +152,7 @@ static enum ctl_exit write_output(const struct ctl_options *o, const struct outp
     const enum ctl_format format = ctl_format_or(o->format, out->format);
     enum ctl_exit code = CTL_DONE;
     if (o->out != NULL) {
-        code = ctl_write_file(o->out, out->bytes, format);
+        code = ctl_write_file(o, o->out, out->bytes, format);
     } else if (!o->json) {
         code = ctl_write_bytes(STDOUT_FILENO, out->bytes, format);
     }

@@ -111,7 +111,7 @@ _novakmsctl() {
         # shellcheck disable=SC2086 # Empty is no word.
         mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
     elif [ -z "$command" ]; then
-        local commands="derive put get delete list batch whoami status nodes identity certificate backup restore permit rotate recovery"
+        local commands="derive put get delete list batch whoami usage status nodes identity certificate backup restore permit rotate recovery"
         commands+=" anchor approve audit verify key public-key verify-statement sign encrypt decrypt rewrap secret"
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
     elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then

@@ -17,9 +17,12 @@
 #define SHOWN_MAX 60
 
 static void print_options(uint64_t mask, bool shared) {
+    const char *heading = shared ? "\noptions of every command [environment]:\n" : "\noptions:\n";
     for (size_t i = 0; i < ctl_option_count; i++) {
         bool is_shared = (ctl_option_rows[i].commands & REMOTE) == REMOTE;
         if ((ctl_option_rows[i].commands & mask) != 0 && is_shared == shared) {
+            printf("%s", heading);
+            heading = "";
             cli_print_option(&ctl_option_rows[i]);
         }
     }
@@ -47,7 +50,6 @@ static void print_help(void) {
     printf("novakmsctl: keys and data of an application, kept by a Nova KMS cluster.\n\n"
            "usage: novakmsctl [OPTION]... COMMAND [OPERAND]...\n\n");
     print_commands("");
-    printf("\noptions of every command [environment]:\n");
     print_options(EVERY, true);
     printf("  %-36s %s\n  %-36s %s\n", "--help", "Show this help, or a command's help.",
            "--version", "The version.");
@@ -60,11 +62,14 @@ static void print_help(void) {
 
 static void print_command_help(enum ctl_command command) {
     const struct ctl_command_row *c = &ctl_commands[command];
-    printf("usage: novakmsctl %s [OPTION]...%s%s\n\n%s\n\noptions:\n", c->name,
+    printf("usage: novakmsctl %s [OPTION]...%s%s\n\n%s\n", c->name,
            c->operands[0] == '\0' ? "" : " ", c->operands, c->help);
+    if ((BIT_OF(command) & (BIT(SIGN) | BIT(PUBLIC_KEY) | BIT(DECRYPT) | BIT(REWRAP))) != 0) {
+        printf("After a loss of data, NAME@GENERATION selects the key that a version had in that\n"
+               "generation of the master secret.\n");
+    }
     print_options(BIT_OF(command), false);
     if ((BIT_OF(command) & OFFLINE) == 0) {
-        printf("\noptions of every command [environment]:\n");
         print_options(BIT_OF(command), true);
     }
 }
@@ -284,6 +289,28 @@ static bool check(const struct walk *w, const struct ctl_options *out) {
     return check_condition(out) && ctl_check_key_options(out);
 }
 
+/* Refuses a repeat whose ignored value would leave data unrestored, or a ciphertext unbound. */
+static bool check_repeats(const struct walk *w, const struct ctl_options *out) {
+    for (size_t i = 0; i < ctl_option_count; i++) {
+        const char *name = ctl_option_rows[i].name;
+        const bool combines = strcmp(name, "env-file") == 0 || strcmp(name, "kind") == 0 ||
+                              strcmp(name, "chain-rpc") == 0;
+        if (!w->line.is_repeated[i] || combines) {
+            continue;
+        }
+        if (out->command == CTL_RESTORE && strcmp(name, "prefix") == 0) {
+            ctl_complain("restore takes one --prefix; run it once for each prefix.");
+            return false;
+        }
+        if (out->command == CTL_ENCRYPT && strcmp(name, "associated-data") == 0) {
+            ctl_complain("encrypt takes one --associated-data; join the parts into one text.");
+            return false;
+        }
+        cli_warn_if_repeated(&w->line, i, "novakmsctl");
+    }
+    return true;
+}
+
 /* Returns true if --json is among the arguments, even after an invalid one or with a value. */
 static bool wants_json(int argc, char *const argv[]) {
     for (int at = 1; at < argc && strcmp(argv[at], "--") != 0; at++) {
@@ -345,5 +372,5 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
         ctl_complain("%s", why.text);
         return false;
     }
-    return check(&w, out);
+    return check(&w, out) && check_repeats(&w, out);
 }

@@ -47,6 +47,7 @@ enum ctl_command {
     CTL_SECRET_LIST,
     CTL_SECRET_DELETE,
     CTL_WHOAMI,
+    CTL_APP_USAGE,
     CTL_STATUS,
     CTL_NODES,
     CTL_VERIFY,
@@ -93,6 +94,7 @@ struct ctl_generation {
 #define CTL_OPERAND_COUNT_MAX 65
 /* The number of independent RPC servers that must agree before a share is submitted. */
 #define CTL_CHAIN_RPC_COUNT 2
+#define CTL_ENV_FILE_COUNT_MAX 16
 /* The service's limits. */
 #define CTL_TTL_MS_MAX (10ull * 365 * 24 * 3600 * 1000)
 #define CTL_LENGTH_MAX 1024u
@@ -184,8 +186,8 @@ struct ctl_options {
     bool follow;
 
     /* For an application's owner. */
-    const char *env_file;
-    unsigned scope; /* As in struct permission; 0: not given. */
+    const char *env_files[CTL_ENV_FILE_COUNT_MAX]; /* Unused ones are NULL. */
+    unsigned scope;                                /* As in struct permission; 0: not given. */
     bool show_text;
     uint64_t issued_unix_ms;
     const char *salt;

@@ -19,6 +19,7 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "base/wallet.h"
+#include "novakmsctl/overwrite.h"
 
 #define COMPLAINT_BYTES 1024
 /* The largest integer that JSON parsers based on doubles represent exactly. */
@@ -276,7 +277,8 @@ bool ctl_is_standard_output(const char *out) {
            file.st_dev == output.st_dev && file.st_ino == output.st_ino;
 }
 
-enum ctl_exit ctl_write_file(const char *out, struct novakms_span bytes, enum ctl_format format) {
+enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
+                             struct novakms_span bytes, enum ctl_format format) {
     char buf[PATH_MAX];
     const char *path = ctl_path(out, buf);
     if (ctl_is_standard_output(out)) { /* Replacing the file would lose other output. */
@@ -289,6 +291,12 @@ enum ctl_exit ctl_write_file(const char *out, struct novakms_span bytes, enum ct
         text[content.len - 1] = '\n';
     } else if (format != CTL_FORMAT_RAW) {
         ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    struct status why;
+    if (ctl_check_overwrite(o, path, content, &why).err != E_OK) {
+        ctl_complain("%s.", why.text);
+        ctl_free(text);
         return CTL_OTHER;
     }
     struct rc rc = file_replace(path, content);

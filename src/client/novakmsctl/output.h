@@ -56,9 +56,10 @@ json_t *ctl_json_put_if(const struct novakms_result *result);
 enum ctl_exit ctl_write_bytes(int fd, struct novakms_span bytes, enum ctl_format format);
 /* Returns true if the file that an option names is standard output, as /dev/stdout is. */
 bool ctl_is_standard_output(const char *out);
-/* Like ctl_write_bytes, but replaces the file `out` atomically. On failure the file is
- * unchanged. */
-enum ctl_exit ctl_write_file(const char *out, struct novakms_span bytes, enum ctl_format format);
+/* Like ctl_write_bytes, but replaces the file `out` atomically, if overwrite.h allows that. On
+ * failure the file is unchanged. */
+enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
+                             struct novakms_span bytes, enum ctl_format format);
 /* Writes a key as one line in format. In raw format, backslashes, control characters and invalid
  * UTF-8 are written as \xNN. */
 enum ctl_exit ctl_write_key(struct novakms_span key, enum ctl_format format);

@@ -80,7 +80,7 @@ static enum ctl_exit print_permission(const struct ctl_options *o, const struct 
     const struct novakms_span line = { text, (size_t)(hex - text) + 2 * signature.len + 1 };
     enum ctl_exit code = CTL_DONE;
     if (o->out != NULL) {
-        code = ctl_write_file(o->out, line, CTL_FORMAT_RAW);
+        code = ctl_write_file(o, o->out, line, CTL_FORMAT_RAW);
     } else if (!o->json) {
         code = ctl_write_bytes(STDOUT_FILENO, line, CTL_FORMAT_RAW);
     }

@@ -15,17 +15,22 @@
 #include "wire/frame.h"
 
 #define ENV_FILE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-/* Leaves room for hex with line breaks. */
-#define VALUE_FILE_BYTES_MAX ((size_t)4 * OWNER_VALUE_BYTES_MAX)
 #define PAGE_COUNT 1000u
+
+/* A file, and the values that were decoded from it. */
+struct source {
+    struct ctl_input input;
+    uint8_t *values;
+    bool is_empty; /* A .env file without entries. */
+};
 
 /* The secrets of one command. On the heap. */
 struct batch {
     struct ctl_owner owner;
     size_t count;
-    struct env_entry entries[OWNER_NAME_COUNT_MAX]; /* They borrow from argv, input and values. */
-    struct ctl_input input;
-    uint8_t *values;
+    struct env_entry entries[OWNER_NAME_COUNT_MAX];     /* They borrow from argv and sources. */
+    const struct source *origins[OWNER_NAME_COUNT_MAX]; /* The .env file of each entry. */
+    struct source sources[CTL_ENV_FILE_COUNT_MAX];
     char names[OWNER_NAMES_BYTES_MAX + 1];
     size_t names_len;
     uint8_t salt[OWNER_SALT_BYTES];
@@ -36,8 +41,10 @@ struct batch {
 
 static void batch_close(struct batch **batch) {
     if (*batch != NULL) {
-        ctl_input_close(&(*batch)->input);
-        ctl_free((*batch)->values);
+        for (size_t i = 0; i < CTL_ENV_FILE_COUNT_MAX; i++) {
+            ctl_input_close(&(*batch)->sources[i].input);
+            ctl_free((*batch)->sources[i].values);
+        }
         ctl_free(*batch);
     }
 }
@@ -94,28 +101,38 @@ static bool read_name(const char *operand, struct span *out) {
 
 /* ---- Reading the values ---- */
 
-static bool check_env_entry(const struct batch *batch, const struct env_entry *entry) {
-    const size_t earlier = find_entry(batch, entry->name);
-    if (earlier < batch->count) {
-        ctl_complain("%s: line %zu sets the same name as line %zu; remove one of them.",
-                     batch->input.name, entry->line, batch->entries[earlier].line);
+/* An entry replaces one of the same name from an earlier file. */
+static bool add_env_entry(struct batch *batch, const struct source *source,
+                          const struct env_entry *entry) {
+    const char *file = source->input.name;
+    const size_t idx = find_entry(batch, entry->name);
+    if (idx < batch->count && batch->origins[idx] == source) {
+        ctl_complain("%s: line %zu sets the same name as line %zu; remove one of them.", file,
+                     entry->line, batch->entries[idx].line);
         return false;
     }
     if (entry->value.len > OWNER_VALUE_BYTES_MAX) {
-        ctl_complain("%s: line %zu has a value of more than %u bytes.", batch->input.name,
-                     entry->line, OWNER_VALUE_BYTES_MAX);
+        ctl_complain("%s: line %zu has a value of more than %u bytes.", file, entry->line,
+                     OWNER_VALUE_BYTES_MAX);
         return false;
     }
+    if (idx == batch->count && !add_entry(batch, entry)) {
+        return false;
+    }
+    if (entry->warning != NULL) {
+        ctl_warn("warning: %s: line %zu %s.", file, entry->line, entry->warning);
+    }
+    batch->entries[idx] = *entry;
+    batch->origins[idx] = source;
     return true;
 }
 
-static bool read_env_file(struct batch *batch, const char *path) {
-    struct ctl_input *input = &batch->input;
+static bool read_env_file(struct batch *batch, struct source *source, const char *path) {
+    struct ctl_input *input = &source->input;
     struct env_file file = { .line = 1 };
     struct env_entry entry = { 0 };
     const char *why = "";
-    if (!ctl_input_init(input, strcmp(path, "-") == 0 ? NULL : path, "a .env file",
-                        ENV_FILE_BYTES_MAX)) {
+    if (!ctl_input_init(input, path, "a .env file", ENV_FILE_BYTES_MAX)) {
         return false;
     }
     if (text_read_document((struct span){ input->bytes, input->len }, &file.rest, &why).err !=
@@ -123,42 +140,72 @@ static bool read_env_file(struct batch *batch, const char *path) {
         ctl_complain("%s %s.", input->name, why);
         return false;
     }
-    batch->values = malloc(input->len + 1);
-    if (batch->values == NULL) {
+    source->values = malloc(input->len + 1);
+    if (source->values == NULL) {
         ctl_complain("out of memory.");
         return false;
     }
-    file.values = (struct writer){ batch->values, 0, input->len };
+    file.values = (struct writer){ source->values, 0, input->len };
     struct rc rc = env_file_next(&file, &entry, &why);
+    source->is_empty = rc.err == E_NOT_FOUND;
     for (; rc.err == E_OK; rc = env_file_next(&file, &entry, &why)) {
-        if (!check_env_entry(batch, &entry) || !add_entry(batch, &entry)) {
+        if (!add_env_entry(batch, source, &entry)) {
             return false;
         }
     }
     if (rc.err != E_NOT_FOUND) {
         ctl_complain("%s: line %zu %s.", input->name, entry.line, why);
-    } else if (batch->count == 0) {
-        ctl_complain("%s has no line NAME=VALUE.", input->name);
     }
-    return rc.err == E_NOT_FOUND && batch->count > 0;
+    return rc.err == E_NOT_FOUND;
+}
+
+static bool read_env_files(struct batch *batch, const char *const *paths) {
+    for (size_t i = 0; i < CTL_ENV_FILE_COUNT_MAX && paths[i] != NULL; i++) {
+        if (!read_env_file(batch, &batch->sources[i], paths[i])) {
+            return false;
+        }
+    }
+    if (batch->count == 0) {
+        ctl_complain("%s has no line NAME=VALUE.", batch->sources[0].input.name);
+        return false;
+    }
+    for (size_t i = 0; i < CTL_ENV_FILE_COUNT_MAX; i++) {
+        if (batch->sources[i].is_empty) {
+            ctl_warn("warning: %s has no line NAME=VALUE.", batch->sources[i].input.name);
+        }
+    }
+    return true;
+}
+
+static void warn_of_raw_value(const char *source, struct span value) {
+    const char *warning = env_value_warning(value);
+    if (warning != NULL) {
+        ctl_warn("warning: %s %s.", source, warning);
+    }
+    if (value.len > 0 && memchr(value.ptr, '\n', value.len) == value.ptr + value.len - 1) {
+        ctl_warn("warning: %s ends with a newline, which becomes part of the secret.", source);
+    }
 }
 
 static bool read_one_value(struct batch *batch, const struct ctl_options *o) {
     struct env_entry entry = { 0 };
     struct novakms_span text = novakms_text(o->file == NULL ? o->operands[1] : "");
     struct novakms_span value = { 0 };
+    struct ctl_input *input = &batch->sources[0].input;
+    const bool is_raw = ctl_format_or(o->format, CTL_FORMAT_RAW) == CTL_FORMAT_RAW;
     const bool is_input = o->file != NULL || strcmp(o->operands[1], "-") == 0;
     if (!read_name(o->operands[0], &entry.name) ||
-        (is_input && !ctl_input_init(&batch->input, o->file, "a secret", VALUE_FILE_BYTES_MAX))) {
+        (is_input &&
+         !ctl_input_init_encoded(input, o->file, "a secret", OWNER_VALUE_BYTES_MAX, !is_raw))) {
         return false;
     }
-    const char *source = is_input ? batch->input.name : "VALUE";
-    text = is_input ? (struct novakms_span){ batch->input.bytes, batch->input.len } : text;
+    const char *source = is_input ? input->name : "VALUE";
+    text = is_input ? (struct novakms_span){ input->bytes, input->len } : text;
     if (!ctl_read_text(source, text, o->format, &value)) {
         return false;
     }
-    batch->values = (uint8_t *)(uintptr_t)value.ptr;
-    entry.value = (struct span){ batch->values, value.len };
+    batch->sources[0].values = (uint8_t *)(uintptr_t)value.ptr;
+    entry.value = (struct span){ value.ptr, value.len };
     if (is_input && value.len == 0) { /* Usually the command before the pipe has failed. */
         ctl_complain("%s is empty. To store an empty secret, pass \"\" as VALUE.", source);
         return false;
@@ -168,21 +215,20 @@ static bool read_one_value(struct batch *batch, const struct ctl_options *o) {
                      OWNER_VALUE_BYTES_MAX);
         return false;
     }
-    if (value.len > 0 && ctl_format_or(o->format, CTL_FORMAT_RAW) == CTL_FORMAT_RAW &&
-        memchr(batch->values, '\n', value.len) == batch->values + value.len - 1) {
-        ctl_warn("warning: %s ends with a newline, which becomes part of the secret.", source);
+    if (is_raw) {
+        warn_of_raw_value(source, entry.value);
     }
     return add_entry(batch, &entry);
 }
 
 static bool read_values(struct batch *batch, const struct ctl_options *o) {
     const bool has_one_value = o->operand_count == (o->file == NULL ? 2 : 1);
-    if (o->env_file == NULL && has_one_value) {
+    if (o->env_files[0] == NULL && has_one_value) {
         return read_one_value(batch, o);
     }
-    if (o->env_file != NULL && o->operand_count == 0 && o->file == NULL &&
+    if (o->env_files[0] != NULL && o->operand_count == 0 && o->file == NULL &&
         o->format == CTL_FORMAT_DEFAULT) {
-        return read_env_file(batch, o->env_file);
+        return read_env_files(batch, o->env_files);
     }
     ctl_complain("secret set needs NAME with exactly one of VALUE, --file FILE and - (standard "
                  "input), or only --env-file FILE.");

@@ -58,6 +58,8 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
     [CTL_SECRET_DELETE] = { "secret delete", "NAME...", 1, CTL_OPERAND_COUNT_MAX,
                             "Delete secrets; a missing secret is not an error." },
     [CTL_WHOAMI] = { "whoami", "", 0, 0, "Show the caller's identity as the node sees it." },
+    [CTL_APP_USAGE] = { "usage", "", 0, 0,
+                        "Show what the application stores, its quota and its limits." },
     [CTL_STATUS] = { "status", "", 0, 0, "Show the node's state. Needs no identity." },
     [CTL_NODES] = { "nodes", "", 0, 0, "List the cluster's members. Needs no identity." },
     [CTL_VERIFY] = { "verify", "[URL]", 0, 1,
@@ -97,14 +99,21 @@ const struct ctl_command_row ctl_commands[CTL_COMMAND_COUNT] = {
                               "loss." },
 };
 
-/* Stores the next --chain-rpc value. */
-static bool parse_chain_rpc(const char *text, void *field) {
-    const char **servers = field;
+/* Stores a repeatable option's value in the first free one of `count` places. */
+static bool append_text(const char *text, const char **values, size_t count) {
     size_t i = 0;
-    while (i < CTL_CHAIN_RPC_COUNT && servers[i] != NULL) {
+    while (i < count && values[i] != NULL) {
         i++;
     }
-    return i < CTL_CHAIN_RPC_COUNT && cli_parse_text(text, &servers[i]);
+    return i < count && cli_parse_text(text, &values[i]);
+}
+
+static bool parse_chain_rpc(const char *text, void *field) {
+    return append_text(text, field, CTL_CHAIN_RPC_COUNT);
+}
+
+static bool parse_env_file(const char *text, void *field) {
+    return append_text(text, field, CTL_ENV_FILE_COUNT_MAX);
 }
 
 /* A prefix or a context may be empty. */
@@ -236,9 +245,12 @@ const struct cli_option ctl_option_rows[] = {
       "The generation of the master secret. Default 0 for derive, and the newest for a named "
       "key. rotate: the generation to reach." },
     { "file", "FILE", NULL, BIT(AUDIT) | BIT(PUT) | KEY_USE | BIT(SECRET_SET), cli_parse_text,
-      FIELD(file), "a file", "Take the value, the input, or an exported audit log from FILE." },
-    { "env-file", "FILE", NULL, BIT(SECRET_SET), cli_parse_text, FIELD(env_file), "a file",
-      "Store every entry of a .env file (- is standard input), with one signature." },
+      FIELD(file), "a file",
+      "Take the value, the input, or an exported audit log from FILE (- is standard input)." },
+    { "env-file", "FILE", NULL, BIT(SECRET_SET), parse_env_file, FIELD(env_files),
+      "a file, and be given at most 16 times",
+      "Store every entry of a .env file (- is standard input), with one signature. Repeatable: a "
+      "later file overrides an earlier one." },
     { "ttl", "TIME", NULL, BIT(PUT) | BIT(PERMIT) | BIT(APPROVE), parse_ttl, FIELD(ttl_ms),
       "a time with a unit of ms, s, m, h or d, at most 3650d",
       "When the value, the permission or the approval expires. An approval: 1d by default, at most "
@@ -321,7 +333,8 @@ const struct cli_option ctl_option_rows[] = {
       CTL_AUDIT_TIME_RULE, "Only events before TIME." },
     { "kind", "KIND,...", NULL, BIT(AUDIT), ctl_parse_audit_kinds, FIELD(kinds),
       "kinds of events such as key.used, or their first words such as key, separated by commas",
-      "Only events of these kinds. A first word, such as key, stands for all its kinds." },
+      "Only events of these kinds. A first word, such as key, stands for all its kinds. "
+      "Repeatable." },
     { "follow", NULL, NULL, BIT(AUDIT), parse_flag, FIELD(follow), "", "Keep showing new events." },
     { "scope", "SCOPE,...", NULL, BIT(PERMIT), parse_scope, FIELD(scope),
       "some of secrets, keys and audit, or some of audit and rotation",

@@ -18,9 +18,9 @@
 #define AS_OWNER ((KEY_ADMIN & ~BIT(KEY_ROTATE)) | BIT(KEY_ENABLE) | SECRETS)
 #define NAMED (KEY_ADMIN | BIT(KEY_ENABLE) | KEY_USE | BIT(PUBLIC_KEY))
 #define VERSIONED (BIT(KEY_DISABLE) | BIT(KEY_ENABLE) | BIT(PUBLIC_KEY) | BIT(SIGN) | BIT(DECRYPT))
-#define REMOTE                                                                                 \
-    (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(STATUS) | BIT(NODES) | BIT(CERTIFICATE) | \
-     BACKUPS | BIT(AUDIT) | SECRETS)
+#define REMOTE                                                                               \
+    (BIT(DERIVE) | KEYED | NAMED | BIT(WHOAMI) | BIT(APP_USAGE) | BIT(STATUS) | BIT(NODES) | \
+     BIT(CERTIFICATE) | BACKUPS | BIT(AUDIT) | SECRETS)
 /* recovery give has its own rules for finding and verifying nodes. */
 #define ASKING                                                                  \
     (REMOTE | BIT(VERIFY) | BIT(ROTATE) | BIT(APPROVE) | BIT(RECOVERY_STATUS) | \

@@ -197,8 +197,7 @@ static enum ctl_exit verify_file(const struct ctl_options *o, struct ctl_evidenc
     AUTO(ctl_input_close) struct ctl_input input = { 0 };
     struct writer document = { e->document, 0, sizeof(e->document) };
     const char *why = "";
-    if (!ctl_input_init(&input, strcmp(o->document, "-") == 0 ? NULL : o->document,
-                        "an attestation document", FILE_BYTES_MAX)) {
+    if (!ctl_input_init(&input, o->document, "an attestation document", FILE_BYTES_MAX)) {
         return CTL_OTHER;
     }
     if (ctl_document_decode((struct span){ input.bytes, input.len }, &document, &why).err != E_OK) {
@@ -278,7 +277,7 @@ __attribute__((noinline)) static enum ctl_exit verify_node(const struct ctl_opti
     if (code != CTL_DONE || o->save == NULL || e->document_len == 0) {
         return code;
     }
-    return ctl_write_file(o->save, (struct novakms_span){ e->document, e->document_len },
+    return ctl_write_file(o, o->save, (struct novakms_span){ e->document, e->document_len },
                           CTL_FORMAT_RAW);
 }
 

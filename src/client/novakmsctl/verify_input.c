@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/secret_json.h"
 #include "base/text.h"
 
 /* ---- Times ---- */
@@ -105,7 +106,7 @@ static bool is_hex(struct span text) {
 }
 
 /* Tools that write the URL-safe alphabet usually leave out the padding. */
-static RC read_base64(struct span text, struct writer *out, const char **why) {
+RC ctl_base64_decode(struct span text, struct writer *out, const char **why) {
     size_t digit_count = 0;
     for (size_t i = 0; i < text.len; i++) {
         digit_count += text.ptr[i] > ' ' ? 1 : 0;
@@ -123,6 +124,18 @@ static RC read_base64(struct span text, struct writer *out, const char **why) {
                                 : text_read_base64((struct span){ last, sizeof(last) }, out, why);
 }
 
+struct span ctl_text_unwrap(struct span text, const char *member_name) {
+    struct secret_json_member member = { .name = member_name };
+    text = text_trim(text);
+    if (secret_json_read_object(text, &member, 1).err == E_OK &&
+        member.kind == SECRET_JSON_STRING && !member.is_escaped) {
+        return member.text;
+    }
+    const bool is_quoted = text.len >= 2 && (text.ptr[0] == '"' || text.ptr[0] == '\'') &&
+                           text.ptr[text.len - 1] == text.ptr[0];
+    return is_quoted ? text_trim((struct span){ text.ptr + 1, text.len - 2 }) : text;
+}
+
 RC ctl_document_decode(struct span file, struct writer *out, const char **why) {
     struct span text = SPAN_EMPTY;
     if (file.len > 0 && (file.ptr[0] == CBOR_ARRAY_OF_4 || file.ptr[0] == CBOR_TAG_18)) {
@@ -130,13 +143,10 @@ RC ctl_document_decode(struct span file, struct writer *out, const char **why) {
         return write_span(out, file);
     }
     TRY(text_read_document(file, &text, why));
-    text = text_trim(text);
-    if (text.len >= 2 && text.ptr[0] == '"' && text.ptr[text.len - 1] == '"') {
-        text = (struct span){ text.ptr + 1, text.len - 2 };
-    }
+    text = ctl_text_unwrap(text, "attestation");
     if (text.len == 0) {
         *why = "is empty";
         return ERR(MALFORMED);
     }
-    return is_hex(text) ? text_read_hex(text, out, why) : read_base64(text, out, why);
+    return is_hex(text) ? text_read_hex(text, out, why) : ctl_base64_decode(text, out, why);
 }

@@ -83,6 +83,7 @@ RC cli_read_option(struct cli_line *line, struct status *why) {
     size_t len = strcspn(name, "=");
     const struct cli_option *o = find(line, (struct span){ (const uint8_t *)name, len });
     ENSURE(o != NULL, NOT_FOUND);
+    line->is_repeated[o - line->options] = o->operand != NULL && line->is_given[o - line->options];
     line->is_given[o - line->options] = true;
     const char *value = name[len] == '=' ? name + len + 1 : NULL;
     if (o->operand == NULL && value != NULL) {
@@ -99,6 +100,13 @@ RC cli_read_option(struct cli_line *line, struct status *why) {
         return FAIL(why, INVALID, "--%s must be %s.", o->name, o->allowed);
     }
     return OK;
+}
+
+void cli_warn_if_repeated(const struct cli_line *line, size_t idx, const char *program) {
+    if (line->is_repeated[idx]) {
+        (void)fprintf(stderr, "%s: warning: --%s is repeated; only its last value counts.\n",
+                      program, line->options[idx].name);
+    }
 }
 
 RC cli_read_variable(const struct cli_line *line, size_t idx, struct status *why) {

@@ -30,7 +30,8 @@ struct cli_line {
     int argc;
     char *const *argv;
     int at;
-    bool is_given[CLI_OPTION_COUNT_MAX]; /* Per option: it was on the command line. */
+    bool is_given[CLI_OPTION_COUNT_MAX];    /* Per option: it was on the command line. */
+    bool is_repeated[CLI_OPTION_COUNT_MAX]; /* Per option: it was given more than one value. */
 };
 
 /* Parses the "--name" at line->at, with its value after "=" or in the next argument (advancing at).
@@ -39,6 +40,8 @@ RC cli_read_option(struct cli_line *line, struct status *why);
 /* Parses option idx's environment variable, if it is set and the option was not given. Errors:
  * INVALID. */
 RC cli_read_variable(const struct cli_line *line, size_t idx, struct status *why);
+/* Warns on stderr that only the last value counts, if option idx was repeated. Shows no value. */
+void cli_warn_if_repeated(const struct cli_line *line, size_t idx, const char *program);
 /* Prints the option's --help line to stdout. */
 void cli_print_option(const struct cli_option *o);
 

@@ -181,9 +181,13 @@ static void finish(const struct transfer *t, CURLcode code) {
     response->status = (unsigned)status;
     response->is_sent = sent_bytes > 0;
     response->summary = curl_easy_strerror(code);
+    const bool lacks_ca_file = code == CURLE_SSL_CACERT_BADFILE && ca_file[0] != '\0';
+    if (lacks_ca_file) {
+        response->summary = "no CA certificates; set SSL_CERT_FILE to a PEM file";
+    }
     /* libcurl quotes a proxy URL that it cannot parse, including the password. */
-    bool is_safe =
-        t->error[0] != '\0' && strstr(t->error, "://") == NULL && strchr(t->error, '@') == NULL;
+    bool is_safe = !lacks_ca_file && t->error[0] != '\0' && strstr(t->error, "://") == NULL &&
+                   strchr(t->error, '@') == NULL;
     (void)text_escape(text_trim(span_str(is_safe ? t->error : response->summary)), response->detail,
                       sizeof(response->detail));
 }

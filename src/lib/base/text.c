@@ -245,9 +245,16 @@ static bool next_digit(struct digits *d, uint8_t *out) {
     return false;
 }
 
+#define IS_JSON "looks like JSON; pass only the encoded string, for example with jq -r"
+
+static bool is_json(struct span text) {
+    text = text_trim(text);
+    return span_has_prefix(text, SPAN_LIT("{")) || span_has_prefix(text, SPAN_LIT("["));
+}
+
 RC text_read_hex(struct span text, struct writer *out, const char **why) {
     TRY(text_read_document(text, &text, why));
-    *why = "must be hex digits, two for a byte";
+    *why = is_json(text) ? IS_JSON : "must be hex digits, two for a byte";
     struct digits digits = { skip_0x(unquote(text_trim(text))), false };
     uint8_t pair[2] = { 0 };
     uint8_t byte = 0;
@@ -291,7 +298,7 @@ static RC next_group(struct digits *d, uint8_t group[static 4], size_t *len, con
 
 RC text_read_base64(struct span text, struct writer *out, const char **why) {
     TRY(text_read_document(text, &text, why));
-    *why = "must be padded base64";
+    *why = is_json(text) ? IS_JSON : "must be padded base64";
     struct digits digits = { unquote(text_trim(text)), false };
     uint8_t group[4] = { 0 };
     uint8_t bytes[3] = { 0 };

@@ -15,11 +15,16 @@ struct env_file {
 };
 
 struct env_entry {
-    struct span name;  /* Borrowed from the content. It is a valid name of a secret. */
-    struct span value; /* Borrowed from `values`. */
-    size_t line;       /* The line on which the entry starts. */
+    struct span name;    /* Borrowed from the content. It is a valid name of a secret. */
+    struct span value;   /* Borrowed from `values`. */
+    size_t line;         /* The line on which the entry starts. */
+    const char *warning; /* Why the value may not be what was meant, worded like *why; or NULL. */
 };
 
 /* Reads the next entry. NOT_FOUND at the end of the file. MALFORMED: out->line is set, and *why completes
  * a sentence that begins with "line N". It never quotes the file. */
 RC env_file_next(struct env_file *file, struct env_entry *out, const char **why);
+
+/* Returns why a secret's bytes are probably not what was meant, or NULL. The text is static, and completes
+ * a sentence that begins with the value's source. */
+const char *env_value_warning(struct span value);

@@ -69,6 +69,14 @@ static bool allow_dev(const char *flag) {
     return true;
 }
 
+static void take_value(const char *flag, const char **value) {
+    if (*value != NULL) {
+        (void)fprintf(stderr, "nova-kms: warning: %s is repeated; only its last value counts\n",
+                      flag);
+    }
+    *value = optarg;
+}
+
 static bool take_flag(struct command *command, int flag) {
     switch (flag) {
     case FLAG_HELP:
@@ -85,13 +93,13 @@ static bool take_flag(struct command *command, int flag) {
         return allow_dev("--dev");
     case FLAG_DIR:
         optarg[text_path(optarg).len] = '\0';
-        command->args.dir = optarg;
+        take_value("--dir", &command->args.dir);
         return allow_dev("--dir");
     case FLAG_RPC:
-        command->rpc = optarg;
+        take_value("--rpc", &command->rpc);
         return true;
     case FLAG_HTTP:
-        command->http = optarg;
+        take_value("--http", &command->http);
         return true;
     default:
         return false;

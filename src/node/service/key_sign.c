@@ -1,10 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The methods that sign with named keys, and that return public keys with the cluster's statement. */
+#include "base/text.h"
 #include "formats/public_key.h"
 #include "service/checks.h"
 #include "service/key_use.h"
 
 #define MESSAGE_BYTES_MAX ((size_t)64 * 1024)
+
+/* Hashing a digest that is only encoded would sign the wrong digest. */
+static const char *digest_advice(struct span input) {
+    uint8_t digest[NAMED_KEY_DIGEST_BYTES];
+    struct writer hex = { digest, 0, sizeof(digest) };
+    struct writer base64 = hex;
+    const char *why = "";
+    input.len = input.len < 4 * sizeof(digest) ? input.len : 4 * sizeof(digest);
+    struct span words = input; /* sha256sum prints a file's name after the digest. */
+    struct span word = SPAN_EMPTY;
+    if (text_next(&words, &word) && text_read_hex(word, &hex, &why).err == E_OK &&
+        hex.len == sizeof(digest)) {
+        return "and looks like one in hex: decode it (novakmsctl: --input-format hex)";
+    }
+    if (text_read_base64(input, &base64, &why).err == E_OK && base64.len == sizeof(digest)) {
+        return "and looks like one in base64: decode it (novakmsctl: --input-format base64)";
+    }
+    return "so hash the message first";
+}
 
 static enum service_outcome check_sign(const struct key_use *use,
                                        const Novakms__V1__SignRequest *in) {
@@ -20,10 +40,10 @@ static enum service_outcome check_sign(const struct key_use *use,
         return SERVICE_FAILED;
     }
     if (is_digest && in->input.len != NAMED_KEY_DIGEST_BYTES) {
-        status_set(
-            why, STATUS_INVALID_ARGUMENT,
-            "input: has %zu bytes; it must be a digest of %u bytes, so hash the message first",
-            in->input.len, NAMED_KEY_DIGEST_BYTES);
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "input: has %zu bytes; it must be a digest of %u bytes, %s", in->input.len,
+                   NAMED_KEY_DIGEST_BYTES,
+                   digest_advice((struct span){ in->input.data, in->input.len }));
         return SERVICE_FAILED;
     }
     return key_use_check_length("input", in->input.len, MESSAGE_BYTES_MAX, why) ? SERVICE_ANSWERED

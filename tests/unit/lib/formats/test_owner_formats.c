@@ -8,6 +8,9 @@
 
 /* ---- .env files ---- */
 
+#define LINE "q83vASNFZ4mrze8BI0VniavN7wEjRWeJq83vASNFZ4mrze8BI0VniavN7wEjRWeJ"
+#define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
 static struct row {
     const char *name;
     const char *file;
@@ -46,6 +49,14 @@ static struct row {
     { "an escaped single quote", "A='it\\'s'", "!1", "closing quote" },
     { "backticks", "A=`date`", "!1", "backtick" },
     { "typographic quotes", "A=\u201cx\u201d", "!1", "typographic" },
+    { "wrapped base64", "A=" LINE "\nxHa7RbnCKPyhiYroDHeM3w==\n", "!2", "base64" },
+    { "wrapped, with one =", "A=base64:" LINE "\r\n  xHa7Rbk= \r\n", "!2", "base64" },
+    { "wrapped, in capitals", "A=" LINE "\nXHA=", "!2", "base64" },
+    { "base64 below its name", "A=\nxHa7RbnCKPyhiYroDHeM3wE=\n", "!2", "base64" },
+    { "empty after base64", "A=" LINE "\nAPI_KEY=\n", "A<" LINE ">API_KEY<>", NULL },
+    { "empty after hex", "A=" HEX "\nLICENSE=\n", "A<" HEX ">LICENSE<>", NULL },
+    { "empty in quotes", "A=" LINE "\nXHA=\"\"\n", "A<" LINE ">XHA<>", NULL },
+    { "empty in camel case", "allowedRedirectPatterns=\n", "allowedRedirectPatterns<>", NULL },
     { "Latin-1", "A=caf\xe9", "!1", "UTF-8" },
 };
 
@@ -69,6 +80,17 @@ static void test_env_file(void **state) {
     }
     assert_string_equal(got, row->want);
     assert_non_null(strstr(why, row->why == NULL ? "" : row->why));
+}
+
+static void test_value_warnings(void **state) {
+    (void)state;
+    assert_non_null(strstr(env_value_warning(SPAN_LIT("t\0k\0")), "UTF-16"));
+    assert_non_null(strstr(env_value_warning(SPAN_LIT("\ufefftok")), "byte-order mark"));
+    assert_non_null(strstr(env_value_warning(SPAN_LIT("encrypted:BD")), "dotenvx"));
+    assert_non_null(strstr(env_value_warning(SPAN_LIT("tok\u200b")), "invisible"));
+    assert_non_null(strstr(env_value_warning(SPAN_LIT("\u00abtok\u00bb")), "quotes"));
+    assert_null(env_value_warning(SPAN_LIT("\u00e9t\u00e0")));
+    assert_null(env_value_warning(SPAN_LIT("\0\1\2\xff")));
 }
 
 /* ---- Texts ---- */
@@ -179,11 +201,12 @@ static void test_scopes(void **state) {
 }
 
 int main(void) {
-    struct CMUnitTest tests[TEST_ROWS(rows) + 3] = { cmocka_unit_test(test_texts),
+    struct CMUnitTest tests[TEST_ROWS(rows) + 4] = { cmocka_unit_test(test_value_warnings),
+                                                     cmocka_unit_test(test_texts),
                                                      cmocka_unit_test(test_names),
                                                      cmocka_unit_test(test_scopes) };
     for (size_t i = 0; i < TEST_ROWS(rows); i++) {
-        tests[3 + i] = (struct CMUnitTest){ .name = rows[i].name,
+        tests[4 + i] = (struct CMUnitTest){ .name = rows[i].name,
                                             .test_func = test_env_file,
                                             .initial_state = &rows[i] };
     }

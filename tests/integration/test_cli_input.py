@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Everyday input and slips: pasted secrets, repeated options, and outputs with the wrong name."""
+import base64
+import json
+import pathlib
+import shutil
+import subprocess
+from typing import Any
+
+import pytest
+
+import harness
+from harness import Node
+from test_cli import DONE, OTHER, USAGE, run
+
+RELEASED = harness.ROOT / "tests/vectors/03c4a16"
+Path = pathlib.Path
+
+
+@pytest.fixture(scope="module")
+def ctl(node: Node) -> Any:
+    def call(*words: object, code: int = DONE, says: str | None = None, stdin: bytes = b"") -> bytes:
+        done = run("--dev-dir", node.dir, *words, stdin=stdin)
+        assert done.returncode == code, done.stderr
+        assert b"warning" not in done.stderr if says is None else says in done.stderr.decode()
+        assert b"s3cret" not in done.stderr
+        return bytes(done.stdout)
+
+    call("key", "create", "files", "--type", "xaes-256-gcm")
+    call("key", "create", "wallet", "--type", "secp256k1")
+    call("put", "k", "v")
+    return call
+
+
+def start(name: str, *words: Any) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([harness.program(name), *words], capture_output=True, text=True, check=True,
+                          env=harness.plain_environment(), timeout=harness.DEADLINE_S)
+
+
+def test_wrapped_base64_is_refused(ctl: Any) -> None:
+    assert not ctl("secret", "set", "--env-file", "-", stdin=b"A=" + b"q83v" * 16 + b"\ns3cretXYZw==\n",
+                   code=USAGE, says="line 2 looks like the end of a base64 value")
+
+
+@pytest.mark.parametrize("value,cause", [
+    ("s3cret\u00a0", "no-break"), ("\u00a0's3cret'", "no-break"), ("\u201es3cret\u201c", "quotes"),
+    ("\u201ds3cret\u201d", "quotes"), ("\u00abs3cret\u00bb", "quotes"), (r"'a\\s3cret'", "backslashes"),
+    (r"a\ns3cret", "line break"), ("ENC[AES256_GCM,data:s3cret]", "sops"),
+    ('"encrypted:s3cret"', "dotenvx"), (r'"a\\b\n"', None), (r"'a\n'", None)])
+def test_a_doubtful_entry_gets_a_warning(ctl: Any, value: str, cause: str | None) -> None:
+    ctl("secret", "set", "--env-file", "-", stdin=f"A={value}\n".encode(), says=cause)
+
+
+@pytest.mark.parametrize("encoding,cause", [("utf-8-sig", "byte-order mark"), ("utf-16", "UTF-16"),
+                                            ("utf-16-be", "UTF-16")])
+def test_a_doubtful_file_gets_a_warning(ctl: Any, encoding: str, cause: str) -> None:
+    value = "s3cret".encode(encoding)
+    ctl("secret", "set", "A", "-", stdin=value, says=cause)
+    ctl("secret", "set", "A", value.hex(), "--format", "hex")
+
+
+def test_env_files_combine(ctl: Any, node: Node, tmp_path: Path) -> None:
+    (tmp_path / "env").write_text("X=1\nY=1\n")
+    ctl("secret", "set", "--env-file", tmp_path / "env", "--env-file", "-", stdin=b"Y=2\nZ=2\n")
+    assert start("novakms-agent", "--dev-dir", node.dir, "--wait", "20s", "--secrets-env", "X,Y,Z", "--",
+                 "printenv", "X", "Y", "Z").stdout.split() == ["1", "2", "2"]
+
+
+def test_kinds_combine(ctl: Any) -> None:
+    audit = "audit", "--as", "app", "--kind"
+    harness.eventually("the event is written", lambda: b"key.created" in ctl(*audit, "key"))
+    for first, second in ("key", "secret"), ("secret", "key"):
+        assert b"key.created" in ctl(*audit, first, "--kind", second)
+
+
+def test_repeats_that_lose_something_are_refused(ctl: Any) -> None:
+    ctl("restore", "f", "--app-id=1001", "--prefix=a", "--prefix=b", code=USAGE, says="one --prefix")
+    ctl("encrypt", "files", "--associated-data=a", "--associated-data=b", code=USAGE, says="join")
+
+
+def test_other_repeats_keep_the_last_value(ctl: Any, node: Node) -> None:
+    assert ctl("list", "--prefix=s3cret", "--prefix=k", says="--prefix is repeated") == b"k\n"
+    ciphertext = ctl("encrypt", "files", "--associated-data=b", stdin=b"x")
+    ctl("decrypt", "files", "--associated-data=a", "--associated-data=b", stdin=ciphertext, says="last")
+    assert "--dev-dir is repeated" in start("novakms-agent", "--dev-dir=none", "--dev-dir", node.dir,
+                                            "--", "true").stderr
+    assert "--rpc is repeated" in start("nova-kms", "--rpc=a", "--rpc=b", "--version").stderr
+
+
+@pytest.mark.parametrize("name", ["node.key", "app.odyn", "kms.backup", "share-1.age", "share-1.txt",
+                                  "age"])
+def test_no_output_replaces_what_cannot_be_made_again(ctl: Any, node: Node, tmp_path: Path,
+                                                      name: str) -> None:
+    made = {"age": subprocess.check_output("age-keygen"),
+            "app.odyn": b'{"wallet":"0x%s","encryption":"0x%s"}\n' % (b"1" * 64, b"2" * 96)}
+    content = made.get(name) or [*node.dir.glob(name), *RELEASED.rglob(name)][0].read_bytes()
+    (tmp_path / "file").write_bytes(content)
+    (tmp_path / "client.key").symlink_to("file")
+    for words in (["get", "k"], ["encrypt", "files"], ["sign", "wallet"], ["permit", node.wallet],
+                  ["audit"], ["certificate"]):
+        out = tmp_path if words == ["certificate"] else tmp_path / "client.key"
+        ctl(*words, "--out", out, stdin=bytes(32), code=OTHER, says="not replaced")
+        assert (tmp_path / "file").read_bytes() == content
+
+
+def test_a_token_in_hex_is_refreshed_but_replaces_no_key(ctl: Any, node: Node, tmp_path: Path) -> None:
+    for digit in "12":
+        ctl("put", "token", digit * 64)
+        ctl("get", "token", "--out", tmp_path / "token")
+    for name in "mine", "other.key":
+        shutil.copy(node.dir / "app.key", tmp_path / name)
+        ctl("get", "token", "--identity", f"{tmp_path}/./mine", "--out", tmp_path / name, code=OTHER,
+            says="not replaced")
+
+
+def test_empty_input_replaces_no_file(ctl: Any, tmp_path: Path) -> None:
+    ctl("encrypt", "files", "--out", tmp_path / "f", says="warning: standard input is empty")
+    before = (tmp_path / "f").read_bytes()
+    assert ctl("decrypt", "files", stdin=before) == b""
+    for words in ["encrypt", "files"], ["sign", "wallet"]:
+        ctl(*words, "--out", tmp_path / "f", code=USAGE, says="not replaced")
+    assert (tmp_path / "f").read_bytes() == before
+
+
+def test_an_encoded_digest_is_recognized(ctl: Any) -> None:
+    for text, advice in ((b"ab" * 32 + b"  -\n", "in hex"), (b"0x" + b"ab" * 32, "in hex"),
+                         (base64.b64encode(bytes(32)), "in base64"), (b"hello", "hash the message")):
+        ctl("sign", "wallet", stdin=text, code=USAGE, says=advice)
+
+
+def test_forms_of_a_ciphertext(ctl: Any) -> None:
+    encrypt = "encrypt", "files"
+    unpadded = base64.urlsafe_b64encode(ctl(*encrypt, "--format=raw", stdin=b"abc")).rstrip(b"=")
+    assert len(unpadded) % 4
+    for text in (unpadded, b'"%s"\r\n' % unpadded, ctl(*encrypt, "--json", stdin=b"abc"),
+                 ctl(*encrypt, "--json", "--format=hex", stdin=b"abc")):
+        assert ctl("decrypt", "files", stdin=text) == b"abc"
+        assert ctl("decrypt", "files", stdin=ctl("rewrap", "files", stdin=text)) == b"abc"
+    ctl("decrypt", "files", stdin=b'{"other": 1}', code=USAGE, says="JSON")
+
+
+def test_a_document_in_json() -> None:
+    document = bytes.fromhex("8444a1013822a041a05860") + bytes(96)
+    wrapped = json.dumps({"attestation": base64.b64encode(document).decode()}).encode()
+    plain, in_object, in_list = (run("verify", "--document", "-", stdin=text)
+                                 for text in (document, wrapped, str(list(document)).encode()))
+    assert in_object.stderr == plain.stderr and b"JSON" in in_list.stderr
+
+
+def test_a_hyphen_is_standard_input(ctl: Any) -> None:
+    for words in ["put", "p"], ["secret", "set", "A"], ["encrypt", "files"], ["sign", "wallet"]:
+        ctl(*words, "--file", "-", stdin=b"x" * 32)
+    ctl("encrypt", "files", "--associated-data-file", "-", stdin=b"x", code=USAGE, says="both")
+
+
+def test_the_real_limit_is_named(ctl: Any) -> None:
+    for words in (["secret", "set", "A", "-"], ["secret", "set", "A", "-", "--format=hex"],
+                  ["sign", "wallet"], ["sign", "wallet", "--input-format=hex"]):
+        ctl(*words, stdin=b"a" * 2000000, code=USAGE, says="at most 65536")
+
+
+def test_help() -> None:
+    for command in "sign", "public-key", "decrypt", "rewrap":
+        assert b"NAME@GENERATION" in run(command, "--help").stdout
+    for command in "anchor", "whoami", "identity":
+        assert b"options:\n\n" not in run(command, "--help").stdout + b"\n"
