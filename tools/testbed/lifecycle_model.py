@@ -187,7 +187,9 @@ class Model:
             data.values.update({name: backup.concurrent[name] for name in served
                                 if name in backup.concurrent})
             count = len(data.values) + len(data.secrets) + len(data.records)
-            self.require("data", count == backup.record_count,
+            # A deleted secret keeps its record for a while, which stops the replay of older requests.
+            deleted = {name for kind, name, _ in data.events if kind == "secret.deleted"}
+            self.require("data", 0 <= backup.record_count - count <= len(deleted - set(data.secrets)),
                          f"{backup.file} was said to have {backup.record_count} records, not {count}")
 
     # --- claims
