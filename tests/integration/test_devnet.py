@@ -201,7 +201,8 @@ def test_versions_are_deprecated_and_revoked(net):
     net.do("revoke-version", "kms", "2")
     assert net.version_status("kms", 2) == "REVOKED"
     assert net.version_status("kms", 1) == "ENROLLED"
-    assert net.refused("deprecate-version", "kms", "2").endswith("VersionIsRevoked(49, 2)")
+    net.do("deprecate-version", "kms", "2")  # As on the platform, this undoes the revocation.
+    assert net.version_status("kms", 2) == "DEPRECATED"
     assert net.refused("revoke-version", "sample", "7").endswith("UnknownVersion(1001, 7)")
 
 
