@@ -60,9 +60,12 @@ def test_unread_responses_fail_no_call(agent: Agent, node: Node) -> None:
         frames = [conn.request_frame("KmsService/Get", GET, 300000) for _ in range(40)]
         conn.send(b"".join(frame for frame, _ in frames))
         assert agent.call("Get", key=b"large").value == VALUE
-        for stream in client.answers:
-            assert client.finish(stream).status == (0, "") and VALUE in client.answers[stream].body
-        assert all(VALUE in conn.payload_of(call_id) for _, call_id in frames)
+        # Both are read at once, because the agent closes a connection that reads nothing for 30 s.
+        with ThreadPoolExecutor(1) as pool:
+            framed = pool.submit(lambda: all(VALUE in conn.payload_of(call_id) for _, call_id in frames))
+            for stream in client.answers:
+                assert client.finish(stream).status == (0, "") and VALUE in client.answers[stream].body
+            assert framed.result()
 
 
 def test_large_requests_wait_for_a_slow_node(agent: Agent, node: Node) -> None:
