@@ -115,6 +115,10 @@ def test_pythons_concurrency(shop: Workshop, agent_socket: Path, how: str) -> No
           PYTHONPATH=f"{shop.dir}/site:{ROOT}/.cache/sdk/runtimes")
 
 
+def test_typescripts_concurrency(shop: Workshop, agent_socket: Path) -> None:
+    shell("node concurrency.mjs", shop.dir, NOVAKMS_SOCKET=agent_socket)
+
+
 # --- update and locks, shared by all languages -------------------------------------------------------
 
 def in_all_sdks(callers: Any, work: Any) -> list[Any]:
@@ -170,7 +174,7 @@ def test_an_expired_lock_goes_to_the_next_holder(callers: Any, kms: harness.Conn
 
 
 @pytest.mark.parametrize("check", sdk_features.CHECKS)
-@pytest.mark.parametrize("name", ["python", "asyncio"])
+@pytest.mark.parametrize("name", ["python", "asyncio", "typescript"])
 def test_features(callers: Any, node: Node, kms: harness.Conn, name: str, check: Any) -> None:
     check(callers[name].__self__, node, kms, f"features/{name}/{check.__name__}")
 

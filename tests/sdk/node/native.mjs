@@ -56,10 +56,12 @@ test("every method refuses options that it does not know", async () => {
     batchDerive: (o) => kms.batchDerive([{ path: key }], o),
     batchGet: (o) => kms.batchGet([key], o),
     batchPut: (o) => kms.batchPut([{ key, value: "v" }], o),
+    usage: (o) => kms.usage(o),
+    jwks: (o) => kms.jwks(key, o),
     whoami: (o) => kms.whoami(o),
   };
   const untested = Object.getOwnPropertyNames(Client.prototype).filter((name) => !calls[name]);
-  assert.deepEqual(untested, ["close", "durabilityOf", "retry", "lease"]);
+  assert.deepEqual(untested, ["close", "durabilityOf", "lease"]);
   const invalid = (message) => ({ code: "INVALID_ARGUMENT", message });
   for (const call of [...Object.values(calls), (o) => lock.renew(o), (o) => lock.release(o)]) {
     await assert.rejects(call({ ttl: 60 }), invalid(/unknown option "ttl"/));

@@ -54,6 +54,8 @@ const calls = {
     }
     return { entries };
   },
+  GetUsage: async (_, o) =>
+    Object.fromEntries(Object.entries(await kms.usage(o)).map(([name, n]) => [name, BigInt(n)])),
   async WhoAmI(_, o) {
     const me = await kms.whoami(o);
     return { ...me, wallet: Buffer.from(me.wallet.slice(2), "hex") };
@@ -76,6 +78,20 @@ const compound = {
     };
     return { value: `${(await kms.update(key, increment, o)).value}`, calls: count };
   },
+  async Increments(key, { count, ...o }) {
+    const all = await Promise.all(Array.from({ length: count }, () => compound.Increment(key, o)));
+    return { values: all.map((r) => r.value), calls: all.reduce((sum, r) => sum + r.calls, 0) };
+  },
+  async Hold(key, o) {
+    await new Promise((onLost, fail) =>
+      kms.acquire(key, { ...o, keepAlive: true, onLost }).then(keep, fail),
+    );
+    return lock.lost.reason instanceof LockLostError && lease();
+  },
+  Jwks: async (_, { name, ...o }) => ({
+    jwks: await kms.jwks(name, o),
+    kid: (await kms.signer(name, 0, o)).kid,
+  }),
   Acquire: (key, o) => kms.acquire(key, o).then(keep),
   TryAcquire: (key, o) => kms.tryAcquire(key, o).then(keep),
   Renew: (_, o) => lock.renew(o).then(lease),

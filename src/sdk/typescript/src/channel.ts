@@ -15,6 +15,7 @@ import * as grpc from "@grpc/grpc-js";
 import { KmsError, errorOf } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
 import { Condition } from "./v1/kms_pb";
+import { within } from "./wait";
 
 export interface ChannelOptions {
   /** Defaults to $NOVAKMS_SOCKET, or else /tmp/novakms-UID/agent.sock. */
@@ -48,27 +49,8 @@ function comparesVersion(fields: Record<string, unknown>): boolean {
   return fields.condition === Condition.VERSION || Boolean(fields.fromVersion);
 }
 
-/** Resolves as the promise does, or to undefined at the deadline or the signal. */
-function within<T>(
-  promise: Promise<T>,
-  deadline: number,
-  signal?: AbortSignal,
-): Promise<T | undefined> {
-  return new Promise((succeed) => {
-    const done = (result?: T) => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", stop);
-      succeed(result);
-    };
-    const stop = () => done();
-    const timer = setTimeout(stop, Math.max(deadline - Date.now(), 0));
-    signal?.addEventListener("abort", stop);
-    promise.then(done);
-  });
-}
-
 export class Channel {
-  private readonly path: string;
+  readonly path: string;
   readonly timeoutMs: number;
   private client?: grpc.Client;
   /** The probe in progress, which concurrent calls share. */
@@ -151,7 +133,7 @@ export class Channel {
         const change = new Promise((done) =>
           channel.watchConnectivityState(State.CONNECTING, deadline, done),
         );
-        await within(change, deadline, signal);
+        await within(change, deadline - Date.now(), signal);
         await setImmediate(); // A GOAWAY that came with the agent's SETTINGS is processed first.
         this.checkMaySend(deadline, signal);
       }
@@ -159,7 +141,7 @@ export class Channel {
       this.probing ??= probe(this.path, owner).finally(() => {
         this.probing = undefined;
       });
-      const error = await within(this.probing, deadline, signal);
+      const error = await within(this.probing, deadline - Date.now(), signal);
       if (error) throw error;
     }
     this.checkMaySend(deadline, signal);

@@ -8,8 +8,7 @@ import { KmsError, itemError } from "./errors";
 import { KeyClient } from "./key_client";
 import { Lease, type Lock, type LockOptions } from "./lock";
 import { checkNames, checkOptions, refuse } from "./options";
-import { Retry } from "./retry";
-import { type UpdateOptions, type Updater, update } from "./update";
+import { type UpdateOptions, type Updater, Updates } from "./update";
 import * as pb from "./v1/kms_pb";
 
 export type Kdf = "nova-v1" | "nova-v2";
@@ -99,6 +98,21 @@ export interface Identity {
   instanceId: bigint;
 }
 
+/** What the application stores on one node, and that node's limits. */
+export interface Usage {
+  usedBytes: number;
+  quotaBytes: number;
+  /** The part of usedBytes that named keys and secrets take. */
+  keysAndSecretsBytes: number;
+  valueCount: number;
+  tombstoneCount: number;
+  maxTombstones: number;
+  tombstoneRetentionMs: number;
+  maxValueBytes: number;
+  /** 0 means no limit. */
+  rateLimitPerMinute: number;
+}
+
 const METHOD = pb.KmsService.method;
 const PAGE_KEYS = 250;
 const KDFS = { "nova-v1": pb.Kdf.NOVA_V1, "nova-v2": pb.Kdf.NOVA_V2 };
@@ -166,6 +180,9 @@ function versioned(value: Buffer, response: pb.PutIfResponse | pb.GetLatestRespo
 export class Client extends KeyClient {
   private readonly kdf: Kdf;
   private readonly durability: Durability;
+  private readonly updates = new Updates();
+  /** A second connection, so that a held lock does not expire behind a backlog of other calls. */
+  private urgent?: Client;
 
   constructor(options: ClientOptions = {}) {
     checkNames("options", options, ["socket", "timeoutMs", "kdf", "durability"]);
@@ -256,12 +273,13 @@ export class Client extends KeyClient {
   /**
    * Atomically replaces the value with the updater's result. The updater runs again after a conflict,
    * but at most one of its results is stored. It can throw to abort. When the attempts or the time run
-   * out, the last error is thrown. An error with maybeExecuted is never retried.
+   * out, the last error is thrown. An error with maybeExecuted is never retried. A client runs its own
+   * updates of one key in turn.
    */
   async update(key: Data, updater: Updater, options: UpdateOptions = {}): Promise<Versioned> {
     checkOptions(options, "ttlMs", "attempts");
     putEntry({ key, value: "", ttlMs: options.ttlMs }); // Reject bad arguments before the updater runs.
-    return update(this, key, updater, options, this.retry(options));
+    return this.updates.run(this, own(bytes("key", key)), updater, options, this.retry(options));
   }
 
   /** Waits for the lock `key`. Throws DEADLINE_EXCEEDED if it is still held after the timeout. */
@@ -349,6 +367,23 @@ export class Client extends KeyClient {
     return response.items.map((item) => itemError(item, true));
   }
 
+  /** Returns this application's usage and quota. Needs an agent and a node newer than 0.2.0. */
+  async usage(options: CallOptions = {}): Promise<Usage> {
+    checkOptions(options);
+    const usage = await this.channel.call(METHOD.getUsage, {}, options);
+    return {
+      usedBytes: Number(usage.usedBytes),
+      quotaBytes: Number(usage.quotaBytes),
+      keysAndSecretsBytes: Number(usage.keysAndSecretsBytes),
+      valueCount: Number(usage.valueCount),
+      tombstoneCount: Number(usage.tombstoneCount),
+      maxTombstones: Number(usage.maxTombstones),
+      tombstoneRetentionMs: Number(usage.tombstoneRetentionMs),
+      maxValueBytes: Number(usage.maxValueBytes),
+      rateLimitPerMinute: Number(usage.rateLimitPerMinute),
+    };
+  }
+
   /** Returns this application's identity as the nodes see it. */
   async whoami(options: CallOptions = {}): Promise<Identity> {
     checkOptions(options);
@@ -363,18 +398,18 @@ export class Client extends KeyClient {
   /** Closes the connection. Later calls are CANCELLED. */
   close(): void {
     this.channel.close();
+    this.urgent?.close();
   }
 
   private durabilityOf({ durability = this.durability }: WriteOptions): pb.Durability {
     return choice("durability", DURABILITIES, durability);
   }
 
-  private retry({ timeoutMs = this.channel.timeoutMs, signal }: CallOptions): Retry {
-    return new Retry(timeoutMs, signal);
-  }
-
   private lease(key: Data, options: LockOptions): Lease {
-    checkOptions(options, "ttlMs", "maxClockSkewMs");
-    return new Lease(this, own(bytes("key", key)), options, (call) => this.retry(call));
+    checkOptions(options, "ttlMs", "maxClockSkewMs", "keepAlive", "onLost");
+    this.urgent ??= new Client({ socket: this.channel.path });
+    return new Lease(this, this.urgent, own(bytes("key", key)), options, (call) =>
+      this.retry(call),
+    );
   }
 }

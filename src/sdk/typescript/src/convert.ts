@@ -25,6 +25,11 @@ export function choice<K extends string, T>(name: string, choices: Record<K, T>,
   refuse(`${name}: must be one of ${Object.keys(choices).join(", ")}`);
 }
 
+export function flag(name: string, value: unknown = false): boolean {
+  if (typeof value === "boolean") return value;
+  refuse(`${name}: must be true or false`);
+}
+
 export function hex(data: Uint8Array): `0x${string}` {
   return `0x${own(data).toString("hex")}`;
 }

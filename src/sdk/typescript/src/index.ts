@@ -12,6 +12,7 @@ export {
   KmsError,
   LockLostError,
 } from "./errors";
+export type { Jwks } from "./jwks";
 export type {
   CipherItem,
   CipherOptions,

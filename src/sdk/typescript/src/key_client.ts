@@ -2,10 +2,12 @@
 // The Client's calls with named keys and secrets.
 import { isUint8Array } from "node:util/types";
 import type { CallOptions, Channel } from "./channel";
-import { type Data, bytes, choice, own, requestName, uint32, uint64 } from "./convert";
+import { type Data, bytes, choice, flag, own, requestName, uint32, uint64 } from "./convert";
 import { type KmsError, itemError } from "./errors";
+import { type Jwks, jwks } from "./jwks";
 import * as keys from "./keys";
 import { checkNames, checkOptions, refuse } from "./options";
+import { Retry } from "./retry";
 import { type SignOptions, type Signer, pin } from "./signer";
 import { KeyService, PublicKeyService } from "./v1/keys_pb";
 
@@ -78,11 +80,6 @@ function expectedKey({ expectedPublicKey: raw }: SignerOptions): Uint8Array | un
 function optionalGeneration({ generation }: { generation?: number }) {
   if (generation === undefined) return undefined;
   return { case: "generation" as const, value: uint32("generation", generation) };
-}
-
-function flag(name: string, value: unknown = false): boolean {
-  if (typeof value === "boolean") return value;
-  refuse(`${name}: must be true or false`);
 }
 
 function cipherEntry(item: CipherItem) {
@@ -245,6 +242,12 @@ export class KeyClient {
     return keys.publicKeyOf(await this.channel.call(METHOD.getPublicKey, request, options));
   }
 
+  /** Returns the JSON Web Key Set of a signing key's enabled versions, oldest first. */
+  async jwks(name: string, options: CallOptions = {}): Promise<Jwks> {
+    checkOptions(options);
+    return jwks(this, name, this.retry(options));
+  }
+
   /** As getPublicKey, for any application. Throws NOT_FOUND unless the key was created as public. */
   async getPublishedKey(
     appId: bigint | number,
@@ -275,6 +278,10 @@ export class KeyClient {
       yield* page.secrets.map(keys.secretInfoOf);
       after = page.hasMore ? page.secrets.at(-1)?.name : undefined;
     } while (after);
+  }
+
+  protected retry({ timeoutMs = this.channel.timeoutMs, signal }: CallOptions): Retry {
+    return new Retry(timeoutMs, signal);
   }
 
   private async batchCipher(

@@ -8,32 +8,72 @@ import { randomBytes } from "node:crypto";
 import type { CallOptions } from "./channel";
 import type { Client } from "./client";
 import type { Version } from "./conditions";
+import { flag } from "./convert";
 import { ConditionFailedError, KmsError, LockLostError } from "./errors";
-import { checkOptions } from "./options";
+import { checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
+import { Turns } from "./turns";
+import { TIMER_MS_MAX, within } from "./wait";
 
 export interface LockOptions extends CallOptions {
   /** The lock expires after this time unless it is renewed. Must be above maxClockSkewMs. */
   ttlMs: number;
   /** At least the nodes' MAX_CLOCK_SKEW_MS; 5,000 by default. The lease is ttlMs minus this. */
   maxClockSkewMs?: number;
+  /** Renew the lock in the background until it is released. This does not keep the process alive. */
+  keepAlive?: boolean;
+  /** Called once, when the lock's `lost` is aborted. */
+  onLost?: () => unknown;
 }
 
-/** An acquired lock. Concurrent calls of renew and release run in sequence. */
+/** An acquired lock. Concurrent calls run in sequence, but a release overtakes a renewal that hangs. */
 export interface Lock {
   /** The fencing token: above that of every earlier holder, and unchanged by renewals. */
   readonly token: bigint;
   /** How long the holder may still rely on the lock; 0 if it is expired, lost or released. */
   readonly remainingMs: number;
+  /**
+   * Aborted with a LockLostError when a renewal finds the lock lost, or its lease runs out. That is
+   * final. A release does not abort it.
+   */
+  readonly lost: AbortSignal;
   /** Starts a new lease, or throws LockLostError. After any other error the previous lease applies. */
   renew(options?: CallOptions): Promise<void>;
-  /** Releases the lock. Throws LockLostError if it was lost before. A second release does nothing. */
+  /**
+   * Releases the lock. Throws LockLostError if it was lost before. A second release does nothing. The
+   * timeout stops a release, but the signal does not.
+   */
   release(options?: CallOptions): Promise<void>;
 }
 
 const CALL_MS_MAX = 10_000; // A call that hangs is retried instead of using up a long timeout.
 const CLEANUP_MS_MAX = 2000;
+const SETTLE_MS_MAX = 1000; // How long a write in flight may delay a cancellation or a release.
+const NOTICE_MS_MAX = 100; // A loss is reported this long before the lease ends, because timers are late.
+const RENEWAL_PAUSE_MS = 500; // After a background renewal has failed.
+const RELEASED = "the lock was released";
 const LOST = "the lock was lost: it expired, or another client deleted or replaced it";
+
+/**
+ * Gives a write time to finish after its cancellation or deadline. A write that is cut short can take
+ * effect after the cleanup has looked for it, and would then block the lock for its whole TTL.
+ */
+async function settled<T>(
+  { timeoutMs = 0, signal }: CallOptions,
+  write: (options: CallOptions) => Promise<T>,
+): Promise<T> {
+  if (signal?.aborted || timeoutMs <= 0) return write({ timeoutMs, signal }); // Fails unsent.
+  const delayed = new AbortController();
+  const result = write({ timeoutMs: Math.max(timeoutMs, SETTLE_MS_MAX), signal: delayed.signal });
+  const finished = result.catch(() => {});
+  const cancel = () => within(finished, SETTLE_MS_MAX).then(() => delayed.abort());
+  signal?.addEventListener("abort", cancel);
+  return result.finally(() => signal?.removeEventListener("abort", cancel));
+}
+
+function background(action: () => void, ms: number): NodeJS.Timeout {
+  return setTimeout(action, Math.min(Math.max(ms, 0), TIMER_MS_MAX)).unref();
+}
 
 export class Lease implements Lock {
   token = 0n;
@@ -46,15 +86,26 @@ export class Lease implements Lock {
   private validUntil = 0;
   /** The start of the first unresolved write. */
   private unknownSince?: number;
-  /** Undefined until release is called. */
+  private isReleased = false;
+  /** Undefined until a release has stopped waiting for renewals. */
   private releasedInTime?: boolean;
   private isRemoved = false;
-  private queue: Promise<unknown> = Promise.resolve();
+  private overtookRenewal = false;
+  private readonly renewals = new Turns("another renewal of the lock");
+  private readonly releases = new Turns("another release of the lock");
+  private readonly loss = new AbortController();
+  private readonly keepAlive: boolean;
+  /** The holder wants to be told of a loss. Otherwise it may still renew after the lease has run out. */
+  private isWatched: boolean;
+  private expiryTimer?: NodeJS.Timeout;
+  private renewalTimer?: NodeJS.Timeout;
 
   constructor(
     private readonly kms: Client,
+    /** For renewals and releases, which must not wait behind the application's other calls. */
+    private readonly urgent: Client,
     private readonly key: Uint8Array,
-    { ttlMs, maxClockSkewMs = 5000 }: LockOptions,
+    { ttlMs, maxClockSkewMs = 5000, keepAlive, onLost }: LockOptions,
     private readonly retryOf: (options: CallOptions) => Retry,
   ) {
     if (!(maxClockSkewMs >= 0 && ttlMs > maxClockSkewMs)) {
@@ -63,62 +114,115 @@ export class Lease implements Lock {
         "ttlMs: must be above maxClockSkewMs (5,000 by default), which must not be negative",
       );
     }
+    if (onLost !== undefined && typeof onLost !== "function") refuse("onLost: must be a function");
+    if (onLost) this.loss.signal.addEventListener("abort", () => onLost());
+    this.keepAlive = flag("keepAlive", keepAlive);
+    this.isWatched = this.keepAlive || onLost !== undefined;
     this.ttlMs = ttlMs;
     this.durationMs = ttlMs - maxClockSkewMs;
   }
 
   get remainingMs(): number {
-    if (this.releasedInTime !== undefined) return 0;
+    if (this.isReleased || this.loss.signal.aborted) return 0;
     return Math.max(this.validUntil - performance.now(), 0);
+  }
+
+  get lost(): AbortSignal {
+    this.isWatched = true;
+    this.watch(); // The timer may not have run yet, if the holder blocks the event loop.
+    return this.loss.signal;
   }
 
   /** Returns false if another holder has the lock and `waits` is false. */
   async acquire(options: CallOptions, { waits }: { waits: boolean }): Promise<boolean> {
     const retry = this.retryOf(options);
+    if (retry.call().timeoutMs <= 0) {
+      const advice = "to acquire a lock only if it is free, call tryAcquire without a timeout";
+      throw new KmsError(
+        "DEADLINE_EXCEEDED",
+        `timeoutMs: leaves no time to ask for the lock; ${advice}`,
+      );
+    }
     let isAcquired = false;
     try {
-      for (;;) {
-        isAcquired = await this.extend(retry);
-        if (isAcquired || !waits) return isAcquired;
+      while (!(await this.extend(retry))) {
+        if (!waits) return false;
         const busy = "another holder had the lock until the timeout";
         await this.backOff(new KmsError("DEADLINE_EXCEEDED", busy), retry);
       }
+      if (options.signal?.aborted)
+        throw new KmsError("CANCELLED", "the call was cancelled", { maybeExecuted: true });
+      isAcquired = true;
     } finally {
       if (!isAcquired) await this.abandon();
     }
+    this.watch();
+    if (this.keepAlive) this.scheduleRenewal();
+    return true;
   }
 
-  renew(options: CallOptions = {}): Promise<void> {
-    return this.enqueue(async () => {
-      checkOptions(options);
-      if (this.releasedInTime !== undefined) throw new LockLostError("the lock was released");
-      if (!this.version || !(await this.extend(this.retryOf(options))))
-        throw new LockLostError(LOST);
+  async renew(options: CallOptions = {}): Promise<void> {
+    checkOptions(options);
+    if (this.isReleased) throw new LockLostError(RELEASED);
+    const retry = this.retryOf(options);
+    await this.renewals.run(retry.call(), async () => {
+      this.watch();
+      const isHeld = this.version && (await this.extend(retry));
+      this.watch();
+      if (!isHeld || this.loss.signal.aborted) throw new LockLostError(LOST);
     });
   }
 
-  release(options: CallOptions = {}): Promise<void> {
-    return this.enqueue(async () => {
-      checkOptions(options);
+  async release(options: CallOptions = {}): Promise<void> {
+    checkOptions(options);
+    const retry = this.retryOf({ timeoutMs: options.timeoutMs });
+    this.watch();
+    this.isReleased = true;
+    clearTimeout(this.expiryTimer);
+    clearTimeout(this.renewalTimer);
+    await this.releases.run(retry.call(), async () => {
       if (this.isRemoved) return;
-      this.releasedInTime ??= this.remainingMs > 0;
-      const wasHeld = this.version && (await this.remove(this.retryOf(options)));
+      const timeoutMs = Math.min(retry.call().timeoutMs / 2, SETTLE_MS_MAX);
+      await this.renewals.run({ timeoutMs }, async () => {}).catch(() => {});
+      this.overtookRenewal ||= !this.renewals.isIdle;
+      this.releasedInTime ??= performance.now() < this.validUntil;
+      const wasHeld = this.version && (await this.remove(retry));
       this.isRemoved = true;
       // After an unknown outcome, this holder's own write may be what changed the key.
-      if (!wasHeld && !(this.releasedInTime && this.unknownSince !== undefined))
-        throw new LockLostError(LOST);
+      const mayHaveHeld = this.releasedInTime && this.hasUnresolvedWrite;
+      if (this.loss.signal.aborted || !(wasHeld || mayHaveHeld)) throw new LockLostError(LOST);
     });
   }
 
-  private enqueue(operation: () => Promise<void>): Promise<void> {
-    const result = this.queue.then(operation);
-    this.queue = result.catch(() => {});
-    return result.then(); // A new promise, so that Node reports a rejection that nobody handles.
+  private get hasUnresolvedWrite(): boolean {
+    return this.unknownSince !== undefined || this.overtookRenewal;
+  }
+
+  /** Reports a loss now, or checks again when the lease is about to run out. */
+  private watch(): void {
+    if (!this.isWatched || this.isReleased) return;
+    clearTimeout(this.expiryTimer);
+    const leftMs = this.remainingMs - Math.min(this.durationMs / 20, NOTICE_MS_MAX);
+    if (leftMs > 0) this.expiryTimer = background(() => this.watch(), leftMs);
+    else this.loss.abort(new LockLostError(LOST));
+  }
+
+  /** Renews whenever a third of the lease has passed, until the lock is released or lost. */
+  private scheduleRenewal(pauseMs = this.remainingMs - (this.durationMs * 2) / 3): void {
+    if (this.remainingMs === 0) return;
+    const renew = () =>
+      this.renew({ timeoutMs: Math.min(this.remainingMs, CALL_MS_MAX) }).then(
+        () => this.scheduleRenewal(),
+        () => this.scheduleRenewal(RENEWAL_PAUSE_MS),
+      );
+    this.renewalTimer = background(renew, pauseMs);
   }
 
   /** Writes until at least half of a lease remains. Returns false if the condition fails. */
   private async extend(retry: Retry): Promise<boolean> {
     for (;;) {
+      if (this.releasedInTime !== undefined) throw new LockLostError(RELEASED);
+      if (this.loss.signal.aborted) return false;
       try {
         await this.write(retry);
       } catch (error) {
@@ -129,7 +233,7 @@ export class Lease implements Lock {
         await this.backOff(error, retry);
         continue;
       }
-      if (this.remainingMs >= this.durationMs / 2) return true;
+      if (this.validUntil - performance.now() >= this.durationMs / 2) return true;
       const slow = "writing the lock took over half of its lease: use a longer ttlMs";
       await this.backOff(new KmsError("DEADLINE_EXCEEDED", slow), retry);
     }
@@ -138,10 +242,15 @@ export class Lease implements Lock {
   private async write(retry: Retry): Promise<void> {
     // The lease starts with the first request that may have stored this value.
     const since = this.unknownSince ?? performance.now();
-    const options = { ...retry.call(CALL_MS_MAX), ttlMs: this.ttlMs, orSame: true };
-    const { version } = await this.kms
-      .putIf(this.key, this.holder + this.sequence, this.version ?? "absent", options)
-      .catch((error) => this.noteFailure(error, since));
+    const value = this.holder + this.sequence;
+    const options = { ttlMs: this.ttlMs, orSame: true };
+    const limits = retry.call(CALL_MS_MAX);
+    const written = this.version
+      ? this.urgent.putIf(this.key, value, this.version, { ...limits, ...options })
+      : settled(limits, (call) =>
+          this.kms.putIf(this.key, value, "absent", { ...call, ...options }),
+        );
+    const { version } = await written.catch((error) => this.noteFailure(error, since));
     if (!this.version) this.token = version.hlc;
     this.version = version;
     this.sequence++;
@@ -164,18 +273,18 @@ export class Lease implements Lock {
     for (;;) {
       try {
         if (!version) {
-          const latest = await this.kms.getLatest(this.key, retry.call(CALL_MS_MAX));
+          const latest = await this.urgent.getLatest(this.key, retry.call(CALL_MS_MAX));
           if (latest.value.toString("latin1", 0, this.holder.length) !== this.holder) return false;
           version = latest.version;
         }
-        await this.kms
+        await this.urgent
           .deleteIf(this.key, version, retry.call(CALL_MS_MAX))
           .catch((error) => this.noteFailure(error, performance.now()));
         return version === this.version;
       } catch (error) {
         if (error instanceof KmsError && error.code === "NOT_FOUND") return false;
         if (!(error instanceof ConditionFailedError)) await this.backOff(error, retry);
-        else if (!error.version || this.unknownSince === undefined) return false;
+        else if (!error.version || !this.hasUnresolvedWrite) return false;
         else version = undefined; // The current version may be that of an unresolved renewal.
       }
     }

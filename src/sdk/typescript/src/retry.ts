@@ -25,13 +25,18 @@ export class Retry {
   }
 
   /** Returns the options of the next call: the time that is left, up to limitMs. */
-  call(limitMs = Number.POSITIVE_INFINITY): CallOptions {
+  call(limitMs = Number.POSITIVE_INFINITY): CallOptions & { timeoutMs: number } {
     return { timeoutMs: Math.min(this.deadline - performance.now(), limitMs), signal: this.signal };
+  }
+
+  /** Returns the limits of a wait after which an attempt may still start. */
+  wait(): CallOptions & { timeoutMs: number } {
+    return { timeoutMs: this.deadline - performance.now() - this.reserveMs, signal: this.signal };
   }
 
   /** Waits with exponential backoff and jitter. Throws the error if there is no time for a retry. */
   async pause(error: KmsError): Promise<void> {
-    const availableMs = this.deadline - performance.now() - this.reserveMs;
+    const availableMs = this.wait().timeoutMs;
     if (availableMs <= error.retryAfterMs) throw error;
     const ms = Math.min(error.retryAfterMs + Math.random() * this.backoffMs, availableMs);
     this.backoffMs = Math.min(2 * this.backoffMs, BACKOFF_MS_MAX);

@@ -20,11 +20,28 @@ export interface SignOptions extends SignerSignOptions {
 export interface Signer {
   /** The pinned version and public key. */
   readonly publicKey: Readonly<PublicKey>;
+  /** The version in decimal, for a JWT's header. Client.jwks uses the same ids. */
+  readonly kid: string;
   /** As Client.sign. Throws KeyChangedError if the node signed with another key than the pinned key. */
   sign(data: Data, options?: SignerSignOptions): Promise<Buffer>;
 }
 
-const SIGNATURE_BYTES: Partial<Record<KeyType, number>> = { secp256k1: 65, ed25519: 64, p256: 64 };
+/** `alg` is the algorithm's name in a JWT. */
+type Scheme = { alg: string; signatureBytes: number };
+
+const SCHEMES: Partial<Record<KeyType, Scheme>> = {
+  secp256k1: { alg: "ES256K", signatureBytes: 65 },
+  ed25519: { alg: "EdDSA", signatureBytes: 64 },
+  p256: { alg: "ES256", signatureBytes: 64 },
+};
+
+/** Throws FAILED_PRECONDITION for a key that cannot sign. */
+export function schemeOf({ name, type }: { name: string; type: KeyType }): Scheme {
+  const scheme = SCHEMES[type];
+  if (scheme) return scheme;
+  const message = `the key "${name}" has the type ${type}, which cannot sign`;
+  throw new KmsError("FAILED_PRECONDITION", message);
+}
 
 export function pin(
   key: PublicKey,
@@ -37,19 +54,17 @@ export function pin(
     new KeyChangedError(
       `version ${version} of the key "${name}" does not have the expected public key: check the app id, and that the cluster has its original master secret`,
     );
-  if (!SIGNATURE_BYTES[type]) {
-    const message = `the key "${name}" has the type ${type}, which cannot sign`;
-    throw new KmsError("FAILED_PRECONDITION", message);
-  }
+  const { signatureBytes } = schemeOf(key);
   if (expected && !raw.equals(expected)) throw changed();
   return {
     publicKey: Object.freeze(key),
+    kid: `${version}`,
     async sign(data, options = {}) {
       checkOptions(options, "isDigest");
       const signed = await sign(data, { ...options, version });
       if (!raw.equals(signed.publicKey) || signed.version !== version || signed.type !== type)
         throw changed();
-      if (signed.signature.length !== SIGNATURE_BYTES[type])
+      if (signed.signature.length !== signatureBytes)
         throw new KmsError("INTERNAL", "the node's signature has the wrong length");
       return signed.signature;
     },

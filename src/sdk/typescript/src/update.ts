@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Atomic read-modify-write of one key.
+// Atomic read-modify-write of one key. A client queues its updates of a key, which would otherwise
+// conflict with each other. The queue only saves retries: the write's condition provides the atomicity.
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallOptions } from "./channel";
 import type { Client, Versioned } from "./client";
 import type { Data } from "./convert";
 import { ConditionFailedError, KmsError } from "./errors";
 import type { Retry } from "./retry";
+import { Turns } from "./turns";
 
 /** Computes the new value from the current one, which is undefined if the key holds no value. */
 export type Updater = (current: Buffer | undefined) => Data | Promise<Data>;
@@ -16,14 +19,55 @@ export interface UpdateOptions extends CallOptions {
   attempts?: number;
 }
 
-export async function update(
+const TURN_MS_MAX = 1000; // Then the next update starts, because the updater may be waiting for it.
+
+/** One client's updates. A key has a queue only while it has updates. */
+export class Updates {
+  private readonly queues = new Map<string, Turns>();
+  private readonly isNested = new AsyncLocalStorage<boolean>();
+  private updaterCount = 0;
+
+  async run(
+    kms: Client,
+    key: Buffer,
+    updater: Updater,
+    options: UpdateOptions,
+    retry: Retry,
+  ): Promise<Versioned> {
+    const { ttlMs, attempts = 64 } = options;
+    if (!(attempts >= 1)) throw new KmsError("INVALID_ARGUMENT", "attempts: must be at least 1");
+    const apply: Updater = (current) => this.apply(updater, current);
+    const operation = () => update(kms, key, apply, { ttlMs, attempts }, retry);
+    if (this.isNested.getStore()) return operation();
+    const id = key.toString("latin1");
+    const queue =
+      this.queues.get(id) ?? new Turns("this client's other updates of the key", TURN_MS_MAX);
+    this.queues.set(id, queue);
+    try {
+      return await queue.run(retry.wait(), operation);
+    } finally {
+      if (this.queues.get(id)?.isIdle) this.queues.delete(id);
+    }
+  }
+
+  private async apply(updater: Updater, current: Buffer | undefined): Promise<Data> {
+    this.updaterCount++;
+    try {
+      return await this.isNested.run(true, updater, current);
+    } finally {
+      // An enabled storage slows down every promise of the process.
+      if (--this.updaterCount === 0) this.isNested.disable();
+    }
+  }
+}
+
+async function update(
   kms: Client,
   key: Data,
   updater: Updater,
-  { ttlMs, attempts = 64 }: UpdateOptions,
+  { ttlMs, attempts }: { ttlMs?: number; attempts: number },
   retry: Retry,
 ): Promise<Versioned> {
-  if (!(attempts >= 1)) throw new KmsError("INVALID_ARGUMENT", "attempts: must be at least 1");
   for (let attempt = 1; ; attempt++) {
     const backOff = async (error: unknown) => {
       if (attempt + 1 > attempts || !(error instanceof KmsError) || error.maybeExecuted)

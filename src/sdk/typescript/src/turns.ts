@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// A first-in, first-out queue of operations that run one at a time.
+import type { CallOptions } from "./channel";
+import { KmsError } from "./errors";
+import { within } from "./wait";
+
+export class Turns {
+  /** The functions that start the operations. The first operation has the turn. */
+  private readonly queue = new Set<() => void>();
+
+  constructor(
+    /** What an operation waits behind, for error messages. */
+    private readonly others: string,
+    /** After this time the next operation starts, even if the previous operation still runs. */
+    private readonly turnMsMax?: number,
+  ) {}
+
+  get isIdle(): boolean {
+    return this.queue.size === 0;
+  }
+
+  /** Runs the operation in its turn. The options limit only the wait. */
+  async run<T>({ timeoutMs = 0, signal }: CallOptions, operation: () => Promise<T>): Promise<T> {
+    let start = () => {};
+    const turn = new Promise<boolean>((resolve) => {
+      start = () => resolve(true);
+    });
+    const leave = () => {
+      this.queue.delete(start);
+      const [first] = this.queue;
+      first?.();
+    };
+    let timer: NodeJS.Timeout | undefined;
+    try {
+      if (this.queue.add(start).size > 1 && !(await within(turn, timeoutMs, signal))) {
+        const when = `while it waited behind ${this.others}`;
+        if (signal?.aborted) throw new KmsError("CANCELLED", `the call was cancelled ${when}`);
+        throw new KmsError("DEADLINE_EXCEEDED", `the call timed out ${when}`);
+      }
+      if (this.turnMsMax) timer = setTimeout(leave, this.turnMsMax);
+      return await operation();
+    } finally {
+      clearTimeout(timer);
+      leave();
+    }
+  }
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// Locks and updates under cancellation and load, against the agent at $NOVAKMS_SOCKET.
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { EventEmitter, once } from "node:events";
+import { connect, createServer } from "node:net";
+import { test } from "node:test";
+import { Client, LockLostError } from "novakms";
+
+const ttlMs = 3_600_000;
+const timeoutMs = 60_000;
+const kms = new Client({ timeoutMs });
+const increment = (value) => `${Number(value ?? 0) + 1}`;
+const assertFree = (key) => assert.rejects(kms.getLatest(key), { code: "NOT_FOUND" });
+const check = (name, body) => test(name, { timeout: timeoutMs }, () => body(randomUUID()));
+
+/** Replaces the next putIf of any client. `replacement` gets a function that sends it, and its options. */
+function interceptWrite(replacement) {
+  const { putIf } = Client.prototype;
+  Client.prototype.putIf = function (key, value, condition, options) {
+    Client.prototype.putIf = putIf;
+    const send = () =>
+      this.putIf(key, value, condition, { ...options, timeoutMs, signal: undefined });
+    return replacement(send, options);
+  };
+}
+
+check("a release survives a cancellation, and is no loss", async (key) => {
+  const lock = await kms.acquire(key, { ttlMs });
+  const { lost } = lock;
+  await lock.release({ signal: AbortSignal.abort() });
+  await assertFree(key);
+  assert.deepEqual([lost.aborted, lock.lost.aborted], [false, false]);
+});
+
+check("a cancelled acquire lets its write finish, and removes it", async (key) => {
+  const request = new AbortController();
+  interceptWrite(async (send, { signal }) => {
+    await null;
+    request.abort();
+    assert.ok(!signal.aborted, "the write could take effect after the cleanup");
+    return send();
+  });
+  await assert.rejects(kms.acquire(key, { ttlMs, signal: request.signal }), { code: "CANCELLED" });
+  await assertFree(key);
+  await assert.rejects(kms.acquire(key, { ttlMs, timeoutMs: 0 }), /tryAcquire/);
+});
+
+check("a release overtakes a renewal that hangs", async (key) => {
+  const lock = await kms.acquire(key, { ttlMs });
+  await new Promise((executed) => {
+    interceptWrite((send) => send().then(() => new Promise(executed)));
+    lock.renew();
+  });
+  await lock.release();
+  await assertFree(key);
+});
+
+check("a held lock does not wait behind other calls", async (key) => {
+  const relay = createServer((near) => {
+    const far = connect(process.env.NOVAKMS_SOCKET).unref();
+    near
+      .unref()
+      .on("error", () => {})
+      .pipe(far)
+      .on("error", () => {})
+      .pipe(near);
+  });
+  await once(relay.listen(key.slice(0, 8)), "listening");
+  const relayed = new Client({ socket: relay.address(), timeoutMs });
+  const [[first], lock] = await Promise.all([
+    once(relay, "connection"),
+    relayed.acquire(key, { ttlMs }),
+  ]);
+  try {
+    first.unpipe();
+    await lock.renew();
+    await lock.release();
+  } finally {
+    first.destroy();
+    relayed.close();
+    relay.close();
+  }
+  await assertFree(key);
+});
+
+check("a loss is final, and is seen by a holder that blocks the event loop", async (key) => {
+  let lossCount = 0;
+  const onLost = () => lossCount++;
+  const lock = await kms.acquire(key, { ttlMs, maxClockSkewMs: ttlMs - 200, onLost });
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lock.remainingMs);
+  assert.ok(lock.lost.reason instanceof LockLostError);
+  await assert.rejects(lock.renew(), LockLostError);
+  await assert.rejects(lock.release(), LockLostError);
+  await assertFree(key);
+  assert.equal(lossCount, 1);
+});
+
+check("a lock that is kept alive lets the process exit", async (key) => {
+  await kms.acquire(key, { ttlMs: 10_000 * ttlMs, keepAlive: true });
+  for (const wrong of [{ keepAlive: "no" }, { onLost: true }])
+    await assert.rejects(kms.tryAcquire(key, { ttlMs, ...wrong }), { code: "INVALID_ARGUMENT" });
+});
+
+check("queued updates time out and are cancelled", async (key) => {
+  const [events, request] = [new EventEmitter(), new AbortController()];
+  const proceed = once(events, "proceed");
+  const first = kms.update(key, (value) => proceed.then(() => increment(value)));
+  const late = kms.update(key, assert.fail, { timeoutMs: 0 });
+  const cancelled = kms.update(key, assert.fail, { signal: request.signal });
+  const last = kms.update(key, increment);
+  request.abort();
+  await Promise.all([
+    assert.rejects(cancelled, { code: "CANCELLED", maybeExecuted: false }),
+    assert.rejects(late, { message: /other updates/, retryable: true }),
+  ]);
+  events.emit("proceed");
+  await Promise.all([first, last]);
+  assert.equal(`${await kms.get(key)}`, "2");
+});
+
+check("an updater may wait for other updates of its key", async (key) => {
+  const outer = kms.update(key, async (value) => {
+    if (!value) await Promise.all([kms.update(key, increment), queued]);
+    return increment(value);
+  });
+  const queued = kms.update(key, increment);
+  assert.equal(`${(await outer).value}`, "3");
+});
