@@ -174,7 +174,7 @@ def test_an_expired_lock_goes_to_the_next_holder(callers: Any, kms: harness.Conn
 
 
 @pytest.mark.parametrize("check", sdk_features.CHECKS)
-@pytest.mark.parametrize("name", ["python", "asyncio", "typescript"])
+@pytest.mark.parametrize("name", SDKS)
 def test_features(callers: Any, node: Node, kms: harness.Conn, name: str, check: Any) -> None:
     check(callers[name].__self__, node, kms, f"features/{name}/{check.__name__}")
 

@@ -82,12 +82,25 @@ type Identity struct {
 	AppID, VersionID, InstanceID uint64
 }
 
+// Usage is what the application stores on one node, and that node's limits.
+type Usage struct {
+	UsedBytes, QuotaBytes         uint64
+	KeysAndSecretsBytes           uint64 // The part of UsedBytes that named keys and secrets take.
+	ValueCount                    uint64
+	TombstoneCount, MaxTombstones uint64
+	TombstoneRetention            time.Duration
+	MaxValueBytes                 uint64
+	RateLimitPerMinute            uint64 // 0 means no limit.
+}
+
 // Client is safe for concurrent use. It connects on the first call and reconnects as needed.
 type Client struct {
 	channel    *grpc.ClientConn
 	stub       pb.KmsServiceClient
 	keys       pb.KeyServiceClient
 	durability Durability // For writes that name none.
+	updates    *updateQueues
+	locks      *Client // Has its own connection, so that renewals and releases do not queue behind other calls.
 }
 
 // New returns a client of the agent at $NOVAKMS_SOCKET, or else at /tmp/novakms-UID/agent.sock.
@@ -100,15 +113,32 @@ func New() (*Client, error) {
 
 // NewAt returns a client of the agent whose socket is at path.
 func NewAt(path string) (*Client, error) {
-	channel, err := newAgentSocket(path).channel()
+	socket := newAgentSocket(path)
+	client, err := newClient(socket)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{channel, pb.NewKmsServiceClient(channel), pb.NewKeyServiceClient(channel), Local}, nil
+	if client.locks, err = newClient(socket); err != nil {
+		client.channel.Close()
+		return nil, err
+	}
+	return client, nil
 }
 
-// Close closes the connection and cancels the calls in flight.
-func (c *Client) Close() error { return c.channel.Close() }
+func newClient(socket *agentSocket) (*Client, error) {
+	channel, err := socket.channel()
+	if err != nil {
+		return nil, err
+	}
+	return &Client{channel: channel, stub: pb.NewKmsServiceClient(channel), keys: pb.NewKeyServiceClient(channel),
+		updates: &updateQueues{byKey: map[string]*updateQueue{}}}, nil
+}
+
+// Close closes the connections and cancels the calls in flight. It releases no lock.
+func (c *Client) Close() error {
+	c.locks.channel.Close()
+	return c.channel.Close()
+}
 
 // Derive derives a key. The same arguments always yield the same key; nothing is stored.
 func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions) ([]byte, error) {
@@ -171,6 +201,16 @@ func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 		return Identity{}, err
 	}
 	return Identity{fmt.Sprintf("%#x", me.Wallet), me.AppId, me.VersionId, me.InstanceId}, nil
+}
+
+// Usage returns this application's usage and quota. It needs an agent and a node newer than 0.2.0.
+func (c *Client) Usage(ctx context.Context) (Usage, error) {
+	r, err := c.stub.GetUsage(ctx, &pb.GetUsageRequest{})
+	if err != nil {
+		return Usage{}, err
+	}
+	return Usage{r.UsedBytes, r.QuotaBytes, r.KeysAndSecretsBytes, r.ValueCount, r.TombstoneCount, r.MaxTombstones,
+		time.Duration(r.TombstoneRetentionMs) * time.Millisecond, r.MaxValueBytes, r.RateLimitPerMinute}, nil
 }
 
 func orZero[T any](options *T) (zero T) {

@@ -108,6 +108,11 @@ func errorOf(s *status.Status, wrote bool) *Error {
 	return e
 }
 
+// contextError converts the error of a context that is done.
+func contextError(ctx context.Context, wrote bool) *Error {
+	return errorOf(status.FromContextError(ctx.Err()), wrote)
+}
+
 func itemError(s *pb.ItemStatus) error {
 	if s.GetCode() == 0 {
 		return nil

@@ -14,43 +14,47 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 const (
 	defaultMaxClockSkew = 5 * time.Second
 	lockCallMax         = 10 * time.Second // A call that hangs is retried instead of using up a long timeout.
-	cleanupMax          = 2 * time.Second
+	cleanupWaitMax      = 2 * time.Second  // Then a caller that has given up leaves a delete to the background.
+	writeGraceMax       = time.Second      // How long an acquisition's write outlasts its context.
 )
 
 // LockOptions are the options of Acquire and TryAcquire.
 type LockOptions struct {
 	MaxClockSkew time.Duration // At least the nodes' MAX_CLOCK_SKEW_MS; 0 means 5 seconds.
+	KeepAlive    bool          // Renew the lock in the background until Release, even after the context is done.
+	OnLost       func()        // Unless nil: called once, in its own goroutine, after the channel of Lost is closed.
 }
 
-// Lock is an acquired lock. It is safe for concurrent use: Renew and Release run in sequence.
+// Lock is an acquired lock. It is safe for concurrent use.
 type Lock struct {
 	client        *Client
 	key, holder   string
 	ttl, duration time.Duration
 	token         uint64
-	validUntil    atomic.Pointer[time.Time] // Nil when the lock is lost or released.
+	lease         *lease
+	startWatch    sync.Once
 
-	turn           chan struct{} // A mutex, for the fields below, whose wait can be cancelled.
-	sequence       uint64
-	version        Version   // Of the last write that is known to have succeeded.
-	unknownSince   time.Time // The start of the first unresolved write.
-	isReleased     bool      // Release was called.
-	releasedInTime bool
-	isRemoved      bool
+	turn         chan struct{} // A mutex, for the fields below, whose wait can be cancelled.
+	sequence     uint64
+	version      Version   // Of the last write that is known to have succeeded.
+	unknownSince time.Time // The start of the first unresolved write.
+	isRemoved    bool
 }
 
-// Acquire waits for the lock named key, until the context's deadline. The lock expires after ttl unless it
-// is renewed. The holder may rely on it for ttl minus MaxClockSkew.
+// Acquire waits for the lock named key, until shortly before the context's deadline. As for every call, the
+// default deadline is 10 seconds. The lock expires after ttl unless it is renewed. The holder may rely on it
+// for ttl minus MaxClockSkew.
+//
+// If Acquire fails or is cancelled, it deletes what it may have stored. That delays it by up to 3 seconds.
 func (c *Client) Acquire(ctx context.Context, key string, ttl time.Duration, options *LockOptions) (*Lock, error) {
 	return c.acquire(ctx, key, ttl, orZero(options), true)
 }
@@ -64,42 +68,50 @@ func (c *Client) TryAcquire(ctx context.Context, key string, ttl time.Duration, 
 func (l *Lock) Token() uint64 { return l.token }
 
 // Remaining returns how long the holder may still rely on the lock: 0 if it is expired, lost or released.
-func (l *Lock) Remaining() time.Duration {
-	if until := l.validUntil.Load(); until != nil {
-		if remaining := time.Until(*until); remaining > 0 {
-			return remaining
-		}
+func (l *Lock) Remaining() time.Duration { return l.lease.remaining() }
+
+// Lost returns a channel that is closed when a renewal finds the lock lost, or when its lease runs out. That
+// is final: Renew and Release then return ErrLockLost. A release does not close the channel.
+func (l *Lock) Lost() <-chan struct{} {
+	if l.Remaining() == 0 {
+		l.lease.lose() // The watcher may not have run yet.
 	}
-	return 0
+	l.startWatch.Do(func() { go l.lease.watch(shorter(l.duration/20, noticeMax)) })
+	return l.lease.lost
 }
 
 // Renew starts a new lease, or returns ErrLockLost. After any other error the previous lease applies.
 func (l *Lock) Renew(ctx context.Context) error {
-	return l.inTurn(ctx, func(r *retry) error {
-		if l.isReleased {
-			return &Error{Code: codes.FailedPrecondition, Message: "the lock was released", kind: lockLost}
+	// A release must not wait for a renewal that hangs.
+	ctx, cancel := cancelAfter(ctx, l.lease.ended, 0)
+	defer cancel()
+	err := l.inTurn(ctx, func(r *retry) error {
+		if err := l.lease.err(); err != nil {
+			return err
 		}
-		if l.version.IsZero() {
-			return ErrLockLost
-		}
-		err := l.extend(r)
+		err := l.extend(r, r.ctx)
 		if errors.Is(err, ErrConditionFailed) {
-			return ErrLockLost
+			l.lease.lose()
 		}
 		return err
 	})
+	if ended := l.lease.err(); ended != nil {
+		return ended
+	}
+	return err
 }
 
 // Release releases the lock. It returns ErrLockLost if the lock was lost before. A second release does
 // nothing.
+//
+// The context may already be done, so `defer lock.Release(ctx)` is safe. The release is tried for 10 seconds,
+// or until the context's deadline if that is later. Once the context is done, Release waits for at most 2
+// seconds, and the release continues in the background.
 func (l *Lock) Release(ctx context.Context) error {
-	return l.inTurn(ctx, func(r *retry) (err error) {
+	inTime := l.lease.release()
+	return l.finish(ctx, func(r *retry) (err error) {
 		if l.isRemoved {
 			return nil
-		}
-		if !l.isReleased {
-			l.isReleased, l.releasedInTime = true, l.Remaining() > 0
-			l.validUntil.Store(nil)
 		}
 		wasHeld := false
 		if !l.version.IsZero() {
@@ -109,7 +121,7 @@ func (l *Lock) Release(ctx context.Context) error {
 		}
 		l.isRemoved = true
 		// After an unknown outcome, this holder's own write may be what changed the key.
-		if wasHeld || l.releasedInTime && !l.unknownSince.IsZero() {
+		if (wasHeld || inTime && !l.unknownSince.IsZero()) && !isClosed(l.lease.lost) {
 			return nil
 		}
 		return ErrLockLost
@@ -128,28 +140,84 @@ func (c *Client) acquire(ctx context.Context, key string, ttl time.Duration, o L
 	if _, err := rand.Read(id[:]); err != nil {
 		return nil, &Error{Code: codes.Internal, Message: "cannot generate a holder id: " + err.Error()}
 	}
-	l := &Lock{client: c, key: key, holder: fmt.Sprintf("%x:", id), ttl: ttl, duration: ttl - o.MaxClockSkew,
-		turn: make(chan struct{}, 1)}
+	l := &Lock{client: c.locks, key: key, holder: fmt.Sprintf("%x:", id), ttl: ttl, duration: ttl - o.MaxClockSkew,
+		lease: newLease(o.OnLost), turn: make(chan struct{}, 1)}
+	if err := l.take(ctx, waits); err != nil {
+		l.abandon()
+		return nil, err
+	}
+	if o.KeepAlive || o.OnLost != nil {
+		l.Lost()
+	}
+	if o.KeepAlive {
+		go l.keepAlive()
+	}
+	return l, nil
+}
+
+// take acquires the lock. After an error, the caller must call abandon.
+func (l *Lock) take(ctx context.Context, waits bool) error {
+	if ctx.Err() != nil {
+		return contextError(ctx, false)
+	}
+	busy := "another holder had the lock until the timeout"
+	if _, ok := ctx.Deadline(); !ok {
+		busy += " (10 s by default): to wait longer, pass a context with a deadline"
+	}
 	r, cancel := newRetry(ctx)
 	defer cancel()
+	// A write that is cut short could take effect after the cleanup has looked for it.
+	writes, stop := cancelAfter(context.Background(), r.ctx.Done(), writeGraceMax)
+	defer stop()
 	for {
-		err := l.extend(r)
-		if err == nil {
-			return l, nil
+		err := l.extend(r, writes)
+		switch {
+		case r.ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
+			return contextError(r.ctx, l.mayBeStored())
+		case !errors.Is(err, ErrConditionFailed):
+			return err
+		case !waits:
+			return &Error{Code: codes.AlreadyExists, Message: "another holder has the lock",
+				Version: err.(*Error).Version}
 		}
-		if errors.Is(err, ErrConditionFailed) {
-			if waits {
-				err = l.backOff(&Error{Code: codes.DeadlineExceeded,
-					Message: "another holder had the lock until the timeout"}, r)
-			} else {
-				err = &Error{Code: codes.AlreadyExists, Message: "another holder has the lock",
-					Version: err.(*Error).Version}
-			}
+		if err := l.backOff(&Error{Code: codes.DeadlineExceeded, Message: busy}, r); err != nil {
+			return err
 		}
+	}
+}
+
+// keepAlive renews the lock whenever a third of the lease has passed.
+func (l *Lock) keepAlive() {
+	for sleep(l.Remaining()-l.duration/3*2, l.lease.ended) {
+		// A renewal that hangs leaves time for another.
+		ctx, cancel := context.WithTimeout(context.Background(), l.duration/3)
+		err := l.Renew(ctx)
+		cancel()
 		if err != nil {
-			l.abandon()
-			return nil, err
+			sleep(shorter(l.duration/20, backoffMax), l.lease.ended)
 		}
+	}
+}
+
+// finish runs an operation that the context cannot stop, with the limits that Release describes.
+func (l *Lock) finish(ctx context.Context, operation func(*retry) error) error {
+	deadline := time.Now().Add(defaultTimeout)
+	if given, ok := ctx.Deadline(); ok && given.After(deadline) {
+		deadline = given
+	}
+	result := make(chan error, 1)
+	go func() {
+		detached, cancel := context.WithDeadline(context.Background(), deadline)
+		defer cancel()
+		result <- l.inTurn(detached, operation)
+	}()
+	waiting, cancel := cancelAfter(context.Background(), ctx.Done(), cleanupWaitMax)
+	defer cancel()
+	select {
+	case err := <-result:
+		return err
+	case <-waiting.Done():
+		return contextError(ctx, true)
 	}
 }
 
@@ -158,7 +226,7 @@ func (l *Lock) inTurn(ctx context.Context, operation func(*retry) error) error {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	case <-ctx.Done():
-		return errorOf(status.FromContextError(ctx.Err()), false)
+		return contextError(ctx, false)
 	}
 	r, cancel := newRetry(ctx)
 	defer cancel()
@@ -166,10 +234,10 @@ func (l *Lock) inTurn(ctx context.Context, operation func(*retry) error) error {
 }
 
 // extend writes until at least half of a lease remains. It returns ErrConditionFailed if the key is not
-// this holder's.
-func (l *Lock) extend(r *retry) error {
+// this holder's. Each write uses the context writes.
+func (l *Lock) extend(r *retry, writes context.Context) error {
 	for {
-		err := l.write(r)
+		err := l.write(writes)
 		switch {
 		case err == nil && l.Remaining() >= l.duration/2:
 			return nil
@@ -186,8 +254,8 @@ func (l *Lock) extend(r *retry) error {
 	}
 }
 
-func (l *Lock) write(r *retry) error {
-	ctx, cancel := context.WithTimeout(r.ctx, lockCallMax)
+func (l *Lock) write(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lockCallMax)
 	defer cancel()
 	// The lease starts with the first request that may have stored this value.
 	since := l.unknownSince
@@ -205,8 +273,7 @@ func (l *Lock) write(r *retry) error {
 	}
 	l.version, l.unknownSince = stored.Version, time.Time{}
 	l.sequence++
-	until := since.Add(l.duration)
-	l.validUntil.Store(&until)
+	l.lease.setExpiry(since.Add(l.duration))
 	return nil
 }
 
@@ -215,7 +282,7 @@ func (l *Lock) forget() {
 	if !l.version.IsZero() {
 		l.version, l.unknownSince = Version{}, time.Time{}
 		l.sequence++
-		l.validUntil.Store(nil)
+		l.lease.setExpiry(time.Time{})
 	}
 }
 
@@ -266,15 +333,18 @@ func (l *Lock) removeOnce(r *retry, version *Version) error {
 
 // abandon removes what a failed acquisition may have stored. If that fails too, the TTL removes it.
 func (l *Lock) abandon() {
-	if l.version.IsZero() && l.unknownSince.IsZero() {
+	if !l.mayBeStored() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), cleanupMax)
-	defer cancel()
-	r, stop := newRetry(ctx)
-	defer stop()
-	_, _ = l.remove(r)
+	done, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = l.finish(done, func(r *retry) error {
+		_, err := l.remove(r)
+		return err
+	})
 }
+
+func (l *Lock) mayBeStored() bool { return !l.version.IsZero() || !l.unknownSince.IsZero() }
 
 func (l *Lock) noteFailure(err error, since time.Time) {
 	if l.unknownSince.IsZero() && err.(*Error).MaybeExecuted {

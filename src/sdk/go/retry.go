@@ -43,12 +43,8 @@ func (r *retry) pause(cause *Error) error {
 	// A new Hash has a random seed. Before Go 1.20, math/rand yields the same numbers in every process.
 	jitter := time.Duration(new(maphash.Hash).Sum64() % uint64(r.backoff))
 	r.backoff = shorter(2*r.backoff, backoffMax)
-	timer := time.NewTimer(shorter(cause.RetryAfter+jitter, available))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
+	if sleep(shorter(cause.RetryAfter+jitter, available), r.ctx.Done()) {
 		return nil
-	case <-r.ctx.Done():
 	}
 	if r.ctx.Err() == context.DeadlineExceeded {
 		return cause

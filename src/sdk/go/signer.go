@@ -20,11 +20,14 @@ import (
 	pb "novakms/novakmsv1"
 )
 
-// signingTypes has the lengths in bytes for each type that can sign.
-var signingTypes = map[KeyType]struct{ publicKey, signature int }{
-	Secp256k1: {65, 65},
-	Ed25519:   {32, 64},
-	P256:      {65, 64},
+// signingTypes has the lengths in bytes and the JWT algorithm for each type that can sign.
+var signingTypes = map[KeyType]struct {
+	publicKey, signature int
+	algorithm            string
+}{
+	Secp256k1: {65, 65, "ES256K"},
+	Ed25519:   {32, 64, "EdDSA"},
+	P256:      {65, 64, "ES256"},
 }
 
 // SignOptions are the options of Client.Sign.
@@ -78,7 +81,7 @@ func (c *Client) Signer(ctx context.Context, name string, version uint32, option
 	lengths, canSign := signingTypes[key.Type]
 	switch {
 	case !canSign:
-		return nil, errorf(codes.FailedPrecondition, "the key %q has the type %s, which cannot sign", name, key.Type)
+		return nil, cannotSignError(name, key.Type)
 	case len(key.Raw) != lengths.publicKey:
 		return nil, errorf(codes.Internal, "the node's public key has the wrong length")
 	case expected != nil && !bytes.Equal(key.Raw, expected):
@@ -125,6 +128,10 @@ func (s *Signer) sign(ctx context.Context, data []byte, isDigest bool) ([]byte, 
 		return nil, errorf(codes.Internal, "the node's signature has the wrong length")
 	}
 	return signed.Signature, nil
+}
+
+func cannotSignError(name string, keyType KeyType) error {
+	return errorf(codes.FailedPrecondition, "the key %q has the type %s, which cannot sign", name, keyType)
 }
 
 func keyChangedError(key PublicKey) error {

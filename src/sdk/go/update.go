@@ -22,6 +22,8 @@ type UpdateOptions struct {
 // conflict, but at most one of its results is stored. An error from the function aborts the update and is
 // returned unchanged. When the attempts or the time run out, Update returns the last error. An error with
 // MaybeExecuted is never retried.
+//
+// A client runs its own updates of one key in turn. The function may itself call Update.
 func (c *Client) Update(ctx context.Context, key string, update func(current []byte, exists bool) ([]byte, error),
 	options *UpdateOptions) (Versioned, error) {
 	o := orZero(options)
@@ -36,6 +38,11 @@ func (c *Client) Update(ctx context.Context, key string, update func(current []b
 	}
 	r, cancel := newRetry(ctx)
 	defer cancel()
+	leave, err := c.updates.enter(r, key)
+	if err != nil {
+		return Versioned{}, err
+	}
+	defer leave()
 	for attempt := 1; ; attempt++ {
 		current, err := c.GetLatest(r.ctx, key)
 		if exists := err == nil; exists || errors.Is(err, ErrNotFound) {

@@ -20,6 +20,20 @@ func (c *compound) obey(ctx context.Context, o order) (result object, err error)
 	switch o.Method {
 	case "Increment":
 		return c.increment(ctx, o)
+	case "Increments":
+		return c.increments(ctx, o), nil
+	case "Jwks":
+		set, err := c.kms.JWKS(ctx, o.Name)
+		if err != nil {
+			return nil, err
+		}
+		return object{"jwks": set, "kid": must(c.kms.Signer(ctx, o.Name, novakms.Newest, nil)).KID()}, nil
+	case "Hold":
+		called := make(chan struct{})
+		c.lock = must(c.kms.Acquire(ctx, o.Key, span(o.TTLMs),
+			&novakms.LockOptions{MaxClockSkew: span(o.SkewMs), KeepAlive: true, OnLost: func() { close(called) }}))
+		<-called
+		<-c.lock.Lost()
 	case "Acquire", "TryAcquire":
 		acquire := c.kms.Acquire
 		if o.Method == "TryAcquire" {
@@ -41,6 +55,18 @@ func (c *compound) obey(ctx context.Context, o order) (result object, err error)
 		return nil, err
 	}
 	return object{"token": strconv.FormatUint(c.lock.Token(), 10), "remainingMs": c.lock.Remaining().Milliseconds()}, nil
+}
+
+func (c *compound) increments(ctx context.Context, o order) object {
+	results, values, calls := make(chan object), make([]any, o.Count), 0
+	for range values {
+		go func() { results <- must(c.increment(ctx, o)) }()
+	}
+	for i := range values {
+		result := <-results
+		values[i], calls = result["value"], calls+result["calls"].(int)
+	}
+	return object{"values": values, "calls": calls}
 }
 
 func (c *compound) increment(ctx context.Context, o order) (object, error) {

@@ -23,9 +23,9 @@ type order struct {
 	TimeoutMs   int64
 
 	// For compound orders.
-	Key           string
-	TTLMs, SkewMs uint64
-	Attempts, UID int
+	Key, Name            string
+	TTLMs, SkewMs        uint64
+	Attempts, Count, UID int
 }
 
 type object = map[string]any

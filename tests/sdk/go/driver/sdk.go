@@ -88,6 +88,12 @@ func single(ctx context.Context, kms *novakms.Client, request proto.Message) (_ 
 			return true
 		})
 		return all, err
+	case *pb.GetUsageRequest:
+		u, err := kms.Usage(ctx)
+		return &pb.GetUsageResponse{UsedBytes: u.UsedBytes, QuotaBytes: u.QuotaBytes,
+			KeysAndSecretsBytes: u.KeysAndSecretsBytes, ValueCount: u.ValueCount, TombstoneCount: u.TombstoneCount,
+			MaxTombstones: u.MaxTombstones, TombstoneRetentionMs: uint64(u.TombstoneRetention.Milliseconds()),
+			MaxValueBytes: u.MaxValueBytes, RateLimitPerMinute: u.RateLimitPerMinute}, err
 	case *pb.WhoAmIRequest:
 		me, err := kms.WhoAmI(ctx)
 		if err != nil {
