@@ -32,6 +32,11 @@ class Case(unittest.TestCase):
         self.key = uuid.uuid4().hex.encode()
         self.kms = self.enterContext(novakms.Client(timeout=PATIENCE))
         self.relay = self.enterContext(Relay())
+        self.set_grace(PATIENCE)
+
+    def set_grace(self, seconds: float) -> None:
+        """Sets how long a cancelled caller waits for its cleanup."""
+        self.enterContext(mock.patch("novakms._tasks._GRACE_S", seconds, create=True))
 
     def assert_free(self) -> None:
         self.assertRaises(novakms.NotFound, self.kms.get_latest, self.key)
@@ -80,6 +85,22 @@ class Threads(Case):
         (patch := mock.patch("socket.socket.send", interrupt)).start()
         self.assertRaises(KeyboardInterrupt, lock.release)
         self.assert_free()
+
+    def test_a_cleanup_outlasts_its_caller(self) -> None:
+        def interrupt(*_: object) -> None:
+            patch.stop()
+            self.relay.await_muted()
+            raise KeyboardInterrupt
+
+        (kms := self.relayed()).whoami()
+        self.set_grace(0)
+        self.relay.mutes = self.key
+        self.relay.accepts.clear()
+        (patch := mock.patch("novakms._client._block_until", interrupt)).start()
+        self.assertRaises(KeyboardInterrupt, kms.acquire, self.key, ttl=HOUR)
+        self.kms.get_latest(self.key)
+        self.relay.accepts.set()
+        self.kms.acquire(self.key, ttl=HOUR).release()
 
     def test_a_release_overtakes_a_renewal_that_hangs(self) -> None:
         lock = self.relayed().acquire(self.key, ttl=HOUR)
@@ -179,6 +200,19 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             await asyncio.to_thread(self.relay.await_muted)
             group.cancel_scope.cancel()
         self.assert_free()
+
+    async def test_a_cleanup_outlasts_its_caller(self) -> None:
+        await self.aio.whoami()
+        self.set_grace(0)
+        self.relay.mutes = self.key
+        self.relay.accepts.clear()
+        task = asyncio.create_task(self.aio.acquire(self.key, ttl=HOUR))
+        await asyncio.to_thread(self.relay.await_muted)
+        task.cancel()
+        await asyncio.wait([task])
+        self.kms.get_latest(self.key)
+        self.relay.accepts.set()
+        await (await self.aio.acquire(self.key, ttl=HOUR)).release()
 
     async def test_a_lock_does_not_wait_behind_other_calls(self) -> None:
         async with await self.aio.acquire(self.key, ttl=HOUR) as lock:

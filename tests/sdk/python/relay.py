@@ -20,6 +20,8 @@ class Relay(socketserver.ThreadingUnixStreamServer):
         super().__init__(self.path, socketserver.BaseRequestHandler)
         self.mutes: bytes | None = None  # A request with these bytes is executed, but gets no response.
         self.serves_frames = True
+        self.accepts = threading.Event()  # While this is clear, new connections stall.
+        self.accepts.set()
         self.protocols: list[str] = []  # Of each connection that was passed on.
         self.muted = threading.Semaphore(0)  # Counts the lost responses.
         threading.Thread(target=self.serve_forever, args=[0.01]).start()
@@ -36,6 +38,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
 
     def finish_request(self, request: Any, client_address: object) -> None:
         with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(OSError):
+            self.accepts.wait(120)
             has_frames = request.recv(1, socket.MSG_PEEK) == b"\0"
             if has_frames and not self.serves_frames:
                 request.sendall(bytes.fromhex("000000040000000000"))  # SETTINGS, as from 0.2.0.

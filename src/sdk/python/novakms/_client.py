@@ -17,7 +17,7 @@ from ._conditions import Versioned
 from ._errors import Code, DeadlineExceeded, InvalidArgument, error_of
 from ._jwks import Jwks, jwks
 from ._keys import KeyInfo, SecretInfo
-from ._lease import CLEANUP_S_MAX, MAX_CLOCK_SKEW_S_DEFAULT, Lease
+from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
 from ._lock import AsyncLock, Lock, OnLost
 from ._retry import Retry, Sleep, Step, Steps, Turn
 from ._signer import AsyncSigner, Signer, pin
@@ -227,7 +227,7 @@ class Client(_Base):
             return lock
         finally:
             if cleans_up and lease.may_be_stored:
-                perform(lease.abandon())
+                _tasks.clean_up_blocking(lambda: perform(lease.abandon()))
 
     def _pages(self, page: _Pages[C, T], cursor: C) -> Iterator[T]:
         while True:
@@ -411,7 +411,7 @@ class AsyncClient(_Base):
             raise
         finally:
             if cleans_up and lease.may_be_stored:
-                await _tasks.finish(lambda: self._perform(lease.abandon(), True), CLEANUP_S_MAX)
+                await _tasks.clean_up(lambda: perform(lease.abandon()))
 
     async def _pages(self, page: _Pages[C, T], cursor: C) -> AsyncIterator[T]:
         while True:

@@ -19,7 +19,8 @@ from ._turns import Ticket
 
 MAX_CLOCK_SKEW_S_DEFAULT = 5.0
 _CALL_S_MAX = 10.0  # A call that hangs is retried instead of using up a long timeout.
-CLEANUP_S_MAX = 2.0
+CLEANUP_S_MAX = 60.0  # Of a cleanup in the background.
+_SETTLE_TTL_S = 2.0
 _NOTICE_S_MAX = 0.1  # A loss is reported this long before the lease runs out, because timers are late.
 _RENEWAL_PAUSE_S = 0.5  # After a background renewal has failed.
 _BUSY = "another holder had the lock until the timeout"
@@ -105,8 +106,11 @@ class Lease:
     def abandon(self) -> Steps[None]:
         """Removes what a failed acquisition may have stored. If that fails too, the TTL removes it."""
         self.stop()
+        retry = Retry(CLEANUP_S_MAX)
         with contextlib.suppress(Error):
-            yield from self._remove(Retry(CLEANUP_S_MAX))
+            yield from self._settle(retry)
+        with contextlib.suppress(Error):
+            yield from self._remove(retry)
 
     def renew(self, retry: Retry) -> Steps[None]:
         if self.is_inherited:
@@ -179,7 +183,7 @@ class Lease:
         while True:
             self._check_not_ended()
             try:
-                yield from self._write(retry)
+                yield from self._write(self._ttl, retry)
             except Error as error:
                 if isinstance(error, ConditionFailed) and not error.maybe_executed:
                     self._forget()
@@ -190,9 +194,21 @@ class Lease:
                 return True
             yield from self._back_off(DeadlineExceeded(_SLOW), retry)
 
-    def _write(self, retry: Retry) -> Steps[None]:
+    def _settle(self, retry: Retry) -> Steps[None]:
+        """Retries an unresolved first write until it succeeds, or raises ConditionFailed.
+
+        Voters may hold that write as a pending proposal. A read ignores the proposal, whereas a write
+        completes or supersedes it. For a renewal, the delete by version has that effect. The TTL is
+        short, in case this request is what stores the value and no delete follows."""
+        while self._version is None:
+            try:
+                yield from self._write(min(self._ttl, _SETTLE_TTL_S), retry)
+            except Error as error:
+                yield from self._back_off(error, retry)
+
+    def _write(self, ttl: float, retry: Retry) -> Steps[None]:
         write = _calls.put_if(self._key, b"%s%d" % (self._holder, self._sequence),
-                              self._version or "absent", ttl=self._ttl, or_same=True,
+                              self._version or "absent", ttl=ttl, or_same=True,
                               timeout=_call_timeout(retry))
         # The lease starts with the first request that may have stored this value.
         since = time.monotonic() if self._unknown_since is None else self._unknown_since

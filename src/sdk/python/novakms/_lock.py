@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An acquired lock, for threads and for asyncio. The protocol is in _lease."""
 import asyncio
-import contextlib
 import inspect
 import threading
 from collections.abc import Callable, Coroutine
@@ -77,8 +76,7 @@ class Lock(_Base):
         except Error:
             raise
         except BaseException:
-            with contextlib.suppress(Error):
-                self._perform(self._lease.release(Retry(CLEANUP_S_MAX)))
+            _tasks.clean_up_blocking(lambda: self._perform(self._lease.release(Retry(CLEANUP_S_MAX))))
             raise
 
     def __enter__(self) -> "Lock":
@@ -131,7 +129,7 @@ class AsyncLock(_Base):
         if not self._lease.is_inherited:
             retry = self._retry(timeout)
             self._lease.stop()
-            await _tasks.finish(lambda: self._perform(self._lease.release(retry)), CLEANUP_S_MAX)
+            await _tasks.finish(lambda: self._perform(self._lease.release(retry)))
 
     async def __aenter__(self) -> "AsyncLock":
         return self
