@@ -9,12 +9,13 @@ import re
 import select
 import shlex
 import subprocess
+import tempfile
 from pathlib import Path
 from typing import Any
 
 import harness
 from harness import ROOT, Node
-from sdk_drivers import blocks, ctl, shell
+from sdk_drivers import blocks, ctl, running, shell
 
 TUTORIAL = "docs/developers/tutorial.md"
 COOKBOOK = "docs/developers/cookbook.md"
@@ -69,6 +70,28 @@ class Reader:
         (self.dir / "test_app.py").write_text(blocks(COOKBOOK, "python")[-1])
         command = f"env/bin/python -m pytest -q -p no:cacheprovider {options} test_app.py"
         assert "1 passed" in self.run(command)
+
+
+def run_before_registration(entrypoint: list[str], node: Node) -> str:
+    """Runs an image's entry point on a new development node, which registers the instance only after it
+    has refused the agent. Returns the application's output."""
+    node.stop()
+    complete = node.registry_path.read_text()
+    with node.edit() as registry:
+        registry["instances"] = [i for i in registry["instances"] if i["appId"] != 1001]
+    node.start()
+    command = [entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[1:]]
+    for option in "--odyn", "--rpc-url", "--registry", "--kms-app-id":
+        del command[command.index(option):command.index(option) + 2]
+    with tempfile.NamedTemporaryFile() as file, running(
+            *command, stderr=file, env=harness.plain_environment({"KEY_GENERATION": "0"})) as agent:
+        log = Path(file.name)
+        harness.eventually("the node refuses the instance",
+                           lambda: "agent.unready" in log.read_text() or agent.poll() is not None)
+        node.write_registry(complete)
+        printed = agent.communicate(timeout=harness.DEADLINE_S)[0]
+        assert agent.returncode == 0, log.read_text()
+    return printed
 
 
 def recipes(offline: bool) -> list[str]:

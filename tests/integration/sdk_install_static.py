@@ -14,7 +14,6 @@ import pytest
 
 import harness
 import manual
-from harness import Node
 from sdk_drivers import BUILD_SECONDS_MAX, blocks, first_key, shell
 
 PACKAGES = Path(os.environ["NOVA_PACKAGES"])
@@ -142,7 +141,7 @@ def build_image(dockerfile: str, context: Path, stages: Path) -> tuple[Path, lis
     (0, "python", "python", "app.py", ""),
     (1, "typescript", "ts", "app.mjs", "echo {} >package.json\n"),
     (2, "go", "go", "main.go", "go mod init app\n")], ids=["python", "typescript", "go"])
-def test_the_tutorials_dockerfile(node: Node, tmp_path: Path, index: int, folder: str, language: str,
+def test_the_tutorials_dockerfile(make_node: Any, tmp_path: Path, index: int, folder: str, language: str,
                                   file: str, begin: str) -> None:
     context = tmp_path / "context"
     context.mkdir()
@@ -154,7 +153,6 @@ def test_the_tutorials_dockerfile(node: Node, tmp_path: Path, index: int, folder
               context, PACKAGES=PACKAGES)
     root, entrypoint = build_image(blocks(manual.TUTORIAL, "dockerfile")[index], context, tmp_path)
     assert not [*root.rglob("bin/nova-kms"), *root.rglob("bin/novakmsctl")]
-    command = [entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[entrypoint.index("--"):]]
-    done = subprocess.run(command, env=harness.plain_environment(), capture_output=True, text=True,
-                          timeout=harness.DEADLINE_S, check=False)
-    assert done.returncode == 0 and first_key(node) in done.stdout.split(), done.stderr
+    node = make_node()
+    printed = manual.run_before_registration(entrypoint, node)
+    assert first_key(node) in printed.split()

@@ -3,9 +3,11 @@
 test_sdk.py run the README's programs."""
 import json
 import re
+from collections.abc import Callable
 
 import pytest
 
+import harness
 import manual
 from harness import ROOT, Node
 from sdk_drivers import PYTHON, SDK, blocks, first_key, shell
@@ -43,9 +45,23 @@ def test_the_tutorials_entry_points_fit_the_agent(reader: manual.Reader, dockerf
     options = words[:words.index("--"):2]
     assert program.endswith("/novakms-agent")
     assert options and set(options) <= set(reader.run("novakms-agent --help").split())
+    assert words[words.index("--wait") + 1] == "1d"
     production = (ROOT / "Dockerfile").read_text()
+    assert all("\nWORKDIR /" in text.split("\nFROM ")[-1] for text in (dockerfile, production))
     for option, argument in ("--registry", "APP_REGISTRY"), ("--kms-app-id", "APP_ID"):
         assert f"ARG NOVA_KMS_{argument}={words[words.index(option) + 1]}\n" in production
+
+
+def test_the_recipes_start_before_registration(reader: manual.Reader,
+                                               make_node: Callable[[], Node]) -> None:
+    dockerfile = blocks(manual.TUTORIAL, "dockerfile")[0].replace("\\\n", "")
+    _, *options, _, _ = json.loads(dockerfile.split("ENTRYPOINT")[1])
+    start, *recipes = blocks("docs/developers/cookbook-keys.md", "python")
+    source = start + "".join(re.findall(r"^kms.create_key.*\n", "".join(recipes), re.M))
+    source += "print(*(key.name for key in kms.list_keys()))"
+    entrypoint = [harness.program("novakms-agent"), *options, f"{reader.dir}/env/bin/python", "-Bc",
+                  source]
+    assert {"cards", "wallet"} < set(manual.run_before_registration(entrypoint, make_node()).split())
 
 
 def test_the_cookbook(reader: manual.Reader) -> None:
