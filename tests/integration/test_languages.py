@@ -447,6 +447,11 @@ def test_a_wheel_gets_programs(shop: Workshop, tmp_path: Path) -> None:
         site/bin/novakms-agent''', tmp_path, SHOP=shop.dir)
 
 
+def test_the_packages_include_the_manual_and_the_api(shop: Workshop) -> None:
+    listed = shell("tar -tf packages/novakms-manual-*.tar.gz", shop.dir)
+    assert "/docs/developers/sdk.md\n" in listed and "/proto/novakms/v1/kms.proto\n" in listed
+
+
 def test_dynamic_programs_are_not_packaged(tmp_path: Path) -> None:
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin/novakms-agent").symlink_to("/bin/sh")
