@@ -75,12 +75,15 @@ class Reader:
 def run_before_registration(entrypoint: list[str], node: Node) -> str:
     """Runs an image's entry point on a new development node, which registers the instance only after it
     has refused the agent. Returns the application's output."""
-    node.stop()
     complete = node.registry_path.read_text()
     with node.edit() as registry:
-        registry["instances"] = [i for i in registry["instances"] if i["appId"] != 1001]
-    node.start()
-    command = [entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[1:]]
+        registry["instances"] = [i for i in registry["instances"] if int(i["appId"]) != 1001]
+    harness.eventually("the instance is unknown", lambda: "app_id" not in ctl(node, "whoami"),
+                       every_s=0.2)
+    end, marker = entrypoint.index("--") + 1, node.dir / "registered"
+    # Without the marker, an application that started early could pass by being slow.
+    command = [entrypoint[0], "--dev-dir", str(node.dir), *entrypoint[1:end],
+               "sh", "-c", 'test -e "$0" && exec "$@"', str(marker), *entrypoint[end:]]
     for option in "--odyn", "--rpc-url", "--registry", "--kms-app-id":
         del command[command.index(option):command.index(option) + 2]
     with tempfile.NamedTemporaryFile() as file, running(
@@ -88,6 +91,7 @@ def run_before_registration(entrypoint: list[str], node: Node) -> str:
         log = Path(file.name)
         harness.eventually("the node refuses the instance",
                            lambda: "agent.unready" in log.read_text() or agent.poll() is not None)
+        marker.touch()
         node.write_registry(complete)
         printed = agent.communicate(timeout=harness.DEADLINE_S)[0]
         assert agent.returncode == 0, log.read_text()
