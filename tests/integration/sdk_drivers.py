@@ -133,6 +133,7 @@ class Workshop:
                  tar -xf packages/testing/*.tgz -C node_modules/novakms-testing --strip-components=1
                  tar -xf packages/*.tgz -C node_modules/novakms --strip-components=1
                  ln -s "$SDK"/typescript/node_modules/{@*,ethers,viem} node_modules/
+                 ln -s "$ROOT"/.cache/sdk/node-libraries/node_modules/{esbuild,jose} node_modules/
                  cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/driver" ./driver''', folder)
         self.commands: dict[str, list[Any]] = {
             "python": [PYTHON, DRIVERS / "python/sdk.py"],

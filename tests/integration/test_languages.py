@@ -119,6 +119,11 @@ def test_typescripts_concurrency(shop: Workshop, agent_socket: Path) -> None:
     shell("node concurrency.mjs", shop.dir, NOVAKMS_SOCKET=agent_socket)
 
 
+def test_typescript_with_other_libraries(shop: Workshop, agent_socket: Path) -> None:
+    shell("node libraries.mjs", shop.dir, NOVAKMS_SOCKET=agent_socket,
+          SIGNER=sdk_keys.statement_signer(), LIBRARIES=ROOT / ".cache/sdk/node-libraries/node_modules")
+
+
 # --- update and locks, shared by all languages -------------------------------------------------------
 
 def in_all_sdks(callers: Any, work: Any) -> list[Any]:
@@ -545,6 +550,21 @@ def test_the_rotation_recipes_on_other_data(shop: Workshop, make_node: Any, path
     shell(blocks("docs/developers/generations.md", "sh")[0], shop.dir, KMS_DIR=node.dir)
     with agent(node, path):
         shop.run_example("python", ROTATIONS[case], NOVAKMS_SOCKET=path, KEY_GENERATION="1")
+
+
+def test_typescripts_tokens_follow_a_rotation(shop: Workshop, make_node: Any, path: Path) -> None:
+    source, = (block for block in blocks("docs/developers/cookbook-keys.md", "js") if "jose" in block)
+    source += """
+const old = await issue("old");
+await kms.rotateKey("tokens");
+console.log(await subjectOf(old, await kms.jwks("tokens")));
+await kms.disableKey("tokens", 1);
+for (const token of [await issue("new"), old])
+  console.log(await subjectOf(token, await kms.jwks("tokens")).catch((error) => error.code));
+"""
+    with agent(make_node(), path):
+        printed = shop.run_example("js", source, NOVAKMS_SOCKET=path, KEY_GENERATION="0")
+    assert printed.split() == ["ada", "old", "new", "ERR_JWKS_NO_MATCHING_KEY"]
 
 
 def test_the_recipe_for_a_new_generation(shop: Workshop, make_node: Any, chain: chains.Chain,

@@ -12,8 +12,9 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
-import { KmsError, errorOf } from "./errors";
+import { KmsError } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
+import { errorOf } from "./status";
 import { Condition } from "./v1/kms_pb";
 import { within } from "./wait";
 
@@ -156,6 +157,7 @@ export class Channel {
     }
     this.client ??= new grpc.Client(`unix://${this.path}`, grpc.credentials.createInsecure(), {
       "grpc.enable_http_proxy": 0, // The enclave's egress proxy must not be used.
+      "grpc.enable_channelz": 0, // Statistics that cost time in every call.
       "grpc.use_local_subchannel_pool": 1,
     });
     return this.client;

@@ -1,13 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 // The Client: converts arguments to requests, and responses to plain values.
-import { isUint8Array } from "node:util/types";
+import { inspect } from "node:util";
 import { type CallOptions, Channel, type ChannelOptions } from "./channel";
 import { type Condition, type Version, versionOf } from "./conditions";
-import { type Data, bytes, choice, hex, own, uint32 } from "./convert";
-import { KmsError, itemError } from "./errors";
+import {
+  type Bytes,
+  type Data,
+  bytes,
+  choice,
+  hex,
+  isUint8Array,
+  own,
+  uint32,
+  withJson,
+} from "./convert";
+import { KmsError } from "./errors";
 import { KeyClient } from "./key_client";
 import { Lease, type Lock, type LockOptions } from "./lock";
 import { checkNames, checkOptions, refuse } from "./options";
+import { itemError } from "./status";
 import { type UpdateOptions, type Updater, Updates } from "./update";
 import * as pb from "./v1/kms_pb";
 
@@ -32,7 +43,8 @@ export interface DeriveOptions {
 }
 
 export interface DerivedKey {
-  key: Buffer;
+  /** Left out when the object is printed or converted to JSON. */
+  key: Bytes;
   generation: number;
   /** The newest generation of the master secret that the node uses. */
   newestGeneration: number;
@@ -73,7 +85,7 @@ export interface Item {
 }
 
 export interface Value {
-  value: Buffer;
+  value: Bytes;
   expires?: Date;
   /** The node may lack an earlier write of this application. */
   mayMiss: boolean;
@@ -84,7 +96,7 @@ export interface Versioned extends Value {
 }
 
 export interface Entry {
-  key: Buffer;
+  key: Bytes;
   /** The value's size in bytes. */
   size: number;
   expires?: Date;
@@ -171,7 +183,7 @@ function conditionFields(condition: Condition) {
   return { condition: pb.Condition.VERSION, version: { hlc, writer } };
 }
 
-function versioned(value: Buffer, response: pb.PutIfResponse | pb.GetLatestResponse): Versioned {
+function versioned(value: Bytes, response: pb.PutIfResponse | pb.GetLatestResponse): Versioned {
   const { version, expiresUnixMs, mayMiss } = response;
   return { value, version: versionOf(version), expires: moment(expiresUnixMs), mayMiss };
 }
@@ -195,7 +207,7 @@ export class Client extends KeyClient {
   }
 
   /** Derives a key. The same arguments always yield the same key; nothing is stored. */
-  async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Buffer> {
+  async derive(path: Data, options: DeriveOptions & CallOptions = {}): Promise<Bytes> {
     return (await this.deriveKey(path, options)).key;
   }
 
@@ -205,7 +217,10 @@ export class Client extends KeyClient {
     const request = deriveRequest(path, options, this.kdf);
     const response = await this.channel.call(METHOD.derive, request, options);
     const { generation, newestGeneration } = response;
-    return { key: checkedKey(request.generation, response), generation, newestGeneration };
+    const derived = { key: checkedKey(request.generation, response), generation, newestGeneration };
+    // The key stays enumerable, because programs copy it by spreading.
+    const printed = { value: () => ({ generation, newestGeneration }) };
+    return Object.defineProperties(derived, { toJSON: printed, [inspect.custom]: printed });
   }
 
   /** Stores a value, replacing the key's previous value. */
@@ -217,7 +232,7 @@ export class Client extends KeyClient {
   }
 
   /** Returns the key's value, or throws NOT_FOUND. */
-  async get(key: Data, options: CallOptions = {}): Promise<Buffer> {
+  async get(key: Data, options: CallOptions = {}): Promise<Bytes> {
     return (await this.read(key, options)).value;
   }
 
@@ -333,7 +348,7 @@ export class Client extends KeyClient {
   async batchDerive(
     specs: readonly KeySpec[],
     options: CallOptions = {},
-  ): Promise<(Buffer | KmsError)[]> {
+  ): Promise<(Bytes | KmsError)[]> {
     checkOptions(options);
     for (const spec of specs)
       checkNames("specs", spec, ["path", "context", "length", "kdf", "generation"]);
@@ -345,7 +360,7 @@ export class Client extends KeyClient {
   }
 
   /** Reads 1 to 256 values in one call. Returns the value or the error of each, in order. */
-  async batchGet(keys: readonly Data[], options: CallOptions = {}): Promise<(Buffer | KmsError)[]> {
+  async batchGet(keys: readonly Data[], options: CallOptions = {}): Promise<(Bytes | KmsError)[]> {
     checkOptions(options);
     const request = { keys: keys.map((key) => bytes("key", key)) };
     const { items } = await this.channel.call(METHOD.batchGet, request, options);
@@ -392,7 +407,7 @@ export class Client extends KeyClient {
       {},
       options,
     );
-    return { wallet: hex(wallet), appId, versionId, instanceId };
+    return withJson({ wallet: hex(wallet), appId, versionId, instanceId });
   }
 
   /** Closes the connection. Later calls are CANCELLED. */

@@ -1,23 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks and converts the arguments and results of calls.
-import { isUint8Array } from "node:util/types";
+// Checks and converts the arguments and results of calls. The offline verifier uses this in browsers too.
 import { refuse } from "./options";
 
 /** A string is encoded as UTF-8. */
 export type Data = Uint8Array | string;
 
+/** A Buffer. From TypeScript 5.7 on, this is Buffer<ArrayBuffer>, which Web Crypto and fetch require. */
+export type Bytes = ReturnType<typeof Buffer.alloc>;
+
+const UTF8 = new TextEncoder();
+
+/** Unlike instanceof, this accepts arrays of another vm context. */
+export function isUint8Array(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === "Uint8Array";
+}
+
 export function bytes(name: string, data: Data): Uint8Array {
-  if (isUint8Array(data)) return data; // instanceof fails for those of another vm context.
+  if (isUint8Array(data)) return data;
   // Encoding turns every lone surrogate into U+FFFD, so different paths would yield the same key.
   if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) {
     refuse(`${name}: must be a Uint8Array or a well-formed string`);
   }
-  return new TextEncoder().encode(data);
+  return UTF8.encode(data);
 }
 
 /** Returns an unpooled copy. The .buffer of a pooled Buffer would expose other secrets. */
-export function own(data: Uint8Array): Buffer {
-  return Buffer.from(new Uint8Array(data).buffer);
+export function own(data: Uint8Array): Bytes {
+  const copy = new Uint8Array(data);
+  return globalThis.Buffer?.from(copy.buffer) ?? copy; // Browsers have no Buffer.
+}
+
+/** Makes JSON.stringify write the result's bigints as decimal strings, instead of throwing. */
+export function withJson<T extends object>(result: T): T {
+  const member = ([name, v]: [string, unknown]) => [name, typeof v === "bigint" ? `${v}` : v];
+  const value = () => Object.fromEntries(Object.entries(result).map(member));
+  return Object.defineProperty(result, "toJSON", { value, writable: true });
 }
 
 export function choice<K extends string, T>(name: string, choices: Record<K, T>, word: K): T {
@@ -31,7 +48,7 @@ export function flag(name: string, value: unknown = false): boolean {
 }
 
 export function hex(data: Uint8Array): `0x${string}` {
-  return `0x${own(data).toString("hex")}`;
+  return `0x${Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 }
 
 export function uint32(name: string, value: unknown): number {

@@ -4,7 +4,7 @@
 export type { CallOptions } from "./channel";
 export * from "./client";
 export type { Condition, Version } from "./conditions";
-export type { Data } from "./convert";
+export type { Bytes, Data } from "./convert";
 export {
   type Code,
   ConditionFailedError,

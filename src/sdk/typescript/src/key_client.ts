@@ -1,14 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // The Client's calls with named keys and secrets.
-import { isUint8Array } from "node:util/types";
 import type { CallOptions, Channel } from "./channel";
-import { type Data, bytes, choice, flag, own, requestName, uint32, uint64 } from "./convert";
-import { type KmsError, itemError } from "./errors";
+import {
+  type Bytes,
+  type Data,
+  bytes,
+  choice,
+  flag,
+  isUint8Array,
+  own,
+  requestName,
+  uint32,
+  uint64,
+} from "./convert";
+import type { KmsError } from "./errors";
 import { type Jwks, jwks } from "./jwks";
 import * as keys from "./keys";
 import { checkNames, checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
 import { type SignOptions, type Signer, pin } from "./signer";
+import { itemError } from "./status";
 import { KeyService, PublicKeyService } from "./v1/keys_pb";
 
 export interface SignerOptions extends CallOptions {
@@ -158,14 +169,14 @@ export class KeyClient {
   }
 
   /** Encrypts up to 1 MiB with the newest version of an xaes-256-gcm key. */
-  async encrypt(name: string, plaintext: Data, options: CipherOptions = {}): Promise<Buffer> {
+  async encrypt(name: string, plaintext: Data, options: CipherOptions = {}): Promise<Bytes> {
     checkOptions(options, "associatedData");
     const request = { ...cipherFields(name, options), plaintext: bytes("plaintext", plaintext) };
     return own((await this.channel.call(METHOD.encrypt, request, options)).ciphertext);
   }
 
   /** Decrypts a result of encrypt, or an age file. Throws INVALID_ARGUMENT if it is not authentic. */
-  async decrypt(name: string, ciphertext: Data, options: DecryptOptions = {}): Promise<Buffer> {
+  async decrypt(name: string, ciphertext: Data, options: DecryptOptions = {}): Promise<Bytes> {
     checkOptions(options, "associatedData", "version");
     const request = {
       ...cipherFields(name, options),
@@ -176,7 +187,7 @@ export class KeyClient {
   }
 
   /** Re-encrypts a ciphertext with the newest version. The plaintext stays in the node. */
-  async rewrap(name: string, ciphertext: Uint8Array, options: CipherOptions = {}): Promise<Buffer> {
+  async rewrap(name: string, ciphertext: Uint8Array, options: CipherOptions = {}): Promise<Bytes> {
     checkOptions(options, "associatedData");
     const request = { ...cipherFields(name, options), ciphertext: bytes("ciphertext", ciphertext) };
     return own((await this.channel.call(METHOD.rewrap, request, options)).ciphertext);
@@ -289,7 +300,7 @@ export class KeyClient {
     name: string,
     items: readonly CipherItem[],
     options: CallOptions,
-  ): Promise<(Buffer | KmsError)[]> {
+  ): Promise<(Bytes | KmsError)[]> {
     checkOptions(options);
     if (!Array.isArray(items)) refuse("items: must be an array");
     const request = { name: requestName(name), entries: items.map(cipherEntry) };

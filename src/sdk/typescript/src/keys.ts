@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The results of calls with named keys and secrets.
-import { isUint8Array } from "node:util/types";
-import { hex, own } from "./convert";
+import { type Bytes, hex, isUint8Array, own } from "./convert";
 import { refuse } from "./options";
+import { withStatement } from "./public_key";
 import * as pb from "./v1/keys_pb";
 
 export const KEY_TYPES = {
@@ -36,18 +36,18 @@ export interface CreatedKey extends KeyInfo {
 
 export interface DataKey {
   /** Not enumerable, so that it stays out of logs and JSON. */
-  readonly plaintext: Buffer;
-  ciphertext: Buffer;
+  readonly plaintext: Bytes;
+  ciphertext: Bytes;
   version: number;
 }
 
 export interface Signature {
-  signature: Buffer;
+  signature: Bytes;
   /** The version that signed. */
   version: number;
   type: KeyType;
   /** As PublicKey.raw. */
-  publicKey: Buffer;
+  publicKey: Bytes;
 }
 
 export type Jwk = { crv: string; kty: string; x: string; y?: string };
@@ -62,8 +62,8 @@ export interface PublicKey {
   type: KeyType;
   version: number;
   /** An uncompressed SEC 1 point for secp256k1 and p256, otherwise 32 bytes. */
-  raw: Buffer;
-  signature: Buffer;
+  raw: Bytes;
+  signature: Bytes;
   pem: string;
   jwk: Jwk;
   /** The Ethereum address of a secp256k1 key, the recipient of an age key, otherwise empty. */
@@ -85,7 +85,7 @@ export interface SecretInfo {
 
 export interface Secret extends SecretInfo {
   /** Not enumerable, so that it stays out of logs and JSON. */
-  readonly value: Buffer;
+  readonly value: Bytes;
 }
 
 /** Returns the key version that a ciphertext names, without a call. Only decryption proves it. */
@@ -96,7 +96,7 @@ export function ciphertextVersion(ciphertext: Uint8Array): number {
 }
 
 export function withHidden<T, K extends string>(visible: T, name: K, secret: Uint8Array) {
-  return Object.defineProperty(visible, name, { value: own(secret) }) as T & Record<K, Buffer>;
+  return Object.defineProperty(visible, name, { value: own(secret) }) as T & Record<K, Bytes>;
 }
 
 export function keyTypeOf(type: pb.KeyType): KeyType {
@@ -125,22 +125,6 @@ export function secretInfoOf(secret?: pb.SecretInfo): SecretInfo {
     owner: hex(secret?.owner ?? new Uint8Array()),
     setAt: new Date(Number(secret?.setUnixMs ?? 0)),
   };
-}
-
-export function withStatement(key: Omit<PublicKey, "statement">): PublicKey {
-  // JSON.stringify cannot write a bigint.
-  const members = [
-    `"chain_id": ${key.chainId}`,
-    `"kms_registry": "${key.kmsRegistry}"`,
-    `"generation": ${key.generation}`,
-    `"app_id": ${key.appId}`,
-    `"name": ${JSON.stringify(key.name)}`,
-    `"type": "${key.type}"`,
-    `"version": ${key.version}`,
-    `"public_key": "${hex(key.raw)}"`,
-    `"signature": "${hex(key.signature)}"`,
-  ];
-  return { ...key, statement: `{${members.join(", ")}}` };
 }
 
 export function publicKeyOf(response: pb.GetPublicKeyResponse): PublicKey {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Signers: one version of a named key, whose public key is checked with every signature.
 import type { CallOptions } from "./channel";
-import { type Data, own } from "./convert";
+import { type Bytes, type Data, own } from "./convert";
 import { KeyChangedError, KmsError } from "./errors";
 import type { KeyType, PublicKey, Signature } from "./keys";
 import { checkOptions, refuse } from "./options";
@@ -23,7 +23,7 @@ export interface Signer {
   /** The version in decimal, for a JWT's header. Client.jwks uses the same ids. */
   readonly kid: string;
   /** As Client.sign. Throws KeyChangedError if the node signed with another key than the pinned key. */
-  sign(data: Data, options?: SignerSignOptions): Promise<Buffer>;
+  sign(data: Data, options?: SignerSignOptions): Promise<Bytes>;
 }
 
 /** `alg` is the algorithm's name in a JWT. */

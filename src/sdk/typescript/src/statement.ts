@@ -1,11 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verifies the cluster's statement that a public key belongs to an application. Needs no agent and no
-// network. docs/reference/named-keys.md defines the format.
+// network, and runs in browsers. docs/reference/named-keys.md defines the format.
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
-import { type Data, bytes, checkedName, choice, hex, own, uint32, uint64 } from "./convert";
-import { type Jwk, type PublicKey, withStatement } from "./keys";
+import { concatBytes, hexToBytes } from "@noble/hashes/utils";
+import {
+  type Bytes,
+  type Data,
+  bytes,
+  checkedName,
+  choice,
+  hex,
+  own,
+  uint32,
+  uint64,
+} from "./convert";
+import type { Jwk, PublicKey } from "./keys";
 import { checkNames, refuse } from "./options";
+import { withStatement } from "./public_key";
 
 export interface Expected {
   /**
@@ -36,6 +48,7 @@ const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a14
 /**
  * Returns the public key in a statement (JSON), if the signer signed it for this app id and name.
  * Otherwise throws INVALID_ARGUMENT. The result's pem, jwk and address are computed from the signed key.
+ * In a browser, its raw and signature are plain Uint8Arrays.
  */
 export function verifyStatement(statement: Data, expected: Expected): PublicKey {
   checkNames("expected", expected, ["signer", "appId", "name"]);
@@ -52,10 +65,10 @@ export function verifyStatement(statement: Data, expected: Expected): PublicKey 
   return key;
 }
 
-function fromHex(what: string, text: unknown, length: number): Buffer {
+function fromHex(what: string, text: unknown, length: number): Bytes {
   if (typeof text !== "string" || !new RegExp(`^0x[0-9a-fA-F]{${2 * length}}$`).test(text))
     refuse(`${what}: must be 0x and ${2 * length} hex digits`);
-  return own(Buffer.from(text.slice(2), "hex"));
+  return own(hexToBytes(text.slice(2)));
 }
 
 /** Returns the object's members. Its unsigned integers are bigints: JSON.parse rounds those above 2^53. */
@@ -94,7 +107,7 @@ function parse(statement: Uint8Array): PublicKey {
     version: small("version"),
     raw,
     signature: fromHex("signature", fields.signature, 65),
-    pem: pem(Buffer.concat([Buffer.from(derPrefix, "hex"), raw])),
+    pem: pem(concatBytes(hexToBytes(derPrefix), raw)),
     jwk: jwk(curve, raw),
     address: type === "secp256k1" ? checksumAddress(raw) : type === "age" ? ageRecipient(raw) : "",
   });
@@ -102,25 +115,25 @@ function parse(statement: Uint8Array): PublicKey {
 
 /** EIP-712's hashStruct. The first member is the type. */
 function hashStruct(...values: (bigint | Data)[]): Uint8Array {
-  const word = (value: bigint) => Buffer.from(value.toString(16).padStart(64, "0"), "hex");
+  const word = (value: bigint) => hexToBytes(value.toString(16).padStart(64, "0"));
   return keccak_256(
-    Buffer.concat(values.map((v) => (typeof v === "bigint" ? word(v) : keccak_256(v)))),
+    concatBytes(...values.map((v) => (typeof v === "bigint" ? word(v) : keccak_256(v)))),
   );
 }
 
 /** Returns the address that signed the statement. */
 function recover(key: PublicKey): string | undefined {
-  const recovery = key.signature.readUInt8(64) - 27;
+  const recovery = Number(key.signature[64]) - 27;
   const s = BigInt(hex(key.signature.subarray(32, 64)));
   if (s > secp256k1.CURVE.n / 2n || (recovery !== 0 && recovery !== 1))
     refuse("signature: must have a low s, and a v of 27 or 28");
   const { chainId, kmsRegistry, generation, appId, name, type, version, raw } = key;
   const digest = keccak_256(
-    Buffer.concat([
-      Buffer.of(0x19, 0x01),
+    concatBytes(
+      Uint8Array.of(0x19, 0x01),
       hashStruct(DOMAIN_TYPE, "Nova KMS", "1", chainId, BigInt(kmsRegistry)),
       hashStruct(STATEMENT_TYPE, BigInt(generation), appId, name, type, BigInt(version), raw),
-    ]),
+    ),
   );
   try {
     const signature = secp256k1.Signature.fromCompact(key.signature.subarray(0, 64));
@@ -141,14 +154,22 @@ function checksumAddress(point: Uint8Array): string {
   return `0x${digits.replace(/./g, (c, at) => (hash.charAt(at) >= "8" ? c.toUpperCase() : c))}`;
 }
 
-function pem(der: Buffer): string {
-  const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
+function base64(data: Uint8Array): string {
+  return btoa(String.fromCharCode(...data));
+}
+
+function base64url(data: Uint8Array): string {
+  return base64(data).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+
+function pem(der: Uint8Array): string {
+  const lines = base64(der).replace(/.{1,64}/g, "$&\n");
   return `-----BEGIN PUBLIC KEY-----\n${lines}-----END PUBLIC KEY-----\n`;
 }
 
-function jwk(crv: string, raw: Buffer): Jwk {
-  if (raw.length === 32) return { crv, kty: "OKP", x: raw.toString("base64url") };
-  return { crv, kty: "EC", x: raw.toString("base64url", 1, 33), y: raw.toString("base64url", 33) };
+function jwk(crv: string, raw: Uint8Array): Jwk {
+  if (raw.length === 32) return { crv, kty: "OKP", x: base64url(raw) };
+  return { crv, kty: "EC", x: base64url(raw.subarray(1, 33)), y: base64url(raw.subarray(33)) };
 }
 
 /** Bech32 (BIP 173) with the prefix "age". */
@@ -156,7 +177,7 @@ function ageRecipient(raw: Uint8Array): string {
   const groups = (number: bigint, length: number) =>
     Array.from({ length }, (_, at) => Number((number >> BigInt(5 * (length - 1 - at))) & 31n));
   const data = groups(BigInt(hex(raw)) << 4n, 52);
-  const prefix = [...Buffer.from("age")];
+  const prefix = [...bytes("prefix", "age")];
   const expanded = [...prefix.map((c) => c >> 5), 0, ...prefix.map((c) => c & 31)];
   let checksum = 1;
   for (const value of [...expanded, ...data, 0, 0, 0, 0, 0, 0]) {

@@ -4,13 +4,13 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallOptions } from "./channel";
 import type { Client, Versioned } from "./client";
-import type { Data } from "./convert";
+import type { Bytes, Data } from "./convert";
 import { ConditionFailedError, KmsError } from "./errors";
 import type { Retry } from "./retry";
 import { Turns } from "./turns";
 
 /** Computes the new value from the current one, which is undefined if the key holds no value. */
-export type Updater = (current: Buffer | undefined) => Data | Promise<Data>;
+export type Updater = (current: Bytes | undefined) => Data | Promise<Data>;
 
 export interface UpdateOptions extends CallOptions {
   /** Without it the new value does not expire. */
@@ -29,7 +29,7 @@ export class Updates {
 
   async run(
     kms: Client,
-    key: Buffer,
+    key: Bytes,
     updater: Updater,
     options: UpdateOptions,
     retry: Retry,
@@ -50,7 +50,7 @@ export class Updates {
     }
   }
 
-  private async apply(updater: Updater, current: Buffer | undefined): Promise<Data> {
+  private async apply(updater: Updater, current: Bytes | undefined): Promise<Data> {
     this.updaterCount++;
     try {
       return await this.isNested.run(true, updater, current);

@@ -14,7 +14,9 @@ import { hex } from "./convert.js";
 import { checkNames } from "./options.js";
 import { type Signer, checkEthereumSigner } from "./signer.js";
 
-export type KmsAccount = LocalAccount<"novakms"> &
+/** Its `source` is "novakms". It also fits where viem asks for a PrivateKeyAccount. */
+// biome-ignore lint/suspicious/noExplicitAny: the source must fit both "novakms" and "privateKey".
+export type KmsAccount = LocalAccount<any> &
   Required<Pick<LocalAccount, "sign" | "signAuthorization">>;
 
 /** Signs transactions, messages, typed data and EIP-7702 authorizations with a secp256k1 signer. */

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// The SDK with JSON, bundlers and a recent TypeScript, against the agent at $NOVAKMS_SOCKET.
+// $SIGNER is the statement signer, and $LIBRARIES holds the packages of tests/sdk/node-libraries.
+import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import { runInNewContext } from "node:vm";
+import { build } from "esbuild";
+import { Client } from "novakms";
+
+const { SIGNER, LIBRARIES } = process.env;
+const kms = new Client({ timeoutMs: 120_000 });
+
+async function publicKey(type) {
+  await kms.createKey(`libraries/${type}`, type);
+  return kms.getPublicKey(`libraries/${type}`);
+}
+
+test("identities and public keys convert to JSON", async () => {
+  for (const result of [await kms.whoami(), await publicKey("p256")]) {
+    const parsed = JSON.parse(JSON.stringify(result));
+    assert.deepEqual(Object.keys(parsed), Object.keys(result));
+    assert.deepEqual([parsed.appId, result.appId], ["1001", 1001n]);
+  }
+});
+
+test("a derived key is copied, but not printed", async () => {
+  const derived = await kms.deriveKey("p");
+  const { key, ...visible } = { ...derived };
+  assert.deepEqual(key, await kms.derive("p"));
+  for (const print of [inspect, JSON.stringify]) assert.equal(print(derived), print(visible));
+});
+
+test("the verifier runs with only a browser's globals", async () => {
+  const options = { bundle: true, platform: "browser", globalName: "sdk", write: false };
+  const { outputFiles } = await build({ entryPoints: ["novakms/statement"], ...options });
+  const sdk = runInNewContext(`${outputFiles[0].text}; sdk`, { TextEncoder, TextDecoder, btoa });
+  const formats = (key) => [key.pem, key.address, { ...key.jwk }, [...key.raw]];
+  for (const type of ["secp256k1", "p256", "ed25519", "age"]) {
+    const key = await publicKey(type);
+    const verify = (appId) =>
+      sdk.verifyStatement(key.statement, { signer: SIGNER, appId, name: key.name });
+    assert.deepEqual(formats(verify(key.appId)), formats(key));
+    assert.throws(() => verify(1), { code: "INVALID_ARGUMENT" });
+  }
+});
+
+test("the README's command makes an ES module bundle that runs", () => {
+  const [command] = readFileSync("node_modules/novakms/README.md", "utf8").match(
+    /esbuild app.*\n.*/,
+  );
+  writeFileSync(
+    "app.mjs",
+    'import { Client } from "novakms"; await new Client({ timeoutMs: 120_000 }).whoami();',
+  );
+  execSync(`"$LIBRARIES"/.bin/${command} && node bundle.mjs`);
+});
+
+test("results have the types that Web Crypto and viem ask for", () => {
+  writeFileSync(
+    "types.mts",
+    `import { Client } from "novakms";
+    import { kmsAccount } from "novakms/viem";
+    import type { LocalAccount } from "viem";
+    import type { ToSimple7702SmartAccountParameters as Smart } from "viem/account-abstraction";
+    const kms = new Client();
+    for (const key of [await kms.derive("p"), (await kms.generateDataKey("k")).plaintext])
+      await crypto.subtle.importKey("raw", key, "AES-GCM", false, ["encrypt"]);
+    const account = kmsAccount(await kms.signer("k", 1));
+    account satisfies Smart["owner"];
+    account satisfies LocalAccount<"novakms">;`,
+  );
+  const ts = createRequire(import.meta.url)(`${LIBRARIES}/typescript`);
+  const options = {
+    strict: true,
+    module: ts.ModuleKind.Node16,
+    typeRoots: [`${LIBRARIES}/@types`],
+  };
+  const program = ts.createProgram(["types.mts"], options);
+  const errors = program.getSemanticDiagnostics(program.getSourceFile("types.mts"));
+  assert.deepEqual(
+    errors.map((error) => ts.flattenDiagnosticMessageText(error.messageText, "\n")),
+    [],
+  );
+});
