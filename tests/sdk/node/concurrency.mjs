@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { Client, LockLostError } from "novakms";
 
 const ttlMs = 3_600_000;
@@ -44,6 +45,19 @@ check("a cancelled acquire lets its write finish, and removes it", async (key) =
   await assert.rejects(kms.acquire(key, { ttlMs, signal: request.signal }), { code: "CANCELLED" });
   await assertFree(key);
   await assert.rejects(kms.acquire(key, { ttlMs, timeoutMs: 0 }), /tryAcquire/);
+});
+
+check("most of a cancelled burst of acquisitions is never sent", async (key) => {
+  const requests = Array.from({ length: 200 }, () => new AbortController());
+  await kms.whoami();
+  const results = requests.map(({ signal }, n) =>
+    kms.acquire(key + n, { ttlMs, signal }).catch((error) => error),
+  );
+  await setImmediate();
+  for (const request of requests) request.abort();
+  assert.ok((await Promise.all(results)).filter((error) => error.maybeExecuted).length <= 128);
+  const signal = AbortSignal.timeout(timeoutMs);
+  while (!(await kms.list(key, { signal }).next()).done); // The cleanup may still be running.
 });
 
 check("a release overtakes a renewal that hangs", async (key) => {

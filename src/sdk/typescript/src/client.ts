@@ -16,7 +16,7 @@ import {
 } from "./convert";
 import { KmsError } from "./errors";
 import { KeyClient } from "./key_client";
-import { Lease, type Lock, type LockOptions } from "./lock";
+import { Lease, type Lock, LockCalls, type LockOptions } from "./lock";
 import { checkNames, checkOptions, refuse } from "./options";
 import { itemError } from "./status";
 import { type UpdateOptions, type Updater, Updates } from "./update";
@@ -193,8 +193,7 @@ export class Client extends KeyClient {
   private readonly kdf: Kdf;
   private readonly durability: Durability;
   private readonly updates = new Updates();
-  /** A second connection, so that a held lock does not expire behind a backlog of other calls. */
-  private urgent?: Client;
+  private locks?: LockCalls;
 
   constructor(options: ClientOptions = {}) {
     checkNames("options", options, ["socket", "timeoutMs", "kdf", "durability"]);
@@ -413,7 +412,7 @@ export class Client extends KeyClient {
   /** Closes the connection. Later calls are CANCELLED. */
   close(): void {
     this.channel.close();
-    this.urgent?.close();
+    this.locks?.urgent.close();
   }
 
   private durabilityOf({ durability = this.durability }: WriteOptions): pb.Durability {
@@ -422,9 +421,7 @@ export class Client extends KeyClient {
 
   private lease(key: Data, options: LockOptions): Lease {
     checkOptions(options, "ttlMs", "maxClockSkewMs", "keepAlive", "onLost");
-    this.urgent ??= new Client({ socket: this.channel.path });
-    return new Lease(this, this.urgent, own(bytes("key", key)), options, (call) =>
-      this.retry(call),
-    );
+    this.locks ??= new LockCalls(this, new Client({ socket: this.channel.path }));
+    return new Lease(this.locks, own(bytes("key", key)), options, (call) => this.retry(call));
   }
 }

@@ -6,7 +6,7 @@
 // unknown outcome can be retried. Deletes name a version, so they cannot remove another holder's lock.
 import { randomBytes } from "node:crypto";
 import type { CallOptions } from "./channel";
-import type { Client } from "./client";
+import type { Client, PutIfOptions, Versioned } from "./client";
 import type { Version } from "./conditions";
 import { flag } from "./convert";
 import { ConditionFailedError, KmsError, LockLostError } from "./errors";
@@ -47,7 +47,9 @@ export interface Lock {
 }
 
 const CALL_MS_MAX = 10_000; // A call that hangs is retried instead of using up a long timeout.
-const CLEANUP_MS_MAX = 2000;
+const CLEANUP_MS_MAX = 30_000;
+const CLEANUP_WAIT_MS_MAX = 2000; // Then the cleanup continues in the background.
+const ACQUISITIONS_MAX = 64;
 const SETTLE_MS_MAX = 1000; // How long a write in flight may delay a cancellation or a release.
 const NOTICE_MS_MAX = 100; // A loss is reported this long before the lease ends, because timers are late.
 const RENEWAL_PAUSE_MS = 500; // After a background renewal has failed.
@@ -73,6 +75,24 @@ async function settled<T>(
 
 function background(action: () => void, ms: number): NodeJS.Timeout {
   return setTimeout(action, Math.min(Math.max(ms, 0), TIMER_MS_MAX)).unref();
+}
+
+/** Sends the calls of one client's locks. */
+export class LockCalls {
+  /** A burst waits here, where a cancellation leaves nothing to clean up. */
+  private readonly acquisitions = new Turns("this client's other acquisitions", ACQUISITIONS_MAX);
+
+  constructor(
+    private readonly kms: Client,
+    /** A second connection, so that renewals and releases do not wait behind other calls. */
+    readonly urgent: Client,
+  ) {}
+
+  acquire(key: Uint8Array, value: string, options: PutIfOptions, retry: Retry): Promise<Versioned> {
+    const write = (call: CallOptions) =>
+      this.kms.putIf(key, value, "absent", { ...call, ...options });
+    return this.acquisitions.run(retry.call(), () => settled(retry.call(CALL_MS_MAX), write));
+  }
 }
 
 export class Lease implements Lock {
@@ -101,9 +121,7 @@ export class Lease implements Lock {
   private renewalTimer?: NodeJS.Timeout;
 
   constructor(
-    private readonly kms: Client,
-    /** For renewals and releases, which must not wait behind the application's other calls. */
-    private readonly urgent: Client,
+    private readonly calls: LockCalls,
     private readonly key: Uint8Array,
     { ttlMs, maxClockSkewMs = 5000, keepAlive, onLost }: LockOptions,
     private readonly retryOf: (options: CallOptions) => Retry,
@@ -244,12 +262,12 @@ export class Lease implements Lock {
     const since = this.unknownSince ?? performance.now();
     const value = this.holder + this.sequence;
     const options = { ttlMs: this.ttlMs, orSame: true };
-    const limits = retry.call(CALL_MS_MAX);
     const written = this.version
-      ? this.urgent.putIf(this.key, value, this.version, { ...limits, ...options })
-      : settled(limits, (call) =>
-          this.kms.putIf(this.key, value, "absent", { ...call, ...options }),
-        );
+      ? this.calls.urgent.putIf(this.key, value, this.version, {
+          ...retry.call(CALL_MS_MAX),
+          ...options,
+        })
+      : this.calls.acquire(this.key, value, options, retry);
     const { version } = await written.catch((error) => this.noteFailure(error, since));
     if (!this.version) this.token = version.hlc;
     this.version = version;
@@ -273,11 +291,11 @@ export class Lease implements Lock {
     for (;;) {
       try {
         if (!version) {
-          const latest = await this.urgent.getLatest(this.key, retry.call(CALL_MS_MAX));
+          const latest = await this.calls.urgent.getLatest(this.key, retry.call(CALL_MS_MAX));
           if (latest.value.toString("latin1", 0, this.holder.length) !== this.holder) return false;
           version = latest.version;
         }
-        await this.urgent
+        await this.calls.urgent
           .deleteIf(this.key, version, retry.call(CALL_MS_MAX))
           .catch((error) => this.noteFailure(error, performance.now()));
         return version === this.version;
@@ -292,8 +310,9 @@ export class Lease implements Lock {
 
   /** Removes what a failed acquisition may have stored. If that fails too, the TTL removes it. */
   private async abandon(): Promise<void> {
-    if (this.version || this.unknownSince !== undefined)
-      await this.remove(new Retry(CLEANUP_MS_MAX)).catch(() => {});
+    if (!this.version && this.unknownSince === undefined) return;
+    const cleanup = this.remove(new Retry(CLEANUP_MS_MAX)).catch(() => {});
+    await within(cleanup, CLEANUP_WAIT_MS_MAX);
   }
 
   private noteFailure(error: unknown, since: number): never {

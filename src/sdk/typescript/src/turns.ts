@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// A first-in, first-out queue of operations that run one at a time.
+// A first-in, first-out queue of operations, of which a limited number run at a time.
 import type { CallOptions } from "./channel";
 import { KmsError } from "./errors";
 import { within } from "./wait";
 
 export class Turns {
-  /** The functions that start the operations. The first operation has the turn. */
+  /** The functions that start the operations. The first `width` operations have a turn. */
   private readonly queue = new Set<() => void>();
 
   constructor(
     /** What an operation waits behind, for error messages. */
     private readonly others: string,
+    private readonly width = 1,
     /** After this time the next operation starts, even if the previous operation still runs. */
     private readonly turnMsMax?: number,
   ) {}
@@ -27,12 +28,14 @@ export class Turns {
     });
     const leave = () => {
       this.queue.delete(start);
-      const [first] = this.queue;
-      first?.();
+      let count = 0;
+      for (const next of this.queue) {
+        if (++count === this.width) return next();
+      }
     };
     let timer: NodeJS.Timeout | undefined;
     try {
-      if (this.queue.add(start).size > 1 && !(await within(turn, timeoutMs, signal))) {
+      if (this.queue.add(start).size > this.width && !(await within(turn, timeoutMs, signal))) {
         const when = `while it waited behind ${this.others}`;
         if (signal?.aborted) throw new KmsError("CANCELLED", `the call was cancelled ${when}`);
         throw new KmsError("DEADLINE_EXCEEDED", `the call timed out ${when}`);

@@ -41,7 +41,7 @@ export class Updates {
     if (this.isNested.getStore()) return operation();
     const id = key.toString("latin1");
     const queue =
-      this.queues.get(id) ?? new Turns("this client's other updates of the key", TURN_MS_MAX);
+      this.queues.get(id) ?? new Turns("this client's other updates of the key", 1, TURN_MS_MAX);
     this.queues.set(id, queue);
     try {
       return await queue.run(retry.wait(), operation);
