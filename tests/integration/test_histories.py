@@ -41,6 +41,11 @@ def test_a_short_history_passes(tmp_path: pathlib.Path) -> None:
         rest = rest.partition(text)[2]
 
 
+def test_stranded_data_merges_with_a_backup_from_before_a_lost_majority(tmp_path: pathlib.Path) -> None:
+    done = run_tool(tmp_path, "--build", BUILD, "--seed", 14, "--play", "lose-majority,strand")
+    assert done.returncode == 0 and "2 steps passed" in done.stdout, done.stdout + done.stderr
+
+
 def test_a_failure_says_how_to_repeat_it(tmp_path: pathlib.Path) -> None:
     done = run_tool(tmp_path, "--build", tmp_path, "--seed", 7, "--histories", 2)
     assert done.returncode == 1
@@ -67,7 +72,7 @@ def model() -> Model:
     made.add_version(FIRST, b"first")
     made.data.records["wallet"].lowest_enabled = 2
     made.data.values["a"] = made.data.secrets["S"] = "saved"
-    made.backups.append(Backup("file", "history", True, 3, made.snapshot(), {"concurrent": "x"}))
+    made.backups.append(Backup("file", 0, True, 3, made.snapshot(), {"concurrent": "x"}))
     made.add_version(LOST, b"lost")
     made.data.values["a"] = "later"
     made.see_derived("path", 0, "key")

@@ -16,7 +16,7 @@ from lifecycle_site import ANY, DONE, NOT_FOUND, Result, Site, eventually
 
 def keep(site: Site, taken: Result, data: Data) -> Backup:
     """Copies the file, because the next backup replaces it."""
-    backup = Backup(f"backup-{len(site.model.backups) + 1}", taken["history"], taken["proven"],
+    backup = Backup(f"backup-{len(site.model.backups) + 1}", site.model.restore_count, taken["proven"],
                     taken["records"], data)
     shutil.copy(site.net.dir / taken["file"], site.net.dir / backup.file)
     site.model.backups.append(backup)

@@ -69,7 +69,7 @@ class Data:
 @dataclass
 class Backup:
     file: str
-    history: str
+    restore_count: int  # Of the model at that time. Files with the same count can be merged.
     is_proven: bool
     record_count: int  # As the command reported it.
     data: Data
@@ -82,6 +82,7 @@ class Model:
         self.data = Data()
         self.backups: list[Backup] = []
         self.generation = 0
+        self.restore_count = 0
         self.has_had_loss = False  # Of the data, or of a majority.
         # The rest is what users keep outside the cluster, so no restore changes it.
         self.derived: dict[tuple[str, int], str] = {}  # By path and generation.
@@ -182,6 +183,7 @@ class Model:
     def restore(self, backup: Backup | None, served: Iterable[str] = ()) -> None:
         """None resumes without data. The served names decide only about the concurrent writes."""
         self.has_had_loss = True
+        self.restore_count += 1
         data = self.data = copy.deepcopy(backup.data) if backup else Data()
         if backup:
             data.values.update({name: backup.concurrent[name] for name in served

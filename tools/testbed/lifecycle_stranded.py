@@ -59,7 +59,7 @@ def strand(site: Site) -> None:
         site.net.way.prepare()
     proven = [found for found in model.backups if found.is_proven][-1]
     files = backup.save(site, stranded)
-    if not files or files[0].history == proven.history:
+    if not files or proven.restore_count == model.restore_count:
         files.insert(0, proven)
     if not is_revoked:
         said = custodians.give(site, *min(site.shares[model.generation].items()), expect=ANY)

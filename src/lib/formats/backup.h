@@ -28,6 +28,8 @@
 #define BACKUP_VERSION_1 1u
 #define BACKUP_VERSION_2 2u
 #define BACKUP_HISTORY_BYTES 16
+/* The first bytes of a history, which a lost majority does not change. Files that share them can be merged. */
+#define BACKUP_HISTORY_STEM_BYTES 10u
 #define BACKUP_ID_BYTES 32
 #define BACKUP_HASH_BYTES 32
 #define BACKUP_WRITER_BYTES 16

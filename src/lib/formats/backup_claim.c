@@ -53,8 +53,8 @@ RC backup_series_add(struct backup_series *series, const struct backup_header *h
     next.newest_unix_ms = unix_ms > next.newest_unix_ms ? unix_ms : next.newest_unix_ms;
     if (header->version == BACKUP_VERSION_1) {
         reason = "it has format version 1, without timestamps";
-    } else if (!span_equal((struct span){ next.history, sizeof(next.history) },
-                           (struct span){ header->history, sizeof(header->history) })) {
+    } else if (!span_equal((struct span){ next.history, BACKUP_HISTORY_STEM_BYTES },
+                           (struct span){ header->history, BACKUP_HISTORY_STEM_BYTES })) {
         reason = "it is from another history of the cluster's data";
     } else if (next.newest_unix_ms - next.oldest_unix_ms > retention_ms) {
         reason = "they are further apart than TOMBSTONE_RETENTION_MS, so deleted keys could return";

@@ -239,11 +239,11 @@ static RC set_history(struct backup_call *c) {
     TRY(c->header.is_unproven ? service_history_read(&own, history)
                               : service_history_ensure(&own, history));
     /* The survivors of a lost majority may lack writes that an earlier file has, so their files name another
-     * history. */
+     * history with the same stem. */
     (void)service_kv_lock(own.shared->kv);
     uint64_t loss = backup_history_is_known(history) ? replica_loss_number(own.shared->replica) : 0;
     service_kv_unlock(own.shared->kv, false);
-    for (size_t i = BACKUP_HISTORY_BYTES - 1; loss != 0; i--, loss >>= 8) {
+    for (size_t i = BACKUP_HISTORY_BYTES - 1; i >= BACKUP_HISTORY_STEM_BYTES; i--, loss >>= 8) {
         history[i] ^= (uint8_t)loss;
     }
     return OK;
