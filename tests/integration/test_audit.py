@@ -6,6 +6,7 @@ import pathlib
 import re
 import select
 import subprocess
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -205,6 +206,18 @@ def test_a_flood_of_paths_pushes_out_only_its_own(audited: Node, tmp_path: pathl
     assert (metric(audited, "store_keys"), metric(audited, "store_tombstones")) == (records, 0)
 
 
+def test_drops_are_admitted_before_their_count_is_written(make_node: Any, tmp_path: pathlib.Path) -> None:
+    app = App(make_node(AUDIT_PERIOD_SECONDS=3600, MAX_CLOCK_SKEW_MS=1000), tmp_path)
+    with app.conn:
+        for batch in range(4):
+            app.conn.call("BatchDerive", items=[{"path": b"%d-%d" % (batch, i)} for i in range(200)])
+    first = eventually("the first drops are written", lambda: [
+        e for e in events(*as_owner(app)) if e["kind"] == "audit.dropped"], every_s=0.3)[0]
+    for later_s, causes in (100, {"dropped"}), (1000, set()):
+        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(first["unix_ms"] // 1000 + later_s))
+        assert gaps(*as_owner(app), "--kind", "path", "--since", since) == causes
+
+
 def test_an_instance_cannot_push_out_its_owners_events(audited: Node, tmp_path: pathlib.Path) -> None:
     app, name = App(audited, tmp_path), "k" * 128
     app.ctl("secret", "set", "TOKEN", "tok-123")
@@ -259,13 +272,13 @@ def test_refusals_selectors_and_confirmations_are_named(audited: Node, tmp_path:
         conn.call("KeyService/RotateKey", name="cards", from_version=1, generation=0, confirm_reuse=True)
         conn.call("KeyService/DisableKey", name="cards", version=1)
         conn.call("KeyService/BatchDecrypt", name="cards", entries=[{"input": old}] * 2)
-        for name in "cards", "cards@0", "misplaced secret":
+        for name in "cards", "cards@0", "cards@0/xaes-256-gcm", "misplaced secret":
             with pytest.raises(harness.CallError):
                 conn.call("KeyService/Decrypt", name=name, ciphertext=old)
-        found = await_total(as_owner(app), 3, "call.failed", method="decrypt")
+        found = await_total(as_owner(app), 4, "call.failed", method="decrypt")
         refused = [e for e in found if "version 1 of the key is disabled" in e.get("detail", "")]
         assert total(refused, "call.failed", name="cards", method="decrypt") == 1
-        assert total(refused, "call.failed", name="cards@0") == 1 and "misplaced" not in str(found)
+        assert total(refused, "call.failed", name="cards@0") == 2 and "misplaced" not in str(found)
         new = conn.call("KeyService/Encrypt", name="cards").ciphertext
         conn.call("KeyService/Decrypt", name="cards@0", ciphertext=new)
     await_total(as_owner(app), 2, "call.failed", name="cards", method="batch_decrypt")

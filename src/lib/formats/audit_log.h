@@ -103,6 +103,8 @@ enum audit_cause {
     AUDIT_GAP_FILTERED,
 };
 #define AUDIT_LANE_ALL 0xffu
+/* For this long after an audit.dropped event, a node may drop more without a new event: two periods of counting. */
+#define AUDIT_DROPPING_MS 120000u
 
 /* A period of which events may be missing. */
 struct audit_gap {

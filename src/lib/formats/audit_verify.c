@@ -98,7 +98,7 @@ static const char *segment_fault(const struct audit_summary *summary, const stru
     return is_linked ? NULL : "were altered: they do not continue the events before them";
 }
 
-/* Events were dropped during the minute that `seen` counts, or since the event before it. */
+/* Events were dropped during the minute that `seen` counts, or since the event before it, and perhaps later. */
 static void tell_dropped(const struct audit_verifier *v, uint8_t lane,
                          const struct audit_seen *seen, uint64_t previous_unix_ms) {
     const uint64_t minute_unix_ms =
@@ -108,7 +108,7 @@ static void tell_dropped(const struct audit_verifier *v, uint8_t lane,
         .lane = lane,
         .app_id = seen->app_id,
         .from_unix_ms = previous_unix_ms < minute_unix_ms ? previous_unix_ms : minute_unix_ms,
-        .to_unix_ms = seen->unix_ms,
+        .to_unix_ms = seen->unix_ms + AUDIT_DROPPING_MS,
         .count = seen->count,
     };
     v->cfg.gap(v->cfg.ctx, &gap);

@@ -48,7 +48,7 @@ struct audit_tail {
     uint8_t hash[SHA256_BYTES];
     uint64_t last_unix_ms;
     uint64_t segment_first;     /* This and the next identify the last segment. */
-    uint64_t segment_unix_ms;   /* The time of its first event. */
+    uint64_t segment_unix_ms;   /* The time from which it covers events. */
     uint64_t day;               /* Since 1970. */
     uint64_t day_segment_count; /* The segments that began on that day. */
 };

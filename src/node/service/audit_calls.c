@@ -13,9 +13,11 @@ void service_audit_key(const struct key_use *use, const struct named_key_id *id)
         service_audit_use(use->worker, use->call, AUDIT_KEY_USED, id->name, id->version);
     } else if (use->worker->counter != NULL && !use->call->is_unauthenticated) {
         struct audit_event event = service_audit_event(use->call, AUDIT_KEY_USED);
-        char detail[48];
-        (void)snprintf(detail, sizeof(detail), "selector=%s generation=%" PRIu32,
-                       use->public_key_hex.len > 0 ? "public_key" : "generation", id->generation);
+        char detail[80];
+        (void)snprintf(detail, sizeof(detail), "selector=%s generation=%" PRIu32 "%s%.16s",
+                       use->public_key_hex.len > 0 ? "public_key" : "generation", id->generation,
+                       use->is_retyped ? " type=" : "",
+                       use->is_retyped ? named_key_type_name(use->type) : "");
         event.name = id->name;
         event.number = id->version;
         event.detail = span_str(detail);
@@ -23,7 +25,7 @@ void service_audit_key(const struct key_use *use, const struct named_key_id *id)
     }
 }
 
-/* Returns the request's `name`, with its selector. An invalid name is left out: it may be a misplaced secret. */
+/* Returns the request's `name`, with its selector but no type. An invalid name is left out: it may be a misplaced secret. */
 static struct span name_of(const ProtobufCMessage *request) {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "name");
@@ -33,13 +35,12 @@ static struct span name_of(const ProtobufCMessage *request) {
         return SPAN_EMPTY;
     }
     memcpy(&name, (const uint8_t *)request + field->offset, sizeof(name));
-    const struct span whole = span_str(name);
-    const struct span stem = { whole.ptr, strcspn(name, "@") };
-    const size_t selector_len = whole.len - stem.len;
-    const bool is_valid = named_key_is_name(stem) &&
-                          selector_len <= 3 + 2 * NAMED_KEY_PUBLIC_BYTES_MAX &&
+    const struct span stem = { (const uint8_t *)name, strcspn(name, "@") };
+    const size_t selector_len = strcspn(name + stem.len, "/");
+    const bool is_valid = selector_len <= 3 + 2 * NAMED_KEY_PUBLIC_BYTES_MAX &&
                           strspn(name + stem.len, "@x0123456789abcdefABCDEF") == selector_len;
-    return is_valid ? whole : SPAN_EMPTY;
+    return is_valid && named_key_is_name(stem) ? (struct span){ stem.ptr, stem.len + selector_len }
+                                               : SPAN_EMPTY;
 }
 
 void service_audit_failure(const struct service_worker *worker, const struct service_call *call,

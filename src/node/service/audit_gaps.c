@@ -2,6 +2,7 @@
 /* Writes and lists the records of gaps in the audit log (audit_gaps.h). */
 #include "service/audit_gaps.h"
 
+#include "replica/voters.h"
 #include "service/audit_writer.h"
 #include "service/backup_records.h"
 #include "store/audit.h"
@@ -119,9 +120,11 @@ static RC list_scope(const struct service_own *own, uint64_t scope, struct write
 static enum audit_cause present_cause(const struct service_shared *shared) {
     uint8_t hold[REPLICA_HOLD_BYTES];
     struct status why;
+    struct voters_health health;
     (void)service_kv_lock(shared->kv);
     const bool is_held = replica_is_held(shared->replica, hold);
-    const bool has_majority = replica_can_agree(shared->replica, &why);
+    replica_health(shared->replica, &health);
+    const bool has_majority = health.can_read && replica_can_agree(shared->replica, &why);
     service_kv_unlock(shared->kv, false);
     if (is_held) {
         return AUDIT_GAP_DATA_LOST;

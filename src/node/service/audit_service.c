@@ -115,7 +115,7 @@ static RC read_node(struct paging *p, const struct service_shared *shared,
 static bool is_wanted(const struct paging *p, const struct audit_listed *listed) {
     const struct audit_filter *filter = &p->summary.filter;
     return listed->position > p->changed_after && listed->position <= p->changed_until &&
-           listed->written_unix_ms + p->skew_ms >= filter->since_unix_ms &&
+           listed->written_unix_ms + p->skew_ms + AUDIT_DROPPING_MS >= filter->since_unix_ms &&
            (filter->until_unix_ms == 0 || listed->first_unix_ms < filter->until_unix_ms);
 }
 

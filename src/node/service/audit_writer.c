@@ -171,7 +171,9 @@ static RC append(struct draft *draft, const struct audit_queued *queued) {
     TRY(audit_entry_link(&entry, tail->hash));
     if (is_first) {
         tail->segment_first = tail->event_count;
-        tail->segment_unix_ms = entry.unix_ms;
+        /* The drops began after the previous event, and a read that ends in between needs this segment. */
+        const bool is_backdated = queued->event.kind == AUDIT_DROPPED && tail->event_count > 0;
+        tail->segment_unix_ms = is_backdated ? tail->last_unix_ms : entry.unix_ms;
         const uint64_t day = draft->round->now_unix_ms / DAY_MS;
         tail->day_segment_count = day == tail->day ? tail->day_segment_count + 1 : 1;
         tail->day = day;
