@@ -320,17 +320,32 @@ static bool can_pause(const struct progress *at) {
     return clock_mono_ms() >= at->retry_at_ms;
 }
 
+/* A replayed request changes nothing, so it must not make other changes wait. Until the latest record is read,
+ * this node's copy decides. */
+static bool would_write(struct service_worker *worker, struct service_call *call,
+                        const struct service_record_change *change, const struct progress *at) {
+    const struct status why = call->why;
+    struct service_value value = at->latest;
+    struct span next = SPAN_EMPTY;
+    const bool writes = (at->phase != PHASE_READ ||
+                         read_local(worker, call, at->key, &value) == SERVICE_ANSWERED) &&
+                        change->decide(change->ctx, call, &value, &next) == SERVICE_RECORD_PUT;
+    call->why = why;
+    return writes;
+}
+
 /* Claims priority, or waits for the change that has it. Without members, a change runs without a break. */
-static enum service_outcome await_priority(const struct service_worker *worker,
-                                           struct service_call *call,
+static enum service_outcome await_priority(struct service_worker *worker, struct service_call *call,
                                            const struct service_record_change *change,
                                            struct progress *at) {
     if (change->id.kind != SERVICE_RECORD_KEY || !has_members(worker->shared)) {
         return SERVICE_ANSWERED;
     }
     if (change->has_priority) {
-        service_priority_set(worker->shared, call, true);
-        at->has_claim = true;
+        at->has_claim = at->has_claim || would_write(worker, call, change, at);
+        if (at->has_claim) {
+            service_priority_set(worker->shared, call, true);
+        }
     } else if (service_priority_is_claimed(worker->shared, call)) {
         return can_pause(at) ? retry_later(call, at)
                              : fail_contended(call, "the app's owner is changing a key");
