@@ -15,6 +15,7 @@ from test_cli import DONE, OTHER, USAGE, run
 
 RELEASED = harness.ROOT / "tests/vectors/03c4a16"
 Path = pathlib.Path
+PEM = b"Bag Attributes\n-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"
 
 
 @pytest.fixture(scope="module")
@@ -40,6 +41,13 @@ def start(name: str, *words: Any) -> subprocess.CompletedProcess[str]:
 def test_wrapped_base64_is_refused(ctl: Any) -> None:
     assert not ctl("secret", "set", "--env-file", "-", stdin=b"A=" + b"q83v" * 16 + b"\ns3cretXYZw==\n",
                    code=USAGE, says="line 2 looks like the end of a base64 value")
+    ctl("secret", "set", "--env-file", "-", stdin=b"A=" + b"q83v" * 16 + b"\n\ns3cretXYZwA=\n",
+        code=USAGE, says="line 3 looks like")
+
+
+@pytest.mark.parametrize("width,rest", [(38, "\nredisPass="), (64, "\n\nLICENSE=")])
+def test_an_empty_entry_may_follow_a_token(ctl: Any, width: int, rest: str) -> None:
+    ctl("secret", "set", "--env-file", "-", stdin=f"A={'q' * width}{rest}\n".encode(), says="")
 
 
 @pytest.mark.parametrize("value,cause", [
@@ -88,10 +96,11 @@ def test_other_repeats_keep_the_last_value(ctl: Any, node: Node) -> None:
 
 
 @pytest.mark.parametrize("name", ["node.key", "app.odyn", "kms.backup", "share-1.age", "share-1.txt",
-                                  "age"])
+                                  "age", "keystore"])
 def test_no_output_replaces_what_cannot_be_made_again(ctl: Any, node: Node, tmp_path: Path,
                                                       name: str) -> None:
     made = {"age": subprocess.check_output("age-keygen"),
+            "keystore": b'{"crypto": {"kdf": "scrypt", "kdfparams": {}}, "version": 3}',
             "app.odyn": b'{"wallet":"0x%s","encryption":"0x%s"}\n' % (b"1" * 64, b"2" * 96)}
     content = made.get(name) or [*node.dir.glob(name), *RELEASED.rglob(name)][0].read_bytes()
     (tmp_path / "file").write_bytes(content)
@@ -103,14 +112,33 @@ def test_no_output_replaces_what_cannot_be_made_again(ctl: Any, node: Node, tmp_
         assert (tmp_path / "file").read_bytes() == content
 
 
-def test_a_token_in_hex_is_refreshed_but_replaces_no_key(ctl: Any, node: Node, tmp_path: Path) -> None:
-    for digit in "12":
-        ctl("put", "token", digit * 64)
+def test_a_token_in_hex_replaces_no_key(ctl: Any, node: Node, tmp_path: Path) -> None:
+    ctl("put", "token", "1" * 64)
+    for _ in range(2):
         ctl("get", "token", "--out", tmp_path / "token")
-    for name in "mine", "other.key":
+    for name, reason in ("mine", "identity in use"), ("other.txt", "key file"):
         shutil.copy(node.dir / "app.key", tmp_path / name)
         ctl("get", "token", "--identity", f"{tmp_path}/./mine", "--out", tmp_path / name, code=OTHER,
-            says="not replaced")
+            says=reason)
+
+
+def test_an_applications_own_files_are_refreshed(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / "file"
+    file.write_bytes(b"SOPS_AGE_KEY=" + subprocess.check_output("age-keygen").splitlines()[-1])
+    ctl("get", "k", "--out", file)
+    file.write_bytes(PEM)
+    ctl("get", "k", "--out", file, code=OTHER, says="is a private key")
+    for command in "encrypt", "decrypt":
+        ctl(command, "files", "--file", file, "--out", file)
+    assert file.read_bytes() == PEM
+
+
+def test_a_rewrap_drops_no_member_of_an_envelope(ctl: Any, tmp_path: Path) -> None:
+    file = tmp_path / "envelope"
+    text = json.dumps({"ciphertext": ctl("encrypt", "files", stdin=b"x").decode().strip(), "data": "y"})
+    file.write_text(text)
+    ctl("rewrap", "files", "--file", file, "--out", file, code=OTHER, says="is JSON")
+    assert file.read_text() == text
 
 
 def test_empty_input_replaces_no_file(ctl: Any, tmp_path: Path) -> None:
@@ -135,7 +163,7 @@ def test_forms_of_a_ciphertext(ctl: Any) -> None:
     for text in (unpadded, b'"%s"\r\n' % unpadded, ctl(*encrypt, "--json", stdin=b"abc"),
                  ctl(*encrypt, "--json", "--format=hex", stdin=b"abc")):
         assert ctl("decrypt", "files", stdin=text) == b"abc"
-        assert ctl("decrypt", "files", stdin=ctl("rewrap", "files", stdin=text)) == b"abc"
+    assert ctl("decrypt", "files", stdin=ctl("rewrap", "files", stdin=unpadded)) == b"abc"
     ctl("decrypt", "files", stdin=b'{"other": 1}', code=USAGE, says="JSON")
 
 

@@ -92,6 +92,13 @@ static bool read_data(const struct ctl_options *o, const char *purpose, struct i
                                 is_ciphertext || in->format != CTL_FORMAT_RAW)) {
         return false;
     }
+    if (o->command == CTL_REWRAP &&
+        span_has_prefix(text_trim((struct span){ input.bytes, input.len }), SPAN_LIT("{"))) {
+        ctl_complain("%s is JSON, and the output would lack its other members. Pass only the "
+                     "ciphertext, for example with jq -r .ciphertext.",
+                     input.name);
+        return false;
+    }
     if (is_ciphertext) {
         return decode_ciphertext(&input, in);
     }

@@ -39,6 +39,21 @@ static bool is_hex_key(struct span text) {
     return is_key;
 }
 
+/* An identity file has its keys on lines of their own. A .env file, which scripts refresh, has NAME=KEY. */
+static bool is_age_identity(struct span text) {
+    while (text.len > 0) {
+        const uint8_t *end = memchr(text.ptr, '\n', text.len);
+        const struct span line = { text.ptr,
+                                   end == NULL ? text.len : (size_t)(end - text.ptr) + 1 };
+        if ((text_has_age_key(line) || text_find(line, "AGE-PLUGIN-").len > 0) &&
+            text_find(line, "=").len == 0) {
+            return true;
+        }
+        text = (struct span){ text.ptr + line.len, text.len - line.len };
+    }
+    return false;
+}
+
 static enum kind kind_of(struct span content) {
     const struct span text = text_trim(
         (struct span){ content.ptr, content.len < START_BYTES ? content.len : START_BYTES });
@@ -52,10 +67,12 @@ static enum kind kind_of(struct span content) {
         return AGE_FILE;
     }
     const bool is_odyn_key = text_find(text, "\"encryption\":\"0x").len > 0; /* As in app.odyn. */
-    if (is_odyn_key || text_has_age_key(text) || text_find(text, "AGE-PLUGIN-").len > 0) {
+    const bool is_keystore = text_find(text, "\"kdfparams\"").len > 0; /* Ethereum's version 3. */
+    if (is_odyn_key || is_keystore || is_age_identity(text)) {
         return IDENTITY;
     }
-    if (span_has_prefix(text, SPAN_LIT("-----BEGIN ")) &&
+    if ((span_has_prefix(text, SPAN_LIT("-----BEGIN ")) ||
+         text_find(text, "\n-----BEGIN ").len > 0) &&
         text_find(text, "PRIVATE KEY-----").len > 0) {
         return PEM_KEY;
     }
@@ -96,16 +113,16 @@ static bool is_named(const char *path, const char *pattern) {
     return slash == NULL || fnmatch(pattern, slash + 1, 0) == 0;
 }
 
-/* An application's own data may be a token in hex, a TLS key or an age file. A script that refreshes such
- * a file writes the same kind again, or decrypts the file in place. */
+/* An application's own data may be a TLS key or an age file. A script that refreshes such a file writes the
+ * same kind again, or converts the file in place. A token in hex cannot be told from a wallet's key. */
 static bool is_refresh(const struct ctl_options *o, const char *path, const struct stat *file,
                        enum kind kind, struct span content) {
     const bool is_alike = kind_of(content) == kind;
+    const bool is_input = is_same_file(o->file == NULL ? "/dev/stdin" : o->file, file);
     if (kind == AGE_FILE) {
-        const bool is_input = is_same_file(o->file == NULL ? "/dev/stdin" : o->file, file);
         return (is_alike || (is_input && o->command == CTL_DECRYPT)) && !is_named(path, "share-*");
     }
-    return is_alike && (kind == PEM_KEY || (kind == HEX_KEY && !is_named(path, "*.key")));
+    return kind == PEM_KEY && (is_alike || (is_input && o->command == CTL_ENCRYPT));
 }
 
 RC ctl_check_overwrite(const struct ctl_options *o, const char *path, struct span content,

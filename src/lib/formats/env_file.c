@@ -214,8 +214,10 @@ static bool is_base64_end(struct env_file file, struct span above) {
     const bool is_hex = count_of(above, "0123456789abcdefABCDEFx") == above.len;
     const bool is_usual_width = width == 60 || width == 64 || width == 76;
     const bool is_aligned = (word.len + 1) % 4 == 0 || (width + word.len + 1) % 4 == 0;
-    return padding_len > 1 || (can_end && is_aligned && !is_hex &&
-                               (is_mixed || (is_usual_width && count_of(word, "_") == 0)));
+    return padding_len > 1 ||
+           (can_end && is_aligned && !is_hex &&
+            (is_usual_width ? is_mixed || count_of(word, "_") == 0
+                            : is_mixed && (width >= 60 || 4 * upper_count > word.len)));
 }
 
 /* ---- Warnings ---- */
@@ -320,8 +322,14 @@ RC env_file_next(struct env_file *file, struct env_entry *out, const char **why)
         return REFUSE(why, "is not UTF-8 text; save the file as UTF-8");
     }
     (void)take(file);
-    if (!is_quoted && is_base64_end(*file, out->value)) {
-        out->line = file->line;
+    struct env_file below = *file;
+    skip_empty_lines(&below);
+    /* After an empty line, a name without lowercase letters is an ordinary entry. */
+    struct env_file word = below;
+    const bool may_continue =
+        below.line == file->line || count_of(take_all(&word, BASE64), LOWER) > 0;
+    if (!is_quoted && may_continue && is_base64_end(below, out->value)) {
+        out->line = below.line;
         return REFUSE(why, WRAPPED);
     }
     out->warning = entry_warning(out->value, first);
