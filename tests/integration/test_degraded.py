@@ -4,7 +4,7 @@ their order."""
 import contextlib
 import json
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
@@ -27,10 +27,13 @@ def status(node: LiveNode) -> Any:
     return node.page("/status")[1]
 
 
-def await_causes(node: LiveNode, *causes: str) -> Any:
-    """Waits until every report names exactly these causes. Returns `degraded` of /status."""
+def await_causes(node: LiveNode, *causes: str, steer: Callable[[Any], None] = lambda _: None) -> Any:
+    """Waits until every report names exactly these causes. Returns `degraded` of /status.
+
+    `steer` gets each /status."""
     def agree() -> Any:
         shown = status(node)
+        steer(shown)
         if [d["cause"] for d in shown["degraded"]] != list(causes):
             return None
         request = urllib.request.Request("http://%s:%d/" % node.http, headers={"Accept": "text/html"})
@@ -61,9 +64,11 @@ def pair(chain: Chain, helios: Helios) -> Iterator[Cluster]:
 
 
 def test_a_node_warns_before_its_view_of_the_chain_expires(pair: Cluster, helios: Helios) -> None:
+    def repeat_outage(shown: Any) -> None:
+        """The view may expire before all reports are read."""
+        helios.set(follows=shown["status"] != "healthy")
     await_causes(pair.nodes[1])
-    helios.set(follows=False)
-    stale, = await_causes(pair.nodes[1], "chain_stale")
+    stale, = await_causes(pair.nodes[1], "chain_stale", steer=repeat_outage)
     assert "Every call fails when" in stale["fails"] and "Take a backup now" in stale["action"]
 
 
