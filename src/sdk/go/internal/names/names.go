@@ -13,7 +13,8 @@ var pattern = regexp.MustCompile(`^\w[\w./-]*$`)
 // IsValid reports whether name follows the rule.
 func IsValid(name string) bool { return len(name) <= 128 && pattern.MatchString(name) }
 
-var selector = regexp.MustCompile(`@[0-9a-fA-Fx]{1,132}$`)
+var selector = regexp.MustCompile(`@[0-9a-fA-Fx]{1,132}(/[a-z0-9-]{1,16})?$`)
 
-// TrimSelector removes @GENERATION or @0xPUBLIC_KEY from a name. The node decides which calls accept them.
+// TrimSelector removes @GENERATION, @GENERATION/TYPE or @0xPUBLIC_KEY from a name. The node decides which
+// calls accept them.
 func TrimSelector(name string) string { return selector.ReplaceAllLiteralString(name, "") }
