@@ -39,6 +39,9 @@ func (s *agentSocket) channel() (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(s.dial),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: defaultTimeout}),
+		// Without fixed windows, gRPC estimates the bandwidth with a PING after nearly every response.
+		grpc.WithInitialWindowSize(messageBytesMax),
+		grpc.WithInitialConnWindowSize(messageBytesMax),
 		grpc.WithUnaryInterceptor(s.call))
 }
 
