@@ -248,7 +248,7 @@ CHECKS = [check_the_life_of_a_key, check_encryption, check_stock_age_encrypts_to
 # The SDK, and the types of transactions that the library sends. The pinned go-ethereum is older than
 # EIP-7702, because Go 1.19 must compile it.
 LIBRARIES = {"web3.py": ("python", [0, 1, 2, 4]), "viem": ("typescript", [0, 1, 2, 4]),
-             "ethers": ("typescript", [0, 1, 2, 4]), "go-ethereum": ("go", [0, 1, 2])}
+             "ethers": ("typescript", [0, 1, 2, 4]), "go-ethereum": ("go", [0, 1, 2, 4])}
 TYPED_DATA = {
     "types": {"EIP712Domain": [{"name": "name", "type": "string"},
                                {"name": "chainId", "type": "uint256"}],

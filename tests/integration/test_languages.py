@@ -256,7 +256,7 @@ def test_the_failures_of_frames(shop: Workshop, path: Path, name: str) -> None:
 
 def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver, request: Any) -> None:
     """One test runs all scripts, because starting the two processes is the slow part."""
-    settles = request.node.callspec.params["sdk"] in ("python", "asyncio")
+    settles = request.node.callspec.params["sdk"] in ("python", "asyncio", "go")
     for script in sdk_scripts.SCRIPTS:
         script(sdk_scripts.Stage(sdk, scripted, settles))
 
@@ -550,6 +550,12 @@ def test_the_rotation_recipes_on_other_data(shop: Workshop, make_node: Any, path
     shell(blocks("docs/developers/generations.md", "sh")[0], shop.dir, KMS_DIR=node.dir)
     with agent(node, path):
         shop.run_example("python", ROTATIONS[case], NOVAKMS_SOCKET=path, KEY_GENERATION="1")
+        if case == "tokens":
+            source, = (s for s in blocks("docs/developers/cookbook-keys.md", "go") if "func issue(" in s)
+            token, jwks = shop.run_example("go", source, NOVAKMS_SOCKET=path).split()
+            verify = f"import jwt; print(jwt.decode({token!r}, jwt.PyJWKSet.from_dict({jwks})"
+            verify += f"[jwt.get_unverified_header({token!r})['kid']].key, ['ES256'])['sub'])"
+            assert shop.run_example("python", verify) == "ada\n"
 
 
 def test_typescripts_tokens_follow_a_rotation(shop: Workshop, make_node: Any, path: Path) -> None:

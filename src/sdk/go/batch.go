@@ -32,7 +32,7 @@ type Result struct {
 func (c *Client) BatchDerive(ctx context.Context, specs []KeySpec) (results []Result, err error) {
 	items := make([]*pb.DeriveRequest, len(specs))
 	for i, spec := range specs {
-		if items[i], err = deriveRequest(spec.Path, spec.DeriveOptions); err != nil {
+		if items[i], err = c.deriveRequest(spec.Path, spec.DeriveOptions); err != nil {
 			return nil, err
 		}
 	}

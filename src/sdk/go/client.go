@@ -40,16 +40,21 @@ const (
 // DeriveOptions are the inputs of a derivation other than its path.
 type DeriveOptions struct {
 	Context    []byte
-	Length     int // 1 to 1024 bytes; 0 means 32.
-	KDF        KDF
+	Length     int    // 1 to 1024 bytes; 0 means 32.
+	KDF        KDF    // The zero value is NovaV1, which a NovaV2 client refuses: see Client.With.
 	Generation uint32 // Of the master secret.
 }
 
-// DerivedKey is the result of DeriveKey.
+// DerivedKey is the result of DeriveKey. Package fmt omits the key.
 type DerivedKey struct {
 	Key              []byte
 	Generation       uint32
 	NewestGeneration uint32 // The newest generation of the master secret that the node uses.
+}
+
+// Format implements fmt.Formatter.
+func (k DerivedKey) Format(out fmt.State, _ rune) {
+	fmt.Fprintf(out, "{Generation:%d NewestGeneration:%d}", k.Generation, k.NewestGeneration)
 }
 
 // PutOptions are the options of Put.
@@ -99,6 +104,7 @@ type Client struct {
 	stub       pb.KmsServiceClient
 	keys       pb.KeyServiceClient
 	durability Durability // For writes that name none.
+	kdf        KDF        // For derivations without options.
 	updates    *updateQueues
 	locks      *Client // Has its own connection, so that renewals and releases do not queue behind other calls.
 }
@@ -148,7 +154,10 @@ func (c *Client) Derive(ctx context.Context, path string, options *DeriveOptions
 
 // DeriveKey is like Derive, but also returns the newest generation of the master secret.
 func (c *Client) DeriveKey(ctx context.Context, path string, options *DeriveOptions) (DerivedKey, error) {
-	request, err := deriveRequest(path, orZero(options))
+	if options == nil {
+		options = &DeriveOptions{KDF: c.kdf}
+	}
+	request, err := c.deriveRequest(path, *options)
 	if err != nil {
 		return DerivedKey{}, err
 	}
@@ -220,7 +229,11 @@ func orZero[T any](options *T) (zero T) {
 	return *options
 }
 
-func deriveRequest(path string, o DeriveOptions) (*pb.DeriveRequest, error) {
+func (c *Client) deriveRequest(path string, o DeriveOptions) (*pb.DeriveRequest, error) {
+	if o.KDF == NovaV1 && c.kdf != NovaV1 {
+		return nil, errorf(codes.InvalidArgument, "KDF: this client uses NovaV2, so set KDF: NovaV2 in the "+
+			"options; for a key of NovaV1, use the client that With(NovaV1, ...) returns")
+	}
 	if o.Length < 0 || o.Length > math.MaxInt32 {
 		return nil, &Error{Code: codes.InvalidArgument, Message: "length: must be 1 to 1024 bytes"}
 	}

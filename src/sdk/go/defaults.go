@@ -4,11 +4,21 @@ package novakms
 
 import "context"
 
-// ConfiguredClient is a Client with its own KDF and default durability.
+// With returns a client that derives keys with kdf, and uses durability for writes whose options have the
+// zero value, which is Local. New applications should pass NovaV2 and Quorum. For a call with NovaV1 or
+// Local, call With again: it is cheap, because both clients share their connections. Closing either closes
+// both.
 //
-// It is a separate type because NovaV1 is the zero value of DeriveOptions.KDF: a client could not tell a
-// call that asks for NovaV1 from one that names no KDF, and would return the wrong key. Its options
-// therefore have no KDF. Code that is given the embedded Client keeps its keys, and uses the durability.
+// DeriveOptions that are not nil must name NovaV2 again. An absent KDF looks like NovaV1, and a wrong guess
+// would return another key, so a NovaV2 client refuses such options.
+func (c *Client) With(kdf KDF, durability Durability) *Client {
+	client := *c
+	client.kdf, client.durability = kdf, durability
+	return &client
+}
+
+// ConfiguredClient is the result of WithDefaults. Its options have no KDF. The embedded Client has its
+// durability, but not its KDF: it derives NovaV1 keys by default.
 type ConfiguredClient struct {
 	*Client
 	kdf KDF
@@ -27,14 +37,12 @@ type KeyPath struct {
 	KeyOptions
 }
 
-// WithDefaults returns a client that derives keys with kdf, and uses durability for writes whose options
-// have the zero value, which is Local. New applications should pass NovaV2 and Quorum. For a call with
-// another KDF or with Local, call WithDefaults again: it is cheap, because both clients share one
-// connection. Closing either closes both.
+// WithDefaults is like With, but returns a separate type.
+//
+// Deprecated: Use With, whose result keeps its KDF when it is passed as a *Client. Code that has derived
+// keys through the embedded Client must keep NovaV1 for them.
 func (c *Client) WithDefaults(kdf KDF, durability Durability) *ConfiguredClient {
-	client := *c
-	client.durability = durability
-	return &ConfiguredClient{&client, kdf}
+	return &ConfiguredClient{c.With(NovaV1, durability), kdf}
 }
 
 // Derive is Client.Derive with this client's KDF.

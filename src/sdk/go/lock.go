@@ -25,6 +25,8 @@ const (
 	lockCallMax         = 10 * time.Second // A call that hangs is retried instead of using up a long timeout.
 	cleanupWaitMax      = 2 * time.Second  // Then a caller that has given up leaves a delete to the background.
 	writeGraceMax       = time.Second      // How long an acquisition's write outlasts its context.
+	abandonMax          = time.Minute
+	settleTTL           = 2 * time.Second
 )
 
 // LockOptions are the options of Acquire and TryAcquire.
@@ -109,7 +111,7 @@ func (l *Lock) Renew(ctx context.Context) error {
 // seconds, and the release continues in the background.
 func (l *Lock) Release(ctx context.Context) error {
 	inTime := l.lease.release()
-	return l.finish(ctx, func(r *retry) (err error) {
+	return l.finish(ctx, defaultTimeout, func(r *retry) (err error) {
 		if l.isRemoved {
 			return nil
 		}
@@ -166,7 +168,7 @@ func (l *Lock) take(ctx context.Context, waits bool) error {
 	}
 	r, cancel := newRetry(ctx)
 	defer cancel()
-	// A write that is cut short could take effect after the cleanup has looked for it.
+	// A write that is cut short could reach a node only after the cleanup.
 	writes, stop := cancelAfter(context.Background(), r.ctx.Done(), writeGraceMax)
 	defer stop()
 	for {
@@ -199,9 +201,10 @@ func (l *Lock) keepAlive() {
 	}
 }
 
-// finish runs an operation that the context cannot stop, with the limits that Release describes.
-func (l *Lock) finish(ctx context.Context, operation func(*retry) error) error {
-	deadline := time.Now().Add(defaultTimeout)
+// finish runs an operation that the context cannot stop, for timeout or until the context's deadline if that is
+// later. Once the context is done, it waits for at most cleanupWaitMax.
+func (l *Lock) finish(ctx context.Context, timeout time.Duration, operation func(*retry) error) error {
+	deadline := time.Now().Add(timeout)
 	if given, ok := ctx.Deadline(); ok && given.After(deadline) {
 		deadline = given
 	}
@@ -237,7 +240,7 @@ func (l *Lock) inTurn(ctx context.Context, operation func(*retry) error) error {
 // this holder's. Each write uses the context writes.
 func (l *Lock) extend(r *retry, writes context.Context) error {
 	for {
-		err := l.write(writes)
+		err := l.write(writes, l.ttl)
 		switch {
 		case err == nil && l.Remaining() >= l.duration/2:
 			return nil
@@ -254,7 +257,7 @@ func (l *Lock) extend(r *retry, writes context.Context) error {
 	}
 }
 
-func (l *Lock) write(ctx context.Context) error {
+func (l *Lock) write(ctx context.Context, ttl time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, lockCallMax)
 	defer cancel()
 	// The lease starts with the first request that may have stored this value.
@@ -263,7 +266,7 @@ func (l *Lock) write(ctx context.Context) error {
 		since = time.Now()
 	}
 	stored, err := l.client.PutIf(ctx, l.key, []byte(fmt.Sprint(l.holder, l.sequence)),
-		versionOrAbsent(l.version), &PutIfOptions{TTL: l.ttl, OrSame: true})
+		versionOrAbsent(l.version), &PutIfOptions{TTL: ttl, OrSame: true})
 	if err != nil {
 		l.noteFailure(err, since)
 		return err
@@ -338,10 +341,22 @@ func (l *Lock) abandon() {
 	}
 	done, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = l.finish(done, func(r *retry) error {
+	_ = l.finish(done, abandonMax, func(r *retry) error {
+		l.settle(r)
 		_, err := l.remove(r)
 		return err
 	})
+}
+
+// settle retries an unresolved first write until its outcome is known. Voters may hold that write as a pending
+// proposal, which a read ignores, whereas a write completes or supersedes it. The TTL is short, in case this
+// request is what stores the value and no delete follows.
+func (l *Lock) settle(r *retry) {
+	for l.version.IsZero() {
+		if err := l.write(r.ctx, shorter(l.ttl, settleTTL)); err != nil && l.backOff(err.(*Error), r) != nil {
+			return
+		}
+	}
 }
 
 func (l *Lock) mayBeStored() bool { return !l.version.IsZero() || !l.unknownSince.IsZero() }

@@ -162,8 +162,12 @@ func (c *cryptoSigner) Sign(_ io.Reader, data []byte, options crypto.SignerOpts)
 		}
 		return c.signer.Sign(c.ctx, data)
 	}
-	if options != nil && options.HashFunc() != crypto.SHA256 {
-		return nil, errorf(codes.InvalidArgument, "a p256 key signs only SHA-256 digests")
+	if options != nil {
+		hash := options.HashFunc()
+		if hash != crypto.SHA256 && hash != crypto.SHA384 && hash != crypto.SHA512 || len(data) != hash.Size() {
+			return nil, errorf(codes.InvalidArgument, "a p256 key signs only SHA-256, SHA-384 and SHA-512 digests")
+		}
+		data = data[:32] // ECDSA uses as many leftmost bits as the curve's order has.
 	}
 	signature, err := c.signer.SignDigest(c.ctx, data)
 	if err != nil {

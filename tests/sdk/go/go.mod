@@ -5,6 +5,7 @@ go 1.19
 require (
 	github.com/ethereum/go-ethereum v1.11.6
 	github.com/fullstorydev/grpcurl v1.8.9
+	github.com/golang-jwt/jwt/v5 v5.2.2
 	google.golang.org/grpc v1.64.1
 	google.golang.org/grpc/cmd/protoc-gen-go-grpc v1.3.0
 	google.golang.org/protobuf v1.34.1

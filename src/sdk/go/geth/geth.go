@@ -13,6 +13,8 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/crypto"
+	"github.com/ethereum/go-ethereum/rlp"
+	"github.com/holiman/uint256"
 	"google.golang.org/grpc/codes"
 
 	"novakms"
@@ -71,7 +73,7 @@ func (a *Account) SignMessage(ctx context.Context, message []byte) ([]byte, erro
 }
 
 // SignHash signs a digest, such as the EIP-712 digest from apitypes.TypedDataAndHash. It returns r, s and a v
-// of 27 or 28, as contracts expect.
+// of 27 or 28, as contracts expect. For EIP-7702, use SignAuthorization.
 func (a *Account) SignHash(ctx context.Context, hash common.Hash) ([]byte, error) {
 	signature, err := a.signer.SignDigest(ctx, hash.Bytes())
 	if err != nil {
@@ -79,6 +81,39 @@ func (a *Account) SignHash(ctx context.Context, hash common.Hash) ([]byte, error
 	}
 	signature[crypto.RecoveryIDOffset] += 27
 	return signature, nil
+}
+
+// Authorization is a signed EIP-7702 authorization. With go-ethereum 1.15 or later, convert it with
+// types.SetCodeAuthorization(authorization).
+type Authorization struct {
+	ChainID uint256.Int
+	Address common.Address
+	Nonce   uint64
+	V       uint8 // 0 or 1.
+	R, S    uint256.Int
+}
+
+// SignAuthorization delegates the account to the code at delegate (EIP-7702). A chainID of 0 makes that
+// valid on every chain. If the account also sends the transaction, nonce is the transaction's nonce plus 1.
+func (a *Account) SignAuthorization(ctx context.Context, chainID *big.Int, delegate common.Address,
+	nonce uint64) (Authorization, error) {
+	const magic = 0x05
+	if chainID == nil || chainID.Sign() < 0 || chainID.BitLen() > 256 {
+		return Authorization{}, invalid("chainID: must be an unsigned number of at most 256 bits")
+	}
+	fields, err := rlp.EncodeToBytes([]any{chainID, delegate, nonce})
+	if err != nil {
+		return Authorization{}, err
+	}
+	signature, err := a.signer.SignDigest(ctx, crypto.Keccak256([]byte{magic}, fields))
+	if err != nil {
+		return Authorization{}, err
+	}
+	signed := Authorization{Address: delegate, Nonce: nonce, V: signature[crypto.RecoveryIDOffset]}
+	signed.ChainID.SetFromBig(chainID)
+	signed.R.SetBytes(signature[:32])
+	signed.S.SetBytes(signature[32:64])
+	return signed, nil
 }
 
 // checkChainID prevents signatures without replay protection.

@@ -42,7 +42,14 @@ type DevKMS struct {
 	log    string
 }
 
-// New starts a node and an agent with the default options, and returns their client.
+// NewClient starts a node and an agent with the default options, and returns a client that uses NovaV2 and
+// Quorum.
+func NewClient(t testing.TB) *novakms.Client {
+	t.Helper()
+	return New(t).With(novakms.NovaV2, novakms.Quorum)
+}
+
+// New is like NewClient, for applications that use WithDefaults.
 func New(t testing.TB) *novakms.ConfiguredClient {
 	t.Helper()
 	return Start(t, nil).Client

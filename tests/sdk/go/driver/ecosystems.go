@@ -18,9 +18,12 @@ import (
 	"github.com/ethereum/go-ethereum/accounts/abi"
 	"github.com/ethereum/go-ethereum/accounts/abi/bind"
 	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/core/types"
 	ethcrypto "github.com/ethereum/go-ethereum/crypto"
 	"github.com/ethereum/go-ethereum/ethclient"
+	"github.com/ethereum/go-ethereum/rlp"
+	"github.com/ethereum/go-ethereum/rpc"
 	"github.com/ethereum/go-ethereum/signer/core/apitypes"
 	"github.com/go-jose/go-jose/v3"
 	"github.com/go-jose/go-jose/v3/cryptosigner"
@@ -55,6 +58,16 @@ func ethereum(ctx context.Context, signer *novakms.Signer, a arguments) (object,
 	options.Nonce, options.GasPrice = big.NewInt(2), nil
 	dynamicFee := must(contract.Transfer(options))
 
+	// This go-ethereum has no type for an EIP-7702 transaction.
+	authorization := must(account.SignAuthorization(ctx, chainID, to, 4))
+	fields := []any{chainID, uint(3), gasPrice, gasPrice, options.GasLimit, to, options.Value, "", []any{},
+		[]*geth.Authorization{&authorization}}
+	encode := func() []byte { return append([]byte{4}, must(rlp.EncodeToBytes(fields))...) }
+	signed := must(signer.SignDigest(ctx, ethcrypto.Keccak256(encode())))
+	fields = append(fields, signed[64], new(big.Int).SetBytes(signed[:32]), new(big.Int).SetBytes(signed[32:64]))
+	var setCode common.Hash
+	check(must(rpc.Dial(a.URL)).Call(&setCode, "eth_sendRawTransaction", hexutil.Bytes(encode())))
+
 	var typedData apitypes.TypedData
 	check(json.Unmarshal(a.TypedData, &typedData))
 	digest, _, err := apitypes.TypedDataAndHash(typedData)
@@ -66,7 +79,7 @@ func ethereum(ctx context.Context, signer *novakms.Signer, a arguments) (object,
 	}
 	return object{
 		"address": account.Address().Hex(),
-		"hashes":  []common.Hash{legacy.Hash(), accessList.Hash(), dynamicFee.Hash()},
+		"hashes":  []common.Hash{legacy.Hash(), accessList.Hash(), dynamicFee.Hash(), setCode},
 		"signatures": [][]byte{must(account.SignMessage(ctx, []byte(a.Message))),
 			must(account.SignHash(ctx, common.BytesToHash(digest)))},
 		"expected": [][]byte{expected(accounts.TextHash([]byte(a.Message))), expected(digest)}}, nil

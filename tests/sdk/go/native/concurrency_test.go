@@ -109,7 +109,7 @@ func TestTheCleanupDoesNotOvertakeACancelledWrite(t *testing.T) {
 	defer cancel()
 	delay := make(chan time.Duration, 1)
 	kms := throughRelay(t, func(_ context.Context, request any, forward func()) {
-		if _, ok := request.(*pb.PutIfRequest); ok {
+		if write, _ := request.(*pb.PutIfRequest); write.GetTtlMs() == uint64(time.Hour.Milliseconds()) {
 			defer func(start time.Time) { delay <- time.Since(start) }(time.Now())
 			cancel()
 			time.Sleep(100 * time.Millisecond) // A slow node.

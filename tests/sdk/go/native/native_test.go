@@ -6,8 +6,11 @@ package native
 import (
 	"bytes"
 	"context"
+	"crypto"
+	"crypto/ecdsa"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -78,6 +81,51 @@ func TestAClientsDefaults(t *testing.T) {
 	write(own.Client, 0, &novakms.Error{Code: codes.FailedPrecondition})
 	write(own.Client, novakms.Quorum, nil)
 	write(kms, 0, nil)
+}
+
+func TestAClientKeepsItsKDFAndNeverGuesses(t *testing.T) {
+	kms, ctx := open(t)
+	own, named := kms.With(novakms.NovaV2, novakms.Quorum), &novakms.DeriveOptions{KDF: novakms.NovaV2}
+	v1, v2 := must(kms.Derive(ctx, "p", nil)), must(kms.Derive(ctx, "p", named))
+	for row, keys := range [][2][]byte{
+		{v2, must(own.Derive(ctx, "p", nil))},
+		{v2, must(own.Derive(ctx, "p", named))},
+		{v1, must(own.With(novakms.NovaV1, novakms.Local).Derive(ctx, "p", nil))},
+		{v1, must(own.WithDefaults(novakms.NovaV1, novakms.Local).Derive(ctx, "p", nil))},
+		{v1, must(kms.WithDefaults(novakms.NovaV2, novakms.Quorum).Client.Derive(ctx, "p", nil))}, // As in 0.2.0.
+	} {
+		if !bytes.Equal(keys[0], keys[1]) {
+			t.Error("wrong key in row", row)
+		}
+	}
+	_, err := own.Derive(ctx, "p", &novakms.DeriveOptions{KDF: novakms.NovaV1})
+	expect(t, err, &novakms.Error{Code: codes.InvalidArgument})
+	_, err = own.BatchDerive(ctx, []novakms.KeySpec{{Path: "p"}})
+	expect(t, err, &novakms.Error{Code: codes.InvalidArgument})
+}
+
+func TestPrintingOmitsADerivedKey(t *testing.T) {
+	key := novakms.DerivedKey{Key: []byte("secret")}
+	for _, verb := range []string{"%v", "%+v", "%s", "%x"} {
+		if text := fmt.Sprintf(verb, &key); strings.Contains(text, fmt.Sprintf(verb, key.Key)) {
+			t.Error(text)
+		}
+	}
+}
+
+func TestP256SignsTheDigestsOfTLS12(t *testing.T) {
+	kms, ctx := open(t)
+	must(kms.CreateKey(ctx, t.Name(), novakms.P256, nil))
+	key := must(must(kms.Signer(ctx, t.Name(), 1, nil)).CryptoSigner(ctx))
+	for _, hash := range []crypto.Hash{crypto.SHA256, crypto.SHA384, crypto.SHA512} {
+		digest := hash.New().Sum(nil)
+		signature, err := key.Sign(nil, digest, hash)
+		if !ecdsa.VerifyASN1(key.Public().(*ecdsa.PublicKey), digest, signature) {
+			t.Error(hash, err)
+		}
+		_, err = key.Sign(nil, digest[1:], hash)
+		expect(t, err, &novakms.Error{Code: codes.InvalidArgument})
+	}
 }
 
 func TestErrorsIs(t *testing.T) {
