@@ -2,7 +2,9 @@
 """Locks, updates and calls under threads, tasks, cancellation and fork, against the agent at
 $NOVAKMS_SOCKET. `python -m gevent.monkey concurrency.py Threads` runs the blocking client in gevent."""
 import asyncio
+import gc
 import os
+import signal
 import threading
 import time
 import unittest
@@ -17,6 +19,7 @@ from relay import Relay
 
 HOUR = 3600
 PATIENCE = 120
+BRIEF = 0.03  # A lease, for use with stop_clock.
 
 
 def increment(value: bytes | None) -> str:
@@ -36,7 +39,13 @@ class Case(unittest.TestCase):
 
     def set_grace(self, seconds: float) -> None:
         """Sets how long a cancelled caller waits for its cleanup."""
-        self.enterContext(mock.patch("novakms._tasks._GRACE_S", seconds, create=True))
+        self.enterContext(mock.patch("novakms._tasks._GRACE_S", seconds))
+
+    def stop_clock(self) -> mock.Mock:
+        """From now on, leases take the time from the result's return_value."""
+        clock = mock.Mock(return_value=0.0)
+        self.enterContext(mock.patch("novakms._lease.time", monotonic=clock))
+        return clock
 
     def assert_free(self) -> None:
         self.assertRaises(novakms.NotFound, self.kms.get_latest, self.key)
@@ -51,6 +60,7 @@ class Threads(Case):
             held = self.kms.get_latest(self.key)
             if (child := os.fork()) == 0:
                 try:
+                    self.assertEqual(lock.remaining, 0)
                     with lock:
                         self.assertRaisesRegex(novakms.LockLost, "parent", lock.renew)
                     lock.release()
@@ -71,6 +81,22 @@ class Threads(Case):
             kms.delete(self.key)
             self.assertRaises(novakms.NotFound, kms.get, self.key)
         self.assertEqual(self.relay.protocols, ["frames", "gRPC"])
+
+    def test_frames_are_tried_again(self) -> None:
+        kms = self.relayed()
+        for self.relay.serves_frames in [False] + [True] * 64:
+            kms.whoami()
+        self.assertEqual(self.relay.protocols, ["gRPC", "frames"])
+
+    def test_a_dropped_lock_is_lost(self) -> None:
+        clock, called = self.stop_clock(), threading.Event()
+        lost = self.kms.acquire(self.key, ttl=HOUR, max_clock_skew=HOUR - BRIEF, keep_alive=True,
+                                on_lost=called.set).lost
+        gc.collect()
+        with self.assertLogs("novakms", "WARNING"):
+            clock.return_value = BRIEF / 2
+            self.assertTrue(called.wait(PATIENCE) and lost.is_set())
+        self.assertTrue(self.kms.get(self.key).endswith(b":0"))
 
     def test_a_timeout_of_zero_points_to_try_acquire(self) -> None:
         with self.assertRaisesRegex(novakms.DeadlineExceeded, "try_acquire"):
@@ -127,8 +153,11 @@ class Threads(Case):
         self.kms.delete_if(self.key, "none")
         self.assertRaises(novakms.LockLost, lock.renew)
         self.assertTrue(lost.wait(PATIENCE))
-        lock = self.kms.acquire(self.key, ttl=HOUR, max_clock_skew=HOUR - 0.2)
-        self.assertTrue(lock.lost.wait(PATIENCE))
+        clock = self.stop_clock()
+        lock = self.kms.acquire(self.key, ttl=HOUR, max_clock_skew=HOUR - BRIEF)
+        self.assertFalse((lost := lock.lost).is_set())
+        clock.return_value = BRIEF
+        self.assertTrue(lost.wait(PATIENCE))
         self.assertRaises(novakms.LockLost, lock.renew)
         self.assertRaises(novakms.LockLost, lock.release)
         self.assert_free()
@@ -214,6 +243,29 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
         self.relay.accepts.set()
         await (await self.aio.acquire(self.key, ttl=HOUR)).release()
 
+    async def test_a_dropped_lock_is_lost(self) -> None:
+        clock, called = self.stop_clock(), asyncio.Event()
+        await self.aio.acquire(self.key, ttl=HOUR, max_clock_skew=HOUR - BRIEF, keep_alive=True,
+                               on_lost=called.set)
+        gc.collect()
+        with self.assertLogs("novakms", "WARNING"):
+            clock.return_value = BRIEF / 2
+            await asyncio.wait_for(called.wait(), PATIENCE)
+
+    async def test_a_cancellation_reaches_the_agent_after_a_fork(self) -> None:
+        self.relay.mutes = self.key
+        call = asyncio.create_task(self.aio.get(self.key))
+        await asyncio.to_thread(self.relay.await_muted)
+        if (child := os.fork()) == 0:
+            try:
+                time.sleep(2 * PATIENCE)
+            finally:
+                os._exit(0)
+        self.addCleanup(os.waitpid, child, 0)
+        self.addCleanup(os.kill, child, signal.SIGKILL)
+        call.cancel()
+        self.assertTrue(await asyncio.to_thread(self.relay.hung_up.wait, PATIENCE))
+
     async def test_a_lock_does_not_wait_behind_other_calls(self) -> None:
         async with await self.aio.acquire(self.key, ttl=HOUR) as lock:
             self.relay.mutes = b"absent"
@@ -231,6 +283,7 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(list(map(len, keys)), lengths)
 
     async def test_queued_updates_time_out_and_are_cancelled(self) -> None:
+        self.enterContext(mock.patch("novakms._update._TURN_S_MAX", PATIENCE))
         proceed, never = asyncio.Event(), mock.Mock()
 
         async def slow(value: bytes | None) -> str:

@@ -10,6 +10,18 @@ import threading
 from typing import Any
 
 
+def connect(ping: bytes) -> socket.socket:
+    """Connects to the agent. With a ping, retries until it arrives in time to select frames."""
+    for _ in range(1000):
+        agent = socket.socket(socket.AF_UNIX)
+        agent.connect(os.environ["NOVAKMS_SOCKET"])
+        agent.sendall(ping)
+        if not ping or any(agent.recv(6, socket.MSG_PEEK)[4:]):
+            return agent
+        agent.close()
+    raise AssertionError("the agent serves no frames")
+
+
 class Relay(socketserver.ThreadingUnixStreamServer):
     daemon_threads = True
     request_queue_size = 128
@@ -24,6 +36,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
         self.accepts.set()
         self.protocols: list[str] = []  # Of each connection that was passed on.
         self.muted = threading.Semaphore(0)  # Counts the lost responses.
+        self.hung_up = threading.Event()  # A client has closed a connection after a lost response.
         threading.Thread(target=self.serve_forever, args=[0.01]).start()
 
     def __exit__(self, *_: object) -> None:
@@ -37,14 +50,14 @@ class Relay(socketserver.ThreadingUnixStreamServer):
         self.mutes = None
 
     def finish_request(self, request: Any, client_address: object) -> None:
-        with socket.socket(socket.AF_UNIX) as agent, contextlib.suppress(OSError):
+        with contextlib.ExitStack() as stack, contextlib.suppress(OSError):
             self.accepts.wait(120)
             has_frames = request.recv(1, socket.MSG_PEEK) == b"\0"
             if has_frames and not self.serves_frames:
                 request.sendall(bytes.fromhex("000000040000000000"))  # SETTINGS, as from 0.2.0.
                 return
             self.protocols.append("frames" if has_frames else "gRPC")
-            agent.connect(os.environ["NOVAKMS_SOCKET"])
+            agent = stack.enter_context(connect(request.recv(1 << 16) if has_frames else b""))
             is_muted = False
             while data := (source := select.select([agent, request], [], [])[0][0]).recv(1 << 16):
                 if source is request:
@@ -54,6 +67,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
                 elif is_muted:
                     self.muted.release()
                     request.recv(1)  # Until the client gives up.
+                    self.hung_up.set()
                     return
                 else:
                     request.sendall(data)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The connections to the agent. Each uses frames if the agent serves them, and otherwise gRPC."""
+import contextlib
+import os
+import socket
 import struct
 from collections.abc import Generator
 from typing import TypeVar
@@ -21,6 +24,7 @@ class Channel:
 
     def __init__(self, path: str) -> None:
         self._path = path
+        self._pid = os.getpid()
         self._idle: list[Connection] = []
         self._is_closed = False
 
@@ -38,11 +42,18 @@ class Channel:
 
     __del__ = close
 
+    def _disconnect(self, connection: Connection) -> None:
+        """The agent would not notice a mere close while a forked child has a copy of the socket."""
+        if self._pid == os.getpid():  # A child must not cancel its parent's call.
+            with contextlib.suppress(OSError):
+                connection.sock.shutdown(socket.SHUT_RDWR)
+        connection.sock.close()
+
     def _take(self) -> Connection:
         while connection := self._pop():
             if connection.is_alive():
                 return connection
-            connection.sock.close()
+            self._disconnect(connection)
         return FrameConnection(self._path)
 
     def call(self, call: Call[T], deadline: float) -> Generator[Wait, None, T]:
@@ -73,5 +84,5 @@ class Channel:
             if connection.is_idle and not self._is_closed:
                 self._idle.append(connection)
             else:
-                connection.sock.close()
+                self._disconnect(connection)
         raise error

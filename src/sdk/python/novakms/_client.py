@@ -193,8 +193,8 @@ class Client(_Base):
         The lock expires after `ttl` seconds unless renewed. The holder may rely on it for `ttl` minus
         `max_clock_skew`, which must be at least the nodes' MAX_CLOCK_SKEW_MS, in seconds.
 
-        With `keep_alive`, a thread renews the lock until it is released. If the lock is lost, a thread
-        sets its event `lost`, and calls `on_lost` without arguments."""
+        With `keep_alive`, a thread renews the lock until it is released or garbage-collected. If the
+        lock is lost, a thread sets its event `lost`, and calls `on_lost` without arguments."""
         lease = Lease(key, ttl, max_clock_skew)
         return cast(Lock, self._acquire(lease, keep_alive, on_lost, timeout, waits=True))
 
@@ -227,7 +227,7 @@ class Client(_Base):
             return lock
         finally:
             if cleans_up and lease.may_be_stored:
-                _tasks.clean_up_blocking(lambda: perform(lease.abandon()))
+                _tasks.clean_up_blocking(lambda: self._perform(lease.abandon(), True))
 
     def _pages(self, page: _Pages[C, T], cursor: C) -> Iterator[T]:
         while True:
@@ -411,7 +411,7 @@ class AsyncClient(_Base):
             raise
         finally:
             if cleans_up and lease.may_be_stored:
-                await _tasks.clean_up(lambda: perform(lease.abandon()))
+                await _tasks.clean_up(lambda: self._perform(lease.abandon(), True))
 
     async def _pages(self, page: _Pages[C, T], cursor: C) -> AsyncIterator[T]:
         while True:

@@ -29,6 +29,9 @@ _PREFIX = struct.Struct(">BI")  # Of a gRPC message: whether it is compressed, a
 _FRAME_HEAD_BYTES = 9  # RFC 9113, 4.1: three bytes of length, then the type.
 _GOAWAY_TYPE = 7
 _GOAWAY = struct.Struct(">II")  # The last stream id and the error code. A text follows.
+# A newer agent also chooses gRPC if a busy process sends its ping late. A connection is therefore
+# replaced after this many calls, and its successor tries frames again.
+_CALLS_MAX = 64
 
 
 def _outcome(call: Call[Any], fields: dict[str, str], body: bytes) -> bytes | Error:
@@ -52,6 +55,7 @@ class GrpcConnection(Connection):
         self._h2 = H2Connection(H2Configuration(header_encoding="utf-8"))
         self._h2.initiate_connection()
         self._output = bytearray()
+        self._call_count = 0
         self._is_established = False  # The agent's SETTINGS have arrived.
         self._last_stream: int | None = None  # Of the agent's GOAWAY: it executes no later stream.
 
@@ -59,10 +63,9 @@ class GrpcConnection(Connection):
         try:
             self._receive()
             self._receive()  # End of file takes a separate read.
-            self._h2.get_next_available_stream_id()
         except (OSError, H2Error, struct.error):
             return False
-        return self._last_stream is None
+        return self._last_stream is None and self._call_count < _CALLS_MAX
 
     def _receive(self) -> list[Any]:
         """Returns h2's events. GOAWAY is handled here: h2 would reject the response that follows it."""
@@ -120,6 +123,7 @@ class GrpcConnection(Connection):
         yield from self._establish(deadline)
         timeout_ms = math.ceil(seconds_left(deadline) * 1000)
         self.is_idle = False
+        self._call_count += 1
         stream = self._h2.get_next_available_stream_id()
         self._h2.send_headers(stream, [
             (":method", "POST"), (":scheme", "http"), (":authority", "localhost"),

@@ -5,10 +5,12 @@ A lock is a key with a TTL. Its value is "HOLDER:N": a random holder id and a se
 acquisition or renewal has its own N, so or_same recognizes exactly that write, and a write with an
 unknown outcome can be retried. Deletes name a version, so they cannot remove another holder's lock."""
 import contextlib
+import logging
 import math
 import os
 import secrets
 import time
+from collections.abc import Callable
 
 from . import _calls
 from ._calls import Data
@@ -26,6 +28,8 @@ _RENEWAL_PAUSE_S = 0.5  # After a background renewal has failed.
 _BUSY = "another holder had the lock until the timeout"
 _SLOW = "writing the lock took over half of its lease: use a longer ttl"
 _LOST = "the lock was lost: it expired, or another client deleted or replaced it"
+_DROPPED = ("the lock %r was garbage-collected without a release, and is no longer renewed: keep a "
+            "reference to it until you release it")
 
 
 def _call_timeout(retry: Retry) -> float:
@@ -87,7 +91,7 @@ class Lease:
 
     @property
     def remaining(self) -> float:
-        if self._released_in_time is not None or self._is_given_up:
+        if self._released_in_time is not None or self._is_given_up or self.is_inherited:
             return 0.0
         return max(self._valid_until - time.monotonic(), 0.0)
 
@@ -118,19 +122,23 @@ class Lease:
                            "the fork")
         yield from _in_turn(self._renewals, retry, self._renew(retry))
 
-    def watch(self, renews: bool) -> Steps[None]:
+    def watch(self, renews: bool, lock: Callable[[], object]) -> Steps[None]:
         """Returns when the lock is released, lost or about to expire. With `renews`, renews it whenever
-        a third of the lease has passed."""
+        a third of the lease has passed, unless the weak reference `lock` is dead by then."""
         notice = min(self._duration / 20, _NOTICE_S_MAX)
         ended = Ticket(self._watchers)
         try:
             ended.enter()
-            # Unlike a thread, a greenlet continues in a forked child.
-            while (left := self.remaining - notice) > 0 and not self.is_inherited:
+            while (left := self.remaining - notice) > 0:
                 pause = self.remaining - self._duration * 2 / 3 if renews else left
                 if pause > 0:
                     yield Turn(ended, pause)
                     continue
+                if lock() is None:
+                    # The value is left to expire, because the holder may still be at work.
+                    if self.give_up():
+                        logging.getLogger("novakms").warning(_DROPPED, self._key)
+                    return
                 try:
                     yield from self.renew(Retry(left))
                 except Error:

@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 import threading
+import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -33,7 +34,7 @@ class _Base:
         return self._lease.remaining
 
     def _watch(self, keep_alive: bool, on_lost: OnLost | None) -> None:
-        """Runs Lease.watch in the background, and then reports a loss."""
+        """Runs Lease.watch in the background, and then reports a loss. Must not keep `self` alive."""
         raise NotImplementedError
 
     def _refresh_lost(self) -> None:
@@ -90,12 +91,14 @@ class Lock(_Base):
                 raise
 
     def _watch(self, keep_alive: bool, on_lost: OnLost | None) -> None:
+        lease, perform, lost, lock = self._lease, self._perform, self._lost, weakref.ref(self)
+
         def watch() -> None:
             try:
-                self._perform(self._lease.watch(keep_alive))
+                perform(lease.watch(keep_alive, lock))
             finally:
-                if self._lease.give_up():
-                    self._lost.set()
+                if lease.give_up():
+                    lost.set()
                     if on_lost:
                         on_lost()
 
@@ -142,12 +145,14 @@ class AsyncLock(_Base):
                 raise
 
     def _watch(self, keep_alive: bool, on_lost: OnLost | None) -> None:
+        lease, perform, lost, lock = self._lease, self._perform, self._lost, weakref.ref(self)
+
         async def watch() -> None:
             try:
-                await self._perform(self._lease.watch(keep_alive))
+                await perform(lease.watch(keep_alive, lock))
             finally:  # Also when the loop shuts down, because nothing renews the lock then.
-                if is_lost := self._lease.give_up():
-                    self._lost.set()
+                if is_lost := lease.give_up():
+                    lost.set()
             if is_lost and on_lost and inspect.isawaitable(result := on_lost()):
                 await result
 
