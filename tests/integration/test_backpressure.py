@@ -16,6 +16,8 @@ from harness import DEADLINE_S, Node
 
 VALUE = os.urandom(1 << 20)
 GET = h2.string(1, b"large")
+# Four of these fill the room for requests. The last key counts, so the agent forwards only GET.
+PADDED_GET = harness.kms_pb.GetRequest(key=bytes((4 << 20) - 1000)).SerializeToString() + GET
 
 
 @pytest.fixture(scope="module")
@@ -33,6 +35,16 @@ def connect(agent: Agent, node: Node, port: str) -> "contextlib.closing[h2.Clien
         return contextlib.closing(h2.Client(agent.connect()))
     address = "127.0.0.1", int(agent.logged(r" grpc=127.0.0.1:(\d+)"))
     return contextlib.closing(h2.Client(socket.create_connection(address, DEADLINE_S)))
+
+
+@contextlib.contextmanager
+def paused(node: Node) -> Iterator[None]:
+    assert node.process
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)
 
 
 def send_gets(client: h2.Client, count: int) -> None:
@@ -74,15 +86,11 @@ def test_large_requests_wait_for_a_slow_node(agent: Agent, node: Node) -> None:
         with FrameConn(agent) as conn:
             conn.call("Put", timeout_ms=300000, key=b"large", value=VALUE)
 
-    assert node.process
     with ThreadPoolExecutor(24) as pool:
-        node.process.send_signal(signal.SIGSTOP)
-        try:
+        with paused(node):
             calls = [agent.begin("Put", key=b"large", value=VALUE) for _ in range(24)]
             calls += [pool.submit(put) for _ in range(24)]
             assert all(agent.is_serving() for _ in range(20))
-        finally:
-            node.process.send_signal(signal.SIGCONT)
         for call in calls:
             call.result()
 
@@ -94,3 +102,59 @@ def test_abandoned_requests_free_their_room(agent: Agent) -> None:
         agent.call("Put", key=b"small", value=b"never waits")
         call = agent.begin("Put", key=b"large", value=VALUE)
     call.result()
+
+
+def test_paused_senders_block_nobody(agent: Agent) -> None:
+    """If the Put had to wait for their timeout, they could not finish afterwards."""
+    with contextlib.ExitStack() as stack:
+        conns = [stack.enter_context(FrameConn(agent)) for _ in range(4)]
+        for conn in conns:
+            frame, call_id = conn.request_frame("KmsService/Get", PADDED_GET, 300000)
+            conn.send(frame[:1 << 19])
+        agent.call("Put", key=b"other", value=VALUE[:50000])
+        for conn in conns:
+            conn.send(frame[1 << 19:])
+        assert all(VALUE in conn.payload_of(call_id) for conn in conns)
+
+
+def test_paused_grpc_senders_block_nobody(agent: Agent, node: Node) -> None:
+    """The fifth gets its window at the expense of the first, which must then wait for room."""
+    first, *rest = h2.pieces(1, h2.message(PADDED_GET))
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(connect(agent, node, "socket")) for _ in range(5)]
+        for client in clients:
+            client.send(client.head(h2.KMS + "Get", {"grpc-timeout": "5M"}) + first)
+            client.until(lambda: client.answers[1].window)
+        with paused(node):
+            for client in clients[:0:-1]:
+                client.send(b"".join(rest))
+            clients[0].tls.settimeout(0.3)
+            body, sent = memoryview(b"".join(rest)), 0
+            with pytest.raises(TimeoutError):
+                while sent < len(body):
+                    sent += clients[0].tls.send(body[sent:])
+        clients[0].tls.settimeout(DEADLINE_S)
+        clients[0].tls.sendall(body[sent:])
+        assert all(VALUE in client.finish(1).body for client in clients)
+
+
+def test_postponed_reads_block_no_request(agent: Agent, node: Node) -> None:
+    with FrameConn(agent) as conn:
+        with paused(node):
+            calls = [conn.begin("KmsService/Get", get, 300000) for get in [GET] * 7 + [PADDED_GET] * 4]
+        agent.call("Put", key=b"other", value=VALUE[:50000])
+        assert all(VALUE in conn.payload_of(call_id) for call_id in calls)
+
+
+def test_buffered_requests_block_no_read(agent: Agent, node: Node) -> None:
+    """Each incomplete request has a buffer of 16 KiB, and together they take half of the memory."""
+    begun = h2.message(bytes(9000))[:8200]
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(connect(agent, node, "socket")) for _ in range(17)]
+        for client in clients:
+            client.send(b"".join(client.head(h2.KMS + "Get") + h2.frame(h2.DATA, 0, client.last, begun)
+                                 for _ in range(250)))
+            client.settle()
+        assert agent.call("Get", key=b"large").value == VALUE
+        for client in clients:  # None had to time out.
+            client.settle()

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from agent_process import Agent, FrameConn
 from cluster import Cluster
 from harness import (ALREADY_EXISTS, ALWAYS, DEADLINE_EXCEEDED, FAILED_PRECONDITION, IF_ABSENT,
                      IF_VERSION, NOT_FOUND, UNAVAILABLE, UNKNOWN, CallError, Conn, eventually, fails,
@@ -139,6 +140,21 @@ def test_the_largest_values_are_decided(conns: list[Conn]) -> None:
     sent = [conns[0].send_call("PutIf", key=key, value=value, condition=IF_ABSENT) for key in keys]
     for key, call in zip(keys, sent):
         assert call().version == latest(conns[2], key).version
+
+
+def test_the_agent_repeats_reads_that_overflow_a_node(cluster: Cluster, conns: list[Conn]) -> None:
+    """Their responses are deferred, and together exceed what the node buffers for a connection."""
+    value, node = bytes(1 << 20), cluster.node(1)
+    create(conns[0], b"overflow", value)
+    request = kms_pb.GetLatestRequest(key=b"overflow").SerializeToString()
+    with Agent("--server", node["listen"], "--server-wallet", node["wallet"], "--identity",
+               cluster.net.state["sample_app"]["key_file"]) as agent, FrameConn(agent) as conn:
+        eventually("the agent serves", agent.is_serving)
+        frames = [conn.request_frame("KmsService/GetLatest", request, 300000) for _ in range(32)]
+        conn.send(b"".join(frame for frame, _ in frames))
+        for _, call_id in frames:
+            header, payload = conn.finish(call_id)
+            assert header.status in TRANSIENT or payload.count(0) >= len(value), header
 
 
 def test_a_node_without_a_majority_refuses(cluster: Cluster, conns: list[Conn]) -> None:

@@ -41,10 +41,20 @@ static bool postpone(struct way_back *back, const ProtobufCMessage *answer) {
            flow_postpone(back->call, protobuf_c_message_get_packed_size(answer), back, forward);
 }
 
+/* Returns true if the node had too many unsent responses for us. Its other limits are the
+ * application's to handle. */
+static bool is_backlog_refusal(const struct agent_outcome *outcome) {
+    return outcome->why.code == STATUS_RESOURCE_EXHAUSTED && !outcome->details.may_miss &&
+           strstr(outcome->why.text, FLOW_NO_MEMORY) != NULL;
+}
+
 static void on_ended(void *ctx, const struct agent_outcome *outcome) {
     struct way_back *back = ctx;
     if (outcome->answer == NULL) {
-        rpc_call_fail(back->call, &outcome->why, &outcome->details);
+        if (!is_lookup(back->raw.method) || !is_backlog_refusal(outcome) ||
+            !flow_postpone_refused(back->call, back, forward)) {
+            rpc_call_fail(back->call, &outcome->why, &outcome->details);
+        }
         return;
     }
     if (!is_lookup(back->raw.method)) { /* If the response finds no memory, nobody may retry. */

@@ -206,10 +206,7 @@ static void answer(const ProtobufCMessage *message, void *closure_data) {
         return;
     }
     if (overflows(call->session->conn, len)) {
-        static const struct status why = {
-            STATUS_RESOURCE_EXHAUSTED,
-            "no memory left for more calls; make fewer large ones at once"
-        };
+        static const struct status why = { STATUS_RESOURCE_EXHAUSTED, FLOW_NO_MEMORY };
         fail_call(call, &why, BACKLOG_RETRY_MS);
         return;
     }

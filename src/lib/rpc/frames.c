@@ -311,7 +311,7 @@ static size_t on_data(struct net_conn *conn, struct span input) {
     struct rpc_worker *w = link->session.worker;
     struct reader r = { input.ptr, input.len };
     w->now_us = clock_mono_us();
-    while (r.len > 0 && takes_frames(link)) {
+    while (r.len > 0 && takes_frames(link) && flow_may_read(link)) {
         const char *why = NULL;
         struct rc rc = frame_read(&r, frames_of(link)->frame_bytes_max, &w->frame, &why);
         if (rc.err == E_AGAIN) {

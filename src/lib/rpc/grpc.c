@@ -158,9 +158,7 @@ static void end_text(struct grpc *g, struct stream *stream, enum status_code cod
 }
 
 static void end_for_memory(struct grpc *g, struct stream *stream) {
-    static const struct status undone = {
-        STATUS_RESOURCE_EXHAUSTED, "no memory left for more calls; make fewer large ones at once"
-    };
+    static const struct status undone = { STATUS_RESOURCE_EXHAUSTED, FLOW_NO_MEMORY };
     static const struct status done = { STATUS_UNKNOWN,
                                         "the call was executed, but not answered: no memory left" };
     bool is_done = stream->call != NULL && stream->call->is_executed;
@@ -483,7 +481,7 @@ static void begin_work(struct grpc *g) {
 static size_t on_data(struct net_conn *conn, struct span input) {
     struct grpc *g = net_conn_user(conn);
     begin_work(g);
-    return h2_input(&g->h2, input);
+    return flow_may_read(&g->link) ? h2_input(&g->h2, input) : 0;
 }
 
 static void on_ready(struct net_conn *conn) {
