@@ -65,6 +65,16 @@ def test_a_client_need_not_read_while_it_writes(agent: Agent, node: Node, port: 
         assert {client.finish(stream).status for stream in client.answers} == {(0, "")}
 
 
+@pytest.mark.parametrize("port", ["socket", "node"])
+def test_a_call_cancelled_before_it_was_sent_fails_no_other(agent: Agent, node: Node, port: str) -> None:
+    """grpcio 1.51 resets the stream without having opened it."""
+    with connect(agent, node, port) as client:
+        before = client.request(h2.KMS + "List")
+        client.last += 2
+        client.send(before + h2.number(h2.RST_STREAM, 3, h2.CANCEL) + client.request(h2.KMS + "List"))
+        assert client.finish(1).status == client.finish(5).status == (0, "")
+
+
 def test_unread_responses_fail_no_call(agent: Agent, node: Node) -> None:
     """Together they exceed the agent's memory for connections."""
     with connect(agent, node, "socket") as client, FrameConn(agent) as conn:

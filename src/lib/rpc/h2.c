@@ -427,13 +427,14 @@ void h2_work(struct h2 *h2) {
 static RC read_frames(struct h2 *h2, struct reader *in, const char **why) {
     const struct reader all = *in;
     struct rc rc = OK;
-    while (rc.err == E_OK && all.len - in->len < BATCH_BYTES) {
+    do {
         rc = h2_guard_pass(&h2->guard, in, why);
-    }
+    } while (rc.err == E_OK && h2->guard.ignored_len == 0 && all.len - in->len < BATCH_BYTES);
     if (rc.err != E_OK && rc.err != E_AGAIN) {
         return rc;
     }
-    ssize_t ret = nghttp2_session_mem_recv(h2->session, all.ptr, all.len - in->len);
+    ssize_t ret =
+        nghttp2_session_mem_recv(h2->session, all.ptr, all.len - in->len - h2->guard.ignored_len);
     if (ret < 0) {
         bool is_too_long = h2->fields_len > H2_FIELDS_BYTES_MAX;
         *why = is_too_long ? H2_FIELDS_TOO_LONG : nghttp2_strerror((int)ret);

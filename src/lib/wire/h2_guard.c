@@ -14,7 +14,7 @@
 /* This many bytes of a message pay for one frame. */
 #define BYTES_PER_CREDIT 512u
 
-enum { TYPE_DATA = 0, TYPE_HEADERS = 1, TYPE_CONTINUATION = 9 };
+enum { TYPE_DATA = 0, TYPE_HEADERS = 1, TYPE_RST_STREAM = 3, TYPE_CONTINUATION = 9 };
 
 static RC pass_preface(struct h2_guard *guard, struct reader *in, const char **why) {
     struct span preface = SPAN_EMPTY;
@@ -47,7 +47,19 @@ static RC charge(struct h2_guard *guard, uint8_t type, uint32_t len, const char 
     return OK;
 }
 
+/* gRPC's C core (grpcio 1.51, for one) resets a call that is cancelled before its HEADERS were sent.
+ * RFC 9113, 6.4 makes that a connection error, which would fail all the client's other calls. */
+static void note_stream(struct h2_guard *guard, uint8_t type, uint32_t len, uint32_t id) {
+    const bool is_idle = id % 2 == 1 && id > guard->last_stream_id;
+    if (is_idle && type == TYPE_HEADERS) {
+        guard->last_stream_id = id;
+    } else if (is_idle && type == TYPE_RST_STREAM && len == 4 && guard->is_trusted) {
+        guard->ignored_len = H2_HEAD_BYTES + len;
+    }
+}
+
 RC h2_guard_pass(struct h2_guard *guard, struct reader *in, const char **why) {
+    guard->ignored_len = 0;
     if (!guard->has_preface) {
         return pass_preface(guard, in, why);
     }
@@ -57,8 +69,12 @@ RC h2_guard_pass(struct h2_guard *guard, struct reader *in, const char **why) {
     uint32_t len = len_and_type >> 8;
     *why = "a frame may have at most 16384 bytes; split it";
     ENSURE(len <= H2_PAYLOAD_BYTES_MAX, TOO_BIG);
+    uint8_t flags = 0;
+    uint32_t id = 0;
+    ENSURE(read_u8(&head, &flags).err == E_OK && read_u32(&head, &id).err == E_OK, AGAIN);
     struct span frame = SPAN_EMPTY;
     ENSURE(read_span(in, H2_HEAD_BYTES + len, &frame).err == E_OK, AGAIN);
+    note_stream(guard, (uint8_t)len_and_type, len, id & (uint32_t)INT32_MAX);
     return charge(guard, (uint8_t)len_and_type, len, why);
 }
 

@@ -23,6 +23,8 @@ struct h2_guard {
     uint32_t spent;       /* Credit in use. */
     uint32_t block_len;   /* Bytes in the current header block. */
     uint32_t block_count; /* Frames in the current header block. */
+    uint32_t last_stream_id;
+    uint32_t ignored_len; /* Size of the frame just passed, if nghttp2 must not see it; or 0. */
 };
 
 /* Consumes the preface or one whole frame from *in. Returns AGAIN, and consumes nothing, if it is
