@@ -328,5 +328,7 @@ def test_a_fetch_confirms_approved_code_and_a_rollback_needs_no_option(world, pa
     world.cluster.start(3)
     await_reason(world, 3, "waiting for 2 of 3")
     assert "return as a second cluster" in pair[0].give(generation=1, code=5).stderr
+    world.cluster.net.platform("revokeVersion(uint256,uint256)", KMS_APP_ID, NEXT)
+    assert "revocation is undone" in pair[0].give(generation=1, code=5).stderr
     world.cluster.net.remove_node(world.cluster.node(2))
     assert "1 of 2 given" in pair[0].give(generation=1).stdout

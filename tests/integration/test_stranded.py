@@ -182,6 +182,7 @@ def test_a_revoked_node_gives_an_unproven_backup(site: Site) -> None:
 
 def test_files_of_two_histories_are_not_merged(site: Site) -> None:
     site.recover(3)
+    assert "may have the newest data" in ctl(site.cluster, "status", typed="\n")
     assert "another history" in site.run("restore", "first", "second", code=OTHER).stderr
     files = ["second.unproven", "second"]
     signatures = site.sign(*files)

@@ -195,8 +195,9 @@ struct ctl_node *ctl_collector_find_other_branch(const struct ctl_nodes *nodes,
 
 bool ctl_collector_check_silent(const struct ctl_trust *trust, const struct ctl_nodes *nodes,
                                 const struct ctl_node *collector, const uint8_t *running) {
-    bool has_any = false;
-    for (size_t i = 0; ctl_node_recovery(collector)->requires_approval && i < nodes->count; i++) {
+    const bool has_approval = ctl_node_recovery(collector)->requires_approval;
+    bool has_any = ctl_nodes_warn_of_revoked(nodes) && has_approval;
+    for (size_t i = 0; has_approval && i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
         if (ctl_node_recovery(node) == NULL && node->version_id != collector->version_id) {
             ctl_warn(

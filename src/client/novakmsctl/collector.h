@@ -33,7 +33,7 @@ struct ctl_node *ctl_collector_find_other_branch(const struct ctl_nodes *nodes,
  * error, and returns the exit code. */
 enum ctl_exit ctl_collector_verify(const struct ctl_options *o, const struct ctl_node *node,
                                    const struct ctl_testimony *testimony, const char **summary);
-/* With approval on, nodes of different code do not admit each other. An old node that was only unreachable
+/* With approval on, nodes of different code do not admit each other. An old node that was only unreachable or revoked
  * would therefore return as a second cluster. Warns of each listed instance that may be such a node. Returns false,
  * after printing an error, if there is one and the recovery moves away from the `running` code without --measurement. */
 bool ctl_collector_check_silent(const struct ctl_trust *trust, const struct ctl_nodes *nodes,

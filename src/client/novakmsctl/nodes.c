@@ -2,6 +2,7 @@
 /* Opens one client per node and calls the nodes individually. */
 #include "novakmsctl/nodes.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -327,10 +328,22 @@ enum ctl_exit ctl_nodes_open_members(struct ctl_nodes *nodes, const struct ctl_o
     if (!take(nodes, members->count)) {
         return CTL_OTHER;
     }
+    nodes->revoked_count = members->revoked_count;
     for (size_t i = 0; i < members->count; i++) {
         add_member(nodes, o, &members->at[i]);
     }
     return CTL_DONE;
+}
+
+bool ctl_nodes_warn_of_revoked(const struct ctl_nodes *nodes) {
+    if (nodes->revoked_count > 0) {
+        ctl_warn("warning: instances of a revoked version are not stopped on chain (%" PRIu32
+                 "). If they run, they "
+                 "may have the newest data, and they return if the revocation is undone: see "
+                 "docs/operators/runbooks/nodes-stranded.md.",
+                 nodes->revoked_count);
+    }
+    return nodes->revoked_count > 0;
 }
 
 /* Returns the wallets that --server may have: --server-wallet's and the members'. The caller frees

@@ -52,6 +52,8 @@ struct ctl_nodes {
     struct ctl_node *at;
     struct ctl_evidence *evidence; /* One for each node. */
     size_t count;
+    uint32_t
+        revoked_count; /* Active instances of revoked versions, which are not among the nodes. */
     struct registry_members *members; /* As ctl_nodes_open read them; NULL without a registry. */
 };
 
@@ -79,6 +81,8 @@ void ctl_nodes_close(struct ctl_nodes *nodes);
 void ctl_nodes_ask(const struct ctl_options *o, struct ctl_nodes *nodes);
 /* Ignores a node from now on. Copies the reason, a lowercase clause. */
 void ctl_node_ignore(struct ctl_node *node, enum novakms_code code, const char *reason);
+/* Warns, for a recovery, if instances of revoked versions are active. Returns true if they are. */
+bool ctl_nodes_warn_of_revoked(const struct ctl_nodes *nodes);
 /* Returns how many nodes are ignored. */
 size_t ctl_nodes_ignored_count(const struct ctl_nodes *nodes);
 /* Calls GetRotation in parallel on the nodes that responded to ctl_nodes_ask. */

@@ -380,7 +380,21 @@ static bool print_unfinished_restore(const struct ctl_nodes *nodes) {
     return most != NULL;
 }
 
+static bool serves_data(const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        const node_status *status = ctl_node_status(&nodes->at[i]);
+        const recovery_state *state = ctl_node_recovery(&nodes->at[i]);
+        if (status != NULL && status->serving && (state == NULL || !state->is_data_held)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void print_stranded(const struct ctl_nodes *nodes) {
+    if (!serves_data(nodes)) {
+        (void)ctl_nodes_warn_of_revoked(nodes);
+    }
     for (size_t i = 0; i < nodes->count; i++) {
         if (is_stranded(&nodes->at[i])) {
             printf("a stranded node has the master secret and the data, but cannot hand them over. "

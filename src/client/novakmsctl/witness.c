@@ -168,6 +168,9 @@ enum ctl_exit ctl_witnesses_init(struct ctl_witnesses *w, const struct ctl_optio
         return CTL_OTHER;
     }
     enum ctl_exit code = read_until_equal(w, o, others);
+    if (others->revoked_count > w->members->revoked_count) {
+        w->members->revoked_count = others->revoked_count;
+    }
     free(others);
     return code;
 }

@@ -230,6 +230,8 @@ RC chain_members_list(struct chain *chain, struct registry_listing *out) {
         } else if (is_permitted(chain, member)) {
             members[count] = member;
             count++;
+        } else if (member->question.facts.version_status == AUTH_VERSION_REVOKED) {
+            out->revoked_count++;
         }
     }
     out->at = chain->listed;

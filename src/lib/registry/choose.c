@@ -51,6 +51,7 @@ RC registry_choose(const struct registry_listing *listing, const bool *is_heard,
     out->as_of_unix_ms = listing->as_of_unix_ms;
     out->head_block = listing->head_block;
     out->listed_count = (uint32_t)(listing->count + listing->unread_count);
+    out->revoked_count = (uint32_t)listing->revoked_count;
     out->unusable_count = (uint32_t)listing->unusable_count;
     out->unread_count = (uint32_t)listing->unread_count;
     return OK;

@@ -38,7 +38,8 @@ struct registry_listing {
     size_t count;
     /* Active instances that are left out because they are unverified or have unsupported values. */
     size_t unusable_count;
-    size_t unread_count; /* Listed instances that later reads will fetch. */
+    size_t revoked_count; /* Active instances that are left out because their version is revoked. */
+    size_t unread_count;  /* Listed instances that later reads will fetch. */
 };
 
 /* Everything that one read requests. */
@@ -121,7 +122,8 @@ struct registry_members {
     uint64_t as_of_unix_ms; /* As in struct registry_listing. */
     uint64_t head_block;
     uint32_t listed_count;   /* Includes untracked and unread instances. */
-    uint32_t unusable_count; /* This and the next are as in struct registry_listing. */
+    uint32_t unusable_count; /* This and the next two are as in struct registry_listing. */
+    uint32_t revoked_count;
     uint32_t unread_count;
     size_t count;
     struct auth_instance at[REGISTRY_MEMBER_COUNT_MAX];
