@@ -92,7 +92,7 @@ static struct state state_of(const struct http_front *front, const struct http_m
             return (struct state){ "", "not checked yet" };
         }
         bool is_heard = view->heard_ms != 0 && view->heard_ms + RESPONDING_MS > front->now_ms;
-        return is_heard ? (struct state){ "warn", "responds, not replicating" }
+        return is_heard ? (struct state){ "warn", "heard recently, not replicating" }
                         : (struct state){ "bad", "not reachable" };
     }
     if (view->has_alarm) {

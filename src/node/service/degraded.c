@@ -41,8 +41,8 @@ static void check_majority(const struct service_shared *shared, const struct wal
         return;
     }
     SAY(out->action,
-        "Restart no node. New nodes alone do not help; see " RUNBOOKS
-        "quorum-lost.md. If the platform "
+        "Restart no node. Run novakmsctl recovery status: if the others serve, only this node is "
+        "cut off. New nodes alone do not help; see " RUNBOOKS "quorum-lost.md. If the platform "
         "confirms that these instances have exited, stop them on chain, which is "
         "final: " SERVICE_STOP_FORMAT,
         health.lifeless, wallet_format(registry, address));

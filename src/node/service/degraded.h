@@ -15,7 +15,7 @@ struct service_degradation {
     char cause[16];
     char detail[STATUS_TEXT_BYTES + 64];
     char fails[256];
-    char action[768];
+    char action[896];
 };
 
 struct service_degraded {
