@@ -30,6 +30,7 @@ import sdk_helpers
 import sdk_keys
 import sdk_load
 import sdk_scripts
+import sdk_services
 import sdk_transport
 from harness import (CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED,
                      ROOT, UNAVAILABLE, Node, eventually)
@@ -463,6 +464,10 @@ def test_dynamic_programs_are_not_packaged(tmp_path: Path) -> None:
     printed = shell('! "$SDK/package" --programs . out 2>&1', tmp_path)
     assert re.search("novakms-agent is (dynamically linked|not built for x86-64)", printed)
     assert not (tmp_path / "out").exists()
+
+
+def test_web_services_while_a_node_is_replaced(shop: Workshop) -> None:
+    sdk_services.run(shop, sdk_services.SHORT)
 
 
 # --- the pages ---------------------------------------------------------------------------------------

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Express service of tests/integration/sdk_services.py.
+import { once } from "node:events";
+import express from "express";
+import { Client } from "novakms";
+
+const kms = new Client({ kdf: "nova-v2", durability: "quorum", timeoutMs: 300000 });
+await kms.createKey("receipts", "ed25519");
+await kms.createKey("orders", "xaes-256-gcm");
+
+async function pay({ query, body }, response) {
+  const disconnect = new AbortController();
+  const { signal } = disconnect;
+  response.on("close", () => disconnect.abort());
+  const send = (line) => response.write(`${JSON.stringify(line)}\n`);
+  try {
+    const options = { ttlMs: 3600000, keepAlive: true, signal };
+    const result = await kms.withLock(`locks/${query.account}`, options, async (lock) => {
+      send({ token: String(lock.token) });
+      const { signature } = await kms.sign("receipts", body, { signal });
+      const ciphertext = await kms.encrypt("orders", body, { signal });
+      if (query.hold === "1") await once(lock.lost, "abort", { signal });
+      return { signature: signature.toString("hex"), ciphertext: ciphertext.toString("hex") };
+    });
+    send(result);
+  } catch (error) {
+    send({ error: error.message, retryable: error.retryable ?? false });
+  }
+  response.end();
+}
+
+const app = express().post("/pay", express.raw(), pay);
+const server = app.listen(0, "127.0.0.1", () => console.log(String(server.address().port)));
