@@ -172,7 +172,8 @@ void store_app_stats(const struct store *s, uint64_t app_id, struct store_stats 
 struct store_usage store_app_usage(const struct store *s, uint64_t app_id) {
     const struct app *app = app_find(s, app_id);
     const struct app *partner = app_partner(s, app_id);
-    const struct sums own = app == NULL ? (struct sums){ 0 } : app->sums;
+    const struct sums none = { 0 };
+    const struct sums own = app == NULL ? none : app->sums;
     const struct sums internal = partner == NULL ? (struct sums){ 0 } : partner->sums;
     return (struct store_usage){
         .charged_bytes =

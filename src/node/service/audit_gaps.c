@@ -64,7 +64,7 @@ RC audit_gaps_note(const struct service_own *own, struct audit_gap gap, uint64_t
 RC audit_gaps_note_loss(const struct service_own *own,
                         const uint8_t hold[static REPLICA_HOLD_BYTES], uint64_t backup_unix_ms) {
     struct audit_gap gap = gap_until(AUDIT_GAP_DATA_LOST, 0);
-    struct reader random = { hold + REPLICA_HOLD_BYTES - 8, 8 };
+    struct reader random = { hold + (REPLICA_HOLD_BYTES - 8), 8 };
     uint64_t id = 0;
     TRY(read_u64(&random, &id));
     /* The new history replaces the only trace of a loss under 0.2.0. */
