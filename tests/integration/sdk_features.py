@@ -20,6 +20,7 @@ from sdk_drivers import Driver
 
 TTL_MS = 3_600_000
 LEASE_MS = 1200
+CALL_MS_MAX = 10_000  # The longest timeout of a call that an SDK makes for a lock.
 
 
 def await_renewals(sdk: Driver, kms: harness.Conn, key: str, count: int) -> None:
@@ -46,15 +47,22 @@ def keep_alive_renews_until_the_lock_is_taken(sdk: Driver, _: Node, kms: harness
 
 def a_loss_is_reported_while_a_renewal_hangs(sdk: Driver, node: Node, kms: harness.Conn,
                                              key: str) -> None:
-    await_renewals(sdk, kms, key, 1)
-    assert node.process
-    node.process.send_signal(signal.SIGSTOP)
-    try:
-        stopped_at = time.monotonic()
-        assert sdk.hear()["remainingMs"] == 0
-        assert time.monotonic() - stopped_at < 9, "the SDK waited for the renewal's own timeout"
-    finally:
-        node.process.send_signal(signal.SIGCONT)
+    """An SDK that waits for the renewal's own timeout is late in every attempt. A stall of the machine
+    only costs another attempt."""
+    def is_reported_in_time() -> bool:
+        await_renewals(sdk, kms, key, 1)
+        assert node.process
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            stopped_at = time.monotonic()
+            assert sdk.hear()["remainingMs"] == 0
+            elapsed_ms = 1000 * (time.monotonic() - stopped_at)
+        finally:
+            node.process.send_signal(signal.SIGCONT)
+        assert sdk.call("Release")["lockLost"]
+        return elapsed_ms < CALL_MS_MAX - LEASE_MS
+
+    eventually("a loss before the renewal's timeout", is_reported_in_time)
 
 
 def updates_of_one_client_do_not_conflict(sdk: Driver, _: Node, kms: harness.Conn, key: str) -> None:

@@ -129,15 +129,15 @@ class Threads(Case):
         self.kms.acquire(self.key, ttl=HOUR).release()
 
     def test_a_release_overtakes_a_renewal_that_hangs(self) -> None:
+        self.enterContext(mock.patch("novakms._lease._CALL_S_MAX", HOUR))
         lock = self.relayed().acquire(self.key, ttl=HOUR)
         self.relay.mutes = self.key
         renewal = threading.Thread(target=self.assertRaises, args=[novakms.LockLost, lock.renew],
-                                   daemon=True)
+                                   kwargs={"timeout": HOUR}, daemon=True)
         renewal.start()
         self.relay.await_muted()
-        started_at = time.monotonic()
         lock.release()
-        self.assertLess(time.monotonic() - started_at, 9)  # The renewal's call times out after 10 s.
+        self.assertTrue(renewal.is_alive())
         self.assert_free()
 
     def test_a_release_stops_the_watcher_and_is_no_loss(self) -> None:
