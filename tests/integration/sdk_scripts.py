@@ -45,10 +45,9 @@ DELETED = {"response": {"existed": True}}
 
 
 class Stage:
-    def __init__(self, sdk: Driver, agent: Driver, settles: bool) -> None:
+    def __init__(self, sdk: Driver, agent: Driver) -> None:
         self.sdk = sdk
         self.agent = agent
-        self.settles = settles  # The cleanup of an acquisition starts with a write.
 
     def expect(self, method: str, reply: dict[str, Any], **fields: Any) -> Any:
         """Checks all fields of the next request and replies. Returns the value, which is only checked
@@ -232,8 +231,7 @@ def acquire_that_gives_up_deletes_only_its_own_value(s: Stage) -> None:
         s.sdk.begin("Acquire", key="k", ttlMs=TTL_MS)
         value = s.lock_write(fails(DEADLINE_EXCEEDED), **ABSENT)
         s.lock_write(fails(RESOURCE_EXHAUSTED, retryAfterMs=TTL_MS), **ABSENT)
-        if s.settles:
-            s.settling_write(fails(RESOURCE_EXHAUSTED if is_own else ALREADY_EXISTS), value)
+        s.settling_write(fails(RESOURCE_EXHAUSTED if is_own else ALREADY_EXISTS), value)
         s.expect("GetLatest", ok(1, value if is_own else encoded(b"0" * 32 + b":0")))
         if is_own:
             s.expect("DeleteIf", DELETED, **at(1))
@@ -248,11 +246,9 @@ def a_cancelled_acquire_cleans_up(s: Stage) -> None:
     # The agent has one thread, so the cleanup waits until this request is finished.
     s.agent.say(hang=True)
     assert s.agent.hear() == {"ended": True}
-    if s.settles:  # A read would miss a write that is still pending on the voters.
-        for reply in fails(UNAVAILABLE), fails(UNKNOWN), ok(1):
-            s.settling_write(reply, value)
-    else:
-        s.expect("GetLatest", ok(1, value))
+    # A read would miss a write that is still pending on the voters.
+    for reply in fails(UNAVAILABLE), fails(UNKNOWN), ok(1):
+        s.settling_write(reply, value)
     s.expect("DeleteIf", DELETED, **at(1))
     assert s.sdk.hear()["code"] == CANCELLED
 

@@ -255,11 +255,10 @@ def test_the_failures_of_frames(shop: Workshop, path: Path, name: str) -> None:
         sdk_frames.run(sdk, path)
 
 
-def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver, request: Any) -> None:
+def test_update_and_locks_after_failures(sdk: Driver, scripted: Driver) -> None:
     """One test runs all scripts, because starting the two processes is the slow part."""
-    settles = request.node.callspec.params["sdk"] in ("python", "asyncio", "go")
     for script in sdk_scripts.SCRIPTS:
-        script(sdk_scripts.Stage(sdk, scripted, settles))
+        script(sdk_scripts.Stage(sdk, scripted))
 
 
 def test_calls_end_when_cancelled_and_at_their_deadline(sdk: Driver, scripted: Driver) -> None:

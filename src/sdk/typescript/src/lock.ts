@@ -20,7 +20,10 @@ export interface LockOptions extends CallOptions {
   ttlMs: number;
   /** At least the nodes' MAX_CLOCK_SKEW_MS; 5,000 by default. The lease is ttlMs minus this. */
   maxClockSkewMs?: number;
-  /** Renew the lock in the background until it is released. This does not keep the process alive. */
+  /**
+   * Renew the lock in the background until it is released, even if no variable refers to it. This
+   * does not keep the process alive.
+   */
   keepAlive?: boolean;
   /** Called once, when the lock's `lost` is aborted. */
   onLost?: () => unknown;
@@ -47,10 +50,11 @@ export interface Lock {
 }
 
 const CALL_MS_MAX = 10_000; // A call that hangs is retried instead of using up a long timeout.
-const CLEANUP_MS_MAX = 30_000;
+const CLEANUP_MS_MAX = 60_000;
 const CLEANUP_WAIT_MS_MAX = 2000; // Then the cleanup continues in the background.
 const ACQUISITIONS_MAX = 64;
-const SETTLE_MS_MAX = 1000; // How long a write in flight may delay a cancellation or a release.
+const GRACE_MS_MAX = 1000; // How long a write in flight may delay a cancellation or a release.
+const SETTLE_TTL_MS = 2000;
 const NOTICE_MS_MAX = 100; // A loss is reported this long before the lease ends, because timers are late.
 const RENEWAL_PAUSE_MS = 500; // After a background renewal has failed.
 const RELEASED = "the lock was released";
@@ -60,15 +64,15 @@ const LOST = "the lock was lost: it expired, or another client deleted or replac
  * Gives a write time to finish after its cancellation or deadline. A write that is cut short can take
  * effect after the cleanup has looked for it, and would then block the lock for its whole TTL.
  */
-async function settled<T>(
+async function withGrace<T>(
   { timeoutMs = 0, signal }: CallOptions,
   write: (options: CallOptions) => Promise<T>,
 ): Promise<T> {
   if (signal?.aborted || timeoutMs <= 0) return write({ timeoutMs, signal }); // Fails unsent.
   const delayed = new AbortController();
-  const result = write({ timeoutMs: Math.max(timeoutMs, SETTLE_MS_MAX), signal: delayed.signal });
+  const result = write({ timeoutMs: Math.max(timeoutMs, GRACE_MS_MAX), signal: delayed.signal });
   const finished = result.catch(() => {});
-  const cancel = () => within(finished, SETTLE_MS_MAX).then(() => delayed.abort());
+  const cancel = () => within(finished, GRACE_MS_MAX).then(() => delayed.abort());
   signal?.addEventListener("abort", cancel);
   return result.finally(() => signal?.removeEventListener("abort", cancel));
 }
@@ -91,7 +95,7 @@ export class LockCalls {
   acquire(key: Uint8Array, value: string, options: PutIfOptions, retry: Retry): Promise<Versioned> {
     const write = (call: CallOptions) =>
       this.kms.putIf(key, value, "absent", { ...call, ...options });
-    return this.acquisitions.run(retry.call(), () => settled(retry.call(CALL_MS_MAX), write));
+    return this.acquisitions.run(retry.call(), () => withGrace(retry.call(CALL_MS_MAX), write));
   }
 }
 
@@ -200,7 +204,7 @@ export class Lease implements Lock {
     clearTimeout(this.renewalTimer);
     await this.releases.run(retry.call(), async () => {
       if (this.isRemoved) return;
-      const timeoutMs = Math.min(retry.call().timeoutMs / 2, SETTLE_MS_MAX);
+      const timeoutMs = Math.min(retry.call().timeoutMs / 2, GRACE_MS_MAX);
       await this.renewals.run({ timeoutMs }, async () => {}).catch(() => {});
       this.overtookRenewal ||= !this.renewals.isIdle;
       this.releasedInTime ??= performance.now() < this.validUntil;
@@ -311,8 +315,27 @@ export class Lease implements Lock {
   /** Removes what a failed acquisition may have stored. If that fails too, the TTL removes it. */
   private async abandon(): Promise<void> {
     if (!this.version && this.unknownSince === undefined) return;
-    const cleanup = this.remove(new Retry(CLEANUP_MS_MAX)).catch(() => {});
-    await within(cleanup, CLEANUP_WAIT_MS_MAX);
+    const retry = new Retry(CLEANUP_MS_MAX);
+    const remove = () => this.remove(retry).catch(() => {});
+    await within(this.settle(retry).then(remove, remove), CLEANUP_WAIT_MS_MAX);
+  }
+
+  /**
+   * Retries an unresolved first write until it succeeds, or throws. Voters may hold that write as a
+   * pending proposal, which a read ignores, whereas a write completes or supersedes it. The TTL is
+   * short, in case this request is what stores the value and no delete follows.
+   */
+  private async settle(retry: Retry): Promise<void> {
+    const value = this.holder + this.sequence;
+    const ttlMs = Math.min(this.ttlMs, SETTLE_TTL_MS);
+    while (!this.version) {
+      const options = { ...retry.call(CALL_MS_MAX), ttlMs, orSame: true };
+      try {
+        this.version = (await this.calls.urgent.putIf(this.key, value, "absent", options)).version;
+      } catch (error) {
+        await this.backOff(error, retry);
+      }
+    }
   }
 
   private noteFailure(error: unknown, since: number): never {
