@@ -174,7 +174,7 @@ struct store_usage store_app_usage(const struct store *s, uint64_t app_id) {
     const struct app *partner = app_partner(s, app_id);
     const struct sums none = { 0 };
     const struct sums own = app == NULL ? none : app->sums;
-    const struct sums internal = partner == NULL ? (struct sums){ 0 } : partner->sums;
+    const struct sums internal = partner == NULL ? none : partner->sums;
     return (struct store_usage){
         .charged_bytes =
             store_charge(s, own.bytes + internal.bytes, own.dead_bytes + internal.dead_bytes),
