@@ -20,7 +20,7 @@ import (
 
 type line map[string]any
 
-var kms = must(novakms.New()).WithDefaults(novakms.NovaV2, novakms.Quorum)
+var kms = must(novakms.New()).With(novakms.NovaV2, novakms.Quorum)
 
 func must[T any](value T, err error) T {
 	if err != nil {
