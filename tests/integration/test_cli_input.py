@@ -54,6 +54,7 @@ def test_an_empty_entry_may_follow_a_token(ctl: Any, width: int, rest: str) -> N
     ("s3cret\u00a0", "no-break"), ("\u00a0's3cret'", "no-break"), ("\u201es3cret\u201c", "quotes"),
     ("\u201ds3cret\u201d", "quotes"), ("\u00abs3cret\u00bb", "quotes"), (r"'a\\s3cret'", "backslashes"),
     (r"a\ns3cret", "line break"), ("ENC[AES256_GCM,data:s3cret]", "sops"),
+    ('{"a": "b #s3cret"}', "ends at a #"), (" #s3cret", "ends at a #"), ('{"a": 1} # note', None),
     ('"encrypted:s3cret"', "dotenvx"), (r'"a\\b\n"', None), (r"'a\n'", None)])
 def test_a_doubtful_entry_gets_a_warning(ctl: Any, value: str, cause: str | None) -> None:
     ctl("secret", "set", "--env-file", "-", stdin=f"A={value}\n".encode(), says=cause)
@@ -126,8 +127,10 @@ def test_an_applications_own_files_are_refreshed(ctl: Any, tmp_path: Path) -> No
     file = tmp_path / "file"
     file.write_bytes(b"SOPS_AGE_KEY=" + subprocess.check_output("age-keygen").splitlines()[-1])
     ctl("get", "k", "--out", file)
-    file.write_bytes(PEM)
-    ctl("get", "k", "--out", file, code=OTHER, says="is a private key")
+    generate = "openssl", "genpkey", "-quiet", "-outform", "DER", "-algorithm"
+    for key in *(subprocess.check_output([*generate, name]) for name in ("ed25519", "rsa")), PEM:
+        file.write_bytes(key)
+        ctl("get", "k", "--out", file, code=OTHER, says="is a private key")
     for command in "encrypt", "decrypt":
         ctl(command, "files", "--file", file, "--out", file)
     assert file.read_bytes() == PEM

@@ -18,7 +18,7 @@
 /* Only this much of a file is examined. */
 #define START_BYTES SHARE_TEXT_BYTES_MAX
 
-enum kind { ORDINARY, UNREADABLE, BACKUP, SHARE_TEXT, IDENTITY, AGE_FILE, HEX_KEY, PEM_KEY };
+enum kind { ORDINARY, UNREADABLE, BACKUP, SHARE_TEXT, IDENTITY, AGE_FILE, HEX_KEY, TLS_KEY };
 
 static const char *const descriptions[] = {
     [UNREADABLE] = "cannot be read to check what it is",
@@ -27,7 +27,7 @@ static const char *const descriptions[] = {
     [IDENTITY] = "holds a private key",
     [AGE_FILE] = "may be a share or an encrypted identity",
     [HEX_KEY] = "looks like a key file",
-    [PEM_KEY] = "is a private key",
+    [TLS_KEY] = "is a private key",
 };
 
 static bool is_hex_key(struct span text) {
@@ -54,6 +54,15 @@ static bool is_age_identity(struct span text) {
     return false;
 }
 
+/* PKCS #8, PKCS #1 and SEC 1 are each a SEQUENCE that begins with the version 0 or 1. */
+static bool is_der_key(struct span der) {
+    if (der.len < 32 || der.ptr[0] != 0x30 || der.ptr[1] > 0x82) {
+        return false;
+    }
+    const uint8_t *version = der.ptr + 2 + (der.ptr[1] > 0x80 ? der.ptr[1] - 0x80 : 0);
+    return version[0] == 0x02 && version[1] == 1 && version[2] <= 1;
+}
+
 static enum kind kind_of(struct span content) {
     const struct span text = text_trim(
         (struct span){ content.ptr, content.len < START_BYTES ? content.len : START_BYTES });
@@ -74,7 +83,10 @@ static enum kind kind_of(struct span content) {
     if ((span_has_prefix(text, SPAN_LIT("-----BEGIN ")) ||
          text_find(text, "\n-----BEGIN ").len > 0) &&
         text_find(text, "PRIVATE KEY-----").len > 0) {
-        return PEM_KEY;
+        return TLS_KEY;
+    }
+    if (is_der_key(content)) {
+        return TLS_KEY;
     }
     if (share_text_read(text, &share, &why).err == E_OK) {
         return SHARE_TEXT;
@@ -122,7 +134,7 @@ static bool is_refresh(const struct ctl_options *o, const char *path, const stru
     if (kind == AGE_FILE) {
         return (is_alike || (is_input && o->command == CTL_DECRYPT)) && !is_named(path, "share-*");
     }
-    return kind == PEM_KEY && (is_alike || (is_input && o->command == CTL_ENCRYPT));
+    return kind == TLS_KEY && (is_alike || (is_input && o->command == CTL_ENCRYPT));
 }
 
 RC ctl_check_overwrite(const struct ctl_options *o, const char *path, struct span content,

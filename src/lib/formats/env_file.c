@@ -290,7 +290,19 @@ const char *env_value_warning(struct span value) {
 }
 
 /* `first` is the value's first byte in the file. */
-static const char *entry_warning(struct span value, int first) {
+/* Returns true if a comment begins inside the quotes of a bare value, such as JSON, or looks like the value itself.
+ * `source` is the line from the value on. */
+static bool is_cut_by_comment(struct span value, struct span source) {
+    if (value.len == 0) {
+        return source.len > 1 && !is_one_of(source.ptr[1], " \t#");
+    }
+    return count_of(source, "#") > 0 && count_of(value, "\"") % 2 == 1;
+}
+
+static const char *entry_warning(struct span value, int first, struct span source) {
+    if (!is_one_of(first, "\"'") && is_cut_by_comment(value, source)) {
+        return "ends at a # that may belong to the value; put the value in single quotes";
+    }
     if (first == '\'' && text_find(value, "\\\\").len > 0) {
         return "has \\\\ in single quotes, which stays two backslashes although python-dotenv "
                "reads one; use double quotes";
@@ -316,7 +328,9 @@ RC env_file_next(struct env_file *file, struct env_entry *out, const char **why)
     const bool follows_blank = skip_blanks(file);
     const int first = peek(file);
     const bool is_quoted = is_one_of(first, "\"'");
+    struct span source = file->rest;
     TRY(is_quoted ? read_quoted(file, why) : read_bare(file, follows_blank, why));
+    source.len -= file->rest.len;
     out->value = (struct span){ file->values.ptr + start, file->values.len - start };
     if (!span_is_utf8(out->value) || memchr(out->value.ptr, '\0', out->value.len) != NULL) {
         return REFUSE(why, "is not UTF-8 text; save the file as UTF-8");
@@ -332,6 +346,6 @@ RC env_file_next(struct env_file *file, struct env_entry *out, const char **why)
         out->line = below.line;
         return REFUSE(why, WRAPPED);
     }
-    out->warning = entry_warning(out->value, first);
+    out->warning = entry_warning(out->value, first, source);
     return OK;
 }
