@@ -31,7 +31,8 @@ test("a derived key is copied, but not printed", async () => {
   const derived = await kms.deriveKey("p");
   const { key, ...visible } = { ...derived };
   assert.deepEqual(key, await kms.derive("p"));
-  for (const print of [inspect, JSON.stringify]) assert.equal(print(derived), print(visible));
+  assert.equal(inspect(derived), inspect(visible));
+  assert.deepEqual(Buffer.from(JSON.parse(JSON.stringify(derived)).key), key); // As in 0.2.0.
 });
 
 test("the verifier runs with only a browser's globals", async () => {

@@ -43,7 +43,7 @@ export interface DeriveOptions {
 }
 
 export interface DerivedKey {
-  /** Left out when the object is printed or converted to JSON. */
+  /** Left out when the object is printed. JSON.stringify includes it. */
   key: Bytes;
   generation: number;
   /** The newest generation of the master secret that the node uses. */
@@ -217,9 +217,9 @@ export class Client extends KeyClient {
     const response = await this.channel.call(METHOD.derive, request, options);
     const { generation, newestGeneration } = response;
     const derived = { key: checkedKey(request.generation, response), generation, newestGeneration };
-    // The key stays enumerable, because programs copy it by spreading.
+    // The key stays enumerable, because programs copy it by spreading and through JSON.
     const printed = { value: () => ({ generation, newestGeneration }) };
-    return Object.defineProperties(derived, { toJSON: printed, [inspect.custom]: printed });
+    return Object.defineProperty(derived, inspect.custom, printed);
   }
 
   /** Stores a value, replacing the key's previous value. */
