@@ -556,7 +556,8 @@ def test_the_rotation_recipes_on_other_data(shop: Workshop, make_node: Any, path
         shop.run_example("python", ROTATIONS[case], NOVAKMS_SOCKET=path, KEY_GENERATION="1")
         if case == "tokens":
             source, = (s for s in blocks("docs/developers/cookbook-keys.md", "go") if "func issue(" in s)
-            token, jwks = shop.run_example("go", source, NOVAKMS_SOCKET=path).split()
+            source = source.replace('"tokens"', '"go-tokens"')  # The recipe must create its own key.
+            token, jwks = shop.run_example("go", source, NOVAKMS_SOCKET=path, KEY_GENERATION="1").split()
             verify = f"import jwt; print(jwt.decode({token!r}, jwt.PyJWKSet.from_dict({jwks})"
             verify += f"[jwt.get_unverified_header({token!r})['kid']].key, ['ES256'])['sub'])"
             assert shop.run_example("python", verify) == "ada\n"
