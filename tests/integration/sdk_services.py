@@ -2,11 +2,16 @@
 """Three web services under load while nodes are replaced. tools/sdk-services runs the full form.
 
 A service (tests/sdk/*/service*) runs under its own agent, creates its keys and prints its port. For
-POST /pay?account=N&hold=0 it locks the account, signs and encrypts the body, and releases the lock.
-With hold=1 it keeps the lock until the client disconnects. The response has JSON lines:
+POST /pay?account=N&hold=0 it locks the account, increments its counter, signs and encrypts the body,
+and releases the lock. With hold=1 it keeps the lock until the client disconnects. The response has
+JSON lines:
 
-    {"token"}                                              when the lock is acquired
+    {"token", "count"}                                     after the increment
     {"signature", "ciphertext"} or {"error", "retryable"}  after the release
+
+An increment is a GetLatest and a PutIf on that version. "count" is the value that was read, or null if
+the write's outcome is unknown. Such a write can take effect late and fail the next holder's condition.
+The counter has then advanced too, so every holder must read more than the holders before it.
 
 Locks have a TTL of an hour and calls a timeout of five minutes, so neither limit hides a fault. Each
 account has one client of each service, so the SDKs compete for the same locks."""
@@ -31,6 +36,7 @@ from sdk_drivers import DRIVERS, PYTHON, Driver, Workshop, running, shell
 
 COMMANDS: dict[str, list[Any]] = {"FastAPI": [PYTHON, DRIVERS / "python/service.py"],
                                   "Express": ["node", "service.mjs"], "net/http": ["./service"]}
+SETTINGS = {"RATE_LIMIT_PER_MINUTE": "60000"}  # The default, which Cluster would turn off.
 ORDER_BYTES = 10000
 # A client reads the whole response, disconnects while it has the lock, or disconnects at a random time.
 STAYS, LEAVES_HOLDING, LEAVES_ANY_TIME = range(3)
@@ -57,6 +63,7 @@ class Client:
     disconnects: int = 0
     longest_s: float = 0
     tokens: list[int] = dataclasses.field(default_factory=list)
+    counts: dict[int, int] = dataclasses.field(default_factory=dict)  # By token.
     errors: list[str] = dataclasses.field(default_factory=list)
     last: tuple[bytes, bytes] = b"", b""  # An order and its ciphertext.
 
@@ -76,6 +83,8 @@ class Client:
             line = json.loads(await reader.readline())
             if "token" in line:
                 self.tokens.append(int(line["token"]))
+                if line["count"] is not None:
+                    self.counts[self.tokens[-1]] = line["count"]
                 if behaviour == LEAVES_HOLDING:
                     self.disconnects += 1
                     return
@@ -170,6 +179,10 @@ def check(cluster: Cluster, clients: list[Client]) -> None:
         harness.eventually(f"{name!r} is released", lambda: take(cluster, name), every_s=0.2)
     grants = [(client.account, token) for client in clients for token in client.tokens]
     assert len(set(grants)) == len(grants), "two holders had the same fencing token"
+    assert {client.service for client in clients if client.counts} == set(COMMANDS)
+    reads = sorted((client.account, *read) for client in clients for read in client.counts.items())
+    for (account, _, count), (next_account, _, next_count) in itertools.pairwise(reads):
+        assert account != next_account or count < next_count, f"locks/{account} had two holders at once"
     for client in clients:
         assert client.tokens == sorted(client.tokens), "a fencing token decreased"
         order, ciphertext = client.last
@@ -192,7 +205,7 @@ def run(shop: Workshop, form: Form) -> None:
     shell('''ln -sf "$ROOT/.cache/sdk/node-libraries/node_modules/express" node_modules/
              cd "$ROOT/tests/sdk/go" && go build -ldflags=-w -o "$OLDPWD/service" ./service''', shop.dir)
     # The agents start while there is one node, so all of them use the first node to be replaced.
-    with Cluster(1, direct=True, wires=False) as cluster, contextlib.ExitStack() as stack:
+    with Cluster(1, SETTINGS, direct=True, wires=False) as cluster, contextlib.ExitStack() as stack:
         try:
             cluster.await_conditional_writes()
             ports = {name: stack.enter_context(serve(name, shop, cluster)) for name in COMMANDS}

@@ -150,11 +150,16 @@ def test_the_agent_repeats_reads_that_overflow_a_node(cluster: Cluster, conns: l
     with Agent("--server", node["listen"], "--server-wallet", node["wallet"], "--identity",
                cluster.net.state["sample_app"]["key_file"]) as agent, FrameConn(agent) as conn:
         eventually("the agent serves", agent.is_serving)
-        frames = [conn.request_frame("KmsService/GetLatest", request, 300000) for _ in range(32)]
-        conn.send(b"".join(frame for frame, _ in frames))
-        for _, call_id in frames:
-            header, payload = conn.finish(call_id)
-            assert header.status in TRANSIENT or payload.count(0) >= len(value), header
+
+        def all_reads_succeed() -> bool:
+            frames = [conn.request_frame("KmsService/GetLatest", request, 300000) for _ in range(32)]
+            conn.send(b"".join(frame for frame, _ in frames))
+            responses = [conn.finish(call_id) for _, call_id in frames]
+            for header, payload in responses:
+                assert header.status in TRANSIENT or payload.count(0) >= len(value), header
+            return all(header.status == 0 for header, _ in responses)
+
+        eventually("a burst without a transient error", all_reads_succeed)
 
 
 def test_a_node_without_a_majority_refuses(cluster: Cluster, conns: list[Conn]) -> None:

@@ -2,11 +2,25 @@
 // The Express service of tests/integration/sdk_services.py.
 import { once } from "node:events";
 import express from "express";
-import { Client } from "novakms";
+import { Client, ConditionFailedError } from "novakms";
 
 const kms = new Client({ kdf: "nova-v2", durability: "quorum", timeoutMs: 300000 });
 await kms.createKey("receipts", "ed25519");
 await kms.createKey("orders", "xaes-256-gcm");
+
+async function increment(key, signal) {
+  const read = await kms.getLatest(key, { signal }).catch((error) => {
+    if (error.code !== "NOT_FOUND") throw error;
+  });
+  const count = Number(read?.value ?? 0);
+  try {
+    await kms.putIf(key, `${count + 1}`, read?.version ?? "absent", { signal });
+  } catch (error) {
+    if (error.maybeExecuted) return null;
+    if (!(error instanceof ConditionFailedError)) throw error;
+  }
+  return count;
+}
 
 async function pay({ query, body }, response) {
   const disconnect = new AbortController();
@@ -16,7 +30,8 @@ async function pay({ query, body }, response) {
   try {
     const options = { ttlMs: 3600000, keepAlive: true, signal };
     const result = await kms.withLock(`locks/${query.account}`, options, async (lock) => {
-      send({ token: String(lock.token) });
+      const count = await increment(`counts/${query.account}`, signal);
+      send({ token: String(lock.token), count });
       const { signature } = await kms.sign("receipts", body, { signal });
       const ciphertext = await kms.encrypt("orders", body, { signal });
       if (query.hold === "1") await once(lock.lost, "abort", { signal });

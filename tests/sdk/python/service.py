@@ -14,11 +14,28 @@ import novakms
 kms = novakms.AsyncClient(kdf="nova-v2", durability="quorum", timeout=300)
 
 
+async def increment(key: str) -> int | None:
+    try:
+        read = await kms.get_latest(key)
+    except novakms.NotFound:
+        read = None
+    count = int(read.value) if read else 0
+    try:
+        await kms.put_if(key, str(count + 1), read.version if read else "absent")
+    except novakms.Error as error:
+        if error.maybe_executed:
+            return None
+        if not isinstance(error, novakms.ConditionFailed):
+            raise
+    return count
+
+
 async def steps(account: str, order: bytes, hold: bool) -> AsyncIterator[str]:
     """Starlette cancels this generator when the client disconnects."""
     try:
         async with await kms.acquire("locks/" + account, ttl=3600, keep_alive=True) as lock:
-            yield json.dumps({"token": str(lock.token)}) + "\n"
+            count = await increment("counts/" + account)
+            yield json.dumps({"token": str(lock.token), "count": count}) + "\n"
             signed = await kms.sign("receipts", order)
             ciphertext = await kms.encrypt("orders", order)
             if hold:

@@ -13,6 +13,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 
 	"novakms"
@@ -35,6 +36,24 @@ func send(w http.ResponseWriter, l line) {
 	w.(http.Flusher).Flush()
 }
 
+func increment(ctx context.Context, key string) (*int, error) {
+	count, condition := 0, novakms.Condition(novakms.Absent)
+	if read, err := kms.GetLatest(ctx, key); err == nil {
+		count, condition = must(strconv.Atoi(string(read.Value))), read.Version
+	} else if !errors.Is(err, novakms.ErrNotFound) {
+		return nil, err
+	}
+	if _, err := kms.PutIf(ctx, key, []byte(strconv.Itoa(count+1)), condition, nil); err != nil {
+		if err.(*novakms.Error).MaybeExecuted {
+			return nil, nil
+		}
+		if !errors.Is(err, novakms.ErrConditionFailed) {
+			return nil, err
+		}
+	}
+	return &count, nil
+}
+
 func pay(w http.ResponseWriter, r *http.Request) (line, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), 5*time.Minute)
 	defer cancel()
@@ -47,7 +66,11 @@ func pay(w http.ResponseWriter, r *http.Request) (line, error) {
 		return nil, err
 	}
 	defer lock.Release(ctx)
-	send(w, line{"token": fmt.Sprint(lock.Token())})
+	count, err := increment(ctx, "counts/"+r.FormValue("account"))
+	if err != nil {
+		return nil, err
+	}
+	send(w, line{"token": fmt.Sprint(lock.Token()), "count": count})
 	signed, err := kms.Sign(ctx, "receipts", order, nil)
 	if err != nil {
 		return nil, err
