@@ -105,8 +105,9 @@ type Client struct {
 	keys       pb.KeyServiceClient
 	durability Durability // For writes that name none.
 	kdf        KDF        // For derivations without options.
-	updates    *updateQueues
-	locks      *Client // Has its own connection, so that renewals and releases do not queue behind other calls.
+	updates    *keyQueues // Only saves retries: the write's condition provides the atomicity.
+	waiters    *keyQueues // Of locks.
+	locks      *Client    // Has its own connection, so that renewals and releases do not queue behind other calls.
 }
 
 // New returns a client of the agent at $NOVAKMS_SOCKET, or else at /tmp/novakms-UID/agent.sock.
@@ -137,7 +138,7 @@ func newClient(socket *agentSocket) (*Client, error) {
 		return nil, err
 	}
 	return &Client{channel: channel, stub: pb.NewKmsServiceClient(channel), keys: pb.NewKeyServiceClient(channel),
-		updates: &updateQueues{byKey: map[string]*updateQueue{}}}, nil
+		updates: newKeyQueues(updateTurnMax), waiters: newKeyQueues(0)}, nil
 }
 
 // Close closes the connections and cancels the calls in flight. It releases no lock.

@@ -142,7 +142,7 @@ func (c *Client) acquire(ctx context.Context, key string, ttl time.Duration, o L
 	if _, err := rand.Read(id[:]); err != nil {
 		return nil, &Error{Code: codes.Internal, Message: "cannot generate a holder id: " + err.Error()}
 	}
-	l := &Lock{client: c.locks, key: key, holder: fmt.Sprintf("%x:", id), ttl: ttl, duration: ttl - o.MaxClockSkew,
+	l := &Lock{client: c, key: key, holder: fmt.Sprintf("%x:", id), ttl: ttl, duration: ttl - o.MaxClockSkew,
 		lease: newLease(o.OnLost), turn: make(chan struct{}, 1)}
 	if err := l.take(ctx, waits); err != nil {
 		l.abandon()
@@ -168,6 +168,16 @@ func (l *Lock) take(ctx context.Context, waits bool) error {
 	}
 	r, cancel := newRetry(ctx)
 	defer cancel()
+	if waits {
+		// Only the first waiter polls. Together they would use up the rate limit, which renewals need.
+		// Without a turn, make one attempt: the lock may be free, or the agent unreachable.
+		if leave, hasTurn := l.client.waiters.enter(r, l.key); hasTurn {
+			defer leave()
+		}
+		if r.ctx.Err() != nil {
+			return contextError(r.ctx, false)
+		}
+	}
 	// A write that is cut short could reach a node only after the cleanup.
 	writes, stop := cancelAfter(context.Background(), r.ctx.Done(), writeGraceMax)
 	defer stop()
@@ -265,7 +275,11 @@ func (l *Lock) write(ctx context.Context, ttl time.Duration) error {
 	if since.IsZero() {
 		since = time.Now()
 	}
-	stored, err := l.client.PutIf(ctx, l.key, []byte(fmt.Sprint(l.holder, l.sequence)),
+	client := l.client.locks
+	if l.version.IsZero() {
+		client = l.client // A burst of acquisitions must not delay renewals.
+	}
+	stored, err := client.PutIf(ctx, l.key, []byte(fmt.Sprint(l.holder, l.sequence)),
 		versionOrAbsent(l.version), &PutIfOptions{TTL: ttl, OrSame: true})
 	if err != nil {
 		l.noteFailure(err, since)
@@ -318,7 +332,7 @@ func (l *Lock) removeOnce(r *retry, version *Version) error {
 	ctx, cancel := context.WithTimeout(r.ctx, lockCallMax)
 	defer cancel()
 	if version.IsZero() {
-		latest, err := l.client.GetLatest(ctx, l.key)
+		latest, err := l.client.locks.GetLatest(ctx, l.key)
 		if err != nil {
 			return err
 		}
@@ -327,7 +341,7 @@ func (l *Lock) removeOnce(r *retry, version *Version) error {
 		}
 		*version = latest.Version
 	}
-	_, err := l.client.DeleteIf(ctx, l.key, *version)
+	_, err := l.client.locks.DeleteIf(ctx, l.key, *version)
 	if err != nil {
 		l.noteFailure(err, time.Now())
 	}

@@ -10,7 +10,10 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-const defaultAttempts = 64
+const (
+	defaultAttempts = 64
+	updateTurnMax   = time.Second // Then the next update starts, because the running function may be waiting for it.
+)
 
 // UpdateOptions are the options of Update.
 type UpdateOptions struct {
@@ -38,9 +41,13 @@ func (c *Client) Update(ctx context.Context, key string, update func(current []b
 	}
 	r, cancel := newRetry(ctx)
 	defer cancel()
-	leave, err := c.updates.enter(r, key)
-	if err != nil {
-		return Versioned{}, err
+	leave, hasTurn := c.updates.enter(r, key)
+	if !hasTurn {
+		if r.ctx.Err() == context.Canceled {
+			return Versioned{}, contextError(r.ctx, false)
+		}
+		return Versioned{}, errorf(codes.DeadlineExceeded,
+			"the update timed out while it waited behind this client's other updates of the key")
 	}
 	defer leave()
 	for attempt := 1; ; attempt++ {

@@ -6,7 +6,7 @@ import { EventEmitter, once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Client, LockLostError } from "novakms";
+import { Client, KmsError, LockLostError } from "novakms";
 
 const ttlMs = 3_600_000;
 const timeoutMs = 60_000;
@@ -15,15 +15,32 @@ const increment = (value) => `${Number(value ?? 0) + 1}`;
 const assertFree = (key) => assert.rejects(kms.getLatest(key), { code: "NOT_FOUND" });
 const check = (name, body) => test(name, { timeout: timeoutMs }, () => body(randomUUID()));
 
-/** Replaces the next putIf of any client. `replacement` gets a function that sends it, and its options. */
+/** Replaces the next putIf of any client. `replacement` gets a function that sends it, its options and its value. */
 function interceptWrite(replacement) {
   const { putIf } = Client.prototype;
   Client.prototype.putIf = function (key, value, condition, options) {
     Client.prototype.putIf = putIf;
     const send = () =>
       this.putIf(key, value, condition, { ...options, timeoutMs, signal: undefined });
-    return replacement(send, options);
+    return replacement(send, options, value);
   };
+}
+
+/** The body gets a function that advances the clock of leases and deadlines. Timers run as usual. */
+async function withStoppedClock(body) {
+  const { putIf } = Client.prototype;
+  const alive = setTimeout(() => {}, timeoutMs); // A lock's timers do not keep the process alive.
+  let now = Math.ceil(performance.now());
+  performance.now = () => now;
+  try {
+    await body((ms) => {
+      now += ms;
+    });
+  } finally {
+    Reflect.deleteProperty(performance, "now");
+    clearTimeout(alive);
+    Client.prototype.putIf = putIf;
+  }
 }
 
 check("a release survives a cancellation, and is no loss", async (key) => {
@@ -43,8 +60,58 @@ check("a cancelled acquire lets its write finish, and removes it", async (key) =
     return send();
   });
   await assert.rejects(kms.acquire(key, { ttlMs, signal: request.signal }), { code: "CANCELLED" });
-  await assertFree(key);
+  await kms.acquire(key, { ttlMs }); // Polls, because the cleanup may still be running.
   await assert.rejects(kms.acquire(key, { ttlMs, timeoutMs: 0 }), /tryAcquire/);
+});
+
+check("an acquisition's write may outlast the deadline", (key) =>
+  withStoppedClock(async () => {
+    interceptWrite(async (send, options) => {
+      assert.equal(options.timeoutMs, 6000);
+      return send();
+    });
+    await kms.acquire(key, { ttlMs, timeoutMs: 5000 });
+  }),
+);
+
+check("a renewal that hangs leaves time for another", (key) =>
+  withStoppedClock(async (advance) => {
+    const lock = await kms.acquire(key, { ttlMs, maxClockSkewMs: ttlMs - 90, keepAlive: true });
+    advance(30);
+    await new Promise((renewed, fail) => {
+      lock.lost.onabort = () => fail(lock.lost.reason);
+      interceptWrite(async (_, options) => {
+        advance(options.timeoutMs);
+        interceptWrite((send) => send().finally(renewed));
+        throw new KmsError("DEADLINE_EXCEEDED", "no response", { maybeExecuted: true });
+      });
+    });
+    await lock.release();
+  }),
+);
+
+check("only one waiter polls", async (key) => {
+  const [lock, request] = [await kms.acquire(key, { ttlMs }), new AbortController()];
+  const values = [];
+  const polled = new Promise((done) => {
+    interceptWrite(function record(send, _, value) {
+      const result = send();
+      if (values.push(value) < 4) interceptWrite(record);
+      else done();
+      return result;
+    });
+  });
+  const waiters = Array.from({ length: 8 }, () => kms.withLock(key, { ttlMs }, () => {}));
+  const cancelled = kms.acquire(key, { ttlMs, signal: request.signal });
+  await polled;
+  request.abort();
+  await assert.rejects(cancelled, { code: "CANCELLED" });
+  assert.equal(await kms.tryAcquire(key, { ttlMs, timeoutMs: ttlMs }), undefined);
+  await assert.rejects(kms.acquire(key, { ttlMs: 6000, timeoutMs: 50 }), {
+    code: "DEADLINE_EXCEEDED",
+  });
+  await Promise.all([lock.release(), ...waiters]);
+  assert.equal(new Set(values).size, 1);
 });
 
 check("most of a cancelled burst of acquisitions is never sent", async (key) => {

@@ -10,6 +10,7 @@ import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 from unittest import mock
 
 import anyio
@@ -97,6 +98,23 @@ class Threads(Case):
             clock.return_value = BRIEF / 2
             self.assertTrue(called.wait(PATIENCE) and lost.is_set())
         self.assertTrue(self.kms.get(self.key).endswith(b":0"))
+
+    def test_a_renewal_that_hangs_leaves_time_for_another(self) -> None:
+        def hang_once(*args: Any, timeout: float, **options: Any) -> Any:
+            if writes.call_count == 1:
+                clock.return_value += timeout * 1.01
+                raise novakms.DeadlineExceeded("no response")
+            decided.set()
+            return put_if(*args, **options)
+
+        clock, decided, put_if = self.stop_clock(), threading.Event(), novakms._calls.put_if
+        self.enterContext(mock.patch("novakms._retry.time", monotonic=clock))
+        with self.kms.acquire(self.key, ttl=HOUR, max_clock_skew=HOUR - BRIEF, keep_alive=True,
+                              on_lost=decided.set) as lock:
+            writes: mock.Mock = mock.Mock(side_effect=hang_once)
+            self.enterContext(mock.patch("novakms._calls.put_if", writes))
+            clock.return_value = BRIEF * 0.4
+            self.assertTrue(decided.wait(PATIENCE) and not lock.lost.is_set())
 
     def test_a_timeout_of_zero_points_to_try_acquire(self) -> None:
         with self.assertRaisesRegex(novakms.DeadlineExceeded, "try_acquire"):
@@ -274,6 +292,33 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             await lock.renew(timeout=PATIENCE / 4)
         self.assertTrue(all([call.cancel() for call in calls]))
         await self.aio.whoami()
+
+    async def test_only_one_waiter_polls(self) -> None:
+        async def wait() -> None:
+            await (await self.aio.acquire(self.key, ttl=HOUR)).release()
+
+        async with await self.aio.acquire(self.key, ttl=HOUR), asyncio.timeout(PATIENCE):
+            with mock.patch("novakms._calls.put_if", wraps=novakms._calls.put_if) as writes:
+                first, second, *others = (asyncio.create_task(wait()) for _ in range(8))
+                while writes.call_count < 4:
+                    await asyncio.sleep(0.01)
+            self.assertEqual(len({call.args[1] for call in writes.call_args_list}), 1)
+            self.assertIsNone(await self.aio.try_acquire(self.key, ttl=HOUR, timeout=HOUR))
+            with self.assertRaises(novakms.DeadlineExceeded):
+                await self.aio.acquire(self.key, ttl=6, timeout=0.05)
+            second.cancel()
+        await asyncio.wait_for(asyncio.gather(first, *others), PATIENCE / 2)
+
+    async def test_a_waiter_without_a_turn_asks_before_its_timeout(self) -> None:
+        self.enterContext(mock.patch("novakms._lease._call_timeout", return_value=PATIENCE))
+        self.enterContext(mock.patch("novakms._retry.time", monotonic=lambda: 0.0))
+        with self.kms.acquire(self.key, ttl=HOUR):
+            self.relay.mutes = self.key
+            first = asyncio.create_task(self.aio.acquire(self.key, ttl=HOUR))
+            await asyncio.to_thread(self.relay.await_muted)
+        await self.aio.acquire(self.key, ttl=HOUR, timeout=0.01)
+        first.cancel()
+        await asyncio.wait([first])
 
     async def test_2000_tasks_share_16_connections(self) -> None:
         before, lengths = descriptors(), [*range(1, 1001)] * 2

@@ -21,7 +21,7 @@ from ._lease import MAX_CLOCK_SKEW_S_DEFAULT, Lease
 from ._lock import AsyncLock, Lock, OnLost
 from ._retry import Retry, Sleep, Step, Steps, Turn
 from ._signer import AsyncSigner, Signer, pin
-from ._turns import Ticket, wait_for_event
+from ._turns import KeyQueues, Ticket, wait_for_event
 from ._update import ATTEMPTS_DEFAULT, Updates
 
 P = ParamSpec("P")
@@ -58,6 +58,7 @@ class _Base:
         self._calls: list[Ticket] = []
         self._urgent_calls: list[Ticket] = []  # Of held locks, which must not expire behind a backlog.
         self._updates = Updates()
+        self._waiters = KeyQueues()  # Of locks.
 
     def _check_owner(self) -> None:
         """Drops what belongs to another process or event loop."""
@@ -216,10 +217,11 @@ class Client(_Base):
                  timeout: float | None, *, waits: bool) -> Lock | None:
         if on_lost is not None and (not callable(on_lost) or inspect.iscoroutinefunction(on_lost)):
             raise TypeError("on_lost: must be a function; an async function needs AsyncClient")
+        self._check_owner()
         perform: Callable[[Steps[None]], Any] = functools.partial(self._perform, is_urgent=True)
         lock, cleans_up = Lock(lease, self._retry, perform), True
         try:
-            if not self._perform(lease.acquire(self._retry(timeout), waits=waits)):
+            if not self._perform(lease.acquire(self._retry(timeout), self._waiters, waits=waits)):
                 return None
             if keep_alive or on_lost:
                 lock._watch(keep_alive, on_lost)
@@ -397,10 +399,11 @@ class AsyncClient(_Base):
                        timeout: float | None, *, waits: bool) -> AsyncLock | None:
         if on_lost is not None and not callable(on_lost):
             raise TypeError("on_lost: must be a function")
+        self._check_owner()
         perform: Callable[[Steps[None]], Any] = functools.partial(self._perform, is_urgent=True)
         lock, cleans_up = AsyncLock(lease, self._retry, perform), True
         try:
-            if not await self._perform(lease.acquire(self._retry(timeout), waits=waits)):
+            if not await self._perform(lease.acquire(self._retry(timeout), self._waiters, waits=waits)):
                 return None
             if keep_alive or on_lost:
                 lock._watch(keep_alive, on_lost)

@@ -17,14 +17,14 @@ from ._calls import Data
 from ._conditions import Version
 from ._errors import ConditionFailed, DeadlineExceeded, Error, InvalidArgument, LockLost, NotFound
 from ._retry import Retry, Steps, Turn
-from ._turns import Ticket
+from ._turns import KeyQueues, Ticket
 
 MAX_CLOCK_SKEW_S_DEFAULT = 5.0
 _CALL_S_MAX = 10.0  # A call that hangs is retried instead of using up a long timeout.
 CLEANUP_S_MAX = 60.0  # Of a cleanup in the background.
 _SETTLE_TTL_S = 2.0
 _NOTICE_S_MAX = 0.1  # A loss is reported this long before the lease runs out, because timers are late.
-_RENEWAL_PAUSE_S = 0.5  # After a background renewal has failed.
+_PAUSE_S_MAX = 0.5  # After a background renewal has failed.
 _BUSY = "another holder had the lock until the timeout"
 _SLOW = "writing the lock took over half of its lease: use a longer ttl"
 _LOST = "the lock was lost: it expired, or another client deleted or replaced it"
@@ -95,17 +95,25 @@ class Lease:
             return 0.0
         return max(self._valid_until - time.monotonic(), 0.0)
 
-    def acquire(self, retry: Retry, *, waits: bool) -> Steps[bool]:
+    def acquire(self, retry: Retry, waiters: KeyQueues, *, waits: bool) -> Steps[bool]:
         """Returns False if another holder has the lock and `waits` is False. Unless the result is True,
         the caller must run `abandon`."""
         if retry.seconds_left <= 0:
             raise DeadlineExceeded("timeout: leaves no time to ask for the lock; to acquire a lock only "
                                    "if it is free, call try_acquire without a timeout")
-        while not (yield from self._extend(retry)):
-            if not waits:
-                return False
-            yield from self._back_off(DeadlineExceeded(_BUSY), retry)
-        return True
+        if not waits:
+            return (yield from self._extend(retry))
+        # Only the first waiter polls. Together they would use up the rate limit, which renewals need.
+        ticket = Ticket(waiters.of(self._key))
+        try:
+            if not ticket.enter():
+                # Without a turn, make one attempt: the lock may be free, or the agent unreachable.
+                yield Turn(ticket, retry.seconds_to_start)
+            while not (yield from self._extend(retry)):
+                yield from self._back_off(DeadlineExceeded(_BUSY), retry)
+            return True
+        finally:
+            ticket.leave()
 
     def abandon(self) -> Steps[None]:
         """Removes what a failed acquisition may have stored. If that fails too, the TTL removes it."""
@@ -140,9 +148,10 @@ class Lease:
                         logging.getLogger("novakms").warning(_DROPPED, self._key)
                     return
                 try:
-                    yield from self.renew(Retry(left))
+                    # A renewal that hangs leaves time for another.
+                    yield from self.renew(Retry(min(left, self._duration / 3)))
                 except Error:
-                    yield Turn(ended, min(self.remaining - notice, _RENEWAL_PAUSE_S))
+                    yield Turn(ended, min(self.remaining - notice, self._duration / 20, _PAUSE_S_MAX))
         finally:
             ended.leave()
 

@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import threading
 from collections.abc import Callable
+from weakref import WeakValueDictionary
 
 
 async def wait_for_event(event: asyncio.Event, seconds: float) -> None:
@@ -59,3 +60,17 @@ class Ticket:
         if not self._has_turn():
             await wait_for_event(woken, seconds)
         return self._has_turn()
+
+
+class _Queue(list[Ticket]):
+    """Unlike a plain list, this can be referenced weakly."""
+
+
+class KeyQueues:
+    """A queue for each key, which exists only while a ticket or a caller refers to it."""
+
+    def __init__(self) -> None:
+        self._queues: WeakValueDictionary[bytes, _Queue] = WeakValueDictionary()
+
+    def of(self, key: bytes) -> list[Ticket]:
+        return self._queues.setdefault(key, _Queue())

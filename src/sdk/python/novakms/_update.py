@@ -6,14 +6,13 @@ import inspect
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from typing import cast
-from weakref import WeakValueDictionary
 
 from . import _calls
 from ._calls import Data
 from ._conditions import Versioned
 from ._errors import ConditionFailed, DeadlineExceeded, Error, InvalidArgument, NotFound
 from ._retry import Retry, Steps, Turn
-from ._turns import Ticket
+from ._turns import KeyQueues, Ticket
 
 ATTEMPTS_DEFAULT = 64
 _Function = Callable[[bytes | None], Data | Awaitable[Data]]
@@ -22,17 +21,12 @@ _IS_NESTED = ContextVar("novakms_update_is_nested", default=False)
 _NO_TURN = "the update timed out while it waited behind this client's other updates of the key"
 
 
-class _Queue:
-    def __init__(self) -> None:
-        self.waiting: list[Ticket] = []
-        self.running: list[Ticket] = []  # The running update, and behind it the first of `waiting`.
-
-
 class Updates:
     """One client's updates. A key has a queue only while it has updates."""
 
     def __init__(self) -> None:
-        self._queues: WeakValueDictionary[bytes, _Queue] = WeakValueDictionary()
+        self._waiting = KeyQueues()
+        self._running = KeyQueues()  # The running update, and behind it the first that waits.
 
     def run(self, key: Data, function: _Function, ttl: float | None, attempts: int,
             retry: Retry) -> Steps[Versioned]:
@@ -40,8 +34,10 @@ class Updates:
         _calls.ttl_ms(ttl)  # Reject a bad argument before the function runs.
         if not attempts >= 1:
             raise InvalidArgument("attempts: must be at least 1")
-        queue = _Queue() if _IS_NESTED.get() else self._queues.setdefault(key, _Queue())
-        waiting, running = Ticket(queue.waiting), Ticket(queue.running)
+        if _IS_NESTED.get():
+            return (yield from _update(key, function, ttl, attempts, retry))
+        front = self._running.of(key)
+        waiting, running = Ticket(self._waiting.of(key)), Ticket(front)
         try:
             if not (waiting.enter() or (yield Turn(waiting, retry.seconds_to_start))):
                 raise DeadlineExceeded(_NO_TURN)
@@ -49,7 +45,7 @@ class Updates:
                 yield Turn(running, min(retry.seconds_to_start, _TURN_S_MAX))
                 if retry.seconds_to_start <= 0:
                     raise DeadlineExceeded(_NO_TURN)
-                queue.running[:] = [running]
+                front[:] = [running]
             waiting.leave()
             return (yield from _update(key, function, ttl, attempts, retry))
         finally:

@@ -12,7 +12,7 @@ import { flag } from "./convert";
 import { ConditionFailedError, KmsError, LockLostError } from "./errors";
 import { checkOptions, refuse } from "./options";
 import { Retry } from "./retry";
-import { Turns } from "./turns";
+import { KeyTurns, Turns } from "./turns";
 import { TIMER_MS_MAX, within } from "./wait";
 
 export interface LockOptions extends CallOptions {
@@ -53,10 +53,10 @@ const CALL_MS_MAX = 10_000; // A call that hangs is retried instead of using up 
 const CLEANUP_MS_MAX = 60_000;
 const CLEANUP_WAIT_MS_MAX = 2000; // Then the cleanup continues in the background.
 const ACQUISITIONS_MAX = 64;
-const GRACE_MS_MAX = 1000; // How long a write in flight may delay a cancellation or a release.
+const GRACE_MS_MAX = 1000; // How long a write in flight may delay a cancellation, a timeout or a release.
 const SETTLE_TTL_MS = 2000;
 const NOTICE_MS_MAX = 100; // A loss is reported this long before the lease ends, because timers are late.
-const RENEWAL_PAUSE_MS = 500; // After a background renewal has failed.
+const PAUSE_MS_MAX = 500; // After a background renewal has failed.
 const RELEASED = "the lock was released";
 const LOST = "the lock was lost: it expired, or another client deleted or replaced it";
 
@@ -70,7 +70,7 @@ async function withGrace<T>(
 ): Promise<T> {
   if (signal?.aborted || timeoutMs <= 0) return write({ timeoutMs, signal }); // Fails unsent.
   const delayed = new AbortController();
-  const result = write({ timeoutMs: Math.max(timeoutMs, GRACE_MS_MAX), signal: delayed.signal });
+  const result = write({ timeoutMs: timeoutMs + GRACE_MS_MAX, signal: delayed.signal });
   const finished = result.catch(() => {});
   const cancel = () => within(finished, GRACE_MS_MAX).then(() => delayed.abort());
   signal?.addEventListener("abort", cancel);
@@ -85,12 +85,28 @@ function background(action: () => void, ms: number): NodeJS.Timeout {
 export class LockCalls {
   /** A burst waits here, where a cancellation leaves nothing to clean up. */
   private readonly acquisitions = new Turns("this client's other acquisitions", ACQUISITIONS_MAX);
+  private readonly waiters = new KeyTurns("this client's other waiters for the lock");
 
   constructor(
     private readonly kms: Client,
     /** A second connection, so that renewals and releases do not wait behind other calls. */
     readonly urgent: Client,
   ) {}
+
+  /** Only a key's first waiter polls. Together they would use up the rate limit, which renewals need. */
+  async pollInTurn(key: Uint8Array, retry: Retry, poll: () => Promise<void>): Promise<void> {
+    const wait = retry.wait();
+    let hadTurn = false;
+    try {
+      await this.waiters.run(key, wait, () => {
+        hadTurn = true;
+        return poll();
+      });
+    } catch (error) {
+      if (hadTurn || wait.signal?.aborted) throw error;
+      await poll(); // There is time for one attempt: the lock may be free, or the agent unreachable.
+    }
+  }
 
   acquire(key: Uint8Array, value: string, options: PutIfOptions, retry: Retry): Promise<Versioned> {
     const write = (call: CallOptions) =>
@@ -167,11 +183,8 @@ export class Lease implements Lock {
     }
     let isAcquired = false;
     try {
-      while (!(await this.extend(retry))) {
-        if (!waits) return false;
-        const busy = "another holder had the lock until the timeout";
-        await this.backOff(new KmsError("DEADLINE_EXCEEDED", busy), retry);
-      }
+      if (waits) await this.calls.pollInTurn(this.key, retry, () => this.poll(retry));
+      else if (!(await this.extend(retry))) return false;
       if (options.signal?.aborted)
         throw new KmsError("CANCELLED", "the call was cancelled", { maybeExecuted: true });
       isAcquired = true;
@@ -232,12 +245,20 @@ export class Lease implements Lock {
   /** Renews whenever a third of the lease has passed, until the lock is released or lost. */
   private scheduleRenewal(pauseMs = this.remainingMs - (this.durationMs * 2) / 3): void {
     if (this.remainingMs === 0) return;
+    // A renewal that hangs leaves time for another.
     const renew = () =>
-      this.renew({ timeoutMs: Math.min(this.remainingMs, CALL_MS_MAX) }).then(
+      this.renew({ timeoutMs: Math.min(this.remainingMs, this.durationMs / 3, CALL_MS_MAX) }).then(
         () => this.scheduleRenewal(),
-        () => this.scheduleRenewal(RENEWAL_PAUSE_MS),
+        () => this.scheduleRenewal(Math.min(this.durationMs / 20, PAUSE_MS_MAX)),
       );
     this.renewalTimer = background(renew, pauseMs);
+  }
+
+  private async poll(retry: Retry): Promise<void> {
+    while (!(await this.extend(retry))) {
+      const busy = "another holder had the lock until the timeout";
+      await this.backOff(new KmsError("DEADLINE_EXCEEDED", busy), retry);
+    }
   }
 
   /** Writes until at least half of a lease remains. Returns false if the condition fails. */

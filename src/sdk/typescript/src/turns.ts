@@ -48,3 +48,25 @@ export class Turns {
     }
   }
 }
+
+/** Runs one operation at a time for each key. A key has a queue only while it has operations. */
+export class KeyTurns {
+  private readonly queues = new Map<string, Turns>();
+
+  /** The parameters are those of Turns. */
+  constructor(
+    private readonly others: string,
+    private readonly turnMsMax?: number,
+  ) {}
+
+  async run<T>(key: Uint8Array, options: CallOptions, operation: () => Promise<T>): Promise<T> {
+    const id = Buffer.from(key).toString("latin1");
+    const queue = this.queues.get(id) ?? new Turns(this.others, 1, this.turnMsMax);
+    this.queues.set(id, queue);
+    try {
+      return await queue.run(options, operation);
+    } finally {
+      if (this.queues.get(id)?.isIdle) this.queues.delete(id);
+    }
+  }
+}

@@ -7,7 +7,7 @@ import type { Client, Versioned } from "./client";
 import type { Bytes, Data } from "./convert";
 import { ConditionFailedError, KmsError } from "./errors";
 import type { Retry } from "./retry";
-import { Turns } from "./turns";
+import { KeyTurns } from "./turns";
 
 /** Computes the new value from the current one, which is undefined if the key holds no value. */
 export type Updater = (current: Bytes | undefined) => Data | Promise<Data>;
@@ -21,9 +21,9 @@ export interface UpdateOptions extends CallOptions {
 
 const TURN_MS_MAX = 1000; // Then the next update starts, because the updater may be waiting for it.
 
-/** One client's updates. A key has a queue only while it has updates. */
+/** One client's updates. */
 export class Updates {
-  private readonly queues = new Map<string, Turns>();
+  private readonly queues = new KeyTurns("this client's other updates of the key", TURN_MS_MAX);
   private readonly isNested = new AsyncLocalStorage<boolean>();
   private updaterCount = 0;
 
@@ -39,15 +39,7 @@ export class Updates {
     const apply: Updater = (current) => this.apply(updater, current);
     const operation = () => update(kms, key, apply, { ttlMs, attempts }, retry);
     if (this.isNested.getStore()) return operation();
-    const id = key.toString("latin1");
-    const queue =
-      this.queues.get(id) ?? new Turns("this client's other updates of the key", 1, TURN_MS_MAX);
-    this.queues.set(id, queue);
-    try {
-      return await queue.run(retry.wait(), operation);
-    } finally {
-      if (this.queues.get(id)?.isIdle) this.queues.delete(id);
-    }
+    return this.queues.run(key, retry.wait(), operation);
   }
 
   private async apply(updater: Updater, current: Bytes | undefined): Promise<Data> {

@@ -8,11 +8,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/peer"
 
 	"novakms"
 	pb "novakms/novakmsv1"
@@ -149,6 +151,59 @@ func TestAReleaseWaitsNeitherForARenewalNorForOtherCalls(t *testing.T) {
 	expect(t, lock.Release(ctx), nil)
 	expect(t, <-renewed, novakms.ErrLockLost)
 	expectFree(t)
+}
+
+func TestAnAcquisitionDoesNotUseTheConnectionOfRenewals(t *testing.T) {
+	_, ctx := open(t)
+	var connections sync.Map // By whether the write is a renewal. Each connection has its own *net.UnixAddr.
+	kms := throughRelay(t, func(call context.Context, request any, forward func()) {
+		caller, _ := peer.FromContext(call)
+		connections.Store(request.(*pb.PutIfRequest).Version != nil, caller.Addr)
+		forward()
+	})
+	expect(t, must(kms.Acquire(ctx, t.Name(), time.Hour, nil)).Renew(ctx), nil)
+	acquisition, _ := connections.Load(false)
+	if renewal, _ := connections.Load(true); renewal == acquisition {
+		t.Error("a renewal can wait behind acquisitions")
+	}
+}
+
+func TestOnlyOneWaiterPolls(t *testing.T) {
+	holder, ctx := open(t)
+	lock := must(holder.Acquire(ctx, t.Name(), time.Hour, nil))
+	values, results := make(chan string, 10000), make(chan error, 8)
+	kms := throughRelay(t, func(_ context.Context, request any, forward func()) {
+		if write, ok := request.(*pb.PutIfRequest); ok {
+			values <- string(write.Value)
+		}
+		forward()
+	})
+	for n := 0; n < cap(results); n++ {
+		go func() {
+			lock, err := kms.Acquire(ctx, t.Name(), time.Hour, nil)
+			if err == nil {
+				err = lock.Release(ctx)
+			}
+			results <- err
+		}()
+	}
+	if first := <-values; <-values != first || <-values != first || <-values != first {
+		t.Error("several waiters poll")
+	}
+	_, err := kms.TryAcquire(ctx, t.Name(), time.Hour, nil)
+	expect(t, err, novakms.ErrAlreadyExists)
+	brief, stop := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer stop()
+	_, err = kms.Acquire(brief, t.Name(), 6*time.Second, nil)
+	expect(t, err, context.DeadlineExceeded)
+	request, cancel := context.WithCancel(ctx)
+	time.AfterFunc(10*time.Millisecond, cancel)
+	_, err = kms.Acquire(request, t.Name(), time.Hour, nil)
+	expect(t, err, context.Canceled)
+	expect(t, lock.Release(ctx), nil)
+	for n := 0; n < cap(results); n++ {
+		expect(t, <-results, nil)
+	}
 }
 
 func TestUpdatesLeaveTheQueueAndMayBeNested(t *testing.T) {
