@@ -69,34 +69,21 @@ hits=$(grep -nIE '\b(TODO|FIXME|XXX|HACK)\b' -- "${files[@]}" | grep -vE 'TODO\(
     bad=1
 }
 
-for file in "${files[@]}"; do
-    case $file in
-    *.c | *.h)
-        [[ $(head -n 1 "$file") == '/* SPDX-License-Identifier: Apache-2.0 */' ]] || {
-            echo "$file: the first line is not the SPDX line"
-            bad=1
-        }
-        lines=$(wc -l <"$file")
-        [ "$lines" -le 700 ] || {
-            echo "$file: $lines lines, limit 700"
-            bad=1
-        }
-        [[ $file != *.h ]] || grep -q '^#pragma once$' "$file" || {
-            echo "$file: no #pragma once"
-            bad=1
-        }
-        ;;
-    esac
-    # Text ends in a newline and has no blanks at line ends.
-    if grep -Iq . "$file"; then
-        ! grep -nE '[[:blank:]]+$' "$file" /dev/null || {
-            echo '    ^ blanks at the end of a line'
-            bad=1
-        }
-        [ -z "$(tail -c 1 "$file")" ] || {
-            echo "$file: no newline at the end"
-            bad=1
-        }
-    fi
-done
+# report WHY HITS
+report() {
+    [ -z "$2" ] || {
+        printf '%s\n    ^ %s\n' "$2" "$1"
+        bad=1
+    }
+}
+
+# Each rule reads all files in one process. With -z, grep matches a whole file at once.
+mapfile -t sources < <(printf '%s\n' "${files[@]}" | grep '\.[ch]$')
+mapfile -t texts < <(grep -lI . -- "${files[@]}")
+report 'the first line is not the SPDX line' \
+    "$(LC_ALL=C grep -LzP '\A/\* SPDX-License-Identifier: Apache-2\.0 \*/\n' -- "${sources[@]}" 2>&1)"
+report 'more than 700 lines' "$(grep -Hc '' -- "${sources[@]}" | awk -F : '$NF > 700')"
+report 'no #pragma once' "$(grep -Lx --include='*.h' '#pragma once' -- "${sources[@]}" 2>&1)"
+report 'blanks at the end of a line' "$(grep -Hn '[[:blank:]]$' -- "${texts[@]}" 2>&1)"
+report 'no newline at the end' "$(LC_ALL=C grep -LzP '\n\z' -- "${texts[@]}" 2>&1)"
 exit $bad
