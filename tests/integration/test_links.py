@@ -71,9 +71,9 @@ def test_broken_links_are_found() -> None:
         "src/a.c: docs/a.md#f", "src/a.c: docs/old.md"]
 
 
-def test_the_readme_lists_every_page(tracked: dict[str, str]) -> None:
+def test_the_indexes_list_every_page(tracked: dict[str, str]) -> None:
     """Runbooks have an index of their own."""
-    indexes = "README.md", "docs/operators/runbooks/README.md"
+    indexes = "README.md", "docs/README.md", "docs/operators/runbooks/README.md"
     listed = {os.path.normpath(path) for name in indexes for path in references(name, tracked[name])}
     assert {name for name in tracked if re.fullmatch(r"docs/.*\.md", name)} - listed == set()
 
