@@ -474,11 +474,10 @@ def test_web_services_while_a_node_is_replaced(shop: Workshop) -> None:
 @pytest.mark.parametrize("language,folder", [("python", "python"), ("ts", "typescript"), ("go", "go")])
 def test_the_readmes_examples(shop: Workshop, node: Node, agent_socket: Path, language: str,
                               folder: str) -> None:
-    for page in "README.md", "src/sdk/%s/README.md" % folder:
-        source, = blocks(page, language)
-        assert "quorum" in source.lower()
-        printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket)
-        assert printed.split()[0] == first_key(node)
+    source, = blocks("src/sdk/%s/README.md" % folder, language)
+    assert "quorum" in source.lower()
+    printed = shop.run_example(language, source, NOVAKMS_SOCKET=agent_socket)
+    assert printed.split()[0] == first_key(node)
 
 
 def test_the_examples_of_update_and_locks(shop: Workshop, agent_socket: Path) -> None:

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the commands and examples of the README, the tutorial and the cookbook. test_languages.py and
-test_sdk.py run the README's programs."""
+"""Runs the commands and examples of the README, the tutorial and the cookbook."""
+import hashlib
 import json
 import re
 from collections.abc import Callable
 
+import ecdsa
 import pytest
 
 import harness
 import manual
 from harness import ROOT, Node
-from sdk_drivers import PYTHON, SDK, blocks, first_key, shell
+from sdk_drivers import PYTHON, SDK, blocks, ctl, shell
 
 
 @pytest.fixture(scope="module")
@@ -26,10 +27,14 @@ def reader(tmp_path_factory: pytest.TempPathFactory, node: Node) -> manual.Reade
     return made
 
 
-def test_the_readmes_commands(reader: manual.Reader, node: Node) -> None:
+def test_the_readmes_commands_and_program_use_one_wallet(reader: manual.Reader, node: Node) -> None:
     commands, = blocks("README.md", "sh")
     printed = shell(commands, reader.clone).split()
-    assert printed[0] == first_key(node) and printed[-1] == "hello"
+    address, signature = reader.run_recipes(blocks("README.md", "python")).split()
+    wallet = ctl(node, "public-key", "wallet")
+    assert printed[-1] == address == wallet["address"]
+    key = ecdsa.VerifyingKey.from_string(bytes.fromhex(wallet["public_key"][2:]), ecdsa.SECP256k1)
+    assert key.verify(bytes.fromhex(signature)[:64], b"paid in full", hashlib.sha256)
 
 
 def test_the_tutorial(reader: manual.Reader) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 import harness
 from harness import BUILD, ROOT
-from sdk_drivers import blocks, first_key
+from sdk_drivers import first_key
 
 HEADERS = "".join(path.read_text() for path in ROOT.glob("src/client/libnovakms/novakms*.h"))
 
@@ -82,12 +82,6 @@ def shared(pkg_config):
 def static(pkg_config):
     return ["-l:libnovakms.a" if f == "-lnovakms" else f
             for f in pkg_config("--cflags", "--libs", "--static")]
-
-
-def test_the_readmes_example_prints_the_key(node, pkg_config, tmp_path):
-    program = compile_with(tmp_path, *blocks("README.md", "c"), static(pkg_config))
-    (tmp_path / "kms").symlink_to(node.dir)
-    assert run("env", "-C", tmp_path, program).stdout == first_key(node)
 
 
 @pytest.mark.parametrize("how", [shared, static], ids=["shared", "static"])
