@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The encoding of backup files. docs/operators/backup.md specifies it byte by byte.
+/* The encoding of backup files. docs/reference/recovery-formats.md specifies it.
  *
  * A backup is a header followed by chunks. The node encrypts each chunk, so the file can be kept on
  * untrusted storage. Each file has its own key, derived from a generation of the master secret and

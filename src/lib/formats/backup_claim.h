@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The texts that are signed to take and to restore a backup. Each is a one-line personal message
- * (EIP-191); docs/operators/backup.md lists them. novakmsctl builds a text to sign it, and the node builds
+ * (EIP-191); see docs/reference/permissions.md. novakmsctl builds a text to sign it, and the node builds
  * the same text to verify the signature. Pure, any thread. */
 #pragma once
 

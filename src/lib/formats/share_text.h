@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The text file that accompanies a custodian's share (docs/operators/recovery.md, "Formats"). It
+/* The text file that accompanies a custodian's share (docs/reference/recovery-formats.md). It
  * tells a person how to recover the secret with standard Debian tools, even decades later, and
  * tells a node which cluster and list of custodians the share belongs to. It contains no secret.
  * Any thread. */

@@ -167,7 +167,7 @@ static void test_restoring(void **state) {
                DENIED);
 }
 
-/* docs/operators/backup.md has them, for other programs. */
+/* docs/reference/permissions.md has them, for other programs. */
 static void test_texts(void **state) {
     (void)state;
     char text[BACKUP_CLAIM_BYTES];
