@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client for Nova KMS written from docs/reference/protocol.md alone; it shares no code with the rest.
+"""A client written from docs/reference/protocol.md and proto/; it shares no code with the rest.
 
     minimal_client.py HOST:PORT CHAIN_ID SERVER_WALLET KEY_FILE PATH [CONTEXT [LENGTH]]
 
