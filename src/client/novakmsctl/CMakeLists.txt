@@ -1,13 +1,20 @@
 nova_module(ctl
-  SOURCES anchor.c anchor_command.c approve.c audit.c audit_gaps.c audit_options.c audit_print.c
-    backup.c backup_call.c backup_check.c backup_path.c backup_pipeline.c batch.c
-    certificate.c commands.c condition.c fetch.c give.c input.c key.c named_key.c named_key_options.c
-    named_key_use.c nodes.c options.c output.c overwrite.c owner.c owner_key.c permit.c
-    public_key.c recovery.c restore.c restore_summary.c
-    rotate.c rotate_request.c rotate_show.c rotate_state.c
-    salvage.c secret.c share_file.c signing.c tables.c witness.c
-    collector.c connect.c custody.c obsolete.c trust.c
-    evidence.c evidence_steps.c verify.c verify_input.c
+  SOURCES commands/anchor/anchor_command.c commands/approve/approve.c commands/audit/audit.c
+    commands/audit/audit_gaps.c commands/audit/audit_options.c commands/audit/audit_print.c
+    commands/backup/backup.c commands/backup/backup_call.c commands/backup/backup_check.c
+    commands/backup/backup_path.c commands/backup/backup_pipeline.c commands/backup/permit.c
+    commands/backup/restore.c commands/backup/restore_summary.c commands/backup/salvage.c
+    commands/identity/certificate.c commands/keys/named_key.c commands/keys/named_key_options.c
+    commands/keys/named_key_use.c commands/keys/owner_key.c commands/keys/public_key.c
+    commands/kv/batch.c commands/kv/commands.c commands/recovery/collector.c
+    commands/recovery/custody.c commands/recovery/fetch.c commands/recovery/give.c
+    commands/recovery/key.c commands/recovery/obsolete.c commands/recovery/recovery.c
+    commands/recovery/share_file.c commands/recovery/witness.c commands/rotate/rotate.c
+    commands/rotate/rotate_request.c commands/rotate/rotate_show.c commands/rotate/rotate_state.c
+    commands/secrets/secret.c commands/verify/verify.c common/anchor.c common/condition.c
+    common/connect.c common/evidence.c common/evidence_steps.c common/input.c common/nodes.c
+    common/options.c common/output.c common/overwrite.c common/owner.c common/signing.c
+    common/tables.c common/trust.c common/verify_input.c
   MODULES options libnovakms formats registry ethereum wire crypto base
   LIBRARIES gen_protobuf_c Jansson::Jansson Uv::Uv)
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "novakmsctl/backup_pipeline.h"
-#include "novakmsctl/output.h"
+#include "novakmsctl/commands/backup/backup_pipeline.h"
+#include "novakmsctl/common/output.h"
 #include "test.h"
 
 #define BODY_BYTES_MAX ((size_t)1024 * 1024)

@@ -3,8 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "novakmsctl/key.h"
-#include "novakmsctl/output.h"
+#include "novakmsctl/commands/recovery/key.h"
+#include "novakmsctl/common/output.h"
 #include "recovery/challenge.h"
 #include "test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The step that novakmsctl rotate takes when nodes disagree, lag, or send malformed responses. */
-#include "novakmsctl/rotate_state.h"
+#include "novakmsctl/commands/rotate/rotate_state.h"
 #include "test.h"
 
 #define NODE_COUNT 2

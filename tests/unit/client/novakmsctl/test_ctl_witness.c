@@ -4,7 +4,7 @@
 #define _GNU_SOURCE
 #include "base/clock.h"
 #include "fake_chain.h"
-#include "novakmsctl/witness.h"
+#include "novakmsctl/commands/recovery/witness.h"
 #include "test.h"
 
 #define REGISTRY "0x0101010101010101010101010101010101010101"

@@ -2,7 +2,7 @@
 /* Shares and recovery of a master secret that has been rotated. */
 #define _GNU_SOURCE
 #include "keys/generations.h"
-#include "novakmsctl/share_file.h"
+#include "novakmsctl/commands/recovery/share_file.h"
 #include "recovery_fixture.h"
 #include "wire/frame.h"
 

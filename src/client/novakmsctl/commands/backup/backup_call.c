@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Calls of BackupService, and the signatures that authorize them. */
+#include "novakmsctl/commands/backup/backup_call.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "libnovakms/raw.h"
+#include "novakms/v1/recovery.pb-c.h"
+#include "novakmsctl/common/output.h"
+
+#define PROGRESS_MS 200u
+#define REST_FACTOR 2u
+
+/* ---- Calls ---- */
+
+/* Sleeps REST_FACTOR times as long as the last call took, so that the node's other callers come
+ * first. */
+static void rest(uint64_t worked_us) {
+    uint64_t rest_us = REST_FACTOR * worked_us;
+    const struct timespec span = { .tv_sec = (time_t)(rest_us / 1000000),
+                                   .tv_nsec = (long)(rest_us % 1000000) * 1000 };
+    (void)nanosleep(&span, NULL);
+}
+
+ProtobufCMessage *ctl_backup_call(struct novakms *client, const char *method,
+                                  const ProtobufCMessage *request, struct novakms_result **result) {
+    static uint64_t worked_us;
+    const struct client_raw raw = { .service = &novakms__v1__backup_service__descriptor,
+                                    .method = method,
+                                    .request = request };
+    rest(worked_us);
+    uint64_t began_us = clock_mono_us();
+    ProtobufCMessage *answer = ctl_signed_call(client, &raw, result);
+    worked_us = clock_mono_us() - began_us;
+    return answer;
+}
+
+ProtobufCMessage *ctl_backup_transfer(const struct ctl_options *o, struct novakms *client,
+                                      const char *method, const ProtobufCMessage *request,
+                                      struct novakms_result **result) {
+    const struct client_raw raw = { .service = &novakms__v1__backup_service__descriptor,
+                                    .method = method,
+                                    .request = request,
+                                    .timeout_ms = ctl_transfer_timeout_ms(o) };
+    return ctl_signed_call(client, &raw, result);
+}
+
+bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
+    bool has_more = tried_count < client_server_count(client);
+    if (has_more) {
+        client_skip_server(client);
+    }
+    return has_more;
+}
+
+/* ---- Signatures ---- */
+
+enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim) {
+    const Novakms__V1__GetRecoveryRequest request = NOVAKMS__V1__GET_RECOVERY_REQUEST__INIT;
+    const struct client_raw raw = { .service = &novakms__v1__recovery_service__descriptor,
+                                    .method = "GetRecovery",
+                                    .request = &request.base };
+    struct novakms_result *result = NULL;
+    ProtobufCMessage *answer = ctl_signed_call(client, &raw, &result);
+    if (answer == NULL) {
+        enum ctl_exit code = ctl_report(result);
+        novakms_free(&result);
+        return code;
+    }
+    const ProtobufCBinaryData registry =
+        ((const Novakms__V1__GetRecoveryResponse *)answer)->kms_registry;
+    *claim = (struct backup_claim){ .chain_id = client_chain_id(client) };
+    if (registry.len == sizeof(claim->kms_registry.bytes)) {
+        memcpy(claim->kms_registry.bytes, registry.data, registry.len);
+    }
+    protobuf_c_message_free_unpacked(answer, NULL);
+    novakms_free(&result);
+    return CTL_DONE;
+}
+
+enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,
+                             struct ctl_signed *out) {
+    char text[BACKUP_CLAIM_BYTES];
+    return ctl_sign_text(o, backup_claim_text(claim, text), claim->until_unix_s, out);
+}
+
+void ctl_claim_show(const struct backup_claim *claim) {
+    char text[BACKUP_CLAIM_BYTES];
+    (void)backup_claim_text(claim, text);
+    ctl_show_text_to_sign("KMSRegistry", text);
+}
+
+/* ---- Output ---- */
+
+static const char *age_text(uint64_t unix_ms, char text[static 32]) {
+    uint64_t now_ms = clock_unix_ms();
+    uint64_t age_s = now_ms > unix_ms ? (now_ms - unix_ms) / 1000 : 0;
+    static const struct {
+        uint64_t s;
+        const char *name;
+    } units[] = { { 86400, "day" }, { 3600, "hour" }, { 60, "minute" }, { 1, "second" } };
+    size_t i = 0;
+    while (i < 3 && age_s < 2 * units[i].s) {
+        i++;
+    }
+    uint64_t count = age_s / units[i].s;
+    (void)snprintf(text, 32, "%" PRIu64 " %s%s ago", count, units[i].name, count == 1 ? "" : "s");
+    return text;
+}
+
+const char *ctl_summary_text(const Novakms__V1__BackupSummary *summary,
+                             char text[static CTL_SUMMARY_BYTES]) {
+    char date[CLOCK_TEXT_BYTES];
+    char age[32];
+    char generation[32] = "";
+    if (summary->newest_generation != 0) {
+        (void)snprintf(generation, sizeof(generation), ", generation %" PRIu32,
+                       summary->generation);
+    }
+    (void)snprintf(text, CTL_SUMMARY_BYTES, "%s (%s): %" PRIu64 " app%s, %" PRIu64 " record%s%s",
+                   clock_text(summary->unix_ms / 1000, date), age_text(summary->unix_ms, age),
+                   summary->apps, summary->apps == 1 ? "" : "s", summary->records,
+                   summary->records == 1 ? "" : "s", generation);
+    return text;
+}
+
+void ctl_progress(const char *what, uint64_t done, uint64_t total) {
+    static uint64_t shown_ms;
+    uint64_t now_ms = clock_mono_ms();
+    if (isatty(STDERR_FILENO) == 0 || (done < total && now_ms - shown_ms < PROGRESS_MS)) {
+        return;
+    }
+    shown_ms = now_ms;
+    unsigned percent = total == 0 ? 100 : (unsigned)((double)done * 100 / (double)total);
+    (void)fprintf(stderr, "\r%s: %u %%%s", what, percent > 100 ? 100 : percent,
+                  done < total ? "" : "\n");
+}

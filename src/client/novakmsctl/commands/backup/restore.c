@@ -1,0 +1,682 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The restore command: shows what a backup holds, gets the owner's signature, and sends the file to
+ * a node from its last part to its first. The node keeps track of the progress. A full
+ * restore may have several files; the cluster serves after the last. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "crypto/random.h"
+#include "formats/backup_file.h"
+#include "novakmsctl/commands/backup/backup_call.h"
+#include "novakmsctl/commands/backup/backup_path.h"
+#include "novakmsctl/commands/backup/restore_summary.h"
+#include "novakmsctl/commands/backup/salvage.h"
+#include "novakmsctl/common/input.h"
+#include "novakmsctl/common/output.h"
+
+#define DAY_S 86400u
+#define RESTORE_ID_BYTES 16
+#define POLL_MS 10
+#define RETRY_MS 300
+#define TELL_MS 3000u   /* A longer wait is explained. */
+#define TRIES_MS 60000u /* An unavailable node is retried for this long. */
+/* Responses that show no progress, as from a node that has to start again. */
+#define SETBACK_COUNT_MAX 16u
+/* Heads that a salvage tries from the end of the file, to find an intact one. */
+#define HEAD_COUNT_MAX 64u
+
+typedef Novakms__V1__RestoreBackupResponse restore_response;
+
+struct restoring {
+    const struct ctl_options *o;
+    struct novakms *client;
+    const char *path;
+    const char *signature;      /* This file's part of --signature, or NULL. */
+    struct backup_file file;    /* Without --salvage. */
+    struct ctl_salvage salvage; /* With it. */
+    const struct backup_header *header;
+    uint8_t header_bytes[BACKUP_HEADER_BYTES_MAX];
+    struct span encoded_header;
+    uint8_t end[BACKUP_HEAD_BYTES];
+    size_t part_count;
+    struct span keys[CTL_OPERAND_COUNT_MAX];
+    struct backup_wanted wanted;
+
+    bool is_old_node;      /* It knows only signatures of version 1. */
+    bool is_shown;         /* The summary is known. */
+    bool is_truncated;     /* The file's end is lost. */
+    uint64_t apart_ms_max; /* 0: the node restores only one file. */
+    Novakms__V1__BackupSummary summary;
+    struct backup_claim claim;
+    struct ctl_signed pass;
+    uint8_t id[RESTORE_ID_BYTES];
+};
+
+static void restoring_close(struct restoring *r) {
+    for (size_t i = 0; i < r->wanted.key_count; i++) {
+        ctl_free((void *)(uintptr_t)r->keys[i].ptr);
+    }
+    ctl_free((void *)(uintptr_t)r->wanted.prefix.ptr);
+    ctl_salvage_close(&r->salvage);
+    backup_file_close(&r->file);
+}
+
+static void pause_ms(long ms) {
+    const struct timespec span = { .tv_nsec = ms * 1000000L };
+    (void)nanosleep(&span, NULL);
+}
+
+static bool has_several(const struct ctl_options *o) {
+    return o->app_id == 0 && o->operand_count > 1;
+}
+
+static void print_name(const struct restoring *r, FILE *out) {
+    if (has_several(r->o)) {
+        (void)fprintf(out, "%s: ", r->path);
+    }
+}
+
+/* Takes ownership of the object. */
+static enum ctl_exit print_json(const struct restoring *r, json_t *object) {
+    if (has_several(r->o) && json_object_set_new(object, "file", ctl_json_text(r->path)) != 0) {
+        json_decref(object);
+        object = NULL;
+    }
+    return ctl_json_print(object);
+}
+
+/* ---- The file and the selection ---- */
+
+static RC read_part(const struct restoring *r, size_t idx, struct arena *arena,
+                    struct backup_chunk *out, struct status *why) {
+    if (r->o->salvage) {
+        *out = r->salvage.parts[idx];
+        return OK;
+    }
+    return backup_file_read(&r->file, idx, arena, out, why);
+}
+
+static RC read_end(struct restoring *r, size_t idx, struct status *why) {
+    struct backup_chunk chunk;
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, BACKUP_BODY_BYTES_MAX);
+    TRY(read_part(r, idx, &arena, &chunk, why));
+    return span_copy(chunk.head, r->end, sizeof(r->end));
+}
+
+static RC open_parts(struct restoring *r, struct status *why) {
+    const char *path = r->path;
+    if (r->o->salvage) {
+        TRY(ctl_salvage_open(&r->salvage, path, why));
+        r->header = &r->salvage.header;
+        r->part_count = r->salvage.count;
+    } else {
+        struct rc rc = ctl_backup_open(&r->file, path, why);
+        if (rc.err != E_OK && strstr(why->text, "is damaged") != NULL) {
+            return FAIL(why, MALFORMED, "%s is damaged; --salvage restores its intact chunks",
+                        path);
+        }
+        TRY(rc);
+        if (!r->file.is_whole) {
+            return FAIL(why, MALFORMED, "%s is incomplete; --salvage restores its intact chunks",
+                        path);
+        }
+        r->header = &r->file.header;
+        r->part_count = r->file.count;
+    }
+    r->encoded_header = backup_header_write(r->header, r->header_bytes);
+    return read_end(r, r->part_count - 1, why);
+}
+
+static enum ctl_exit open_file(struct restoring *r) {
+    struct status why = { 0 };
+    struct rc rc = open_parts(r, &why);
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_complain("%s.", why.text);
+    }
+    return rc.err == E_OK ? CTL_DONE : CTL_OTHER;
+}
+
+static bool read_name(const struct ctl_options *o, const char *what, const char *text,
+                      struct span *out) {
+    struct novakms_span name;
+    if (!ctl_read_text(what, novakms_text(text), o->key_format, &name)) {
+        return false;
+    }
+    *out = (struct span){ name.ptr, name.len };
+    return true;
+}
+
+static enum ctl_exit read_selection(struct restoring *r) {
+    const struct ctl_options *o = r->o;
+    struct backup_wanted *wanted = &r->wanted;
+    *wanted =
+        (struct backup_wanted){ .is_all = o->app_id == 0, .app_id = o->app_id, .keys = r->keys };
+    if (wanted->is_all && o->prefix != NULL) {
+        ctl_complain("keys and --prefix need --app-id N, to name their application.");
+        return CTL_USAGE;
+    }
+    for (unsigned i = 1; !wanted->is_all && i < o->operand_count; i++, wanted->key_count++) {
+        if (!read_name(o, "KEY", o->operands[i], &r->keys[i - 1])) {
+            return CTL_USAGE;
+        }
+    }
+    if (o->prefix != NULL && !read_name(o, "--prefix", o->prefix, &wanted->prefix)) {
+        return CTL_USAGE;
+    }
+    if (o->prefix != NULL && wanted->prefix.len == 0 && wanted->key_count > 0) {
+        ctl_complain("an empty --prefix selects every key; leave out either it or the keys.");
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit begin_claim(struct restoring *r) {
+    enum ctl_exit code = ctl_claim_begin(r->client, &r->claim);
+    if (code == CTL_DONE && backup_terms_select(&r->claim.terms, &r->wanted).err != E_OK) {
+        ctl_complain("a key or a prefix has at most %d bytes.", STORE_KEY_BYTES_MAX);
+        return CTL_USAGE;
+    }
+    r->claim.right = BACKUP_RESTORE;
+    r->claim.terms.is_salvage = r->o->salvage;
+    r->claim.terms.nonce = r->o->nonce;
+    /* The end of tomorrow, so that a later run arrives at the text that was signed elsewhere. */
+    r->claim.until_unix_s = (clock_unix_ms() / 1000 / DAY_S + 2) * DAY_S;
+    return code;
+}
+
+/* ---- What the backup holds ---- */
+
+/* Returns false on error, which is then in *result. */
+static bool ask_summary(struct restoring *r, struct novakms_result **result, bool *is_held) {
+    Novakms__V1__ShowBackupRequest request = NOVAKMS__V1__SHOW_BACKUP_REQUEST__INIT;
+    struct backup_terms *terms = &r->claim.terms;
+    request.pass = r->is_old_node ? &r->pass.message : NULL;
+    request.header = ctl_backup_bytes(r->encoded_header);
+    request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
+    request.app_id = r->o->app_id;
+    request.salvage = r->o->salvage;
+    novakms_free(result);
+    Novakms__V1__ShowBackupResponse *answer = (Novakms__V1__ShowBackupResponse *)ctl_backup_call(
+        r->client, "ShowBackup", &request.base, result);
+    if (answer == NULL) {
+        return false;
+    }
+    r->is_shown = answer->summary != NULL;
+    if (r->is_shown) {
+        r->summary = *answer->summary; /* Only its numbers are used. */
+    }
+    r->apart_ms_max = answer->files_apart_ms_max;
+    r->is_truncated = answer->is_truncated != 0;
+    *is_held = answer->is_data_held != 0;
+    if (answer->hold_id.len == sizeof(terms->hold)) {
+        memcpy(terms->hold, answer->hold_id.data, sizeof(terms->hold));
+    }
+    protobuf_c_message_free_unpacked(&answer->base, NULL);
+    return true;
+}
+
+static enum ctl_exit report(const struct restoring *r, const struct novakms_result *result) {
+    enum ctl_exit code = ctl_report(result);
+    if (strstr(result->text, "the backup is damaged") != NULL && !r->o->salvage &&
+        !r->is_old_node) {
+        ctl_warn("nothing was restored%s. Use another backup, or --salvage to restore the intact "
+                 "chunks of this one.",
+                 has_several(r->o) ? " from this file" : "");
+    }
+    return code;
+}
+
+static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
+    char text[CTL_SUMMARY_BYTES];
+    if (!r->is_shown) {
+        ctl_complain("the node does not say what the backup holds: nothing was restored.");
+        return CTL_OTHER;
+    }
+    print_name(r, stderr);
+    (void)fprintf(stderr, "%s\n", ctl_summary_text(&r->summary, text));
+    if (r->summary.generation < r->summary.newest_generation) {
+        ctl_warn(
+            "warning: this backup is from before the last rotation. Whoever has that older secret "
+            "could have forged it, including its date: use only a file from storage that you "
+            "trust.");
+    }
+    if (r->header->is_unproven) {
+        ctl_warn("warning: this backup is unproven, and may lack acknowledged writes.");
+    }
+    if (is_held != r->wanted.is_all) {
+        ctl_complain(is_held ? "the cluster is awaiting a full restore: leave out --app-id."
+                             : "the cluster serves data: only a selective restore, with --app-id, "
+                               "is possible.");
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit fall_back(struct restoring *r) {
+    r->is_old_node = true;
+    r->claim.right = BACKUP_RESTORE_1;
+    if (r->o->salvage || (r->wanted.key_count > 0 && r->wanted.prefix.len > 0)) {
+        ctl_complain("this node is of an older release, which has neither --salvage nor keys "
+                     "together with --prefix.");
+        return CTL_OTHER;
+    }
+    ctl_warn("warning: this node is of an older release. It shows the backup's date only after "
+             "signing, writes before it has verified the file, and may replace wallets.");
+    return CTL_DONE;
+}
+
+/* Asks without a signature. Only a node of an older release refuses that. */
+static enum ctl_exit show(struct restoring *r) {
+    struct novakms_result *result = NULL;
+    struct status why;
+    bool is_held = false;
+    bool is_answered = ask_summary(r, &result, &is_held);
+    for (size_t i = 2; r->o->salvage && i <= r->part_count && i <= HEAD_COUNT_MAX; i++) {
+        if (is_answered || strstr(result->text, "the backup is damaged") == NULL ||
+            read_end(r, r->part_count - i, &why).err != E_OK) {
+            break;
+        }
+        pause_ms(RETRY_MS / 4); /* Nodes limit the calls of unauthenticated clients. */
+        is_answered = ask_summary(r, &result, &is_held);
+    }
+    enum ctl_exit code = is_answered                                 ? print_summary(r, is_held)
+                         : result->code == NOVAKMS_PERMISSION_DENIED ? fall_back(r)
+                                                                     : report(r, result);
+    novakms_free(&result);
+    struct backup_terms *terms = &r->claim.terms;
+    terms->taken_unix_s = r->summary.unix_ms / 1000;
+    terms->app_count = r->summary.apps;
+    terms->record_count = r->summary.records;
+    struct rc rc = backup_terms_set_file(terms, r->header, (struct span){ r->end, sizeof(r->end) });
+    if (rc.err != E_OK) {
+        ctl_complain("the text to sign could not be made: %s.", err_text(rc.err));
+        return CTL_OTHER;
+    }
+    return code;
+}
+
+/* A signature that was made yesterday has yesterday's expiry. */
+static enum ctl_exit show_on_old_node(struct restoring *r) {
+    if (!r->is_old_node) {
+        return CTL_DONE;
+    }
+    struct novakms_result *result = NULL;
+    bool is_held = false;
+    bool is_answered = ask_summary(r, &result, &is_held);
+    if (!is_answered && result->code == NOVAKMS_PERMISSION_DENIED && r->o->signature != NULL) {
+        r->pass.message.until -= DAY_S;
+        is_answered = ask_summary(r, &result, &is_held);
+    }
+    enum ctl_exit code = is_answered ? print_summary(r, is_held) : report(r, result);
+    novakms_free(&result);
+    return code;
+}
+
+/* ---- The owner's decision ---- */
+
+static enum ctl_exit show_text(struct restoring *r) {
+    char text[BACKUP_CLAIM_BYTES];
+    (void)backup_claim_text(&r->claim, text);
+    if (r->o->json && !r->is_shown) {
+        return ctl_json_print(json_pack("{s:s}", "text", text));
+    }
+    if (r->o->json) {
+        return print_json(r, json_pack("{s:s,s:{s:o,s:o,s:o}}", "text", text, "backup", "unix_ms",
+                                       ctl_json_u64(r->summary.unix_ms), "apps",
+                                       ctl_json_u64(r->summary.apps), "records",
+                                       ctl_json_u64(r->summary.records)));
+    }
+    print_name(r, stdout);
+    ctl_claim_show(&r->claim);
+    if (!r->claim.terms.has_more) {
+        printf("Nothing is restored yet. Repeat this command with --signature %s.\n",
+               has_several(r->o) ? "0x...,0x..., in the order of these texts"
+                                 : "0x... to restore the backup");
+    }
+    return CTL_DONE;
+}
+
+/* Returns false after an error message. */
+static bool fill_random(uint8_t *bytes, size_t len) {
+    bool ok = random_bytes(bytes, len).err == E_OK;
+    if (!ok) {
+        ctl_complain("the system returned no random bytes.");
+    }
+    return ok;
+}
+
+static enum ctl_exit sign(struct restoring *r) {
+    uint64_t *nonce = &r->claim.terms.nonce;
+    if (r->o->signature != NULL) {
+        struct ctl_options own = *r->o;
+        own.signature = r->signature;
+        return ctl_signed_read(&own, r->claim.until_unix_s, &r->pass) ? CTL_DONE : CTL_USAGE;
+    }
+    if (*nonce == 0 && !fill_random((uint8_t *)nonce, sizeof(*nonce))) {
+        return CTL_OTHER;
+    }
+    return ctl_claim_sign(r->o, &r->claim, &r->pass);
+}
+
+static enum ctl_exit confirm(const struct ctl_options *o) {
+    const bool is_yes = o->yes || ctl_input_confirm("Restore it?", "nothing was restored");
+    return is_yes ? CTL_DONE : CTL_OTHER;
+}
+
+/* --signature does not say which text it signs. Moves on to the next candidate: yesterday's text, then the
+ * same two of version 1. Returns false after the last. */
+static bool try_another_text(struct restoring *r) {
+    if (r->o->signature == NULL || r->is_old_node) {
+        return false;
+    }
+    if (r->pass.message.until == r->claim.until_unix_s) {
+        r->pass.message.until -= DAY_S;
+        return true;
+    }
+    bool has_another = r->claim.right == BACKUP_RESTORE && !r->o->salvage && !has_several(r->o);
+    r->pass.message.until = r->claim.until_unix_s;
+    r->claim.right = BACKUP_RESTORE_1;
+    return has_another;
+}
+
+/* ---- The result ---- */
+
+static enum ctl_exit print_result(const struct restoring *r, const restore_response *done) {
+    if (r->o->json) {
+        return print_json(r, ctl_restore_summary_json(r->o, done, r->is_truncated));
+    }
+    print_name(r, stdout);
+    ctl_restore_summary_print(done, r->is_truncated);
+    return CTL_DONE;
+}
+
+/* ---- Sending the parts ---- */
+
+struct progress {
+    uint64_t left;    /* Parts. */
+    bool is_known;    /* left comes from the latest response. */
+    bool is_greeted;  /* The latest call succeeded, so its connection takes large messages. */
+    bool is_accepted; /* A node has accepted the signature. */
+    bool is_done;
+    uint64_t failed_ms;    /* Since when the node is unavailable; 0: it responds. */
+    uint64_t refused_left; /* The part that was refused last. */
+    uint64_t sent_ms;      /* When the last part was staged. */
+    bool has_told;
+    unsigned setback_count;
+};
+
+/* Without a part, only shows the signature, in a call that is small whatever is selected. */
+static restore_response *send_part(struct restoring *r, const struct backup_chunk *part,
+                                   uint64_t idx, struct novakms_result **result) {
+    Novakms__V1__RestoreBackupRequest request = NOVAKMS__V1__RESTORE_BACKUP_REQUEST__INIT;
+    Novakms__V1__RestoreTerms terms = NOVAKMS__V1__RESTORE_TERMS__INIT;
+    Novakms__V1__SelectionDigest selection = NOVAKMS__V1__SELECTION_DIGEST__INIT;
+    ProtobufCBinaryData keys[CTL_OPERAND_COUNT_MAX];
+    for (size_t i = 0; i < r->wanted.key_count; i++) {
+        keys[i] = ctl_backup_bytes(r->keys[i]);
+    }
+    terms.has_more = r->claim.terms.has_more;
+    terms.earlier_files = r->claim.terms.earlier_count;
+    terms.nonce = r->claim.terms.nonce;
+    terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
+    terms.salvage_parts = r->o->salvage ? r->part_count : 0;
+    request.terms = r->claim.right == BACKUP_RESTORE ? &terms : NULL;
+    request.pass = &r->pass.message;
+    request.header = ctl_backup_bytes(r->encoded_header);
+    request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
+    request.restore_id = (ProtobufCBinaryData){ sizeof(r->id), r->id };
+    request.app_id = r->o->app_id;
+    if (part == NULL) {
+        selection.keys = (uint32_t)r->wanted.key_count;
+        selection.has_prefix = r->claim.terms.has_prefix;
+        selection.hash = (ProtobufCBinaryData){ BACKUP_HASH_BYTES, r->claim.terms.selection };
+        terms.selection = &selection;
+    } else {
+        request.head = ctl_backup_bytes(part->head);
+        request.body = ctl_backup_bytes(part->body);
+        request.part = idx;
+        request.n_keys = r->wanted.key_count;
+        request.keys = keys;
+        request.prefix = ctl_backup_bytes(r->wanted.prefix);
+    }
+    return (restore_response *)ctl_backup_call(r->client, "RestoreBackup", &request.base, result);
+}
+
+/* After a failure the next call has no part: another node starts from the end, and a new connection may send
+ * large messages only after a small one has shown the signature. Such a refusal is retried once per part. */
+static bool may_retry(struct restoring *r, struct progress *p,
+                      const struct novakms_result *result) {
+    uint64_t now_ms = clock_mono_ms();
+    p->failed_ms = p->failed_ms == 0 ? now_ms : p->failed_ms;
+    if (result->code == NOVAKMS_UNAVAILABLE || result->code == NOVAKMS_DEADLINE_EXCEEDED) {
+        pause_ms(RETRY_MS);
+        return now_ms - p->failed_ms < TRIES_MS;
+    }
+    if (result->code == NOVAKMS_PERMISSION_DENIED) {
+        return !p->is_accepted && try_another_text(r);
+    }
+    bool is_first = strstr(result->text, "allowed on this connection") != NULL && p->is_known &&
+                    p->left > 0 && p->left != p->refused_left;
+    p->refused_left = p->left;
+    return is_first;
+}
+
+static void await_node(struct progress *p, const restore_response *answer) {
+    uint64_t now_ms = clock_mono_ms();
+    p->sent_ms = p->sent_ms == 0 ? now_ms : p->sent_ms;
+    if (!p->has_told && now_ms - p->sent_ms > TELL_MS) {
+        p->has_told = true;
+        ctl_warn("waiting: %s.", answer->waits_for);
+    }
+    pause_ms(POLL_MS);
+}
+
+static enum ctl_exit take_response(struct restoring *r, struct progress *p,
+                                   const restore_response *answer) {
+    if (!p->is_accepted && r->claim.right == BACKUP_RESTORE_1 && !r->is_old_node) {
+        ctl_warn("warning: this signature is of the deprecated version 1, which names "
+                 "neither the backup's date nor the keys.");
+    }
+    bool has_sent = p->is_known && p->left > 0;
+    bool is_setback = p->is_accepted && answer->left + (has_sent ? 1 : 0) > p->left;
+    if (answer->left > r->part_count - (r->o->salvage ? 0 : 1)) {
+        ctl_complain("the backup is damaged: a chunk is missing. Nothing was restored. Use another "
+                     "backup, or --salvage to restore the intact chunks of this one.");
+        return CTL_OTHER;
+    }
+    if (is_setback && ++p->setback_count > SETBACK_COUNT_MAX) {
+        ctl_complain("the restore makes no progress: is another one running on this node?");
+        return CTL_OTHER;
+    }
+    p->left = answer->left;
+    p->is_known = true;
+    p->is_accepted = true;
+    p->is_done = answer->is_done != 0;
+    p->failed_ms = 0;
+    ctl_progress("restore", r->part_count + (p->is_done ? 1 : 0) - p->left, r->part_count + 1);
+    if (p->left == 0 && !p->is_done) {
+        await_node(p, answer);
+    }
+    return p->is_done ? print_result(r, answer) : CTL_DONE;
+}
+
+static enum ctl_exit send_next(struct restoring *r, struct progress *p) {
+    struct backup_chunk part = { 0 };
+    struct novakms_result *result = NULL;
+    struct status why = { 0 };
+    AUTO(arena_close) struct arena arena = { 0 };
+    arena_init(&arena, 2 * BACKUP_BODY_BYTES_MAX);
+    uint64_t idx = p->left > 0 ? p->left - 1 : 0;
+    if (p->is_known && p->left > 0 && read_part(r, (size_t)idx, &arena, &part, &why).err != E_OK) {
+        ctl_complain("%s.", why.text);
+        return CTL_OTHER;
+    }
+    bool is_greeting = !p->is_greeted && r->claim.right == BACKUP_RESTORE;
+    restore_response *answer = send_part(r, is_greeting ? NULL : &part, idx, &result);
+    p->is_greeted = answer != NULL;
+    enum ctl_exit code = CTL_DONE;
+    if (answer == NULL) {
+        code = may_retry(r, p, result) ? CTL_DONE : report(r, result);
+        p->is_known = false;
+    } else {
+        code = is_greeting ? CTL_DONE : take_response(r, p, answer);
+        protobuf_c_message_free_unpacked(&answer->base, NULL);
+    }
+    novakms_free(&result);
+    return code;
+}
+
+static enum ctl_exit restore(struct restoring *r) {
+    struct progress p = { 0 };
+    enum ctl_exit code = fill_random(r->id, sizeof(r->id)) ? CTL_DONE : CTL_OTHER;
+    while (code == CTL_DONE && !p.is_done) {
+        code = send_next(r, &p);
+    }
+    (void)fflush(stdout);
+    if (code != CTL_DONE && has_several(r->o)) {
+        ctl_warn(
+            "The restore stopped at %s. Repeat the command, with the signatures in the order of "
+            "their texts. Leave a file out only if it is damaged.",
+            r->path);
+    }
+    return code;
+}
+
+/* ---- The command ---- */
+
+/* The files of one command, in the order in which they are restored. */
+struct files {
+    struct restoring *at[CTL_OPERAND_COUNT_MAX];
+    size_t count;
+    char *signatures; /* A copy of --signature, split at its commas. */
+};
+
+static void files_close(struct files *files) {
+    for (size_t i = 0; i < files->count; i++) {
+        restoring_close(files->at[i]);
+        free(files->at[i]);
+    }
+    free(files->signatures);
+}
+
+static enum ctl_exit add_file(struct files *files, const struct ctl_options *o,
+                              struct novakms *client) {
+    struct restoring *r = calloc(1, sizeof(*r));
+    if (r == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    r->o = o;
+    r->client = client;
+    r->path = o->operands[files->count];
+    r->signature = o->signature;
+    files->at[files->count++] = r;
+    if (files->count > 1 && strcmp(r->path, "-") != 0 && access(r->path, F_OK) != 0) {
+        ctl_complain(
+            "%s is not a file; keys and --prefix need --app-id N, to name their application.",
+            r->path);
+        return CTL_USAGE;
+    }
+    const enum ctl_exit code = read_selection(r);
+    return code == CTL_DONE ? open_file(r) : code;
+}
+
+static enum ctl_exit for_each(const struct files *files,
+                              enum ctl_exit (*step)(struct restoring *r)) {
+    enum ctl_exit code = CTL_DONE;
+    for (size_t i = 0; i < files->count && code == CTL_DONE; i++) {
+        code = step(files->at[i]);
+    }
+    return code;
+}
+
+/* Newest first, because the first wallet that is restored under a name keeps it. */
+static int compare_files(const void *left, const void *right) {
+    const struct restoring *a = *(struct restoring *const *)left;
+    const struct restoring *b = *(struct restoring *const *)right;
+    if (a->summary.unix_ms != b->summary.unix_ms) {
+        return a->summary.unix_ms > b->summary.unix_ms ? -1 : 1;
+    }
+    return span_compare(a->encoded_header, b->encoded_header);
+}
+
+/* The node checks the same, but only after it has merged the earlier files. */
+static enum ctl_exit order_files(struct files *files) {
+    struct backup_series series = { 0 };
+    struct status why = { 0 };
+    qsort(files->at, files->count, sizeof(struct restoring *), compare_files);
+    for (size_t i = 0; i < files->count; i++) {
+        struct restoring *r = files->at[i];
+        if (r->apart_ms_max == 0) {
+            ctl_complain("this node is of an older release, which restores only one file.");
+            return CTL_OTHER;
+        }
+        if (backup_series_add(&series, r->header, r->summary.unix_ms, r->apart_ms_max, &why).err !=
+            E_OK) {
+            ctl_complain("%s (%s; the newest file is %s): %s. Nothing was restored.", r->path,
+                         r->header->is_unproven ? "unproven" : "proven", files->at[0]->path,
+                         why.text);
+            return CTL_OTHER;
+        }
+        r->claim.terms.has_more = i + 1 < files->count;
+        r->claim.terms.earlier_count = (uint32_t)i;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit split_signatures(struct files *files, const char *list) {
+    files->signatures = strdup(list);
+    char *rest = files->signatures;
+    size_t count = 0;
+    for (; count < files->count && rest != NULL; count++) {
+        files->at[count]->signature = strsep(&rest, ",");
+    }
+    if (count < files->count || rest != NULL) {
+        ctl_complain(
+            "--signature needs %zu signatures, separated by commas, in the order of the texts.",
+            files->count);
+        return CTL_USAGE;
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit prepare(struct files *files, const struct ctl_options *o,
+                             struct novakms *client) {
+    enum ctl_exit code = add_file(files, o, client);
+    while (code == CTL_DONE && has_several(o) && files->count < o->operand_count) {
+        code = add_file(files, o, client);
+    }
+    code = code == CTL_DONE ? for_each(files, begin_claim) : code;
+    code = code == CTL_DONE ? for_each(files, show) : code;
+    if (code != CTL_DONE || o->app_id != 0) {
+        return code;
+    }
+    ctl_warn("warning: named keys and secrets return to their state in the backup. Versions "
+             "that were disabled later are enabled again: tell the applications' owners.");
+    if (!has_several(o)) {
+        ctl_warn("If you have further files, such as FILE.unproven, name them all in this command: "
+                 "none can be added once the cluster serves.");
+        return CTL_DONE;
+    }
+    code = order_files(files);
+    return code == CTL_DONE && o->signature != NULL ? split_signatures(files, o->signature) : code;
+}
+
+enum ctl_exit ctl_restore(const struct ctl_options *o, struct novakms *client) {
+    AUTO(files_close) struct files files = { 0 };
+    enum ctl_exit code = prepare(&files, o, client);
+    if (code == CTL_DONE && o->signature == NULL && !ctl_can_sign(o)) {
+        return for_each(&files, show_text);
+    }
+    code = code == CTL_DONE ? for_each(&files, sign) : code;
+    code = code == CTL_DONE ? for_each(&files, show_on_old_node) : code;
+    code = code == CTL_DONE ? confirm(o) : code;
+    return code == CTL_DONE ? for_each(&files, restore) : code;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands for named keys, as the application: named_key.c manages keys, named_key_use.c signs,
+ * encrypts and decrypts, and public_key.c shows and verifies public keys. A command prints its result or
+ * its error, and returns the exit code. Arguments are borrowed. One thread. */
+#pragma once
+
+#include "libnovakms/novakms_keys.h"
+#include "novakmsctl/common/options.h"
+
+enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_key_disable(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_key_show(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_key_list(const struct ctl_options *o, struct novakms *client);
+
+enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_decrypt(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_rewrap(const struct ctl_options *o, struct novakms *client);
+
+enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client);
+/* Needs no node. */
+enum ctl_exit ctl_verify_statement(const struct ctl_options *o);
+
+/* Prints a key's record, as text or as the command's JSON object. created is NULL except for `key
+ * create`. */
+enum ctl_exit ctl_print_key(const struct ctl_options *o, const struct novakms_key_info *key,
+                            const bool *created);
+/* Prints one page of `key list`. Call it at least once. */
+enum ctl_exit ctl_print_keys(const struct ctl_options *o, const struct novakms_key_info keys[],
+                             size_t count);

@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands that pass standard input through a named key: sign, encrypt, decrypt and rewrap. */
+#include <ctype.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "crypto/named_key_id.h"
+#include "novakmsctl/commands/keys/named_key.h"
+#include "novakmsctl/common/input.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/verify_input.h"
+
+#define MESSAGE_BYTES_MAX ((size_t)64 * 1024)
+#define ASSOCIATED_DATA_BYTES_MAX ((size_t)64 * 1024)
+#define SCALAR_BYTES ((size_t)32)
+#define DER_SEQUENCE 0x30
+#define DER_INTEGER 0x02
+/* A sequence of two integers, each with a tag, a length and a leading zero. */
+#define DER_BYTES_MAX (2 + 2 * (3 + SCALAR_BYTES))
+
+/* ---- Input ---- */
+
+/* A zeroed struct is closed. */
+struct inputs {
+    struct novakms_span data; /* Decoded, and owned. */
+    enum ctl_format format;   /* From which data was decoded. */
+    struct novakms_span associated_data;
+    struct ctl_input associated_file;
+};
+
+static void inputs_close(struct inputs *in) {
+    ctl_free((void *)(uintptr_t)in->data.ptr);
+    ctl_input_close(&in->associated_file);
+}
+
+/* The first bytes are unambiguous. A ciphertext starts with the byte 1 ("01" in hex, "AQ" in base64), and
+ * an age file with "age-" ("61", "YW") or with the hyphens of its armor ("2d", "LS"). */
+static enum ctl_format detect_format(struct span input) {
+    const struct span text = text_trim(input);
+    if (text.len == 0 || iscntrl(text.ptr[0]) || span_has_prefix(text, SPAN_LIT("age-")) ||
+        span_has_prefix(text, SPAN_LIT("-----"))) {
+        return CTL_FORMAT_RAW;
+    }
+    const bool is_hex = text.len >= 2 && isxdigit(text.ptr[0]) && isxdigit(text.ptr[1]);
+    return is_hex || text_has_0x(text) ? CTL_FORMAT_HEX : CTL_FORMAT_BASE64;
+}
+
+static bool decode_ciphertext(struct ctl_input *input, struct inputs *in) {
+    const struct span file = { input->bytes, input->len };
+    const struct span text = ctl_text_unwrap(file, "ciphertext");
+    in->format = ctl_format_or(in->format, detect_format(text));
+    if (in->format != CTL_FORMAT_BASE64) {
+        const struct span used = in->format == CTL_FORMAT_RAW ? file : text;
+        return ctl_read_text("the ciphertext", (struct novakms_span){ used.ptr, used.len },
+                             in->format, &in->data);
+    }
+    struct writer decoded = { input->bytes, 0, input->len }; /* In place. */
+    const char *why = "";
+    if (ctl_base64_decode(text, &decoded, &why).err != E_OK) {
+        ctl_complain("the ciphertext %s.", why);
+        return false;
+    }
+    in->data = (struct novakms_span){ decoded.ptr, decoded.len };
+    input->bytes = NULL;
+    return true;
+}
+
+/* Empty input usually means that the command before the pipe has failed. */
+static bool allow_empty(const struct ctl_options *o, const char *source) {
+    char path[PATH_MAX];
+    struct stat file;
+    if (o->out != NULL && !ctl_is_standard_output(o->out) &&
+        stat(ctl_path(o->out, path), &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0) {
+        ctl_complain("%s is empty, so %s is not replaced. If the input is meant to be empty, "
+                     "remove that file first.",
+                     source, o->out);
+        return false;
+    }
+    ctl_warn("warning: %s is empty.", source);
+    return true;
+}
+
+static bool read_data(const struct ctl_options *o, const char *purpose, struct inputs *in) {
+    const bool is_ciphertext = o->command == CTL_DECRYPT || o->command == CTL_REWRAP;
+    in->format =
+        ctl_format_or(o->input_format, is_ciphertext ? CTL_FORMAT_DEFAULT : CTL_FORMAT_RAW);
+    const size_t bytes_max =
+        o->command == CTL_SIGN ? MESSAGE_BYTES_MAX : NOVAKMS_PLAINTEXT_BYTES_MAX;
+    AUTO(ctl_input_close) struct ctl_input input = { 0 };
+    if (!ctl_input_init_encoded(&input, o->file, purpose, bytes_max,
+                                is_ciphertext || in->format != CTL_FORMAT_RAW)) {
+        return false;
+    }
+    if (o->command == CTL_REWRAP &&
+        span_has_prefix(text_trim((struct span){ input.bytes, input.len }), SPAN_LIT("{"))) {
+        ctl_complain("%s is JSON, and the output would lack its other members. Pass only the "
+                     "ciphertext, for example with jq -r .ciphertext.",
+                     input.name);
+        return false;
+    }
+    if (is_ciphertext) {
+        return decode_ciphertext(&input, in);
+    }
+    return ctl_read_text(input.name, (struct novakms_span){ input.bytes, input.len }, in->format,
+                         &in->data) &&
+           (in->data.len > 0 || allow_empty(o, input.name));
+}
+
+/* Reads the data and the associated data. purpose names the data in messages. Returns the exit code. */
+static enum ctl_exit read_inputs(const struct ctl_options *o, const char *purpose,
+                                 struct inputs *in) {
+    if (o->associated_data != NULL) {
+        in->associated_data = novakms_text(o->associated_data);
+    }
+    if (o->associated_data_file != NULL) {
+        struct ctl_input *file = &in->associated_file;
+        if (!ctl_input_init(file, o->associated_data_file, "associated data",
+                            ASSOCIATED_DATA_BYTES_MAX)) {
+            return CTL_OTHER;
+        }
+        in->associated_data = (struct novakms_span){ file->bytes, file->len };
+    }
+    if (!read_data(o, purpose, in)) {
+        return o->file == NULL ? CTL_USAGE : CTL_OTHER; /* As for put. */
+    }
+    return CTL_DONE;
+}
+
+/* ---- Output ---- */
+
+struct output {
+    const char *member; /* The name of the bytes in JSON. */
+    struct novakms_span bytes;
+    enum ctl_format format; /* Unless --format is given. */
+};
+
+static json_t *output_json(const struct ctl_options *o, const struct output *out,
+                           const struct novakms_result *result) {
+    enum ctl_format format = ctl_format_or(o->format, out->format);
+    if (format == CTL_FORMAT_RAW && o->out == NULL) {
+        format = CTL_FORMAT_BASE64;
+    }
+    const bool is_signature = o->command == CTL_SIGN;
+    return json_pack(
+        "{s:o,s:s,s:I,s:s*,s:o*}", o->out == NULL ? out->member : "file",
+        o->out == NULL ? ctl_json_bytes(out->bytes, format) : ctl_json_text(o->out), "format",
+        format == CTL_FORMAT_RAW ? "raw" : ctl_format_name(format), "version",
+        (json_int_t)result->key_version, "type",
+        is_signature ? named_key_type_name((enum named_key_type)result->key_type) : NULL,
+        "public_key",
+        is_signature
+            ? ctl_json_bytes(result->public_key, format == CTL_FORMAT_RAW ? CTL_FORMAT_HEX : format)
+            : NULL);
+}
+
+static enum ctl_exit write_output(const struct ctl_options *o, const struct output *out,
+                                  const struct novakms_result *result) {
+    const enum ctl_format format = ctl_format_or(o->format, out->format);
+    enum ctl_exit code = CTL_DONE;
+    if (o->out != NULL) {
+        code = ctl_write_file(o, o->out, out->bytes, format);
+    } else if (!o->json) {
+        code = ctl_write_bytes(STDOUT_FILENO, out->bytes, format);
+    }
+    return o->json && code == CTL_DONE ? ctl_json_print(output_json(o, out, result)) : code;
+}
+
+/* Appends a scalar as a DER INTEGER, which is signed and has no redundant leading zero. */
+static RC write_der_integer(struct writer *der, const uint8_t *scalar) {
+    struct span digits = { scalar, SCALAR_BYTES };
+    while (digits.len > 1 && digits.ptr[0] == 0) {
+        digits = (struct span){ digits.ptr + 1, digits.len - 1 };
+    }
+    const bool needs_zero = digits.ptr[0] >= 0x80;
+    TRY(write_u8(der, DER_INTEGER));
+    TRY(write_u8(der, (uint8_t)(digits.len + (needs_zero ? 1 : 0))));
+    if (needs_zero) {
+        TRY(write_u8(der, 0));
+    }
+    return write_span(der, digits);
+}
+
+/* Writes an ECDSA signature as Ecdsa-Sig-Value (RFC 3279) into an empty writer. */
+static RC write_der(const struct novakms_result *result, struct writer *der) {
+    ENSURE(result->key_type == NOVAKMS_KEY_TYPE_SECP256K1 ||
+               result->key_type == NOVAKMS_KEY_TYPE_P256,
+           INVALID);
+    ENSURE(result->bytes.len >= 2 * SCALAR_BYTES, MALFORMED);
+    const uint8_t *scalars = result->bytes.ptr;
+    TRY(write_u8(der, DER_SEQUENCE));
+    TRY(write_u8(der, 0));
+    TRY(write_der_integer(der, scalars));
+    TRY(write_der_integer(der, scalars + SCALAR_BYTES));
+    der->ptr[1] = (uint8_t)(der->len - 2);
+    return OK;
+}
+
+/* ---- The commands ---- */
+
+enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a message (sign its digest with --digest)", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_sign_args args = { .name = o->operands[0],
+                                            .version = o->key_version,
+                                            .input = in.data,
+                                            .is_digest = o->is_digest };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_sign_with_key(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    struct output out = { "signature", result->bytes, CTL_FORMAT_HEX };
+    uint8_t bytes[DER_BYTES_MAX] = { 0 };
+    struct writer der = { bytes, 0, sizeof(bytes) };
+    if (o->der) {
+        if (write_der(result, &der).err != E_OK) {
+            ctl_complain("--der is only for signatures of p256 and secp256k1 keys.");
+            return CTL_USAGE;
+        }
+        out.bytes = (struct novakms_span){ der.ptr, der.len };
+    }
+    return write_output(o, &out, result);
+}
+
+enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client) {
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a plaintext", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_encrypt_args args = { .name = o->operands[0],
+                                               .plaintext = in.data,
+                                               .associated_data = in.associated_data };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_encrypt(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    return write_output(o, &(struct output){ "ciphertext", result->bytes, CTL_FORMAT_BASE64 },
+                        result);
+}
+
+enum ctl_exit ctl_decrypt(const struct ctl_options *o, struct novakms *client) {
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a ciphertext", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_decrypt_args args = { .name = o->operands[0],
+                                               .ciphertext = in.data,
+                                               .associated_data = in.associated_data,
+                                               .version = o->key_version };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_decrypt(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    return write_output(o, &(struct output){ "plaintext", result->bytes, CTL_FORMAT_RAW }, result);
+}
+
+enum ctl_exit ctl_rewrap(const struct ctl_options *o, struct novakms *client) {
+    AUTO(inputs_close) struct inputs in = { 0 };
+    const enum ctl_exit code = read_inputs(o, "a ciphertext", &in);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    const struct novakms_rewrap_args args = { .name = o->operands[0],
+                                              .ciphertext = in.data,
+                                              .associated_data = in.associated_data };
+    AUTO(novakms_free) struct novakms_result *result = NULL;
+    if (novakms_rewrap(client, &args, &result) != NOVAKMS_OK) {
+        return ctl_report(result);
+    }
+    /* The same format, so that whatever read the old ciphertext reads the new one. */
+    return write_output(o, &(struct output){ "ciphertext", result->bytes, in.format }, result);
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The conditions under which a share is obsolete (obsolete.h). */
+#include "novakmsctl/commands/recovery/obsolete.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/commands/recovery/share_file.h"
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
+#include "registry/chain_generations.h"
+
+/* Returns true if a threshold of custodians, including this one, has the share. */
+static bool is_recoverable(const struct ctl_successor *successor) {
+    const Novakms__V1__GetRecoveryResponse *state = ctl_node_recovery(successor->node);
+    uint32_t count = 0;
+    for (size_t i = 0; i < state->n_custodians; i++) {
+        const Novakms__V1__Custodian *custodian = state->custodians[i];
+        count += custodian->has_fetched || custodian->number == successor->text->number ? 1 : 0;
+    }
+    return ctl_recovery_generations(successor->node)->newest == successor->text->generation &&
+           count >= successor->text->needed;
+}
+
+static RC check_chain(const struct ctl_options *o, const struct ctl_successor *successor,
+                      struct chain_generations *seen, struct status *why) {
+    const struct share_text *text = successor->text;
+    const struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
+                                            .chain_id = text->chain_id,
+                                            .nova_app_registry = text->app_registry,
+                                            .kms_registry = text->kms_registry,
+                                            .kms_generations = text->kms_generations,
+                                            .kms_app_id = text->kms_app_id,
+                                            .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT };
+    AUTO(chain_close) struct chain *chain = NULL;
+    TRY(chain_init(&chain, &cfg, why));
+    TRY(chain_read_generations(chain, seen, why));
+    for (size_t i = 0; i < successor->lineage->count; i++) {
+        const struct generation_entry *entry = &successor->lineage->at[i];
+        if (entry->number > seen->confirmed_count ||
+            !generation_entry_equal(entry, &seen->latest.at[entry->number - 1])) {
+            return FAIL(why, NOT_FOUND, "it has no confirmed entry for this generation %" PRIu32,
+                        entry->number);
+        }
+    }
+    return OK;
+}
+
+RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *successor,
+                       struct status *why) {
+    if (!ctl_trust_is_chosen(o->trust)) {
+        return FAIL(why, DENIED,
+                    "until you have set an anchor with `novakmsctl anchor add`, because a false "
+                    "node could have invented this share");
+    }
+    if (!is_recoverable(successor)) {
+        return FAIL(why, AGAIN,
+                    "until `novakmsctl recovery status` shows that %" PRIu32
+                    " custodians have fetched",
+                    successor->text->needed);
+    }
+    if (o->where.rpc_url == NULL) {
+        return FAIL(why, INVALID,
+                    "until the chain confirms this generation: add --rpc-url, --registry and "
+                    "--kms-app-id");
+    }
+    struct chain_generations *seen = calloc(1, sizeof(*seen));
+    const struct rc rc = seen == NULL ? ERR(NOMEM) : check_chain(o, successor, seen, why);
+    free(seen);
+    if (rc.err != E_OK) {
+        status_complete(why, rc);
+        status_lead(why, "until KMSGenerations confirms the new share: ");
+    }
+    return rc;
+}
+
+struct listing {
+    const struct generation_list *lineage;
+    json_t *paths;
+};
+
+static void list_cb(void *ctx, struct ctl_share_file *file, const char *share_path) {
+    struct listing *listing = ctx;
+    bool is_ancestor = false;
+    for (size_t i = 0; i < listing->lineage->count; i++) {
+        is_ancestor = is_ancestor || generation_hash_equal(listing->lineage->at[i].parent_hash,
+                                                           share_text_secret(&file->fields));
+    }
+    if (is_ancestor && json_array_append_new(listing->paths, ctl_json_text(share_path)) != 0) {
+        json_decref(listing->paths);
+        listing->paths = NULL;
+    }
+}
+
+json_t *ctl_successor_list_ancestors(const struct ctl_successor *successor, const char *dir) {
+    struct listing listing = { successor->lineage, json_array() };
+    (void)ctl_share_folder_walk(dir, &listing, list_cb); /* A share that is not listed is kept. */
+    return listing.paths;
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The recovery commands, with which custodians fetch their shares of the master secret and submit
+ * them after a disaster (docs/operators/recovery.md). Each prints any error and returns its exit
+ * code. One thread. */
+#pragma once
+
+#include <stdio.h>
+
+#include "novakmsctl/common/nodes.h"
+
+enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes *nodes);
+enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *nodes);
+enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes);
+enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
+
+/* Opens the nodes that the options name, unless they are open, and queries them. Fails if none
+ * responds. */
+enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *nodes);
+/* Prints a warning for each ignored node. Returns CTL_DONE if another node has responded to ctl_nodes_ask, and
+ * otherwise prints an error. */
+enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
+                                           const struct ctl_nodes *nodes);
+struct ctl_key;
+/* Returns the custodian on the node's list who has this key, borrowed from the node; NULL if there is none. */
+const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
+                                                const struct ctl_key *key);
+/* Prints why ctl_recovery_find found nobody, and returns the exit code. */
+enum ctl_exit ctl_recovery_refuse_key(const struct ctl_node *node, const struct ctl_key *key);
+/* Returns true if both nodes have the same threshold and the same recipients in the same order, and so hand
+ * out the same shares. Both must have responded. */
+bool ctl_recovery_same_list(const struct ctl_node *a, const struct ctl_node *b);
+/* Returns true if a node that requires approval has the master secret. */
+bool ctl_recovery_has_approval(const struct ctl_nodes *nodes);
+/* Returns true if the node has responded, and its list of custodians counts. In a cluster with approval, that of
+ * a node without the secret does not: its code may never be approved. */
+bool ctl_recovery_counts(const struct ctl_nodes *nodes, const struct ctl_node *node);
+/* Returns a node of the newest version among those that count; NULL if there is none. */
+struct ctl_node *ctl_recovery_newest(const struct ctl_nodes *nodes);
+
+/* Returns the node's generations, borrowed from it. They are empty if it did not report any. */
+const Novakms__V1__RecoveryGenerations *ctl_recovery_generations(const struct ctl_node *node);
+/* Returns true if the node has generation 0. The waiting nodes will then get it from there. */
+bool ctl_recovery_has_root(const struct ctl_node *node);
+/* Returns true if the node has skipped that generation. */
+bool ctl_recovery_is_skipped(const struct ctl_node *node, uint32_t generation);
+/* Returns true if nodes with KMSGenerations have generation 0, and each of them lacks an entry of that
+ * contract, or has skipped this generation. */
+bool ctl_recovery_is_incomplete(const struct ctl_nodes *nodes, uint32_t generation);
+/* Returns the node that collects the shares of an incomplete cluster, or NULL. All custodians who reach the
+ * same nodes choose the same. */
+struct ctl_node *ctl_recovery_completer(const struct ctl_nodes *nodes);
+/* Prints what to do about a generation that the cluster lacks. */
+void ctl_recovery_print_missing(FILE *out, uint32_t generation, bool lacks_pin);

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the text file of a custodian's share. */
+#include "novakmsctl/commands/recovery/share_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "crypto/age.h"
+#include "novakmsctl/common/output.h"
+
+#define ABRIDGED_COUNT 32u
+
+static RC read_file(const char *path, struct ctl_share_file *out, struct status *why) {
+    struct writer buffer = { (uint8_t *)out->text, 0, SHARE_TEXT_BYTES_MAX };
+    struct span text = SPAN_EMPTY;
+    TRY(file_read_text(path, &buffer, &text, why));
+    out->text_len = buffer.len;
+    struct rc rc = share_text_read_lineage(text, &out->fields, &out->lineage, why);
+    if (rc.err != E_OK) {
+        status_lead(why, "cannot be read: ");
+    }
+    return rc;
+}
+
+bool ctl_share_file_read(const char *path, struct ctl_share_file *out, struct status *why) {
+    memset(out, 0, sizeof(*out));
+    bool ok = read_file(path, out, why).err == E_OK;
+    if (!ok) {
+        memset(out, 0, sizeof(*out));
+    }
+    return ok;
+}
+
+void ctl_share_file_abridge(struct ctl_share_file *file) {
+    struct generation_list *lineage = &file->lineage;
+    if (lineage->count <= ABRIDGED_COUNT) {
+        return;
+    }
+    memmove(lineage->at, &lineage->at[lineage->count - ABRIDGED_COUNT],
+            ABRIDGED_COUNT * sizeof(lineage->at[0]));
+    lineage->count = ABRIDGED_COUNT;
+    struct writer w = { (uint8_t *)file->text, 0, SHARE_TEXT_BYTES_MAX };
+    struct rc rc = share_text_write(&file->fields, "", lineage, &w);
+    ASSERT(rc.err == E_OK);
+    file->text[w.len] = '\0';
+    file->text_len = w.len;
+}
+
+bool ctl_share_file_prove(struct ctl_share_file *file, const uint8_t *share) {
+    const struct span bytes = { share, AGE_KEY_BYTES };
+    const struct span text = { (const uint8_t *)file->text, file->text_len };
+    return share_text_names(&file->fields, file->fields.number, bytes) &&
+           share_text_prove(text, &file->fields, bytes, &file->proof).err == E_OK;
+}
+
+static int is_text_cb(const struct dirent *entry) {
+    return fnmatch("share-*.txt", entry->d_name, 0) == 0;
+}
+
+/* Reads a text of the folder, and writes the path of its share. Returns false unless both exist. */
+static bool read_pair(const char *dir, const char *name, struct ctl_share_file *file,
+                      char path[static PATH_MAX]) {
+    struct status why = { 0 };
+    const char *slash = dir[strlen(dir) - 1] == '/' ? "" : "/";
+    const int len = snprintf(path, PATH_MAX, "%s%s%s", dir, slash, name);
+    if (len >= PATH_MAX || !ctl_share_file_read(path, file, &why)) {
+        return false;
+    }
+    memcpy(path + len - strlen("txt"), "age", sizeof("age"));
+    return access(path, F_OK) == 0;
+}
+
+bool ctl_share_folder_walk(const char *dir, void *ctx,
+                           void (*visit_cb)(void *ctx, struct ctl_share_file *file,
+                                            const char *share_path)) {
+    char path[PATH_MAX];
+    struct dirent **entries = NULL;
+    struct ctl_share_file *file = malloc(sizeof(*file));
+    const int count = file == NULL ? -1 : scandir(dir, &entries, is_text_cb, alphasort);
+    const bool ok = count >= 0 || errno == ENOENT || errno == ENOTDIR || errno == ENAMETOOLONG;
+    if (!ok) {
+        ctl_complain("the directory %s cannot be read: %s.", dir, strerror(errno));
+    }
+    for (int i = 0; i < count; i++) {
+        if (read_pair(dir, entries[i]->d_name, file, path)) {
+            visit_cb(ctx, file, path);
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    free(file);
+    return ok;
+}

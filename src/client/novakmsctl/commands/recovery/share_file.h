@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the text file that belongs to a custodian's share, share-N.txt. One thread. */
+#pragma once
+
+#include "formats/share_text.h"
+#include "novakmsctl/common/options.h"
+
+/* A zeroed struct means that there is no text. Too large for the stack. */
+struct ctl_share_file {
+    struct share_text fields;
+    struct generation_list lineage;
+    struct share_proof proof; /* Zero until ctl_share_file_prove. */
+    size_t text_len;
+    char text[SHARE_TEXT_BYTES_MAX + 1];
+};
+
+/* Reads and parses a file. On failure it returns false and zeroes *out; the caller prepends the
+ * file's name to the message in *why. */
+bool ctl_share_file_read(const char *path, struct ctl_share_file *out, struct status *why);
+/* Rewrites the text without the oldest entries of a long lineage, so that it fits into the request of an
+ * unauthenticated client. A node reads those entries from the chain. */
+void ctl_share_file_abridge(struct ctl_share_file *file);
+/* Sets file->proof from the share, which has 32 bytes. Returns false if the text is not of that share. */
+bool ctl_share_file_prove(struct ctl_share_file *file, const uint8_t *share);
+
+/* Calls visit_cb for each share in a folder that has a readable text. Both arguments are borrowed during the
+ * call. Returns false after an error message if the folder exists and cannot be read. */
+bool ctl_share_folder_walk(const char *dir, void *ctx,
+                           void (*visit_cb)(void *ctx, struct ctl_share_file *file,
+                                            const char *share_path));

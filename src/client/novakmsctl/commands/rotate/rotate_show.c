@@ -1,0 +1,376 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes a rotation as text or JSON, with the transaction for KMSGenerations (rotate_show.h). */
+#include "novakmsctl/commands/rotate/rotate_show.h"
+
+#include <inttypes.h>
+
+#include "base/hex.h"
+#include "ethereum/abi.h"
+#include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/common/output.h"
+
+#define APPEND "append(uint32,bytes32,bytes32,bytes32)"
+#define WORD_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_WORD_BYTES))
+#define DATA_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_SELECTOR_BYTES + 4 * ABI_WORD_BYTES))
+#define FETCHED_BITS 32u
+
+typedef Novakms__V1__GetRotationResponse rotation_view;
+
+/* ---- Shared by both forms ---- */
+
+/* An entry in hex, with 0x. */
+struct entry_text {
+    char hash[WORD_TEXT_BYTES];
+    char parent_hash[WORD_TEXT_BYTES];
+    char encrypted_parent[WORD_TEXT_BYTES];
+    char data[DATA_TEXT_BYTES]; /* The calldata that appends it. */
+};
+
+static void write_word(const uint8_t word[static ABI_WORD_BYTES],
+                       char text[static WORD_TEXT_BYTES]) {
+    text[0] = '0';
+    text[1] = 'x';
+    hex_encode((struct span){ word, ABI_WORD_BYTES }, text + 2);
+}
+
+static void write_entry(const struct generation_entry *entry, struct entry_text *out) {
+    const struct abi_word number = abi_word_of_number(entry->number);
+    struct abi_call head = { 0 };
+    abi_encode(APPEND, &number, 1, &head);
+    const struct span parts[] = { { head.bytes, ABI_SELECTOR_BYTES + ABI_WORD_BYTES },
+                                  { entry->hash, ABI_WORD_BYTES },
+                                  { entry->parent_hash, ABI_WORD_BYTES },
+                                  { entry->encrypted_parent, ABI_WORD_BYTES } };
+    size_t len = 0;
+    out->data[len++] = '0';
+    out->data[len++] = 'x';
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        hex_encode(parts[i], out->data + len);
+        len += 2 * parts[i].len;
+    }
+    write_word(entry->hash, out->hash);
+    write_word(entry->parent_hash, out->parent_hash);
+    write_word(entry->encrypted_parent, out->encrypted_parent);
+}
+
+static bool has_transaction(const struct ctl_rotation *state) {
+    return (state->step == CTL_STEP_READY || state->step == CTL_STEP_REAPPEND) &&
+           state->view->generations_contract.len == WALLET_BYTES;
+}
+
+static size_t custodian_count(const struct ctl_rotation *state) {
+    const Novakms__V1__GetRecoveryResponse *list = ctl_node_recovery(state->lead);
+    return list == NULL ? 0 : list->n_custodians < FETCHED_BITS ? list->n_custodians : FETCHED_BITS;
+}
+
+static bool has_fetched(const struct ctl_rotation *state, size_t idx) {
+    return (state->fetched_by >> idx & 1U) != 0;
+}
+
+/* Returns the voter's URL, or "" if it is not among the nodes. */
+static const char *server_of(const struct ctl_nodes *nodes,
+                             const Novakms__V1__RotationVoter *voter) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct wallet wallet = ctl_node_wallet(&nodes->at[i]);
+        if (span_equal(wallet_span(&wallet), (struct span){ voter->wallet.data, WALLET_BYTES })) {
+            return nodes->at[i].server;
+        }
+    }
+    return "";
+}
+
+/* Returns why the node has no valid response. */
+static const char *failure_of(const struct ctl_node *node) {
+    if (node->rotation.message != NULL) {
+        return "sent a malformed response";
+    }
+    return node->rotation.code == NOVAKMS_UNIMPLEMENTED ? "runs a release that cannot rotate"
+                                                        : "does not respond";
+}
+
+/* ---- Text ---- */
+
+static void show_transaction(FILE *out, const struct ctl_rotation *state) {
+    struct entry_text text;
+    char to[NOVAKMS_WALLET_TEXT_BYTES];
+    if (!has_transaction(state)) {
+        (void)fprintf(out, "On a development node, `novakmsctl rotate` appends it.\n");
+        return;
+    }
+    write_entry(&state->entry, &text);
+    (void)ctl_wallet_text(state->view->generations_contract.data, to);
+    (void)fprintf(out,
+                  "KMSRegistry's owner sends this transaction once. It cannot be undone.\n\n"
+                  "    cast send %s '" APPEND "' %" PRIu32 " %s %s %s --chain %" PRIu64
+                  " --rpc-url \"$RPC_URL\" --ledger\n\n"
+                  "For a multisig:\n\n    to:    %s\n    value: 0\n    data:  %s\n\n"
+                  "The nodes notice the transaction once its block is confirmed.\n",
+                  to, state->entry.number, text.hash, text.parent_hash, text.encrypted_parent,
+                  state->view->chain_id, to, text.data);
+}
+
+static void show_voters(FILE *out, const struct ctl_nodes *nodes,
+                        const Novakms__V1__PendingRotation *pending) {
+    size_t holder_count = 0;
+    for (size_t i = 0; i < pending->n_voters; i++) {
+        holder_count += pending->voters[i]->holds_secret ? 1 : 0;
+    }
+    if (pending->n_voters == 0) {
+        (void)fprintf(out, "  voters: the voter set is not known yet\n");
+    } else {
+        (void)fprintf(out, "  voters: %zu of %zu hold the new secret; all must\n", holder_count,
+                      pending->n_voters);
+    }
+    for (size_t i = 0; i < pending->n_voters; i++) {
+        char wallet[NOVAKMS_WALLET_TEXT_BYTES];
+        if (!pending->voters[i]->holds_secret) {
+            (void)fprintf(out, "    waiting for  %s  ",
+                          ctl_wallet_text(pending->voters[i]->wallet.data, wallet));
+            ctl_print_text(out, server_of(nodes, pending->voters[i]));
+            (void)fputc('\n', out);
+        }
+    }
+}
+
+static void show_custodians(FILE *out, const struct ctl_rotation *state) {
+    if (state->pending->threshold == 0) {
+        (void)fprintf(out, "  custodians: none, so a lost master secret cannot be recovered\n");
+        return;
+    }
+    (void)fprintf(out,
+                  "  custodians: %" PRIu32 " fetched the new share; the threshold is %" PRIu32 "\n",
+                  ctl_rotation_fetched_count(state), state->pending->threshold);
+    for (size_t i = 0; i < custodian_count(state); i++) {
+        const Novakms__V1__Custodian *c = ctl_node_recovery(state->lead)->custodians[i];
+        (void)fprintf(out, "    %s  ", has_fetched(state, i) ? "has fetched" : "waiting for");
+        ctl_print_text(out, c->name[0] != '\0' ? c->name : c->recipient);
+        (void)fputc('\n', out);
+    }
+    if (ctl_rotation_fetched_count(state) < custodian_count(state)) {
+        (void)fprintf(
+            out, "  Each custodian runs: novakmsctl recovery fetch --identity KEY --out DIR\n");
+    }
+}
+
+static void show_pending(FILE *out, const struct ctl_nodes *nodes,
+                         const struct ctl_rotation *state) {
+    char hash[WORD_TEXT_BYTES];
+    write_word(state->entry.hash, hash);
+    (void)fprintf(out, "Generation %" PRIu32 " is %s. Its hash is %s.\n", state->generation,
+                  state->step == CTL_STEP_READY             ? "ready"
+                  : state->pending->generation->is_on_chain ? "on chain, but not ready"
+                                                            : "prepared",
+                  hash);
+    if (!state->view->is_development) {
+        show_voters(out, nodes, state->pending);
+        show_custodians(out, state);
+    }
+}
+
+static void show_blocked(FILE *out, const struct ctl_nodes *nodes,
+                         const struct ctl_rotation *state) {
+    if (state->pending != NULL) {
+        show_pending(out, nodes, state);
+    }
+    (void)fprintf(
+        out, "%s: ", state->pending != NULL ? "Do not append it now" : "A rotation cannot start");
+    ctl_print_text(out, state->obstacle);
+    (void)fputc('\n', out);
+}
+
+static void show_switching(FILE *out, const struct ctl_nodes *nodes,
+                           const struct ctl_rotation *state) {
+    (void)fprintf(out, "Generation %" PRIu32 " is on chain, and the nodes are switching to it.\n",
+                  state->generation);
+    for (size_t i = 0; i < nodes->count; i++) {
+        const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
+        if (view != NULL && view->newest_generation < state->generation) {
+            (void)fprintf(out, "    waiting for  ");
+            ctl_print_text(out, nodes->at[i].server);
+            (void)fputc('\n', out);
+        }
+    }
+}
+
+static void show_missing(FILE *out, const struct ctl_nodes *nodes,
+                         const struct ctl_rotation *state) {
+    char hash[WORD_TEXT_BYTES];
+    write_word(state->entry.hash, hash);
+    (void)fprintf(out,
+                  "No responding node has the secret of entry %" PRIu32
+                  " on chain. Its hash is %s.\n"
+                  "If custodians have shares of it, they submit them: novakmsctl recovery give\n",
+                  state->generation, hash);
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (ctl_recovery_generations(&nodes->at[i])->lacks_pin) {
+            return; /* No skip replaces a pinned generation. */
+        }
+    }
+    (void)fprintf(
+        out,
+        "If the entry was a mistake, the owner skips it: novakmsctl rotate --skip %" PRIu32 "\n",
+        state->generation);
+}
+
+static void show_reappend(FILE *out, const struct ctl_rotation *state) {
+    (void)fprintf(out,
+                  "Generation %" PRIu32
+                  " is in use, but its entry is no longer on chain. It must be "
+                  "appended again.\n",
+                  state->generation);
+    if (state->entry.number < state->generation) {
+        (void)fprintf(out,
+                      "First, a placeholder that nodes ignore must fill position %" PRIu32 ".\n",
+                      state->entry.number);
+    }
+    show_transaction(out, state);
+}
+
+void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
+                            const struct ctl_rotation *state) {
+    switch (state->step) {
+    case CTL_STEP_IDLE:
+        (void)fprintf(out, "Generation %" PRIu32 " is in use, and no rotation is in progress.\n",
+                      state->newest);
+        break;
+    case CTL_STEP_BLOCKED:
+        show_blocked(out, nodes, state);
+        break;
+    case CTL_STEP_WAITING:
+        show_pending(out, nodes, state);
+        break;
+    case CTL_STEP_READY:
+        show_pending(out, nodes, state);
+        show_transaction(out, state);
+        break;
+    case CTL_STEP_SWITCHING:
+        show_switching(out, nodes, state);
+        break;
+    case CTL_STEP_MISSING:
+        show_missing(out, nodes, state);
+        break;
+    case CTL_STEP_REAPPEND:
+        show_reappend(out, state);
+        break;
+    case CTL_STEP_DETACHED:
+        (void)fprintf(out,
+                      "Generation %" PRIu32
+                      " is in use, but a recovery with the newest shares would "
+                      "not bring it back.\nKeep the nodes running, and follow "
+                      "docs/operators/runbooks/generations.md.\n",
+                      state->generation);
+        break;
+    }
+}
+
+void ctl_rotation_show_nodes(FILE *out, const struct ctl_nodes *nodes) {
+    for (size_t i = 0; i < nodes->count; i++) {
+        const rotation_view *view = ctl_node_rotation(&nodes->at[i]);
+        ctl_print_text(out, nodes->at[i].server);
+        if (view == NULL) {
+            (void)fprintf(out, "  %s\n", failure_of(&nodes->at[i]));
+        } else if (view->master_secret_hash.len == 0) {
+            (void)fprintf(out, "  has no master secret\n");
+        } else {
+            (void)fprintf(out, "  generation %" PRIu32 "%s\n", view->newest_generation,
+                          view->is_complete ? "" : ", out of service until it has all generations");
+        }
+    }
+}
+
+/* ---- JSON ---- */
+
+/* Takes ownership of both. Returns NULL if memory is exhausted. */
+static json_t *append(json_t *list, json_t *item) {
+    if (json_array_append_new(list, item) != 0) {
+        json_decref(list);
+        return NULL;
+    }
+    return list;
+}
+
+static json_t *entry_json(const struct generation_entry *entry) {
+    struct entry_text text;
+    write_entry(entry, &text);
+    return json_pack("{s:I,s:s,s:s,s:s}", "generation", (json_int_t)entry->number, "hash",
+                     text.hash, "parent_hash", text.parent_hash, "encrypted_parent",
+                     text.encrypted_parent);
+}
+
+static json_t *transaction_json(const struct ctl_rotation *state) {
+    struct entry_text text;
+    if (!has_transaction(state)) {
+        return json_null();
+    }
+    write_entry(&state->entry, &text);
+    return json_pack("{s:o,s:o,s:s,s:o}", "chain_id", ctl_json_u64(state->view->chain_id), "to",
+                     ctl_json_wallet(state->view->generations_contract.data), "data", text.data,
+                     "entry", entry_json(&state->entry));
+}
+
+static json_t *pending_json(const struct ctl_nodes *nodes, const struct ctl_rotation *state) {
+    if (state->pending == NULL) {
+        return json_null();
+    }
+    char hash[WORD_TEXT_BYTES];
+    json_t *voters = json_array();
+    json_t *custodians = json_array();
+    write_word(state->entry.hash, hash);
+    for (size_t i = 0; i < state->pending->n_voters; i++) {
+        const Novakms__V1__RotationVoter *voter = state->pending->voters[i];
+        voters =
+            append(voters, json_pack("{s:o,s:o,s:b}", "wallet", ctl_json_wallet(voter->wallet.data),
+                                     "server", ctl_json_text(server_of(nodes, voter)),
+                                     "holds_secret", voter->holds_secret));
+    }
+    for (size_t i = 0; i < custodian_count(state); i++) {
+        const Novakms__V1__Custodian *c = ctl_node_recovery(state->lead)->custodians[i];
+        custodians = append(custodians, json_pack("{s:I,s:o,s:b}", "number", (json_int_t)c->number,
+                                                  "name", ctl_json_text(c->name), "has_fetched",
+                                                  has_fetched(state, i)));
+    }
+    return json_pack("{s:s,s:b,s:o,s:I,s:o}", "hash", hash, "is_on_chain",
+                     state->pending->generation->is_on_chain, "voters", voters, "threshold",
+                     (json_int_t)state->pending->threshold, "custodians", custodians);
+}
+
+static json_t *node_json(const struct ctl_node *node) {
+    const rotation_view *view = ctl_node_rotation(node);
+    if (view == NULL) {
+        return json_pack("{s:o,s:n,s:b,s:s}", "server", ctl_json_text(node->server), "generation",
+                         "is_complete", 0, "error", failure_of(node));
+    }
+    return json_pack("{s:o,s:o,s:b,s:n}", "server", ctl_json_text(node->server), "generation",
+                     view->master_secret_hash.len == 0 ? json_null()
+                                                       : json_integer(view->newest_generation),
+                     "is_complete", view->is_complete, "error");
+}
+
+enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,
+                                      const struct ctl_rotation *state) {
+    static const char *const names[] = {
+        [CTL_STEP_IDLE] = "idle",           [CTL_STEP_BLOCKED] = "blocked",
+        [CTL_STEP_WAITING] = "waiting",     [CTL_STEP_READY] = "ready",
+        [CTL_STEP_SWITCHING] = "switching", [CTL_STEP_MISSING] = "missing",
+        [CTL_STEP_REAPPEND] = "reappend",   [CTL_STEP_DETACHED] = "detached",
+    };
+    json_t *list = json_array();
+    json_t *missing = json_array();
+    json_t *skipped = json_array();
+    for (size_t i = 0; i < nodes->count; i++) {
+        list = append(list, node_json(&nodes->at[i]));
+    }
+    for (size_t i = 0; i < state->view->n_missing; i++) {
+        const struct generation_entry entry = ctl_entry_of(state->view->missing[i]);
+        missing = append(missing, entry_json(&entry));
+    }
+    for (size_t i = 0; i < state->view->n_skipped; i++) {
+        skipped = append(skipped, json_integer(state->view->skipped[i]));
+    }
+    return ctl_json_print(json_pack(
+        "{s:s,s:I,s:I,s:o,s:o,s:o,s:o,s:o,s:o}", "state", names[state->step], "newest_generation",
+        (json_int_t)state->newest, "generation", (json_int_t)state->generation, "obstacle",
+        state->obstacle == NULL ? json_null() : ctl_json_text(state->obstacle), "pending",
+        pending_json(nodes, state), "transaction", transaction_json(state), "missing", missing,
+        "skipped", skipped, "nodes", list));
+}

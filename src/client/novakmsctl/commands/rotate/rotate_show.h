@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The output of the rotate command. The arguments are borrowed. One thread. */
+#pragma once
+
+#include <stdio.h>
+
+#include "novakmsctl/commands/rotate/rotate_state.h"
+
+/* Writes where the rotation stands, and who must do what next. */
+void ctl_rotation_show_step(FILE *out, const struct ctl_nodes *nodes,
+                            const struct ctl_rotation *state);
+/* Writes each node's generation. */
+void ctl_rotation_show_nodes(FILE *out, const struct ctl_nodes *nodes);
+/* Prints both as one JSON object, and returns the exit code. */
+enum ctl_exit ctl_rotation_print_json(const struct ctl_nodes *nodes,
+                                      const struct ctl_rotation *state);

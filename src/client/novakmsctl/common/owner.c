@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Signs the requests of an application's owner, and calls OwnerService (owner.h). */
+#include "novakmsctl/common/owner.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/hex.h"
+#include "novakmsctl/commands/backup/backup_call.h"
+#include "novakmsctl/common/output.h"
+
+/* How long a text is valid if this program signs it, and if another does. The node's clock may be a minute
+ * behind the time of issue. */
+#define OWN_PASS_S 3600u
+#define SHOWN_PASS_S (PASS_S_MAX - 60u)
+#define ATTEMPT_COUNT_MAX 3u
+
+/* ---- Calls ---- */
+
+static ProtobufCMessage *call_once(struct novakms *client, const char *method,
+                                   const ProtobufCMessage *request,
+                                   struct novakms_result **result) {
+    const struct client_raw raw = { .service = &novakms__v1__owner_service__descriptor,
+                                    .method = method,
+                                    .request = request };
+    novakms_free(result);
+    return ctl_signed_call(client, &raw, result);
+}
+
+/* The client library tries several nodes and reports the last failure, so even UNAVAILABLE does not prove that
+ * no attempt was executed. */
+static bool is_undecided(enum novakms_code code) {
+    return code == NOVAKMS_UNKNOWN || code == NOVAKMS_DEADLINE_EXCEEDED ||
+           code == NOVAKMS_ABORTED || code == NOVAKMS_UNAVAILABLE || code == NOVAKMS_INTERNAL ||
+           code == NOVAKMS_OK;
+}
+
+ProtobufCMessage *ctl_owner_call(const struct ctl_owner *owner, const struct ctl_owner_call *call,
+                                 struct novakms_result **result) {
+    bool may_be_executed = false;
+    bool goes_on = true;
+    *result = NULL;
+    for (unsigned i = 0; i < ATTEMPT_COUNT_MAX && goes_on; i++) {
+        if (call->greeting != NULL) {
+            ProtobufCMessage *empty =
+                call_once(owner->client, call->method, call->greeting, result);
+            if (empty == NULL) {
+                break;
+            }
+            protobuf_c_message_free_unpacked(empty, NULL);
+        }
+        ProtobufCMessage *response = call_once(owner->client, call->method, call->request, result);
+        if (response != NULL) {
+            return response;
+        }
+        const enum novakms_code code = (*result)->code;
+        may_be_executed = may_be_executed || (call->is_write && is_undecided(code));
+        /* After a failover, the next node has not been greeted. */
+        goes_on = code == NOVAKMS_UNKNOWN || code == NOVAKMS_ABORTED ||
+                  (call->greeting != NULL && code != NOVAKMS_FAILED_PRECONDITION);
+    }
+    if (*result != NULL) {
+        (*result)->maybe_executed = may_be_executed;
+    }
+    return NULL;
+}
+
+/* ---- The application ---- */
+
+static enum ctl_exit find_app_id(const struct ctl_options *o, struct novakms *client,
+                                 uint64_t *out) {
+    *out = o->app_id;
+    if (o->app_id != 0) {
+        return CTL_DONE;
+    }
+    if (o->where.dev_dir == NULL) {
+        ctl_complain("%s needs the application: --app-id N.", ctl_command_name(o->command));
+        return CTL_USAGE;
+    }
+    struct novakms_result *result = NULL;
+    enum ctl_exit code =
+        novakms_whoami(client, NULL, &result) == NOVAKMS_OK ? CTL_DONE : ctl_report(result);
+    *out = result->caller.app_id;
+    novakms_free(&result);
+    return code;
+}
+
+enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,
+                           struct ctl_app *out) {
+    Novakms__V1__GetOwnerRequest request = NOVAKMS__V1__GET_OWNER_REQUEST__INIT;
+    struct novakms_result *result = NULL;
+    *out = (struct ctl_app){ 0 };
+    enum ctl_exit code = find_app_id(o, client, &out->id);
+    if (code != CTL_DONE) {
+        return code;
+    }
+    request.app_id = out->id;
+    ProtobufCMessage *answer = call_once(client, "GetOwner", &request.base, &result);
+    const Novakms__V1__GetOwnerResponse *found = (const Novakms__V1__GetOwnerResponse *)answer;
+    if (found == NULL) {
+        code = ctl_report(result);
+    } else if (found->owner.len != WALLET_BYTES || found->kms_registry.len != WALLET_BYTES) {
+        ctl_complain("the node's response is invalid: an address does not have 20 bytes.");
+        code = CTL_OTHER;
+    } else {
+        memcpy(out->owner.bytes, found->owner.data, WALLET_BYTES);
+        memcpy(out->kms_registry.bytes, found->kms_registry.data, WALLET_BYTES);
+    }
+    if (answer != NULL) {
+        protobuf_c_message_free_unpacked(answer, NULL);
+    }
+    novakms_free(&result);
+    return code;
+}
+
+enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out) {
+    struct backup_claim claim = { 0 };
+    enum ctl_exit code = ctl_claim_begin(client, &claim);
+    *out = (struct ctl_app){ .kms_registry = claim.kms_registry };
+    return code;
+}
+
+void ctl_app_show_text(const struct ctl_app *app, const char *text) {
+    char owner[WALLET_TEXT_BYTES];
+    char signer[96];
+    if (app->id == 0) {
+        ctl_show_text_to_sign("KMSRegistry", text);
+        return;
+    }
+    (void)snprintf(signer, sizeof(signer), "app %" PRIu64 " (%s)", app->id,
+                   wallet_format(&app->owner, owner));
+    ctl_show_text_to_sign(signer, text);
+}
+
+/* ---- Signing ---- */
+
+static bool check_options(const struct ctl_options *o) {
+    const char *name = ctl_command_name(o->command);
+    if (o->signature != NULL && o->show_text) {
+        ctl_complain("--show-text and --signature exclude each other.");
+    } else if ((o->signature != NULL) != (o->issued_unix_ms != 0)) {
+        ctl_complain("--signature and --issued go together, as --show-text has printed them.");
+    } else if (o->signature == NULL && !o->show_text && !ctl_can_sign(o)) {
+        ctl_complain("%s needs a signature: --identity FILE, or --show-text to sign with another "
+                     "program.",
+                     name);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static enum ctl_exit show_text(const struct ctl_owner *owner, const struct ctl_app *app,
+                               const char *text) {
+    char salt[HEX_TEXT_BYTES(OWNER_SALT_BYTES)] = "";
+    if (owner->salt != NULL) {
+        hex_encode((struct span){ owner->salt, OWNER_SALT_BYTES }, salt);
+    }
+    if (owner->o->json) {
+        return ctl_json_print(json_pack("{s:s,s:o*,s:o,s:s*}", "text", text, "owner",
+                                        app->id == 0 ? NULL : ctl_json_wallet(app->owner.bytes),
+                                        "issued", ctl_json_u64(owner->claim.issued_unix_ms), "salt",
+                                        salt[0] == '\0' ? NULL : salt));
+    }
+    ctl_app_show_text(app, text);
+    printf("Nothing is done yet. Within 2 days, repeat this command with these options instead of "
+           "--show-text:\n\n    --issued %" PRIu64 "%s%s --signature 0x...\n",
+           owner->claim.issued_unix_ms, salt[0] == '\0' ? "" : " --salt ", salt);
+    if (salt[0] != '\0') {
+        printf("\nKeep the salt to yourself. Without it, the text reveals nothing about the "
+               "values.\n");
+    }
+    return CTL_DONE;
+}
+
+static enum ctl_exit sign_claim(struct ctl_owner *owner, const struct ctl_app *app) {
+    const struct ctl_options *o = owner->o;
+    struct owner_claim *claim = &owner->claim;
+    char text[OWNER_CLAIM_BYTES];
+    struct status why = { 0 };
+    const bool is_shown = o->signature != NULL || o->show_text;
+    claim->chain_id = client_chain_id(owner->client);
+    claim->kms_registry = app->kms_registry;
+    claim->app_id = app->id;
+    claim->issued_unix_ms = o->signature != NULL ? o->issued_unix_ms : clock_unix_ms();
+    claim->until_unix_s = claim->issued_unix_ms / 1000 + (is_shown ? SHOWN_PASS_S : OWN_PASS_S);
+    if (owner_claim_text(claim, text, &why).err != E_OK) {
+        ctl_complain("%s.", why.text);
+        return CTL_USAGE;
+    }
+    if (o->show_text) {
+        return show_text(owner, app, text);
+    }
+    if (o->signature != NULL) {
+        return ctl_signed_read(o, claim->until_unix_s, &owner->pass) ? CTL_DONE : CTL_USAGE;
+    }
+    return ctl_sign_text(o, text, claim->until_unix_s, &owner->pass);
+}
+
+bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code) {
+    const struct ctl_options *o = owner->o;
+    Novakms__V1__OwnerAuthorization *out = &owner->authorization;
+    struct ctl_app app;
+    *code = CTL_USAGE;
+    if (!check_options(o) ||
+        (o->permission != NULL && !ctl_read_permission(o->permission, true, &owner->permission))) {
+        return false;
+    }
+    *code = owner->is_cluster ? ctl_cluster_find(owner->client, &app)
+                              : ctl_app_find(o, owner->client, &app);
+    *code = *code == CTL_DONE ? sign_claim(owner, &app) : *code;
+    novakms__v1__owner_authorization__init(out);
+    out->app_id = app.id;
+    out->issued_unix_ms = owner->claim.issued_unix_ms;
+    out->pass = &owner->pass.message;
+    if (o->permission != NULL) {
+        out->permission = &owner->permission.message;
+        out->scope = ctl_request_text(permission_scope_name(owner->permission.scope));
+    }
+    return *code == CTL_DONE && !o->show_text;
+}

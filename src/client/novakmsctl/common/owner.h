@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands of an application's owner and of delegates (docs/developers/secrets.md), and what they share:
+ * signing a claim, and calling OwnerService. One thread. */
+#pragma once
+
+#include "formats/owner_claim.h"
+#include "novakms/v1/owner.pb-c.h"
+#include "novakmsctl/common/signing.h"
+
+/* Each prints the result and returns the exit code. */
+enum ctl_exit ctl_secret_set(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_secret_delete(const struct ctl_options *o, struct novakms *client);
+enum ctl_exit ctl_secret_list(const struct ctl_options *o, struct novakms *client);
+/* key create, show, list, disable or enable, as o->command says. */
+enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client);
+
+/* An application, as a node has read it from the registry. */
+struct ctl_app {
+    uint64_t id;
+    struct wallet owner;
+    struct wallet kms_registry;
+};
+/* Looks up --app-id or, with only --dev-dir, the sample application. Prints any error. */
+enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,
+                           struct ctl_app *out);
+/* The same for the cluster: the id is 0, and the owner is not known. */
+enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out);
+/* Shows a text that the application's owner signs with another program. */
+void ctl_app_show_text(const struct ctl_app *app, const char *text);
+
+/* One signed request. It points into itself, so it must not move. */
+struct ctl_owner {
+    const struct ctl_options *o;
+    struct novakms *client;
+    struct owner_claim claim;
+    bool is_cluster;     /* KMSRegistry's owner signs, for the app id 0. */
+    const uint8_t *salt; /* Of OWNER_SET_SECRETS; otherwise NULL. */
+    struct ctl_signed pass;
+    struct ctl_signed permission;
+    Novakms__V1__OwnerAuthorization authorization;
+};
+/* The caller sets o, client, salt, and the claim's operation with its fields. This completes the claim and
+ * signs it. Returns true if `authorization` is ready. Otherwise it has printed an error or the text to sign,
+ * and *code is the exit code. */
+bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code);
+
+struct ctl_owner_call {
+    const char *method;
+    const ProtobufCMessage *request;
+    bool is_write;
+    /* For a request that is too large for a new connection: a small one that is sent first. Or NULL. */
+    const ProtobufCMessage *greeting;
+};
+/* Calls OwnerService like ctl_signed_call. Repeats a write whose outcome is unknown, and sets maybe_executed
+ * in *result if it stays unknown. */
+ProtobufCMessage *ctl_owner_call(const struct ctl_owner *owner, const struct ctl_owner_call *call,
+                                 struct novakms_result **result);
+/* Returns a request field that borrows the text. Sending a request does not change it. */
+static inline char *ctl_request_text(const char *text) {
+    return (char *)(uintptr_t)text;
+}

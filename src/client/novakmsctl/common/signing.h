@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What all commands share that a signed text authorizes (formats/permission.h): getting the signature, and
+ * making the call. One thread. */
+#pragma once
+
+#include "libnovakms/raw.h"
+#include "novakms/v1/backup.pb-c.h"
+#include "novakmsctl/common/options.h"
+#include "registry/registry.h"
+
+/* A signature in request form. It points into itself, so it must not move. */
+struct ctl_signed {
+    uint8_t bytes[REGISTRY_SIGNATURE_BYTES_MAX];
+    Novakms__V1__SignedUntil message;
+    unsigned scope; /* Of a permission; 0 for backups. */
+};
+/* Points the message at the first len bytes of out->bytes. */
+void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s);
+/* Reads --signature. Returns false after an error message. */
+bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out);
+/* Reads a file for --permission, which must have a scope if has_scope, and otherwise be for backups.
+ * Returns false after an error message. */
+bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out);
+/* Signs a text with the key of --identity or, with --dev-dir, the development node's key. */
+enum ctl_exit ctl_sign_text(const struct ctl_options *o, const char *text, uint64_t until_unix_s,
+                            struct ctl_signed *out);
+/* Returns true if the options name such a key. */
+bool ctl_can_sign(const struct ctl_options *o);
+
+/* Makes a call, and repeats it while the node reads the owner or a contract's verdict from the chain. Returns
+ * the response, which the caller frees with protobuf_c_message_free_unpacked, or NULL with the error in
+ * *result. The caller always frees *result with novakms_free. */
+ProtobufCMessage *ctl_signed_call(struct novakms *client, const struct client_raw *raw,
+                                  struct novakms_result **result);
+/* Returns a request field that borrows the bytes. Sending a request does not change them. */
+static inline ProtobufCBinaryData ctl_backup_bytes(struct span in) {
+    return (ProtobufCBinaryData){ in.len, (uint8_t *)(uintptr_t)in.ptr };
+}

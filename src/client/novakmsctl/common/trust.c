@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides a command's trust policy (trust.h). */
+#include "novakmsctl/common/trust.h"
+
+#include "novakmsctl/common/output.h"
+#include "novakmsctl/common/tables.h"
+
+/* For options that name only a node. That node must not choose which anchor applies. */
+static enum ctl_exit guess_cluster(const struct ctl_options *o, struct ctl_trust *trust) {
+    struct ctl_anchor_survey survey;
+    const bool is_read = ctl_anchor_survey(o, &survey);
+    if ((BIT_OF(o->command) & OWNED) == 0) {
+        if (survey.set_count > 0 && trust->source != CTL_TRUST_OPTION) {
+            ctl_warn(
+                "warning: no anchor applies, because the options name a node but no cluster. Add "
+                "--measurement to check its code.");
+        }
+        return CTL_DONE;
+    }
+    if (is_read && survey.set_count <= 1) {
+        trust->cluster = survey.last_set;
+        return CTL_DONE;
+    }
+    if (is_read) {
+        ctl_complain("you have anchors for several clusters: name the cluster with --rpc-url, "
+                     "--registry and --kms-app-id.");
+    }
+    return is_read ? CTL_USAGE : CTL_OTHER;
+}
+
+/* A forgotten variable could bring back a measurement that the user has removed. */
+static void warn_of_override(const struct ctl_trust *trust) {
+    for (size_t i = 0; trust->anchor.is_set && i < trust->accepted.count; i++) {
+        if (!client_measurements_have(&trust->anchor.accepted, trust->accepted.at[i])) {
+            ctl_warn("warning: --measurement or its variable accepts code that is not in your "
+                     "anchor, for this call.");
+            return;
+        }
+    }
+}
+
+enum ctl_exit ctl_trust_decide(const struct ctl_options *o) {
+    struct ctl_trust trust = { .source = CTL_TRUST_REGISTRY,
+                               .root = o->where.attestation_root,
+                               .cluster = ctl_cluster_of_options(o) };
+    if (o->where.measurements != NULL) {
+        const bool is_valid = client_measurements_read(o->where.measurements, &trust.accepted);
+        ASSERT(is_valid); /* The option's parser has checked it. */
+        trust.source = CTL_TRUST_OPTION;
+    }
+    if (trust.cluster.kms_app_id == 0 && o->where.dev_dir == NULL) {
+        const enum ctl_exit code = guess_cluster(o, &trust);
+        if (code != CTL_DONE) {
+            return code;
+        }
+    }
+    if (trust.cluster.kms_app_id != 0 && !ctl_anchor_read(o, &trust.cluster, &trust.anchor)) {
+        return CTL_OTHER;
+    }
+    warn_of_override(&trust);
+    if (trust.source != CTL_TRUST_OPTION && trust.anchor.is_set) {
+        trust.source = CTL_TRUST_ANCHOR;
+        trust.accepted = trust.anchor.accepted;
+    }
+    *o->trust = trust;
+    return CTL_DONE;
+}
+
+const struct client_measurements *ctl_trust_measurements(const struct ctl_trust *trust) {
+    ASSERT(trust->source != CTL_TRUST_UNDECIDED);
+    return trust->source == CTL_TRUST_REGISTRY ? NULL : &trust->accepted;
+}
+
+bool ctl_trust_is_chosen(const struct ctl_trust *trust) {
+    return trust->source == CTL_TRUST_ANCHOR || trust->source == CTL_TRUST_OPTION;
+}
+
+bool ctl_trust_lapses(const struct ctl_trust *trust, const uint8_t *measurement) {
+    const size_t idx = ctl_anchor_find(&trust->anchor, measurement);
+    return idx < trust->anchor.accepted.count && trust->anchor.until_unix_s[idx] != 0;
+}
+
+const char *ctl_trust_origin(const struct ctl_trust *trust) {
+    if (trust->source == CTL_TRUST_TEXT) {
+        return "the one in the share's text";
+    }
+    return trust->source == CTL_TRUST_ANCHOR ? "in your anchor" : "in --measurement";
+}
+
+void ctl_trust_warn(const struct ctl_options *o) {
+    if (o->trust->source == CTL_TRUST_REGISTRY && o->where.dev_dir == NULL) {
+        ctl_warn("warning: you have no anchor for this cluster, so only %s vouches for the node. "
+                 "See `novakmsctl anchor --help`.",
+                 o->where.registry != NULL ? "the registry" : "--server-wallet");
+    }
+}
