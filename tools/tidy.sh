@@ -57,6 +57,8 @@ mapfile -t others < <(grep -rl ctl_connection $ctl | grep -vE '/(connect|nodes)\
 ban '\.evidence\>' 'only nodes.c judges a node after connecting' "${others[@]}"
 mapfile -t others < <(find $ctl -name '*.[ch]' ! -name trust.c)
 ban 'where(\.|->)measurements' 'ctl_trust_measurements includes the anchor' "${others[@]}"
+mapfile -t others < <(find $ctl/common -name '*.[ch]' ! -name options.h)
+ban '#include "novakmsctl/commands/' 'common/ knows commands only through their tables' "${others[@]}"
 ban '#include "\.\./' 'includes name the module' src tests tools
 
 # Everything that is committed and is ours.

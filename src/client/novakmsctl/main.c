@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/fds.h"
-#include "novakmsctl/commands/kv/commands.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/run.h"
 
 /* Keys pass through this process, so core dumps are disabled. Best effort: it may not be
  * permitted. */

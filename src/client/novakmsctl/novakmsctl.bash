@@ -1,122 +1,128 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Bash completion for novakmsctl. The options come from its own --help, so they are never out of
-# date.
+# Bash completion for novakmsctl. tools/gen-ctl writes novakmsctl.bash from novakmsctl.bash.in and the
+# tables of commands. The names of options come from the program's own --help.
 
-_novakmsctl_options() {
-    "$1" "${@:2}" --help 2>/dev/null | sed -n 's/^  \(--[a-z-]*\).*/\1/p'
+# Prints what may follow the words in $1: commands, or a command's operands.
+_novakmsctl_operands() {
+    case $1 in
+    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret usage status nodes whoami identity certificate verify backup restore permit rotate audit anchor approve recovery' ;;
+    'key') echo 'create rotate disable enable show list' ;;
+    'secret') echo 'set list delete' ;;
+    'recovery') echo 'status fetch give resume' ;;
+    'batch') echo 'derive get put FILE' ;;
+    'verify-statement') echo 'FILE' ;;
+    'identity') echo 'new show FILE' ;;
+    'backup') echo 'FILE' ;;
+    'restore') echo 'FILE' ;;
+    'anchor') echo 'add remove' ;;
+    'recovery give') echo 'FILE' ;;
+    esac
 }
 
-_novakmsctl_command() { # The command among the words before the cursor, if there is one yet.
-    local i skip=no first=
-    for ((i = 1; i < COMP_CWORD; i++)); do
-        if [ $skip = yes ]; then
-            skip=no
-            continue
-        fi
-        case ${COMP_WORDS[i]} in
-        --json | --follow | --show-text | --public | --digest | --der | --only-new | --proven-absence | --or-same | --consistent | --salvage | --status | --abandon | --without-text | --switch-branch | --withdraw | --skip-attestation | --yes | --help | --) ;;
-        --*=*) ;;
-        --*) skip=yes ;;
-        key | recovery | secret) first="${COMP_WORDS[i]} " ;; # And its second word.
-        *)
-            echo "$first${COMP_WORDS[i]}"
-            return
-            ;;
-        esac
-    done
-    echo "$first"
+# Prints the values of option $2 in command $1. Fails if the option takes no value.
+_novakmsctl_values() {
+    case "$1 $2" in
+    *' --anchor-dir') echo 'DIR' ;;
+    *' --app-id') echo '' ;;
+    *' --as') echo 'cluster owner app' ;;
+    *' --associated-data') echo '' ;;
+    *' --associated-data-file') echo 'FILE' ;;
+    *' --at') echo '' ;;
+    *' --attestation-root') echo '' ;;
+    *' --before') echo '' ;;
+    *' --chain-id') echo '' ;;
+    *' --chain-rpc') echo '' ;;
+    *' --context') echo '' ;;
+    *' --dev-dir') echo 'DIR' ;;
+    *' --document') echo 'FILE' ;;
+    *' --durability') echo 'local one-peer quorum' ;;
+    *' --env-file') echo 'FILE' ;;
+    *' --expected-public-key') echo '' ;;
+    *' --file') echo 'FILE' ;;
+    'public-key --format') echo 'hex base64 raw pem jwk address' ;;
+    'verify-statement --format') echo 'hex base64 raw pem jwk address' ;;
+    *' --format') echo 'hex base64 raw' ;;
+    *' --from-version') echo '' ;;
+    *' --generation') echo '' ;;
+    *' --identity') echo 'FILE' ;;
+    'delete --if-version') echo 'any' ;;
+    *' --if-version') echo 'absent any' ;;
+    *' --input-format') echo 'hex base64 raw' ;;
+    *' --issued') echo '' ;;
+    *' --kdf') echo 'nova-v1 nova-v2' ;;
+    *' --key-format') echo 'hex base64 raw' ;;
+    *' --kind') echo '' ;;
+    *' --kms-app-id') echo '' ;;
+    *' --length') echo '' ;;
+    *' --lifetime') echo '' ;;
+    *' --limit') echo '' ;;
+    *' --measurement') echo '' ;;
+    *' --name') echo '' ;;
+    *' --nonce') echo '' ;;
+    'certificate --out') echo 'DIR' ;;
+    'recovery fetch --out') echo 'DIR' ;;
+    *' --out') echo 'FILE' ;;
+    *' --permission') echo 'FILE' ;;
+    *' --prefix') echo '' ;;
+    *' --recipient') echo '' ;;
+    *' --registry') echo 'FILE' ;;
+    *' --rpc-url') echo '' ;;
+    *' --salt') echo '' ;;
+    *' --save') echo 'FILE' ;;
+    *' --scope') echo 'secrets keys secrets,keys audit rotation' ;;
+    *' --server') echo '' ;;
+    *' --server-wallet') echo '' ;;
+    *' --signature') echo '' ;;
+    *' --signer') echo '' ;;
+    *' --since') echo '' ;;
+    *' --skip') echo '' ;;
+    *' --text') echo 'FILE' ;;
+    *' --timeout') echo '' ;;
+    *' --ttl') echo '' ;;
+    *' --type') echo 'xaes-256-gcm secp256k1 ed25519 p256 age' ;;
+    *' --until') echo '' ;;
+    *' --version') echo '' ;;
+    *) return 1 ;;
+    esac
 }
 
 _novakmsctl() {
-    local program=$1 word=$2 before=$3 command
-    command=$(_novakmsctl_command)
-    COMPREPLY=()
-    case $before in
-    --format | --key-format | --input-format)
-        local formats="hex base64 raw"
-        [[ $command != public-key && $command != verify-statement ]] || formats+=" pem jwk address"
-        mapfile -t COMPREPLY < <(compgen -W "$formats" -- "$word")
-        return
-        ;;
-    --type)
-        mapfile -t COMPREPLY < <(compgen -W "xaes-256-gcm secp256k1 ed25519 p256 age" -- "$word")
-        return
-        ;;
-    --kdf)
-        mapfile -t COMPREPLY < <(compgen -W "nova-v1 nova-v2" -- "$word")
-        return
-        ;;
-    --durability)
-        mapfile -t COMPREPLY < <(compgen -W "local one-peer quorum" -- "$word")
-        return
-        ;;
-    --if-version)
-        mapfile -t COMPREPLY < <(compgen -W "absent any" -- "$word")
-        return
-        ;;
-    --identity | --registry | --file | --env-file | --out | --permission | --check | --unproven | backup | restore | \
-        --associated-data-file | --document | --save | verify-statement)
-        mapfile -t COMPREPLY < <(compgen -f -- "$word")
-        return
-        ;;
-    --dev-dir | --anchor-dir)
-        mapfile -t COMPREPLY < <(compgen -d -- "$word")
-        return
-        ;;
-    batch)
-        mapfile -t COMPREPLY < <(compgen -W "derive get put" -- "$word")
-        return
-        ;;
-    anchor)
-        mapfile -t COMPREPLY < <(compgen -W "add remove" -- "$word")
-        return
-        ;;
-    identity)
-        mapfile -t COMPREPLY < <(compgen -W "new show" -- "$word")
-        return
-        ;;
-    key)
-        if [ "$command" = "key " ]; then
-            mapfile -t COMPREPLY < <(compgen -W "create rotate disable enable show list" -- "$word")
-            return
+    local program=$1 word=$2 command='' option='' operand_count=0 i text choices
+    for ((i = 1; i < COMP_CWORD; i++)); do
+        text=${COMP_WORDS[i]}
+        if [ -n "$option" ]; then # Bash splits words at = and :.
+            [[ $text == [=:] || ${COMP_WORDS[i + 1]} == : ]] || option=''
+        elif [[ $text == -?* ]]; then
+            ! _novakmsctl_values "$command" "$text" >/dev/null || option=$text
+        else
+            case $command in
+            '' | 'key' | 'secret' | 'recovery')
+                command+=${command:+ }$text
+                ;;
+            *) operand_count=$((operand_count + 1)) ;;
+            esac
         fi
-        ;;
-    secret)
-        if [ "$command" = "secret " ]; then
-            mapfile -t COMPREPLY < <(compgen -W "set list delete" -- "$word")
-            return
-        fi
-        ;;
-    --as)
-        mapfile -t COMPREPLY < <(compgen -W "cluster owner app" -- "$word")
-        return
-        ;;
-    --scope)
-        mapfile -t COMPREPLY < <(compgen -W "secrets keys secrets,keys audit rotation" -- "$word")
-        return
-        ;;
-    recovery)
-        mapfile -t COMPREPLY < <(compgen -W "status fetch give resume" -- "$word")
-        return
-        ;;
-    --server | --server-wallet | --rpc-url | --kms-app-id | --chain-id | --timeout | --ttl | --context | --length | \
-        --prefix | --limit | --lifetime | --app-id | --nonce | --skip | --until | --signature | --recipient | --chain-rpc | permit | \
-        --version | --from-version | --expected-public-key | --associated-data | --issued | --salt | --signer | --name | \
-        --measurement | --attestation-root | --at | --since | --before | --kind)
-        return
-        ;;
-    esac
-    if [[ $word == -* ]]; then
-        # shellcheck disable=SC2086 # Empty is no word.
-        mapfile -t COMPREPLY < <(compgen -W "$(_novakmsctl_options "$program" $command)" -- "$word")
-    elif [ -z "$command" ]; then
-        local commands="derive put get delete list batch whoami usage status nodes identity certificate backup restore permit rotate recovery"
-        commands+=" anchor approve audit verify key public-key verify-statement sign encrypt decrypt rewrap secret"
-        mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
-    elif [ "$command" = identity ] || [ "$command" = batch ] || [ "$command" = "recovery give" ]; then
-        mapfile -t COMPREPLY < <(compgen -f -- "$word")
+    done
+    if [ -n "$option" ]; then
+        choices=$(_novakmsctl_values "$command" "$option")
+    elif [[ $word == -* ]]; then
+        # shellcheck disable=SC2086 # A command has up to two words.
+        choices=$("$program" $command --help 2>/dev/null | sed -n 's/^  \(--[a-z-]*\).*/\1/p')
+    else
+        choices=$(_novakmsctl_operands "$command")
+        # Fixed words are only for the first operand.
+        case $operand_count:$choices in
+        0:*) choices=${choices% FILE} ;;
+        *FILE) choices=FILE ;;
+        *) choices='' ;;
+        esac
     fi
+    case $choices in
+    FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
+    DIR) mapfile -t COMPREPLY < <(compgen -d -- "$word") ;;
+    *) mapfile -t COMPREPLY < <(compgen -W "$choices" -- "$word") ;;
+    esac
 }
 
 complete -o filenames -F _novakmsctl novakmsctl

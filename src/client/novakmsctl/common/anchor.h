@@ -62,6 +62,3 @@ struct ctl_anchor_change {
 /* Applies a change to a cluster's file, as a whole or not at all. On success *out is the new content. */
 bool ctl_anchor_change(const struct ctl_options *o, const struct ctl_cluster *cluster,
                        const struct ctl_anchor_change *change, struct ctl_anchor *out);
-
-/* Runs the anchor command, and returns its exit code. */
-enum ctl_exit ctl_anchor_command(const struct ctl_options *o);

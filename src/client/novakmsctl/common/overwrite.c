@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "crypto/eth.h"
 #include "formats/share_text.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 
 /* Only this much of a file is examined. */
@@ -132,9 +133,9 @@ static bool is_refresh(const struct ctl_options *o, const char *path, const stru
     const bool is_alike = kind_of(content) == kind;
     const bool is_input = is_same_file(o->file == NULL ? "/dev/stdin" : o->file, file);
     if (kind == AGE_FILE) {
-        return (is_alike || (is_input && o->command == CTL_DECRYPT)) && !is_named(path, "share-*");
+        return (is_alike || (is_input && o->command->decrypts)) && !is_named(path, "share-*");
     }
-    return kind == TLS_KEY && (is_alike || (is_input && o->command == CTL_ENCRYPT));
+    return kind == TLS_KEY && (is_alike || (is_input && o->command->encrypts));
 }
 
 RC ctl_check_overwrite(const struct ctl_options *o, const char *path, struct span content,

@@ -7,7 +7,8 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
-#include "novakmsctl/commands/backup/backup_call.h"
+#include "novakms/v1/recovery.pb-c.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 
 /* How long a text is valid if this program signs it, and if another does. The node's clock may be a minute
@@ -75,7 +76,7 @@ static enum ctl_exit find_app_id(const struct ctl_options *o, struct novakms *cl
         return CTL_DONE;
     }
     if (o->where.dev_dir == NULL) {
-        ctl_complain("%s needs the application: --app-id N.", ctl_command_name(o->command));
+        ctl_complain("%s needs the application: --app-id N.", o->command->name);
         return CTL_USAGE;
     }
     struct novakms_result *result = NULL;
@@ -115,10 +116,26 @@ enum ctl_exit ctl_app_find(const struct ctl_options *o, struct novakms *client,
 }
 
 enum ctl_exit ctl_cluster_find(struct novakms *client, struct ctl_app *out) {
-    struct backup_claim claim = { 0 };
-    enum ctl_exit code = ctl_claim_begin(client, &claim);
-    *out = (struct ctl_app){ .kms_registry = claim.kms_registry };
-    return code;
+    *out = (struct ctl_app){ 0 };
+    const Novakms__V1__GetRecoveryRequest request = NOVAKMS__V1__GET_RECOVERY_REQUEST__INIT;
+    const struct client_raw raw = { .service = &novakms__v1__recovery_service__descriptor,
+                                    .method = "GetRecovery",
+                                    .request = &request.base };
+    struct novakms_result *result = NULL;
+    ProtobufCMessage *answer = ctl_signed_call(client, &raw, &result);
+    if (answer == NULL) {
+        enum ctl_exit code = ctl_report(result);
+        novakms_free(&result);
+        return code;
+    }
+    const ProtobufCBinaryData registry =
+        ((const Novakms__V1__GetRecoveryResponse *)answer)->kms_registry;
+    if (registry.len == sizeof(out->kms_registry.bytes)) {
+        memcpy(out->kms_registry.bytes, registry.data, registry.len);
+    }
+    protobuf_c_message_free_unpacked(answer, NULL);
+    novakms_free(&result);
+    return CTL_DONE;
 }
 
 void ctl_app_show_text(const struct ctl_app *app, const char *text) {
@@ -136,7 +153,7 @@ void ctl_app_show_text(const struct ctl_app *app, const char *text) {
 /* ---- Signing ---- */
 
 static bool check_options(const struct ctl_options *o) {
-    const char *name = ctl_command_name(o->command);
+    const char *name = o->command->name;
     if (o->signature != NULL && o->show_text) {
         ctl_complain("--show-text and --signature exclude each other.");
     } else if ((o->signature != NULL) != (o->issued_unix_ms != 0)) {

@@ -1,18 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands of an application's owner and of delegates (docs/developers/secrets.md), and what they share:
+/* What the commands of an application's owner and of delegates (docs/developers/secrets.md) share:
  * signing a claim, and calling OwnerService. One thread. */
 #pragma once
 
 #include "formats/owner_claim.h"
 #include "novakms/v1/owner.pb-c.h"
 #include "novakmsctl/common/signing.h"
-
-/* Each prints the result and returns the exit code. */
-enum ctl_exit ctl_secret_set(const struct ctl_options *o, struct novakms *client);
-enum ctl_exit ctl_secret_delete(const struct ctl_options *o, struct novakms *client);
-enum ctl_exit ctl_secret_list(const struct ctl_options *o, struct novakms *client);
-/* key create, show, list, disable or enable, as o->command says. */
-enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client);
 
 /* An application, as a node has read it from the registry. */
 struct ctl_app {

@@ -3,6 +3,7 @@
  * making the call. One thread. */
 #pragma once
 
+#include "base/hex.h"
 #include "libnovakms/raw.h"
 #include "novakms/v1/backup.pb-c.h"
 #include "novakmsctl/common/options.h"
@@ -18,6 +19,7 @@ struct ctl_signed {
 void ctl_signed_set(struct ctl_signed *out, size_t len, uint64_t until_unix_s);
 /* Reads --signature. Returns false after an error message. */
 bool ctl_signed_read(const struct ctl_options *o, uint64_t until_unix_s, struct ctl_signed *out);
+#define CTL_PERMISSION_LINE_BYTES (20 + 32 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
 /* Reads a file for --permission, which must have a scope if has_scope, and otherwise be for backups.
  * Returns false after an error message. */
 bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out);

@@ -2,14 +2,14 @@
 /* Decides a command's trust policy (trust.h). */
 #include "novakmsctl/common/trust.h"
 
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/tables.h"
 
 /* For options that name only a node. That node must not choose which anchor applies. */
 static enum ctl_exit guess_cluster(const struct ctl_options *o, struct ctl_trust *trust) {
     struct ctl_anchor_survey survey;
     const bool is_read = ctl_anchor_survey(o, &survey);
-    if ((BIT_OF(o->command) & OWNED) == 0) {
+    if (!o->command->is_custodian) {
         if (survey.set_count > 0 && trust->source != CTL_TRUST_OPTION) {
             ctl_warn(
                 "warning: no anchor applies, because the options name a node but no cluster. Add "

@@ -17,11 +17,6 @@ void ctl_complain(const char *format, ...) {
     va_end(args);
 }
 
-const char *ctl_command_name(enum ctl_command command) {
-    (void)command;
-    return "";
-}
-
 static struct ctl_key key_of(const uint8_t *identity) {
     struct ctl_key key = { .path = "key.txt", .identity_count = 1 };
     assert_ok(secret_init(&key.identities, AGE_KEY_BYTES));

@@ -69,7 +69,7 @@ static void test_who_gets_a_share(void **state) {
     };
     for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
         servers[i] = start_server(&row->said[i]);
-        o.chain_rpc[i] = servers[i]->server->url;
+        o.recovery.chain_rpc[i] = servers[i]->server->url;
     }
     struct ctl_witnesses witnesses = { 0 };
     struct ctl_testimony testimony = { 0 };

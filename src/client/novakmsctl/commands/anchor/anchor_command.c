@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The anchor command: shows the user's anchor for a cluster, and adds and removes entries. It calls no node. */
+#include "novakmsctl/commands/anchor/anchor_command.h"
+
 #include <inttypes.h>
 #include <string.h>
 

@@ -247,12 +247,12 @@ static enum ctl_exit read_claim(const struct ctl_options *o, struct decision *d)
         ctl_complain("MEASUREMENT must be 0x and 64 hex digits.");
         return CTL_USAGE;
     }
-    if (o->withdraw ? o->ttl_ms != 0 : o->ttl_ms > APPROVAL_CLAIM_LIFETIME_S_MAX * 1000) {
+    if (o->approve.withdraw ? o->ttl_ms != 0 : o->ttl_ms > APPROVAL_CLAIM_LIFETIME_S_MAX * 1000) {
         ctl_complain("--ttl must be at most 30d, and cannot be given with --withdraw.");
         return CTL_USAGE;
     }
     uint64_t ttl_ms = o->ttl_ms != 0 ? o->ttl_ms : TTL_DEFAULT_MS;
-    d->claim.until_unix_s = o->withdraw ? 0 : (clock_unix_ms() + ttl_ms) / 1000;
+    d->claim.until_unix_s = o->approve.withdraw ? 0 : (clock_unix_ms() + ttl_ms) / 1000;
     if (o->text == NULL) {
         return CTL_DONE;
     }
@@ -280,7 +280,7 @@ static void describe(FILE *out, const struct decision *d, const approval_list *l
 
 static enum ctl_exit confirm(struct decision *d, const approval_list *list) {
     char answer[16] = "";
-    if (d->is_confirmed || d->options->withdraw) {
+    if (d->is_confirmed || d->options->approve.withdraw) {
         return CTL_DONE;
     }
     if (!d->has_cluster) {
@@ -392,7 +392,8 @@ static enum ctl_exit decide_on(struct decision *d, struct ctl_node *node,
     uint64_t until_s = until_in(list, d->claim.measurement, custodian->number);
     d->was_approved = d->was_approved || until_s != 0;
     /* A node that shows no approval may still be about to receive a delayed one. */
-    if (!d->options->withdraw && until_s >= d->claim.until_unix_s && d->done.message != NULL) {
+    if (!d->options->approve.withdraw && until_s >= d->claim.until_unix_s &&
+        d->done.message != NULL) {
         return CTL_DONE;
     }
     enum ctl_exit code = confirm(d, list);
@@ -415,7 +416,7 @@ static enum ctl_exit tell(const struct decision *d) {
     if (d->options->json) {
         return ctl_json_print(approval_json(response->approval));
     }
-    printf("your approval is %s\n", d->options->withdraw ? "withdrawn" : "recorded");
+    printf("your approval is %s\n", d->options->approve.withdraw ? "withdrawn" : "recorded");
     print_approval(response->approval, d->threshold);
     return CTL_DONE;
 }
@@ -435,7 +436,7 @@ static enum ctl_exit decide(struct decision *d) {
         enum ctl_exit code = decide_on(d, node, custodian);
         /* A false node must not keep a withdrawal from the others. */
         has_false_node = has_false_node || code == CTL_PERMISSION;
-        if (code != CTL_DONE && !d->options->withdraw) {
+        if (code != CTL_DONE && !d->options->approve.withdraw) {
             return code;
         }
     }
@@ -473,7 +474,7 @@ static void withdraw_at_ignored(const struct decision *d, struct ctl_node *node)
 static bool change_anchor(const struct decision *d) {
     struct ctl_trust *trust = d->options->trust;
     struct ctl_anchor_change change = {
-        .kind = d->options->withdraw ? CTL_ANCHOR_WITHDRAW : CTL_ANCHOR_APPROVE,
+        .kind = d->options->approve.withdraw ? CTL_ANCHOR_WITHDRAW : CTL_ANCHOR_APPROVE,
         .measurements.count = 1,
         .until_unix_s = d->claim.until_unix_s,
     };
@@ -527,7 +528,7 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
     if (o->operand_count > 0) {
         code = read_claim(o, &d);
         code = code == CTL_DONE ? ctl_key_init(&key, o) : code;
-    } else if (o->withdraw || o->ttl_ms != 0) {
+    } else if (o->approve.withdraw || o->ttl_ms != 0) {
         ctl_complain("--withdraw and --ttl need a MEASUREMENT.");
         code = CTL_USAGE;
     }
@@ -540,6 +541,6 @@ enum ctl_exit ctl_approve(const struct ctl_options *o, struct ctl_nodes *nodes) 
         return code == CTL_DONE ? list_approvals(o, nodes) : code;
     }
     ctl_trust_warn(o);
-    code = o->withdraw ? withdraw(&d) : approve(&d);
+    code = o->approve.withdraw ? withdraw(&d) : approve(&d);
     return code == CTL_DONE ? tell(&d) : code;
 }

@@ -63,8 +63,8 @@ static enum ctl_exit fail_internal(struct rc rc) {
 /* ---- Verifying ---- */
 
 static struct audit_filter filter_of(const struct ctl_options *o) {
-    return (struct audit_filter){ o->app_id, o->since_unix_ms, o->before_unix_ms,
-                                  span_str(o->kinds == NULL ? "" : o->kinds) };
+    return (struct audit_filter){ o->app_id, o->audit.since_unix_ms, o->audit.before_unix_ms,
+                                  span_str(o->audit.kinds == NULL ? "" : o->audit.kinds) };
 }
 
 static RC event_cb(void *ctx, const struct audit_seen *seen) {
@@ -279,9 +279,9 @@ static RC fetch(struct session *s, bool is_following) {
     TRY(random_bytes(read_id, sizeof(read_id)));
     request.read_id = (ProtobufCBinaryData){ sizeof(read_id), read_id };
     request.app_id = s->o->app_id;
-    request.since_unix_ms = s->o->since_unix_ms;
-    request.until_unix_ms = s->o->before_unix_ms;
-    request.kinds = ctl_request_text(s->o->kinds == NULL ? "" : s->o->kinds);
+    request.since_unix_ms = s->o->audit.since_unix_ms;
+    request.until_unix_ms = s->o->audit.before_unix_ms;
+    request.kinds = ctl_request_text(s->o->audit.kinds == NULL ? "" : s->o->audit.kinds);
     request.changed_after =
         (ProtobufCBinaryData){ is_following && s->has_position ? POSITION_BYTES : 0, s->position };
     s->export.len = 0;
@@ -336,7 +336,7 @@ static RC read_as_either(struct session *s) {
     const struct ctl_options *o = s->o;
     enum ctl_exit code = CTL_DONE;
     struct rc rc = read_log(s, false);
-    if (!is_denied(s) || o->reader != CTL_READER_DEFAULT || o->signature != NULL) {
+    if (!is_denied(s) || o->audit.reader != CTL_READER_DEFAULT || o->signature != NULL) {
         return rc;
     }
     AUTO(novakms_free) struct novakms_result *first = s->failure;
@@ -404,7 +404,7 @@ enum ctl_exit ctl_audit(const struct ctl_options *o, struct novakms *client) {
     struct session s = { .owner = { .o = o, .client = client }, .is_quiet = true };
     enum ctl_exit code = CTL_USAGE;
     const enum ctl_reader fitting = o->app_id != 0 ? CTL_READER_OWNER : CTL_READER_CLUSTER;
-    s.reader = o->reader != CTL_READER_DEFAULT ? o->reader : fitting;
+    s.reader = o->audit.reader != CTL_READER_DEFAULT ? o->audit.reader : fitting;
     if (!session_init(&s, o) || !authorize(&s, &code)) {
         return code;
     }
@@ -425,5 +425,5 @@ enum ctl_exit ctl_audit(const struct ctl_options *o, struct novakms *client) {
     if (code != CTL_DONE) {
         return code;
     }
-    return o->follow ? follow(&s) : conclude(&s);
+    return o->audit.follow ? follow(&s) : conclude(&s);
 }

@@ -66,16 +66,16 @@ bool ctl_check_audit_options(const struct ctl_options *o) {
     const bool signs =
         o->show_text || o->signature != NULL || o->issued_unix_ms != 0 || o->permission != NULL;
     if (o->file != NULL &&
-        (o->follow || o->out != NULL || signs || o->reader != CTL_READER_DEFAULT)) {
+        (o->audit.follow || o->out != NULL || signs || o->audit.reader != CTL_READER_DEFAULT)) {
         ctl_complain("--file takes only --signer, --json and the filters.");
     } else if (o->file != NULL && o->signer == NULL) {
         ctl_complain(
             "--file needs --signer, the cluster's statement signer from a source that you trust.");
-    } else if (o->follow && (o->out != NULL || o->before_unix_ms != 0)) {
+    } else if (o->audit.follow && (o->out != NULL || o->audit.before_unix_ms != 0)) {
         ctl_complain("--follow excludes --out and --before.");
-    } else if (o->before_unix_ms != 0 && o->before_unix_ms <= o->since_unix_ms) {
+    } else if (o->audit.before_unix_ms != 0 && o->audit.before_unix_ms <= o->audit.since_unix_ms) {
         ctl_complain("--before must be later than --since.");
-    } else if (o->reader == CTL_READER_APP && signs) {
+    } else if (o->audit.reader == CTL_READER_APP && signs) {
         ctl_complain("--as app needs no signature and no permission, only --identity.");
     } else {
         return true;

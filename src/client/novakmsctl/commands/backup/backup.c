@@ -101,7 +101,7 @@ static Novakms__V1__ReadBackupRequest make_request(struct ctl_taker *taker) {
     request.pass = &taker->pass.message;
     request.permission = taker->o->permission != NULL ? &taker->permission.message : NULL;
     request.version_max = BACKUP_VERSION_2;
-    request.unproven = taker->o->unproven;
+    request.unproven = taker->o->backup.unproven;
     return request;
 }
 
@@ -202,7 +202,7 @@ static RC begin_file(struct taking *t, const Novakms__V1__ReadBackupResponse *re
     const struct span bytes = { response->header.data, response->header.len };
     struct backup_header header;
     if (backup_header_read(bytes, &header, why).err != E_OK ||
-        (header.is_unproven && !t->taker.o->unproven)) {
+        (header.is_unproven && !t->taker.o->backup.unproven)) {
         return FAIL(why, MALFORMED, "the node's response is not part of a backup");
     }
     TRY(ctl_destination_begin(&t->to, &header, why));
@@ -365,7 +365,7 @@ static void verify_resumed(struct taking *t) {
 static bool can_resume(const struct taking *t) {
     const struct backup_file *part = &t->to.part;
     return part->count > 0 && !part->is_whole && part->header.version == BACKUP_VERSION_2 &&
-           part->header.is_unproven == t->taker.o->unproven;
+           part->header.is_unproven == t->taker.o->backup.unproven;
 }
 
 static enum ctl_exit take(struct taking *t) {
@@ -449,7 +449,7 @@ static enum ctl_exit publish(struct taking *t) {
     char text[CTL_SUMMARY_BYTES];
     struct status why = { 0 };
     bool is_superseded =
-        file->header.version == BACKUP_VERSION_1 && !o->unproven && has_node_written_old(t);
+        file->header.version == BACKUP_VERSION_1 && !o->backup.unproven && has_node_written_old(t);
     struct rc rc = ctl_destination_publish(&t->to, is_superseded, &why);
     if (rc.err != E_OK) {
         if (t->to.kept[0] != '\0') {
@@ -462,7 +462,8 @@ static enum ctl_exit publish(struct taking *t) {
     }
     warn_of_result(t);
     if (o->json) {
-        return print_json(o->unproven ? t->to.path : o->operands[0], file, &t->summary, t->to.kept);
+        return print_json(o->backup.unproven ? t->to.path : o->operands[0], file, &t->summary,
+                          t->to.kept);
     }
     if (!t->to.is_stdout || isatty(STDERR_FILENO) != 0) {
         (void)fprintf(t->to.is_stdout ? stderr : stdout, "%s, %" PRIu64 " KiB\n",
@@ -475,7 +476,7 @@ static enum ctl_exit run_backup(struct taking *t) {
     const struct ctl_options *o = t->taker.o;
     struct status why = { 0 };
     struct rc rc =
-        ctl_destination_open(&t->to, o->operands[0], o->unproven ? ".unproven" : "", &why);
+        ctl_destination_open(&t->to, o->operands[0], o->backup.unproven ? ".unproven" : "", &why);
     if (rc.err != E_OK) {
         return complain(rc, &why);
     }
@@ -527,7 +528,7 @@ static enum ctl_exit run_check(struct ctl_taker *taker) {
 }
 
 enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
-    if (o->check && o->unproven) {
+    if (o->backup.check && o->backup.unproven) {
         ctl_complain(
             "--check and --unproven exclude each other; give --check the file's full name.");
         return CTL_USAGE;
@@ -539,7 +540,7 @@ enum ctl_exit ctl_backup(const struct ctl_options *o, struct novakms *client) {
     }
     t->taker.o = o;
     t->taker.client = client;
-    enum ctl_exit code = o->check ? run_check(&t->taker) : run_backup(t);
+    enum ctl_exit code = o->backup.check ? run_check(&t->taker) : run_backup(t);
     ctl_destination_close(&t->to);
     free(t);
     return code;

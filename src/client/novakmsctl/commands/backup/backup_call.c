@@ -9,8 +9,8 @@
 
 #include "base/clock.h"
 #include "libnovakms/raw.h"
-#include "novakms/v1/recovery.pb-c.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/owner.h"
 
 #define PROGRESS_MS 200u
 #define REST_FACTOR 2u
@@ -60,26 +60,11 @@ bool ctl_try_next_node(struct novakms *client, uint32_t tried_count) {
 /* ---- Signatures ---- */
 
 enum ctl_exit ctl_claim_begin(struct novakms *client, struct backup_claim *claim) {
-    const Novakms__V1__GetRecoveryRequest request = NOVAKMS__V1__GET_RECOVERY_REQUEST__INIT;
-    const struct client_raw raw = { .service = &novakms__v1__recovery_service__descriptor,
-                                    .method = "GetRecovery",
-                                    .request = &request.base };
-    struct novakms_result *result = NULL;
-    ProtobufCMessage *answer = ctl_signed_call(client, &raw, &result);
-    if (answer == NULL) {
-        enum ctl_exit code = ctl_report(result);
-        novakms_free(&result);
-        return code;
-    }
-    const ProtobufCBinaryData registry =
-        ((const Novakms__V1__GetRecoveryResponse *)answer)->kms_registry;
-    *claim = (struct backup_claim){ .chain_id = client_chain_id(client) };
-    if (registry.len == sizeof(claim->kms_registry.bytes)) {
-        memcpy(claim->kms_registry.bytes, registry.data, registry.len);
-    }
-    protobuf_c_message_free_unpacked(answer, NULL);
-    novakms_free(&result);
-    return CTL_DONE;
+    struct ctl_app cluster = { 0 };
+    const enum ctl_exit code = ctl_cluster_find(client, &cluster);
+    *claim = (struct backup_claim){ .chain_id = client_chain_id(client),
+                                    .kms_registry = cluster.kms_registry };
+    return code;
 }
 
 enum ctl_exit ctl_claim_sign(const struct ctl_options *o, const struct backup_claim *claim,

@@ -1,80 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The permit command, and the format of its file: the expiry in Unix seconds, except for backups
- * the scope, and the signature in hex, separated by spaces. */
+/* The permit command. common/permission_file.c describes its file. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "novakmsctl/commands/backup/backup_call.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/owner.h"
 
-#define LINE_BYTES (20 + 32 + HEX_TEXT_BYTES(REGISTRY_SIGNATURE_BYTES_MAX) + 1)
-/* Leaves room for wrapped lines. */
-#define FILE_BYTES_MAX (LINE_BYTES + 2048)
-
-/* ---- Reading ---- */
-
-/* People type this file after signing elsewhere, so it may have quotes around the whole or either part. */
-static RC parse_permission(struct writer *buffer, struct span text, struct ctl_signed *out) {
-    struct writer signature = { out->bytes, 0, sizeof(out->bytes) };
-    struct span number = SPAN_EMPTY;
-    uint64_t until_unix_s = 0;
-    for (size_t i = 0; i < buffer->len; i++) { /* text borrows from it. */
-        buffer->ptr[i] = buffer->ptr[i] == '"' || buffer->ptr[i] == '\'' ? ' ' : buffer->ptr[i];
-    }
-    ENSURE(text_next(&text, &number), MALFORMED);
-    TRY(bytes_parse_decimal(number, UINT64_MAX, &until_unix_s));
-    struct span after_scope = text;
-    struct span scope = SPAN_EMPTY;
-    if (text_next(&after_scope, &scope) && permission_scope_read(scope, &out->scope).err == E_OK) {
-        text = after_scope;
-    } else {
-        out->scope = 0;
-    }
-    const char *hex_why = NULL;
-    TRY(text_read_hex(text_trim(text), &signature, &hex_why));
-    ENSURE(signature.len > 0 || text_is(text_trim(text), "0x"), MALFORMED);
-    ctl_signed_set(out, signature.len, until_unix_s);
-    return OK;
-}
-
-bool ctl_read_permission(const char *path, bool has_scope, struct ctl_signed *out) {
-    uint8_t bytes[FILE_BYTES_MAX];
-    struct writer buffer = { bytes, 0, sizeof(bytes) };
-    struct span text = SPAN_EMPTY;
-    struct status why = { 0 };
-    if (file_read_text(path, &buffer, &text, &why).err != E_OK) {
-        ctl_complain("%s %s.", path, why.text);
-        return false;
-    }
-    if (parse_permission(&buffer, text, out).err != E_OK) {
-        ctl_complain("%s is not what `novakmsctl permit` writes: an expiry in Unix seconds, and a "
-                     "signature in hex.",
-                     path);
-        return false;
-    }
-    if ((out->scope != 0) != has_scope) {
-        ctl_complain("%s is a permission for %s; this command needs one that `novakmsctl permit` "
-                     "wrote %s --scope.",
-                     path, has_scope ? "backups" : permission_scope_name(out->scope),
-                     has_scope ? "with" : "without");
-        return false;
-    }
-    return true;
-}
-
-/* ---- Writing ---- */
-
 static enum ctl_exit print_permission(const struct ctl_options *o, const struct ctl_signed *given) {
-    char text[LINE_BYTES];
+    char text[CTL_PERMISSION_LINE_BYTES];
     const struct span signature = { given->bytes, given->message.signature.len };
-    char *hex = text + snprintf(text, sizeof(text), "%" PRIu64 " %s%s0x", given->message.until,
-                                permission_scope_name(o->scope), o->scope == 0 ? "" : " ");
+    char *hex =
+        text + snprintf(text, sizeof(text), "%" PRIu64 " %s%s0x", given->message.until,
+                        permission_scope_name(o->backup.scope), o->backup.scope == 0 ? "" : " ");
     hex_encode(signature, hex);
     hex[2 * signature.len] = '\n';
     const struct novakms_span line = { text, (size_t)(hex - text) + 2 * signature.len + 1 };
@@ -101,7 +43,8 @@ static enum ctl_exit show_text(const struct ctl_options *o, const struct ctl_app
     printf("Nothing is written yet. Repeat this command with --until %" PRIu64
            " --signature 0x... to write\nthe file for --permission. It holds the line \"%" PRIu64
            " %s%s0x...\".\n",
-           until_unix_s, until_unix_s, permission_scope_name(o->scope), o->scope == 0 ? "" : " ");
+           until_unix_s, until_unix_s, permission_scope_name(o->backup.scope),
+           o->backup.scope == 0 ? "" : " ");
     return CTL_DONE;
 }
 
@@ -117,9 +60,9 @@ static bool read_terms(const struct ctl_options *o, struct permission *out) {
     } else if (out->until_unix_s < now_unix_s ||
                out->until_unix_s - now_unix_s > PERMISSION_S_MAX) {
         ctl_complain("--until must be a time in Unix seconds within the next 90 days.");
-    } else if (o->app_id != 0 && o->scope == 0) {
+    } else if (o->app_id != 0 && o->backup.scope == 0) {
         ctl_complain("--app-id needs --scope with one or more of secrets, keys and audit.");
-    } else if (o->app_id != 0 && (o->scope & ~PERMISSION_OF_APP) != 0) {
+    } else if (o->app_id != 0 && (o->backup.scope & ~PERMISSION_OF_APP) != 0) {
         ctl_complain("--scope rotation is for the whole cluster; leave out --app-id.");
     } else {
         return true;
@@ -130,14 +73,15 @@ static bool read_terms(const struct ctl_options *o, struct permission *out) {
 /* Finds the application that the permission is for. For the cluster, it only sets kms_registry. */
 static enum ctl_exit find_subject(const struct ctl_options *o, struct novakms *client,
                                   struct ctl_app *out) {
-    if (o->app_id != 0 || (o->scope & ~PERMISSION_OF_CLUSTER) != 0) {
+    if (o->app_id != 0 || (o->backup.scope & ~PERMISSION_OF_CLUSTER) != 0) {
         return ctl_app_find(o, client, out);
     }
     return ctl_cluster_find(client, out);
 }
 
 enum ctl_exit ctl_permit(const struct ctl_options *o, struct novakms *client) {
-    struct permission permission = { .chain_id = client_chain_id(client), .scope = o->scope };
+    struct permission permission = { .chain_id = client_chain_id(client),
+                                     .scope = o->backup.scope };
     struct ctl_app app = { 0 };
     struct ctl_signed given;
     char text[PERMISSION_TEXT_BYTES];

@@ -94,7 +94,7 @@ static enum ctl_exit print_json(const struct restoring *r, json_t *object) {
 
 static RC read_part(const struct restoring *r, size_t idx, struct arena *arena,
                     struct backup_chunk *out, struct status *why) {
-    if (r->o->salvage) {
+    if (r->o->backup.salvage) {
         *out = r->salvage.parts[idx];
         return OK;
     }
@@ -111,7 +111,7 @@ static RC read_end(struct restoring *r, size_t idx, struct status *why) {
 
 static RC open_parts(struct restoring *r, struct status *why) {
     const char *path = r->path;
-    if (r->o->salvage) {
+    if (r->o->backup.salvage) {
         TRY(ctl_salvage_open(&r->salvage, path, why));
         r->header = &r->salvage.header;
         r->part_count = r->salvage.count;
@@ -184,8 +184,8 @@ static enum ctl_exit begin_claim(struct restoring *r) {
         return CTL_USAGE;
     }
     r->claim.right = BACKUP_RESTORE;
-    r->claim.terms.is_salvage = r->o->salvage;
-    r->claim.terms.nonce = r->o->nonce;
+    r->claim.terms.is_salvage = r->o->backup.salvage;
+    r->claim.terms.nonce = r->o->backup.nonce;
     /* The end of tomorrow, so that a later run arrives at the text that was signed elsewhere. */
     r->claim.until_unix_s = (clock_unix_ms() / 1000 / DAY_S + 2) * DAY_S;
     return code;
@@ -201,7 +201,7 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
     request.header = ctl_backup_bytes(r->encoded_header);
     request.end = (ProtobufCBinaryData){ sizeof(r->end), r->end };
     request.app_id = r->o->app_id;
-    request.salvage = r->o->salvage;
+    request.salvage = r->o->backup.salvage;
     novakms_free(result);
     Novakms__V1__ShowBackupResponse *answer = (Novakms__V1__ShowBackupResponse *)ctl_backup_call(
         r->client, "ShowBackup", &request.base, result);
@@ -224,7 +224,7 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
 
 static enum ctl_exit report(const struct restoring *r, const struct novakms_result *result) {
     enum ctl_exit code = ctl_report(result);
-    if (strstr(result->text, "the backup is damaged") != NULL && !r->o->salvage &&
+    if (strstr(result->text, "the backup is damaged") != NULL && !r->o->backup.salvage &&
         !r->is_old_node) {
         ctl_warn("nothing was restored%s. Use another backup, or --salvage to restore the intact "
                  "chunks of this one.",
@@ -262,7 +262,7 @@ static enum ctl_exit print_summary(const struct restoring *r, bool is_held) {
 static enum ctl_exit fall_back(struct restoring *r) {
     r->is_old_node = true;
     r->claim.right = BACKUP_RESTORE_1;
-    if (r->o->salvage || (r->wanted.key_count > 0 && r->wanted.prefix.len > 0)) {
+    if (r->o->backup.salvage || (r->wanted.key_count > 0 && r->wanted.prefix.len > 0)) {
         ctl_complain("this node is of an older release, which has neither --salvage nor keys "
                      "together with --prefix.");
         return CTL_OTHER;
@@ -278,7 +278,7 @@ static enum ctl_exit show(struct restoring *r) {
     struct status why;
     bool is_held = false;
     bool is_answered = ask_summary(r, &result, &is_held);
-    for (size_t i = 2; r->o->salvage && i <= r->part_count && i <= HEAD_COUNT_MAX; i++) {
+    for (size_t i = 2; r->o->backup.salvage && i <= r->part_count && i <= HEAD_COUNT_MAX; i++) {
         if (is_answered || strstr(result->text, "the backup is damaged") == NULL ||
             read_end(r, r->part_count - i, &why).err != E_OK) {
             break;
@@ -380,7 +380,8 @@ static bool try_another_text(struct restoring *r) {
         r->pass.message.until -= DAY_S;
         return true;
     }
-    bool has_another = r->claim.right == BACKUP_RESTORE && !r->o->salvage && !has_several(r->o);
+    bool has_another =
+        r->claim.right == BACKUP_RESTORE && !r->o->backup.salvage && !has_several(r->o);
     r->pass.message.until = r->claim.until_unix_s;
     r->claim.right = BACKUP_RESTORE_1;
     return has_another;
@@ -426,7 +427,7 @@ static restore_response *send_part(struct restoring *r, const struct backup_chun
     terms.earlier_files = r->claim.terms.earlier_count;
     terms.nonce = r->claim.terms.nonce;
     terms.hold_id = (ProtobufCBinaryData){ sizeof(r->claim.terms.hold), r->claim.terms.hold };
-    terms.salvage_parts = r->o->salvage ? r->part_count : 0;
+    terms.salvage_parts = r->o->backup.salvage ? r->part_count : 0;
     request.terms = r->claim.right == BACKUP_RESTORE ? &terms : NULL;
     request.pass = &r->pass.message;
     request.header = ctl_backup_bytes(r->encoded_header);
@@ -486,7 +487,7 @@ static enum ctl_exit take_response(struct restoring *r, struct progress *p,
     }
     bool has_sent = p->is_known && p->left > 0;
     bool is_setback = p->is_accepted && answer->left + (has_sent ? 1 : 0) > p->left;
-    if (answer->left > r->part_count - (r->o->salvage ? 0 : 1)) {
+    if (answer->left > r->part_count - (r->o->backup.salvage ? 0 : 1)) {
         ctl_complain("the backup is damaged: a chunk is missing. Nothing was restored. Use another "
                      "backup, or --salvage to restore the intact chunks of this one.");
         return CTL_OTHER;

@@ -133,7 +133,8 @@ static RC write_files(const struct ctl_options *o, const struct novakms *client,
     out->server_wallet = tls_peer(tls)->wallet;
 
     AUTO(identity_credential_close) struct identity_credential *own = NULL;
-    uint32_t left_s = o->lifetime_ms == 0 ? LIFETIME_DEFAULT_S : (uint32_t)(o->lifetime_ms / 1000);
+    uint32_t left_s = o->identity.lifetime_ms == 0 ? LIFETIME_DEFAULT_S
+                                                   : (uint32_t)(o->identity.lifetime_ms / 1000);
     TRY(client_make_credential(client, left_s, &own, why));
     out->until_unix_s = identity_credential_not_after_unix_s(own);
 

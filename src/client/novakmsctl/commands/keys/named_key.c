@@ -96,9 +96,10 @@ enum ctl_exit ctl_print_keys(const struct ctl_options *o, const struct novakms_k
 enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_create_key_args args = {
         .name = o->operands[0],
-        .type = o->key_type,
-        .is_public = o->is_public,
-        .expected_public_key = { o->expected_public_key.bytes, o->expected_public_key.len },
+        .type = o->keys.key_type,
+        .is_public = o->keys.is_public,
+        .expected_public_key = { o->keys.expected_public_key.bytes,
+                                 o->keys.expected_public_key.len },
         .has_generation = o->generation.is_given,
         .generation = o->generation.number,
     };
@@ -111,11 +112,11 @@ enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client
 
 enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_rotate_key_args args = { .name = o->operands[0],
-                                                  .from_version = o->from_version,
+                                                  .from_version = o->keys.from_version,
                                                   .has_generation = o->generation.is_given,
                                                   .generation = o->generation.number };
     AUTO(novakms_free) struct novakms_result *result = NULL;
-    const enum novakms_code code = o->confirm_reuse
+    const enum novakms_code code = o->keys.confirm_reuse
                                        ? novakms_rotate_key_confirm_reuse(client, &args, &result)
                                        : novakms_rotate_key(client, &args, &result);
     if (code != NOVAKMS_OK) {
@@ -126,7 +127,7 @@ enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client
 
 enum ctl_exit ctl_key_disable(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_key_version_args args = { .name = o->operands[0],
-                                                   .version = o->key_version };
+                                                   .version = o->keys.key_version };
     AUTO(novakms_free) struct novakms_result *result = NULL;
     if (novakms_disable_key(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report_conditional(result);

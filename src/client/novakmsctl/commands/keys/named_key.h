@@ -7,11 +7,30 @@
 #include "libnovakms/novakms_keys.h"
 #include "novakmsctl/common/options.h"
 
+/* The values of ctl_command.id. */
+enum {
+    CTL_KEY_CREATE,
+    CTL_KEY_ROTATE,
+    CTL_KEY_DISABLE,
+    CTL_KEY_ENABLE,
+    CTL_KEY_SHOW,
+    CTL_KEY_LIST,
+    CTL_PUBLIC_KEY,
+    CTL_VERIFY_STATEMENT,
+    CTL_SIGN,
+    CTL_ENCRYPT,
+    CTL_DECRYPT,
+    CTL_REWRAP,
+    CTL_KEY_COMMAND_COUNT
+};
+
 enum ctl_exit ctl_key_create(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_rotate(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_disable(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_show(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_key_list(const struct ctl_options *o, struct novakms *client);
+/* key create, show, list, disable or enable as the owner, as o->command says. */
+enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client);
 
 enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client);
 enum ctl_exit ctl_encrypt(const struct ctl_options *o, struct novakms *client);

@@ -4,7 +4,8 @@
 
 #include "base/text.h"
 #include "crypto/named_key_id.h"
-#include "novakmsctl/common/output.h"
+#include "novakmsctl/commands/keys/named_key.h"
+#include "novakmsctl/common/command.h"
 
 bool ctl_parse_key_type(const char *text, void *field) {
     for (unsigned type = NAMED_KEY_XAES_256_GCM; named_key_is_type(type); type++) {
@@ -32,50 +33,36 @@ bool ctl_parse_public_key(const char *text, void *field) {
     return ok && key->len > 0; /* An empty variable must not turn the check off. */
 }
 
-/* Returns the usage error, or NULL. */
-static const char *find_problem(const struct ctl_options *o) {
-    const bool shows_public_key =
-        o->command == CTL_PUBLIC_KEY || o->command == CTL_VERIFY_STATEMENT;
-    const bool uses_key = o->command == CTL_SIGN || o->command == CTL_ENCRYPT ||
-                          o->command == CTL_DECRYPT || o->command == CTL_REWRAP;
-    if (o->command == CTL_KEY_CREATE && o->key_type == NOVAKMS_KEY_TYPE_UNSPECIFIED) {
+const char *ctl_check_key_options(const struct ctl_options *o) {
+    const bool uses_key = o->command->id == CTL_SIGN || o->command->id == CTL_ENCRYPT ||
+                          o->command->id == CTL_DECRYPT || o->command->id == CTL_REWRAP;
+    if (o->command->id == CTL_KEY_CREATE && o->keys.key_type == NOVAKMS_KEY_TYPE_UNSPECIFIED) {
         return "key create needs --type " NAMED_KEY_TYPE_NAMES ".";
     }
-    if (o->command == CTL_KEY_DISABLE && o->key_version == 0) {
+    if (o->command->id == CTL_KEY_DISABLE && o->keys.key_version == 0) {
         return "key disable needs --version N, the newest version to disable.";
     }
-    if (o->command == CTL_KEY_ENABLE && o->key_version == 0) {
+    if (o->command->id == CTL_KEY_ENABLE && o->keys.key_version == 0) {
         return "key enable needs --version N, the oldest version to enable.";
     }
-    if (o->command == CTL_VERIFY_STATEMENT &&
-        (o->signer == NULL || o->app_id == 0 || o->name == NULL)) {
+    if (o->command->id == CTL_VERIFY_STATEMENT &&
+        (o->signer == NULL || o->app_id == 0 || o->keys.name == NULL)) {
         return "verify-statement needs --signer 0x..., --app-id N and --name NAME. Never take them "
                "from the statement.";
     }
-    if (o->format > CTL_FORMAT_RAW && !shows_public_key) {
-        return "--format must be hex, base64 or raw.";
-    }
-    if (o->json && shows_public_key && o->format != CTL_FORMAT_DEFAULT) {
+    if (o->json && o->command->shows_public_key && o->format != CTL_FORMAT_DEFAULT) {
         return "--json writes the statement with every form of the key; leave out --format.";
     }
     if (o->json && uses_key && o->format == CTL_FORMAT_RAW && o->out == NULL) {
         return "--json writes hex or base64, not --format raw.";
     }
-    if (o->associated_data_file != NULL && strcmp(o->associated_data_file, "-") == 0 &&
+    if (o->keys.associated_data_file != NULL && strcmp(o->keys.associated_data_file, "-") == 0 &&
         (o->file == NULL || strcmp(o->file, "-") == 0)) {
         return "the input and the associated data cannot both come from standard input; use --file "
                "FILE.";
     }
-    if (o->associated_data != NULL && o->associated_data_file != NULL) {
+    if (o->keys.associated_data != NULL && o->keys.associated_data_file != NULL) {
         return "--associated-data and --associated-data-file exclude each other.";
     }
     return NULL;
-}
-
-bool ctl_check_key_options(const struct ctl_options *o) {
-    const char *problem = find_problem(o);
-    if (problem != NULL) {
-        ctl_complain("%s", problem);
-    }
-    return problem == NULL;
 }

@@ -11,6 +11,5 @@ bool ctl_parse_key_version(const char *text, void *field);
 /* Stores a public key, given in hex, in a struct ctl_raw_public_key. */
 bool ctl_parse_public_key(const char *text, void *field);
 
-/* Checks which options a command needs, and which exclude each other. Returns false after printing an
- * error. */
-bool ctl_check_key_options(const struct ctl_options *o);
+/* Checks which options a command needs, and which exclude each other. Returns a usage error, or NULL. */
+const char *ctl_check_key_options(const struct ctl_options *o);

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "crypto/named_key_id.h"
 #include "novakmsctl/commands/keys/named_key.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/input.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/verify_input.h"
@@ -82,17 +83,17 @@ static bool allow_empty(const struct ctl_options *o, const char *source) {
 }
 
 static bool read_data(const struct ctl_options *o, const char *purpose, struct inputs *in) {
-    const bool is_ciphertext = o->command == CTL_DECRYPT || o->command == CTL_REWRAP;
+    const bool is_ciphertext = o->command->id == CTL_DECRYPT || o->command->id == CTL_REWRAP;
     in->format =
-        ctl_format_or(o->input_format, is_ciphertext ? CTL_FORMAT_DEFAULT : CTL_FORMAT_RAW);
+        ctl_format_or(o->keys.input_format, is_ciphertext ? CTL_FORMAT_DEFAULT : CTL_FORMAT_RAW);
     const size_t bytes_max =
-        o->command == CTL_SIGN ? MESSAGE_BYTES_MAX : NOVAKMS_PLAINTEXT_BYTES_MAX;
+        o->command->id == CTL_SIGN ? MESSAGE_BYTES_MAX : NOVAKMS_PLAINTEXT_BYTES_MAX;
     AUTO(ctl_input_close) struct ctl_input input = { 0 };
     if (!ctl_input_init_encoded(&input, o->file, purpose, bytes_max,
                                 is_ciphertext || in->format != CTL_FORMAT_RAW)) {
         return false;
     }
-    if (o->command == CTL_REWRAP &&
+    if (o->command->id == CTL_REWRAP &&
         span_has_prefix(text_trim((struct span){ input.bytes, input.len }), SPAN_LIT("{"))) {
         ctl_complain("%s is JSON, and the output would lack its other members. Pass only the "
                      "ciphertext, for example with jq -r .ciphertext.",
@@ -110,12 +111,12 @@ static bool read_data(const struct ctl_options *o, const char *purpose, struct i
 /* Reads the data and the associated data. purpose names the data in messages. Returns the exit code. */
 static enum ctl_exit read_inputs(const struct ctl_options *o, const char *purpose,
                                  struct inputs *in) {
-    if (o->associated_data != NULL) {
-        in->associated_data = novakms_text(o->associated_data);
+    if (o->keys.associated_data != NULL) {
+        in->associated_data = novakms_text(o->keys.associated_data);
     }
-    if (o->associated_data_file != NULL) {
+    if (o->keys.associated_data_file != NULL) {
         struct ctl_input *file = &in->associated_file;
-        if (!ctl_input_init(file, o->associated_data_file, "associated data",
+        if (!ctl_input_init(file, o->keys.associated_data_file, "associated data",
                             ASSOCIATED_DATA_BYTES_MAX)) {
             return CTL_OTHER;
         }
@@ -141,7 +142,7 @@ static json_t *output_json(const struct ctl_options *o, const struct output *out
     if (format == CTL_FORMAT_RAW && o->out == NULL) {
         format = CTL_FORMAT_BASE64;
     }
-    const bool is_signature = o->command == CTL_SIGN;
+    const bool is_signature = o->command->id == CTL_SIGN;
     return json_pack(
         "{s:o,s:s,s:I,s:s*,s:o*}", o->out == NULL ? out->member : "file",
         o->out == NULL ? ctl_json_bytes(out->bytes, format) : ctl_json_text(o->out), "format",
@@ -205,9 +206,9 @@ enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
         return code;
     }
     const struct novakms_sign_args args = { .name = o->operands[0],
-                                            .version = o->key_version,
+                                            .version = o->keys.key_version,
                                             .input = in.data,
-                                            .is_digest = o->is_digest };
+                                            .is_digest = o->keys.is_digest };
     AUTO(novakms_free) struct novakms_result *result = NULL;
     if (novakms_sign_with_key(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);
@@ -215,7 +216,7 @@ enum ctl_exit ctl_sign(const struct ctl_options *o, struct novakms *client) {
     struct output out = { "signature", result->bytes, CTL_FORMAT_HEX };
     uint8_t bytes[DER_BYTES_MAX] = { 0 };
     struct writer der = { bytes, 0, sizeof(bytes) };
-    if (o->der) {
+    if (o->keys.der) {
         if (write_der(result, &der).err != E_OK) {
             ctl_complain("--der is only for signatures of p256 and secp256k1 keys.");
             return CTL_USAGE;
@@ -251,7 +252,7 @@ enum ctl_exit ctl_decrypt(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_decrypt_args args = { .name = o->operands[0],
                                                .ciphertext = in.data,
                                                .associated_data = in.associated_data,
-                                               .version = o->key_version };
+                                               .version = o->keys.key_version };
     AUTO(novakms_free) struct novakms_result *result = NULL;
     if (novakms_decrypt(client, &args, &result) != NOVAKMS_OK) {
         return ctl_report(result);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `key` commands as the application's owner or a delegate: create, show, list, disable and enable. */
 #include "novakmsctl/commands/keys/named_key.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/owner.h"
 
@@ -156,7 +157,7 @@ enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client)
     static const struct {
         enum owner_operation operation;
         enum ctl_exit (*run)(struct ctl_owner *owner);
-    } commands[CTL_COMMAND_COUNT] = {
+    } commands[CTL_KEY_COMMAND_COUNT] = {
         [CTL_KEY_CREATE] = { OWNER_CREATE_KEY, create },
         [CTL_KEY_DISABLE] = { OWNER_DISABLE_KEY, disable },
         [CTL_KEY_ENABLE] = { OWNER_ENABLE_KEY, enable },
@@ -165,16 +166,17 @@ enum ctl_exit ctl_owner_key(const struct ctl_options *o, struct novakms *client)
     };
     struct ctl_owner owner = { .o = o, .client = client };
     enum ctl_exit code = CTL_DONE;
-    ASSERT(commands[o->command].run != NULL);
+    ASSERT(commands[o->command->id].run != NULL);
     owner.claim = (struct owner_claim){
-        .operation = commands[o->command].operation,
+        .operation = commands[o->command->id].operation,
         .names = o->operand_count == 0 ? SPAN_EMPTY : span_str(o->operands[0]),
-        .type = (uint32_t)o->key_type,
-        .is_public = o->is_public,
-        .expected_public_key = { o->expected_public_key.bytes, o->expected_public_key.len },
+        .type = (uint32_t)o->keys.key_type,
+        .is_public = o->keys.is_public,
+        .expected_public_key = { o->keys.expected_public_key.bytes,
+                                 o->keys.expected_public_key.len },
         .has_generation = o->generation.is_given,
         .generation = o->generation.number,
-        .version = o->key_version,
+        .version = o->keys.key_version,
     };
-    return ctl_owner_sign(&owner, &code) ? commands[o->command].run(&owner) : code;
+    return ctl_owner_sign(&owner, &code) ? commands[o->command->id].run(&owner) : code;
 }

@@ -39,7 +39,7 @@ static enum ctl_exit print_statement(const struct ctl_options *o,
 
 enum ctl_exit ctl_public_key(const struct ctl_options *o, struct novakms *client) {
     const struct novakms_key_version_args own = { .name = o->operands[0],
-                                                  .version = o->key_version };
+                                                  .version = o->keys.key_version };
     const struct novakms_published_key_args published = { .app_id = o->app_id,
                                                           .name = own.name,
                                                           .version = own.version };
@@ -58,7 +58,7 @@ enum ctl_exit ctl_verify_statement(const struct ctl_options *o) {
     }
     const struct novakms_verify_args args = { .signer = o->signer,
                                               .app_id = o->app_id,
-                                              .name = o->name };
+                                              .name = o->keys.name };
     struct novakms_statement statement = { 0 };
     struct novakms_result result = { 0 };
     result.code = novakms_statement_read((struct novakms_span){ input.bytes, input.len }, &args,

@@ -43,8 +43,8 @@ static enum novakms_code call_derive(const struct batch *b, struct novakms *clie
     for (size_t i = 0; i < b->count; i++) {
         items[i].path = b->items[i].name;
         items[i].context = b->items[i].data;
-        items[i].length = b->items[i].options.length;
-        items[i].kdf = b->items[i].options.kdf;
+        items[i].length = b->items[i].options.kv.length;
+        items[i].kdf = b->items[i].options.kv.kdf;
         items[i].generation = b->items[i].options.generation.number;
     }
     const struct novakms_batch_derive_at_args args = { .items = items, .item_count = b->count };
@@ -85,7 +85,7 @@ static enum novakms_code call_put(const struct batch *b, struct novakms *client,
     }
     const struct novakms_batch_put_args args = { .items = items,
                                                  .item_count = b->count,
-                                                 .durability = b->options->durability };
+                                                 .durability = b->options->kv.durability };
     return novakms_batch_put(client, &args, out);
 }
 
@@ -195,7 +195,7 @@ static bool read_item(const struct batch *b, size_t idx, json_t *object) {
         ctl_complain("item %zu must be an object with: %s.", idx + 1, b->kind->needed);
         return false;
     }
-    b->items[idx].options.kdf = b->options->kdf;
+    b->items[idx].options.kv.kdf = b->options->kv.kdf;
     b->items[idx].options.generation = b->options->generation;
     bool ok = true;
     for (void *at = json_object_iter(object); ok && at != NULL;
@@ -253,7 +253,7 @@ static enum ctl_exit read_items(struct batch *b, const char *file) {
 }
 
 static bool has_condition(const struct item *item) {
-    return item->options.if_version.kind != NOVAKMS_CONDITION_UNSPECIFIED;
+    return item->options.kv.if_version.kind != NOVAKMS_CONDITION_UNSPECIFIED;
 }
 
 static bool check_conditions(const struct batch *b) {
@@ -263,11 +263,11 @@ static bool check_conditions(const struct batch *b) {
             return false;
         }
     }
-    if (b->options->or_same && !has_condition(&b->items[0])) {
+    if (b->options->kv.or_same && !has_condition(&b->items[0])) {
         ctl_complain("--or-same needs batch put, and items with if_version.");
         return false;
     }
-    if (b->options->consistent && b->kind->call != call_get) {
+    if (b->options->kv.consistent && b->kind->call != call_get) {
         ctl_complain("--consistent needs batch get.");
         return false;
     }
@@ -278,7 +278,7 @@ static bool check_conditions(const struct batch *b) {
 
 static void call_item(const struct batch *b, const struct item *item, struct novakms *client,
                       struct novakms_result **out) {
-    if (b->options->consistent) {
+    if (b->options->kv.consistent) {
         const struct novakms_get_args args = { .key = item->name };
         (void)novakms_get_latest(client, &args, out);
         return;
@@ -286,9 +286,9 @@ static void call_item(const struct batch *b, const struct item *item, struct nov
     const struct novakms_put_if_args args = { .key = item->name,
                                               .value = item->data,
                                               .ttl_ms = item->options.ttl_ms,
-                                              .condition = item->options.if_version.kind,
-                                              .version = item->options.if_version.version,
-                                              .or_same = b->options->or_same };
+                                              .condition = item->options.kv.if_version.kind,
+                                              .version = item->options.kv.if_version.version,
+                                              .or_same = b->options->kv.or_same };
     (void)novakms_put_if(client, &args, out);
 }
 
@@ -299,7 +299,7 @@ static json_t *show_item(const struct batch *b, const struct novakms_result *r) 
                          (int)r->maybe_executed, "version",
                          ctl_condition_has_failed(r) ? ctl_json_version(&r->version) : NULL);
     }
-    if (!b->options->consistent) {
+    if (!b->options->kv.consistent) {
         return ctl_json_put_if(r);
     }
     const enum ctl_format format = ctl_format_or(b->options->format, b->kind->format);
@@ -345,7 +345,7 @@ static enum ctl_exit call_each(const struct batch *b, struct novakms *client) {
     if (code != CTL_DONE || failed.code == NOVAKMS_OK) {
         return code;
     }
-    return b->options->consistent ? ctl_report(&failed) : ctl_report_conditional(&failed);
+    return b->options->kv.consistent ? ctl_report(&failed) : ctl_report_conditional(&failed);
 }
 
 /* ---- The command ---- */
@@ -395,7 +395,7 @@ enum ctl_exit ctl_batch(const struct ctl_options *o, struct novakms *client) {
     if (!check_conditions(&b)) {
         return CTL_USAGE;
     }
-    if (o->consistent || has_condition(&b.items[0])) {
+    if (o->kv.consistent || has_condition(&b.items[0])) {
         return call_each(&b, client);
     }
     AUTO(novakms_free) struct novakms_result *result = NULL;

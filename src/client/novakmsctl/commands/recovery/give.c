@@ -53,7 +53,7 @@ static enum ctl_exit read_text(struct share *share, const struct ctl_options *o,
     const char *name = o->text != NULL ? o->text : beside;
     bool is_input = strcmp(path, "-") == 0;
     if (o->text == NULL && (is_input || access(beside, F_OK) != 0)) {
-        if (is_input || o->without_text) {
+        if (is_input || o->recovery.without_text) {
             return CTL_DONE;
         }
         ctl_complain("%s is missing. It names the cluster that the share belongs to: put it beside "
@@ -480,7 +480,7 @@ static enum ctl_exit choose_and_give(const struct ctl_options *o, struct ctl_nod
         return ctl_custody_refuse("a node of this cluster requires approval of its code");
     }
     struct gift gift = { .options = o, .share = share, .node = other };
-    if (other != NULL && !o->switches_branch) {
+    if (other != NULL && !o->recovery.switches_branch) {
         ctl_complain(
             "%s uses generation %" PRIu32 ", from which this share does not descend. An "
             "attacker may have made one of the two. Read docs/operators/runbooks/"

@@ -15,6 +15,7 @@
 
 #include "base/lock_limit.h"
 #include "base/text.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
 
 #define FILE_BYTES_MAX 16384u
@@ -213,7 +214,7 @@ enum ctl_exit ctl_key_init(struct ctl_key *key, const struct ctl_options *o) {
     *key = (struct ctl_key){ .path = o->where.identity };
     if (o->where.identity == NULL) {
         ctl_complain("%s needs the custodian's key: --identity FILE, as age-keygen makes it.",
-                     ctl_command_name(o->command));
+                     o->command->name);
         return CTL_USAGE;
     }
     enum ctl_exit code = ctl_read_secret(key->path, &buffer, &text);

@@ -10,8 +10,8 @@
 #include "base/text.h"
 #include "novakmsctl/commands/recovery/collector.h"
 #include "novakmsctl/commands/recovery/key.h"
+#include "novakmsctl/common/command.h"
 #include "novakmsctl/common/output.h"
-#include "novakmsctl/common/tables.h"
 #include "novakmsctl/common/trust.h"
 
 #define HOLD_BYTES 16
@@ -55,7 +55,7 @@ enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
         has_response = has_response || ctl_node_status(&nodes->at[i]) != NULL;
     }
     /* The other commands list all nodes, or ask repeatedly. */
-    const bool warns = !has_response || (BIT_OF(o->command) & OWNED) != 0;
+    const bool warns = !has_response || o->command->is_custodian;
     for (size_t i = 0; warns && i < nodes->count; i++) {
         const struct ctl_node *node = &nodes->at[i];
         if (node->standing == CTL_NODE_IGNORED) {

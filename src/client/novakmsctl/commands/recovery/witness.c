@@ -34,13 +34,14 @@ static bool read_host(const char *option, struct url_parts *out) {
 
 bool ctl_witnesses_are_distinct(const struct ctl_options *o) {
     struct url_parts urls[CTL_CHAIN_RPC_COUNT];
-    if (o->chain_rpc[1] == NULL) {
+    if (o->recovery.chain_rpc[1] == NULL) {
         ctl_complain(
             "recovery give needs two independent servers of the chain, as both must agree: "
             "--chain-rpc URL --chain-rpc URL.");
         return false;
     }
-    if (!read_host(o->chain_rpc[0], &urls[0]) || !read_host(o->chain_rpc[1], &urls[1])) {
+    if (!read_host(o->recovery.chain_rpc[0], &urls[0]) ||
+        !read_host(o->recovery.chain_rpc[1], &urls[1])) {
         ctl_complain("--chain-rpc must be an http or https URL.");
         return false;
     }
@@ -88,7 +89,7 @@ enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
     for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
         struct status why = { 0 };
         char wallet[WALLET_TEXT_BYTES];
-        struct rc rc = check_cluster(o->chain_rpc[i], text, &why);
+        struct rc rc = check_cluster(o->recovery.chain_rpc[i], text, &why);
         if (rc.err != E_OK) {
             status_complete(&why, rc);
             ctl_complain("the share's KMSRegistry %s, read through the %s --chain-rpc: %s. Nothing "
@@ -128,7 +129,7 @@ static enum ctl_exit read_once(struct ctl_witnesses *w, const struct ctl_options
     struct registry_members *const lists[] = { w->members, others };
     for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
         client_members_close(&w->at[i]);
-        enum ctl_exit code = ctl_members_read(o, o->chain_rpc[i], lists[i], &w->at[i]);
+        enum ctl_exit code = ctl_members_read(o, o->recovery.chain_rpc[i], lists[i], &w->at[i]);
         if (code != CTL_DONE) {
             return code;
         }

@@ -41,8 +41,9 @@ static void run_close(struct run *run) {
 }
 
 static bool check_options(const struct ctl_options *o) {
-    const bool is_other = o->status_only || o->abandon || o->skip != NULL;
-    if ((o->status_only && o->abandon) || (o->skip != NULL && (o->status_only || o->abandon))) {
+    const bool is_other = o->rotate.status_only || o->rotate.abandon || o->rotate.skip != NULL;
+    if ((o->rotate.status_only && o->rotate.abandon) ||
+        (o->rotate.skip != NULL && (o->rotate.status_only || o->rotate.abandon))) {
         ctl_complain("--status, --abandon and --skip exclude each other.");
     } else if (o->generation.is_given && (is_other || o->generation.number == 0)) {
         ctl_complain(
@@ -52,7 +53,7 @@ static bool check_options(const struct ctl_options *o) {
         ctl_complain("--show-text and --signature exclude each other.");
     } else if ((o->signature != NULL) != (o->until_unix_s != 0)) {
         ctl_complain("--signature and --until go together, as the command has printed them.");
-    } else if (o->skip != NULL && o->permission != NULL) {
+    } else if (o->rotate.skip != NULL && o->permission != NULL) {
         ctl_complain("only KMSRegistry's owner can skip an entry; a permission does not allow it.");
     } else {
         return true;
@@ -293,15 +294,15 @@ enum ctl_exit ctl_rotate(const struct ctl_options *o, struct ctl_nodes *nodes) {
     if (code != CTL_DONE) {
         return code;
     }
-    if (o->status_only) {
+    if (o->rotate.status_only) {
         return show_status(&run);
     }
     if (o->show_text && run.state.view->is_development) {
         ctl_complain("a development node needs no signature; leave out --show-text.");
         return CTL_USAGE;
     }
-    if (o->skip != NULL) {
+    if (o->rotate.skip != NULL) {
         return skip(&run);
     }
-    return o->abandon ? abandon(&run) : rotate(&run);
+    return o->rotate.abandon ? abandon(&run) : rotate(&run);
 }

@@ -250,7 +250,7 @@ static bool add_missing(const struct ctl_nodes *nodes, struct request *r, uint32
 
 static enum ctl_exit read_skipped(const struct ctl_nodes *nodes, struct request *r) {
     bool is_named[GENERATION_MAX + 1] = { false };
-    struct span list = text_setting(r->o->skip);
+    struct span list = text_setting(r->o->rotate.skip);
     struct span word = SPAN_EMPTY;
     bool is_valid = false;
     while (text_next(&list, &word)) {

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The secret commands. One signature covers all names of a command, and each name is then one call. */
+#include "novakmsctl/commands/secrets/secret.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -223,12 +225,12 @@ static bool read_one_value(struct batch *batch, const struct ctl_options *o) {
 
 static bool read_values(struct batch *batch, const struct ctl_options *o) {
     const bool has_one_value = o->operand_count == (o->file == NULL ? 2 : 1);
-    if (o->env_files[0] == NULL && has_one_value) {
+    if (o->secrets.env_files[0] == NULL && has_one_value) {
         return read_one_value(batch, o);
     }
-    if (o->env_files[0] != NULL && o->operand_count == 0 && o->file == NULL &&
+    if (o->secrets.env_files[0] != NULL && o->operand_count == 0 && o->file == NULL &&
         o->format == CTL_FORMAT_DEFAULT) {
-        return read_env_files(batch, o->env_files);
+        return read_env_files(batch, o->secrets.env_files);
     }
     ctl_complain("secret set needs NAME with exactly one of VALUE, --file FILE and - (standard "
                  "input), or only --env-file FILE.");
@@ -249,13 +251,13 @@ static RC hash_values(struct batch *batch) {
 }
 
 static enum ctl_exit salt_values(struct batch *batch, const struct ctl_options *o) {
-    if ((o->salt != NULL) != (o->signature != NULL) ||
-        (o->salt != NULL &&
-         hex_decode(text_setting(o->salt), batch->salt, OWNER_SALT_BYTES).err != E_OK)) {
+    if ((o->secrets.salt != NULL) != (o->signature != NULL) ||
+        (o->secrets.salt != NULL &&
+         hex_decode(text_setting(o->secrets.salt), batch->salt, OWNER_SALT_BYTES).err != E_OK)) {
         ctl_complain("--signature and --salt go together, as --show-text has printed them.");
         return CTL_USAGE;
     }
-    struct rc rc = o->salt == NULL ? random_bytes(batch->salt, OWNER_SALT_BYTES) : OK;
+    struct rc rc = o->secrets.salt == NULL ? random_bytes(batch->salt, OWNER_SALT_BYTES) : OK;
     rc = rc.err == E_OK ? hash_values(batch) : rc;
     if (rc.err != E_OK) {
         ctl_complain("the text to sign could not be made: %s.", err_text(rc.err));

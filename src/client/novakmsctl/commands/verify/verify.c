@@ -172,7 +172,7 @@ check_stored(const struct ctl_options *o, const char *name, const struct ctl_evi
         .root = o->where.attestation_root,
         .measurements = ctl_trust_measurements(o->trust),
         .wallets = o->where.server_wallet,
-        .now_unix_ms = o->at_unix_ms != 0 ? o->at_unix_ms : clock_unix_ms(),
+        .now_unix_ms = o->verify.at_unix_ms != 0 ? o->verify.at_unix_ms : clock_unix_ms(),
     };
     struct subject s = { .name = name, .evidence = e };
     char date[CLOCK_TEXT_BYTES];
@@ -182,7 +182,7 @@ check_stored(const struct ctl_options *o, const char *name, const struct ctl_evi
         return code;
     }
     (void)fflush(stdout);
-    if (s.findings.report.failed == ATTESTATION_STEP_DATES && o->at_unix_ms == 0) {
+    if (s.findings.report.failed == ATTESTATION_STEP_DATES && o->verify.at_unix_ms == 0) {
         ctl_complain(
             "%s is not verified: %s. To check it at the time that it claims, add --at '%s'.", name,
             ctl_findings_reason(&s.findings),
@@ -197,7 +197,7 @@ static enum ctl_exit verify_file(const struct ctl_options *o, struct ctl_evidenc
     AUTO(ctl_input_close) struct ctl_input input = { 0 };
     struct writer document = { e->document, 0, sizeof(e->document) };
     const char *why = "";
-    if (!ctl_input_init(&input, o->document, "an attestation document", FILE_BYTES_MAX)) {
+    if (!ctl_input_init(&input, o->verify.document, "an attestation document", FILE_BYTES_MAX)) {
         return CTL_OTHER;
     }
     if (ctl_document_decode((struct span){ input.bytes, input.len }, &document, &why).err != E_OK) {
@@ -243,7 +243,7 @@ static enum ctl_exit open_nodes(const struct ctl_options *o, struct ctl_nodes *n
         ctl_complain("the registry lists no active, verified node.");
         return CTL_UNAVAILABLE;
     }
-    if (code == CTL_DONE && o->save != NULL && nodes->count > 1) {
+    if (code == CTL_DONE && o->verify.save != NULL && nodes->count > 1) {
         ctl_complain("--save needs a single node: name it as URL.");
         return CTL_USAGE;
     }
@@ -274,10 +274,10 @@ __attribute__((noinline)) static enum ctl_exit verify_node(const struct ctl_opti
                  node->status.text);
     }
     const enum ctl_exit code = output_subject(o, &s);
-    if (code != CTL_DONE || o->save == NULL || e->document_len == 0) {
+    if (code != CTL_DONE || o->verify.save == NULL || e->document_len == 0) {
         return code;
     }
-    return ctl_write_file(o, o->save, (struct novakms_span){ e->document, e->document_len },
+    return ctl_write_file(o, o->verify.save, (struct novakms_span){ e->document, e->document_len },
                           CTL_FORMAT_RAW);
 }
 
@@ -308,13 +308,14 @@ static enum ctl_exit verify_nodes(const struct ctl_options *o, struct ctl_nodes 
 
 /* Returns NULL, or what is wrong with the options. */
 static const char *find_conflict(const struct ctl_options *o) {
-    if (o->document != NULL && (o->operand_count > 0 || o->save != NULL)) {
+    if (o->verify.document != NULL && (o->operand_count > 0 || o->verify.save != NULL)) {
         return "--document checks a file, so it excludes URL and --save.";
     }
-    if (o->document == NULL && o->at_unix_ms != 0) {
+    if (o->verify.document == NULL && o->verify.at_unix_ms != 0) {
         return "--at needs --document FILE; a node is checked at the present time.";
     }
-    if (o->save != NULL && (strcmp(o->save, "-") == 0 || ctl_is_standard_output(o->save))) {
+    if (o->verify.save != NULL &&
+        (strcmp(o->verify.save, "-") == 0 || ctl_is_standard_output(o->verify.save))) {
         return "--save needs a file; standard output has the report.";
     }
     return NULL;
@@ -326,7 +327,7 @@ enum ctl_exit ctl_verify(const struct ctl_options *o, struct ctl_nodes *nodes) {
         ctl_complain("%s", conflict);
         return CTL_USAGE;
     }
-    if (o->document != NULL) {
+    if (o->verify.document != NULL) {
         return verify_document(o);
     }
     struct ctl_options full = *o;

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands for the recovery of the master secret: their options, help and examples. */
+#include "novakmsctl/commands/groups.h"
+#include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/common/shared_options.h"
+
+static bool parse_chain_rpc(const char *text, void *field) {
+    return ctl_append_text(text, field, CTL_CHAIN_RPC_COUNT);
+}
+
+static const struct cli_option options[] = {
+    { "chain-rpc", "URL", NULL, 0, parse_chain_rpc, CTL_FIELD(recovery.chain_rpc),
+      "a URL, and be given twice",
+      "A JSON-RPC server of the chain. Give two independent hosts; both must agree." },
+    { "without-text", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.without_text), "",
+      "The text is lost: trust --registry and --kms-app-id, which cannot be checked then." },
+    { "switch-branch", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(recovery.switches_branch), "",
+      "Move a node to the share's generation, although that does not descend from the node's." },
+};
+
+static const struct ctl_option_use recovery_fetch_options[] = {
+    CTL_CUSTODIAN_USES,
+    { .name = "out", .help = "The directory for the share and its text.", .operand = "DIR" },
+    { 0 },
+};
+
+static const struct ctl_option_use recovery_give_options[] = {
+    CTL_CUSTODIAN_USES,
+    { .name = "chain-rpc", .combines = true },
+    { .name = "text",
+      .help = "The share's text, which names its cluster. Default: share-N.txt beside SHARE." },
+    { .name = "without-text" },
+    { .name = "switch-branch" },
+    { .name = "skip-attestation",
+      .help = "Accept a node whose attestation document is missing or fails. --yes does not imply "
+              "this." },
+    { .name = "yes" },
+    { 0 },
+};
+
+static const struct ctl_option_use recovery_resume_options[] = {
+    { .name = "signature" },
+    { 0 },
+};
+
+static const struct ctl_command commands[] = {
+    {
+        .name = "recovery status",
+        .operands = "",
+        .roles = CTL_ROLE_OPERATOR | CTL_ROLE_CUSTODIAN,
+        .help = "Show the custodians and the progress of a recovery.",
+        .example = "recovery status --json",
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .ask = ctl_recovery_status,
+    },
+    {
+        .name = "recovery fetch",
+        .operands = "",
+        .roles = CTL_ROLE_CUSTODIAN,
+        .help = "Fetch a custodian's share of the master secret, encrypted to their key.",
+        .example = "recovery fetch --identity age.key --out shares",
+        .options = recovery_fetch_options,
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .is_custodian = true,
+        .ask = ctl_recovery_fetch,
+    },
+    {
+        .name = "recovery give",
+        .operands = "SHARE",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_CUSTODIAN,
+        .help = "Submit a share to a cluster that has lost the master secret.",
+        .example = "recovery give share-1.age --identity age.key --chain-rpc \"$RPC1\" --chain-rpc "
+                   "\"$RPC2\"",
+        .options = recovery_give_options,
+        .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,
+        .is_custodian = true,
+        .finds_nodes = true,
+        .ask = ctl_recovery_give,
+    },
+    {
+        .name = "recovery resume",
+        .operands = "",
+        .roles = CTL_ROLE_OPERATOR,
+        .help = "After a recovery without a backup: serve data again, accepting the loss.",
+        .example = "recovery resume --signature \"$SIGNATURE\"",
+        .options = recovery_resume_options,
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .ask = ctl_recovery_resume,
+    },
+};
+
+const struct ctl_group ctl_recovery_group = {
+    .commands = commands,
+    .command_count = sizeof(commands) / sizeof(commands[0]),
+    .options = options,
+    .option_count = sizeof(options) / sizeof(options[0]),
+    .start = "recovery ",
+    .help = "Commands for custodians, whose shares together recover a lost master secret.",
+};

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The options that several groups of commands use, and the parsers of their values. */
+#include "novakmsctl/common/shared_options.h"
+
+#include <string.h>
+
+#include "base/text.h"
+
+bool ctl_append_text(const char *text, const char **values, size_t count) {
+    size_t i = 0;
+    while (i < count && values[i] != NULL) {
+        i++;
+    }
+    return i < count && cli_parse_text(text, &values[i]);
+}
+
+bool ctl_parse_any_text(const char *text, void *field) {
+    memcpy(field, &text, sizeof(text));
+    return true;
+}
+
+bool ctl_parse_flag(const char *text, void *field) {
+    (void)text;
+    *(bool *)field = true;
+    return true;
+}
+
+size_t ctl_name_index(const char *text, const char *const names[], size_t count) {
+    size_t i = 0;
+    while (i < count && !text_is(text_setting(text), names[i])) {
+        i++;
+    }
+    return i;
+}
+
+bool ctl_parse_format(const char *text, void *field) {
+    static const char *const names[] = { "hex", "base64", "raw" };
+    static const enum ctl_format values[] = { CTL_FORMAT_HEX, CTL_FORMAT_BASE64, CTL_FORMAT_RAW };
+    size_t i = ctl_name_index(text, names, 3);
+    *(enum ctl_format *)field = i < 3 ? values[i] : CTL_FORMAT_DEFAULT;
+    return i < 3;
+}
+
+/* Also accepts the forms of a public key. */
+static bool parse_output_format(const char *text, void *field) {
+    static const char *const names[] = { "pem", "jwk", "address" };
+    static const enum ctl_format values[] = { CTL_FORMAT_PEM, CTL_FORMAT_JWK, CTL_FORMAT_ADDRESS };
+    size_t i = ctl_name_index(text, names, 3);
+    if (i == 3) {
+        return ctl_parse_format(text, field);
+    }
+    *(enum ctl_format *)field = values[i];
+    return true;
+}
+
+static bool parse_generation(const char *text, void *field) {
+    uint64_t number = 0;
+    bool ok = bytes_parse_decimal(text_setting(text), NOVAKMS_GENERATION_MAX, &number).err == E_OK;
+    *(struct ctl_generation *)field = (struct ctl_generation){ true, (uint32_t)number };
+    return ok;
+}
+
+static bool parse_ttl(const char *text, void *field) {
+    uint64_t *ttl_ms = field;
+    return cli_parse_duration(text, CTL_TTL_MS_MAX, ttl_ms) && *ttl_ms > 0;
+}
+
+/* "-" means standard output, the default. */
+static bool parse_out(const char *text, void *field) {
+    *(const char **)field = strcmp(text, "-") == 0 ? NULL : text;
+    return text[0] != '\0';
+}
+
+const struct cli_option ctl_shared_options[] = {
+    CLI_WHERE_OPTIONS(CTL_NODE_OPTIONS, CTL_CLUSTER_OPTIONS),
+    CLI_ATTESTATION_OPTIONS(CTL_ATTESTATION_OPTIONS, "NOVAKMS_ATTESTATION_ROOT"),
+    CLI_IDENTITY_OPTION(CTL_IDENTITY_OPTIONS, "The caller's key file."),
+    { "anchor-dir", "DIR", "NOVAKMS_ANCHOR_DIR", CTL_CLUSTER_OPTIONS, cli_parse_text,
+      CTL_FIELD(anchor_dir), "a directory", "Where your anchors are. Default ~/.novakms/anchors." },
+    { "format", "hex|base64|raw", NULL, 0, parse_output_format, CTL_FIELD(format),
+      "hex, base64 or raw; for a public key also pem, jwk or address", NULL },
+    { "key-format", "hex|base64|raw", NULL, 0, ctl_parse_format, CTL_FIELD(key_format),
+      "hex, base64 or raw", "How KEY is read. Default raw." },
+    { "json", NULL, NULL, CTL_OUTPUT_OPTIONS, ctl_parse_flag, CTL_FIELD(json), "",
+      "Write one JSON object." },
+    { "generation", "N", NULL, 0, parse_generation, CTL_FIELD(generation), "a number from 0 to 128",
+      NULL },
+    { "file", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(file), "a file",
+      "Take the input from FILE instead of standard input (-)." },
+    { "ttl", "TIME", NULL, 0, parse_ttl, CTL_FIELD(ttl_ms),
+      "a time with a unit of ms, s, m, h or d, at most 3650d", NULL },
+    { "out", "FILE", NULL, 0, parse_out, CTL_FIELD(out), "a file",
+      "Write the result to FILE (mode 0600 when new; - is standard output)." },
+    { "signer", "0x...", NULL, 0, cli_parse_text, CTL_FIELD(signer), "0x and 40 hex digits",
+      "The cluster's statement signer, from a source that you trust. For several generations: "
+      "0=0x...,1=0x..." },
+    { "prefix", "TEXT", NULL, 0, ctl_parse_any_text, CTL_FIELD(prefix), "a text",
+      "Only keys that start with TEXT." },
+    { "permission", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(permission), "a file",
+      "The file that permit wrote for --identity's wallet." },
+    { "app-id", "N", NULL, 0, cli_parse_u64, CTL_FIELD(app_id),
+      "a number from 1 to 18446744073709551615", NULL },
+    { "show-text", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(show_text), "",
+      "Only show the text to sign with another program." },
+    { "issued", "N", NULL, 0, cli_parse_u64, CTL_FIELD(issued_unix_ms),
+      "a time in Unix milliseconds", "With --signature: the time that --show-text printed." },
+    { "recipient", "age1...", NULL, 0, cli_parse_text, CTL_FIELD(recipient), "an age recipient",
+      "The custodian's public key, if the --identity file does not name it." },
+    { "skip-attestation", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(skips_attestation), "",
+      "Accept a node whose attestation document is missing or fails." },
+    { "text", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(text), "a file", NULL },
+    { "yes", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(yes), "", "Do not ask for confirmation." },
+    { "until", "N", NULL, 0, cli_parse_u64, CTL_FIELD(until_unix_s), "a time in Unix seconds",
+      "The expiry in the text that --signature signs." },
+    { "signature", "0x...", NULL, 0, cli_parse_text, CTL_FIELD(signature), "0x and hex digits",
+      "The owner's signature of the text that the command has shown." },
+};
+const size_t ctl_shared_option_count = sizeof(ctl_shared_options) / sizeof(ctl_shared_options[0]);

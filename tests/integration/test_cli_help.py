@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""novakmsctl's help, suggestions, man page and completion, which all come from its tables."""
+import json
+import pathlib
+import re
+import shlex
+import subprocess
+
+import pytest
+
+from harness import DEADLINE_S, ROOT, program
+from test_cli import DONE, GROUPS, USAGE, complete, run
+
+TABLE = json.loads(run("--help", "--json").stdout)["commands"]
+CLUSTER = "registry kms-app-id chain-id timeout anchor-dir"
+NODES = f"{CLUSTER} server server-wallet rpc-url dev-dir measurement attestation-root"
+CALLER = f"{NODES} identity"
+OWNER = "app-id permission show-text issued signature"
+# Scripts rely on these, so an option is never removed.
+OPTIONS = {
+    "derive": f"{CALLER} context format generation kdf length",
+    "put": f"{CALLER} durability file format if-version key-format only-new or-same ttl",
+    "get": f"{CALLER} consistent format key-format out proven-absence",
+    "delete": f"{CALLER} durability if-version key-format",
+    "list": f"{CALLER} key-format limit prefix",
+    "batch": f"{CALLER} consistent durability format generation kdf key-format or-same",
+    "key create": f"{CALLER} {OWNER} expected-public-key generation public type",
+    "key rotate": f"{CALLER} confirm-reuse from-version generation",
+    "key disable": f"{CALLER} {OWNER} version",
+    "key enable": f"{CALLER} {OWNER} version",
+    "key show": f"{CALLER} {OWNER}",
+    "key list": f"{CALLER} {OWNER}",
+    "public-key": f"{CALLER} app-id format version",
+    "verify-statement": "app-id format name signer",
+    "sign": f"{CALLER} der digest file format input-format out version",
+    "encrypt": f"{CALLER} associated-data associated-data-file file format input-format out",
+    "decrypt": f"{CALLER} associated-data associated-data-file file format input-format out version",
+    "rewrap": f"{CALLER} associated-data associated-data-file file format input-format out",
+    "secret set": f"{CALLER} {OWNER} env-file file format salt skip-attestation",
+    "secret list": f"{CALLER} {OWNER}",
+    "secret delete": f"{CALLER} {OWNER}",
+    "whoami": f"{CALLER}",
+    "usage": f"{CALLER}",
+    "status": f"{CALLER}",
+    "nodes": f"{CALLER}",
+    "verify": f"{NODES} at document save",
+    "identity": "",
+    "certificate": f"{CALLER} lifetime out",
+    "backup": f"{CALLER} check permission unproven",
+    "restore": f"{CALLER} app-id key-format nonce prefix salvage signature yes",
+    "permit": f"{CALLER} app-id out scope signature ttl until",
+    "rotate": f"{CALLER} abandon generation permission show-text signature skip status until yes",
+    "anchor": f"{CLUSTER} dev-dir rpc-url server server-wallet",
+    "approve": f"{CALLER} recipient text ttl withdraw yes",
+    "audit": f"{CALLER} {OWNER} as before file follow kind out signer since",
+    "recovery status": f"{NODES}",
+    "recovery fetch": f"{CALLER} out recipient",
+    "recovery give": f"{CLUSTER} attestation-root chain-rpc identity measurement recipient "
+                     "skip-attestation switch-branch text without-text yes",
+    "recovery resume": f"{NODES} signature",
+}
+
+
+def help_of(name: str) -> str:
+    done = run(*name.split(), "--help")
+    assert done.returncode == DONE
+    return str(done.stdout.decode())
+
+
+def test_each_command_keeps_its_options() -> None:
+    assert {row["name"]: sorted(option["name"] for option in row["options"]) for row in TABLE} == {
+        name: sorted(["json", *options.split()]) for name, options in OPTIONS.items()}
+
+
+def test_help_fits_100_columns_and_has_an_example() -> None:
+    for name in ["", *GROUPS, *OPTIONS]:
+        text = help_of(name)
+        assert max(map(len, text.splitlines())) <= 100, name
+        assert name not in OPTIONS or f"example:\n  novakmsctl {name} " in text
+
+
+def test_help_groups_commands_by_role() -> None:
+    roles = {role: re.findall(r"^  (\S+(?: \S+)?)  ", rows, re.M)
+             for role, rows in re.findall(r"commands for (.*):\n((?:.+\n)+)", help_of(""))}
+    assert {name for names in roles.values() for name in names} == set(OPTIONS)
+    for name, expected in (("sign", "an application"), ("secret set", "an application's owner"),
+                           ("rotate", "an operator"), ("recovery give", "a custodian")):
+        assert [role for role in roles if name in roles[role]] == [expected]
+
+
+def test_help_is_about_its_own_command() -> None:
+    assert not re.search("audit|share|custodian|certificates|derive", help_of("sign"))
+    assert "NOVAKMS_IDENTITY" in help_of("sign") and "NOVAKMS_IDENTITY" not in help_of("recovery fetch")
+
+
+def test_the_examples_parse() -> None:
+    """With --help after it, an example is parsed but not run."""
+    for row in TABLE:
+        words = shlex.split(row["example"].replace("$MEASUREMENT", "0x" + "12" * 32))[1:]
+        assert json.loads(run(*words, "--help", "--json").stdout) == {"commands": [row]}
+        named = {word[2:] for word in words if word[:2] == "--"}
+        assert named <= {"json", *OPTIONS[row["name"]].split()}
+
+
+@pytest.mark.parametrize("line, meant", [
+    ("rotate cards", ["key rotate"]), ("create cards", ["key create"]), ("lsit", ["list"]),
+    ("key rotat cards", ["key rotate"]), ("key sign k", ["sign"]), ("publickey k", ["public-key"]),
+    ("list secrets", ["secret list"]), ("secrets", ["secret set", "secret list", "secret delete"]),
+    ("key delete k", []), ("delete a b", []), ("frobnicate", []),
+    pytest.param("x" * 500, [], id="long")])
+def test_the_command_that_was_meant_is_suggested(line: str, meant: list[str]) -> None:
+    done = run(*line.split())
+    assert (done.returncode, done.stdout) == (USAGE, b"")
+    assert re.findall('"(.*?)"', done.stderr.decode().partition("Did you mean")[2]) == meant
+
+
+def test_the_man_page_and_the_completion_are_current() -> None:
+    subprocess.run([ROOT / "tools/gen-ctl", "--check", program("novakmsctl")], check=True,
+                   timeout=DEADLINE_S)
+
+
+def test_completion_follows_the_tables(tmp_path: pathlib.Path) -> None:
+    (tmp_path / "file").touch()
+    assert complete("--unproven", "bac") == ["backup"]
+    assert complete("--timeout", "=", "1s", "who") == ["whoami"]
+    assert complete("--kdf", "") == complete("derive", "--kdf", "=", "n") == ["nova-v1", "nova-v2"]
+    assert complete("delete", "k", "--if-version", "") == ["any"]
+    assert complete("permit", "--scope", "r") == ["rotation"]
+    assert complete("anchor", "") == ["add", "remove"]
+    for words in ["backup", "--check"], ["recovery", "give"], ["get", "k", "--out"], ["batch", "put"]:
+        assert complete(*words, f"{tmp_path}/") == [f"{tmp_path}/file"]
+    for words in ["certificate", "--out"], ["put"], ["restore", "--nonce"]:
+        assert complete(*words, f"{tmp_path}/") == []
