@@ -30,6 +30,9 @@ class Proxy:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def close(self):
+        # Otherwise a signal restarts accept() on whichever socket gets this descriptor next.
+        with contextlib.suppress(OSError):
+            self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
 
     def drop(self):

@@ -2,6 +2,7 @@
 """Members of the cluster, by the registry, that are not nodes of ours: what they answer costs a
 node time, and nothing else. Each of them lies in one way when it is asked for the master secret,
 and in another when it is pulled from."""
+import contextlib
 import importlib
 import os
 import re
@@ -70,6 +71,9 @@ class Hostile:
 
     def close(self):
         self.closing.set()
+        # Otherwise a signal restarts accept() on whichever socket gets this descriptor next.
+        with contextlib.suppress(OSError):
+            self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
 
     def _listen(self):
