@@ -289,7 +289,6 @@ const char *env_value_warning(struct span value) {
     return NULL;
 }
 
-/* `first` is the value's first byte in the file. */
 /* Returns true if a comment begins inside the quotes of a bare value, such as JSON, or looks like the value itself.
  * `source` is the line from the value on. */
 static bool is_cut_by_comment(struct span value, struct span source) {
@@ -299,6 +298,7 @@ static bool is_cut_by_comment(struct span value, struct span source) {
     return count_of(source, "#") > 0 && count_of(value, "\"") % 2 == 1;
 }
 
+/* `first` is the value's first byte in the file. */
 static const char *entry_warning(struct span value, int first, struct span source) {
     if (!is_one_of(first, "\"'") && is_cut_by_comment(value, source)) {
         return "ends at a # that may belong to the value; put the value in single quotes";

@@ -60,7 +60,7 @@ struct ctl_command {
     const char *(*check)(const struct ctl_options *o);
 
     /* The first of these three that is set runs the command. `run` gets no connection, `ask` an unopened list
-     * of nodes, and `call` an open client. */
+     * of nodes, and `call` an open client. `run` may go on to `call`, and ignores `identity`. */
     enum ctl_exit (*run)(const struct ctl_options *o);
     enum ctl_exit (*ask)(const struct ctl_options *o, struct ctl_nodes *nodes);
     ctl_call_fn call;

@@ -37,7 +37,8 @@ type NodeServiceClient interface {
 	// with the wallet of the TLS connection. A node that is not serving responds too.
 	//
 	// Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
-	// older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+	// older release; INVALID_ARGUMENT if the nonce is too long; RESOURCE_EXHAUSTED, with retry_after_ms,
+	// if too many requests have a nonce; UNAVAILABLE if Odyn fails.
 	GetAttestation(ctx context.Context, in *GetAttestationRequest, opts ...grpc.CallOption) (*GetAttestationResponse, error)
 }
 
@@ -87,7 +88,8 @@ type NodeServiceServer interface {
 	// with the wallet of the TLS connection. A node that is not serving responds too.
 	//
 	// Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
-	// older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+	// older release; INVALID_ARGUMENT if the nonce is too long; RESOURCE_EXHAUSTED, with retry_after_ms,
+	// if too many requests have a nonce; UNAVAILABLE if Odyn fails.
 	GetAttestation(context.Context, *GetAttestationRequest) (*GetAttestationResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }

@@ -8,7 +8,7 @@ static const struct ctl_command commands[] = {
         .name = "anchor",
         .operands = "[(add | remove) MEASUREMENT]",
         .operand_max = 2,
-        .roles = CTL_ROLE_CUSTODIAN,
+        .roles = CTL_ROLE_OWNER | CTL_ROLE_OPERATOR | CTL_ROLE_CUSTODIAN,
         .help = "Show or change the code that you accept for a cluster. Commands then ignore all "
                 "other nodes.",
         .example = "anchor add \"$MEASUREMENT\" --registry \"$REGISTRY\" --kms-app-id 49",

@@ -9,7 +9,7 @@
 
 /* The values of ctl_command.id. */
 enum {
-    CTL_KEY_CREATE,
+    CTL_KEY_CREATE = 1,
     CTL_KEY_ROTATE,
     CTL_KEY_DISABLE,
     CTL_KEY_ENABLE,

@@ -52,7 +52,8 @@ class NodeServiceServicer(object):
         with the wallet of the TLS connection. A node that is not serving responds too.
 
         Errors: FAILED_PRECONDITION from a development node, which has no enclave; UNIMPLEMENTED from an
-        older release; RESOURCE_EXHAUSTED if too many requests have a nonce; UNAVAILABLE if Odyn fails.
+        older release; INVALID_ARGUMENT if the nonce is too long; RESOURCE_EXHAUSTED, with retry_after_ms,
+        if too many requests have a nonce; UNAVAILABLE if Odyn fails.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -12,7 +12,7 @@
 // More errors:
 //   NOT_FOUND            there is no such key, version or secret
 //   FAILED_PRECONDITION  the version is disabled, or the key's type does not have this operation
-//   UNAVAILABLE          this node cannot confirm with a majority that the key's record is current,
+//   UNAVAILABLE          this node cannot confirm with half of the voters that the key's record is current,
 //                        or does not use the version's generation of the master secret
 //   UNIMPLEMENTED        the node is of an older release
 // CreateKey, RotateKey and DisableKey are conditional writes, and also have the errors of PutIf.
