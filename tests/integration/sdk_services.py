@@ -2,9 +2,9 @@
 """Three web services under load while nodes are replaced. tools/sdk-services runs the full form.
 
 A service (tests/sdk/*/service*) runs under its own agent, creates its keys and prints its port. For
-POST /pay?account=N&hold=0 it locks the account, increments its counter, signs and encrypts the body,
-and releases the lock. With hold=1 it keeps the lock until the client disconnects. The response has
-JSON lines:
+POST /pay?account=N&hold=0 it locks the account, reads its counter, signs and encrypts the body, writes
+the incremented counter, and releases the lock. With hold=1 it keeps the lock after that write, until the
+client disconnects. The response has JSON lines:
 
     {"token", "count"}                                     after the increment
     {"signature", "ciphertext"} or {"error", "retryable"}  after the release

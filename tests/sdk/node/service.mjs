@@ -8,10 +8,13 @@ const kms = new Client({ kdf: "nova-v2", durability: "quorum", timeoutMs: 300000
 await kms.createKey("receipts", "ed25519");
 await kms.createKey("orders", "xaes-256-gcm");
 
-async function increment(key, signal) {
-  const read = await kms.getLatest(key, { signal }).catch((error) => {
+function readCounter(key, signal) {
+  return kms.getLatest(key, { signal }).catch((error) => {
     if (error.code !== "NOT_FOUND") throw error;
   });
+}
+
+async function increment(key, read, signal) {
   const count = Number(read?.value ?? 0);
   try {
     await kms.putIf(key, `${count + 1}`, read?.version ?? "absent", { signal });
@@ -30,10 +33,11 @@ async function pay({ query, body }, response) {
   try {
     const options = { ttlMs: 3600000, keepAlive: true, signal };
     const result = await kms.withLock(`locks/${query.account}`, options, async (lock) => {
-      const count = await increment(`counts/${query.account}`, signal);
-      send({ token: String(lock.token), count });
+      const read = await readCounter(`counts/${query.account}`, signal);
       const { signature } = await kms.sign("receipts", body, { signal });
       const ciphertext = await kms.encrypt("orders", body, { signal });
+      const count = await increment(`counts/${query.account}`, read, signal);
+      send({ token: String(lock.token), count });
       if (query.hold === "1") await once(lock.lost, "abort", { signal });
       return { signature: signature.toString("hex"), ciphertext: ciphertext.toString("hex") };
     });

@@ -14,11 +14,14 @@ import novakms
 kms = novakms.AsyncClient(kdf="nova-v2", durability="quorum", timeout=300)
 
 
-async def increment(key: str) -> int | None:
+async def read_counter(key: str) -> novakms.Versioned | None:
     try:
-        read = await kms.get_latest(key)
+        return await kms.get_latest(key)
     except novakms.NotFound:
-        read = None
+        return None
+
+
+async def increment(key: str, read: novakms.Versioned | None) -> int | None:
     count = int(read.value) if read else 0
     try:
         await kms.put_if(key, str(count + 1), read.version if read else "absent")
@@ -34,10 +37,11 @@ async def steps(account: str, order: bytes, hold: bool) -> AsyncIterator[str]:
     """Starlette cancels this generator when the client disconnects."""
     try:
         async with await kms.acquire("locks/" + account, ttl=3600, keep_alive=True) as lock:
-            count = await increment("counts/" + account)
-            yield json.dumps({"token": str(lock.token), "count": count}) + "\n"
+            read = await read_counter("counts/" + account)
             signed = await kms.sign("receipts", order)
             ciphertext = await kms.encrypt("orders", order)
+            count = await increment("counts/" + account, read)
+            yield json.dumps({"token": str(lock.token), "count": count}) + "\n"
             if hold:
                 await lock.lost.wait()
         yield json.dumps({"signature": signed.signature.hex(), "ciphertext": ciphertext.hex()}) + "\n"

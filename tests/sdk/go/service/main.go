@@ -36,13 +36,18 @@ func send(w http.ResponseWriter, l line) {
 	w.(http.Flusher).Flush()
 }
 
-func increment(ctx context.Context, key string) (*int, error) {
-	count, condition := 0, novakms.Condition(novakms.Absent)
-	if read, err := kms.GetLatest(ctx, key); err == nil {
-		count, condition = must(strconv.Atoi(string(read.Value))), read.Version
-	} else if !errors.Is(err, novakms.ErrNotFound) {
-		return nil, err
+func readCounter(ctx context.Context, key string) (int, novakms.Condition, error) {
+	read, err := kms.GetLatest(ctx, key)
+	if errors.Is(err, novakms.ErrNotFound) {
+		return 0, novakms.Absent, nil
 	}
+	if err != nil {
+		return 0, nil, err
+	}
+	return must(strconv.Atoi(string(read.Value))), read.Version, nil
+}
+
+func increment(ctx context.Context, key string, count int, condition novakms.Condition) (*int, error) {
 	if _, err := kms.PutIf(ctx, key, []byte(strconv.Itoa(count+1)), condition, nil); err != nil {
 		if err.(*novakms.Error).MaybeExecuted {
 			return nil, nil
@@ -66,11 +71,10 @@ func pay(w http.ResponseWriter, r *http.Request) (line, error) {
 		return nil, err
 	}
 	defer lock.Release(ctx)
-	count, err := increment(ctx, "counts/"+r.FormValue("account"))
+	read, condition, err := readCounter(ctx, "counts/"+r.FormValue("account"))
 	if err != nil {
 		return nil, err
 	}
-	send(w, line{"token": fmt.Sprint(lock.Token()), "count": count})
 	signed, err := kms.Sign(ctx, "receipts", order, nil)
 	if err != nil {
 		return nil, err
@@ -79,6 +83,11 @@ func pay(w http.ResponseWriter, r *http.Request) (line, error) {
 	if err != nil {
 		return nil, err
 	}
+	count, err := increment(ctx, "counts/"+r.FormValue("account"), read, condition)
+	if err != nil {
+		return nil, err
+	}
+	send(w, line{"token": fmt.Sprint(lock.Token()), "count": count})
 	if r.FormValue("hold") == "1" {
 		select {
 		case <-ctx.Done():
