@@ -18,19 +18,19 @@ type keyQueues struct {
 type keyQueue struct {
 	turn       chan struct{} // A mutex whose wait can be cancelled.
 	operations int           // Waiting or running. Under keyQueues.mutex.
+	seenHeldAt time.Time     // When a lock's waiter last found it held, or took it. Under keyQueues.mutex.
 }
 
 func newKeyQueues(turnMax time.Duration) *keyQueues {
 	return &keyQueues{turnMax: turnMax, byKey: map[string]*keyQueue{}}
 }
 
-// enter waits for the key's turn, until a cancellation or the time for the last attempt. If the turn has come,
+// enter waits for the key's turn, until a cancellation or the time for the last attempt. Even without a turn,
 // the caller must call leave.
 func (k *keyQueues) enter(r *retry, key string) (leave func(), hasTurn bool) {
 	queue := k.count(key, 1)
 	if !queue.await(r) {
-		k.count(key, -1)
-		return nil, false
+		return func() { k.count(key, -1) }, false
 	}
 	var overdue *time.Timer
 	if k.turnMax > 0 {
@@ -42,6 +42,21 @@ func (k *keyQueues) enter(r *retry, key string) (leave func(), hasTurn bool) {
 		}
 		k.count(key, -1)
 	}, true
+}
+
+// noteHeld records that the lock is held, and returns the number of its waiters. Call it between enter and leave.
+func (k *keyQueues) noteHeld(key string) int {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.byKey[key].seenHeldAt = time.Now()
+	return k.byKey[key].operations
+}
+
+// sinceHeld returns the time since noteHeld. Call it between enter and leave.
+func (k *keyQueues) sinceHeld(key string) time.Duration {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	return time.Since(k.byKey[key].seenHeldAt)
 }
 
 // count changes the number of the key's operations, and returns its queue.

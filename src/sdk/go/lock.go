@@ -25,6 +25,7 @@ const (
 	lockCallMax         = 10 * time.Second // A call that hangs is retried instead of using up a long timeout.
 	cleanupWaitMax      = 2 * time.Second  // Then a caller that has given up leaves a delete to the background.
 	writeGraceMax       = time.Second      // How long an acquisition's write outlasts its context.
+	seenHeldMax         = time.Second      // How long the result of a poll also applies to the other waiters.
 	abandonMax          = time.Minute
 	settleTTL           = 2 * time.Second
 )
@@ -170,10 +171,12 @@ func (l *Lock) take(ctx context.Context, waits bool) error {
 	defer cancel()
 	if waits {
 		// Only the first waiter polls. Together they would use up the rate limit, which renewals need.
-		// Without a turn, make one attempt: the lock may be free, or the agent unreachable.
-		if leave, hasTurn := l.client.waiters.enter(r, l.key); hasTurn {
-			defer leave()
+		leave, hasTurn := l.client.waiters.enter(r, l.key)
+		defer leave()
+		if !hasTurn && r.ctx.Err() != context.Canceled && l.client.waiters.sinceHeld(l.key) < seenHeldMax {
+			return &Error{Code: codes.DeadlineExceeded, Message: busy}
 		}
+		// Without a turn, make one attempt: the lock may be free, or the agent unreachable.
 		if r.ctx.Err() != nil {
 			return contextError(r.ctx, false)
 		}
@@ -183,6 +186,9 @@ func (l *Lock) take(ctx context.Context, waits bool) error {
 	defer stop()
 	for {
 		err := l.extend(r, writes)
+		if waits && (err == nil || errors.Is(err, ErrConditionFailed)) {
+			r.share(l.client.waiters.noteHeld(l.key))
+		}
 		switch {
 		case r.ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
 			return contextError(r.ctx, l.mayBeStored())

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	backoffMin = 10 * time.Millisecond
-	backoffMax = 500 * time.Millisecond
-	reserveMax = time.Second
+	backoffMin       = 10 * time.Millisecond
+	backoffMax       = 500 * time.Millisecond
+	sharedBackoffMin = 20 * time.Millisecond // About 100 attempts a second.
+	reserveMax       = time.Second
 )
 
 // retry holds the deadline of an operation that consists of several calls, and the backoff between its
@@ -32,6 +33,15 @@ func newRetry(ctx context.Context) (*retry, context.CancelFunc) {
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	return &retry{ctx, deadline.Add(-shorter(time.Until(deadline)/10, reserveMax)), backoffMin}, cancel
+}
+
+// share shortens the next pause, to retry as often as that many callers would together.
+func (r *retry) share(callers int) {
+	limit := backoffMax / time.Duration(callers)
+	if limit < sharedBackoffMin {
+		limit = sharedBackoffMin
+	}
+	r.backoff = shorter(r.backoff, limit)
 }
 
 // pause waits with exponential backoff and jitter. It returns cause if there is no time for a retry.

@@ -42,6 +42,7 @@ func (c *Client) Update(ctx context.Context, key string, update func(current []b
 	r, cancel := newRetry(ctx)
 	defer cancel()
 	leave, hasTurn := c.updates.enter(r, key)
+	defer leave()
 	if !hasTurn {
 		if r.ctx.Err() == context.Canceled {
 			return Versioned{}, contextError(r.ctx, false)
@@ -49,7 +50,6 @@ func (c *Client) Update(ctx context.Context, key string, update func(current []b
 		return Versioned{}, errorf(codes.DeadlineExceeded,
 			"the update timed out while it waited behind this client's other updates of the key")
 	}
-	defer leave()
 	for attempt := 1; ; attempt++ {
 		current, err := c.GetLatest(r.ctx, key)
 		if exists := err == nil; exists || errors.Is(err, ErrNotFound) {

@@ -114,6 +114,28 @@ check("only one waiter polls", async (key) => {
   assert.equal(new Set(values).size, 1);
 });
 
+check("a queued waiter does not ask for a lock that was just seen held", (key) =>
+  withStoppedClock(async () => {
+    const lock = await kms.acquire(key, { ttlMs });
+    const secondPoll = new Promise((paused) => {
+      interceptWrite((send) => {
+        const result = send();
+        interceptWrite((sendNext) => new Promise(paused).then(sendNext));
+        return result;
+      });
+    });
+    const first = kms.acquire(key, { ttlMs });
+    const resume = await secondPoll;
+    await lock.release(); // An attempt would now succeed.
+    await assert.rejects(kms.acquire(key, { ttlMs, timeoutMs: 10 }), {
+      message: /another holder/,
+      maybeExecuted: false,
+    });
+    resume();
+    await first;
+  }),
+);
+
 check("most of a cancelled burst of acquisitions is never sent", async (key) => {
   const requests = Array.from({ length: 200 }, () => new AbortController());
   await kms.whoami();

@@ -309,6 +309,23 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             second.cancel()
         await asyncio.wait_for(asyncio.gather(first, *others), PATIENCE / 2)
 
+    async def test_the_first_waiter_polls_for_the_others(self) -> None:
+        self.stop_clock()
+        jitter = self.enterContext(mock.patch("novakms._retry._JITTER.uniform", return_value=0.01))
+        async with await self.aio.acquire(self.key, ttl=HOUR), asyncio.timeout(PATIENCE):
+            writes = self.enterContext(mock.patch("novakms._calls.put_if", wraps=novakms._calls.put_if))
+            self.enterContext(mock.patch("novakms._retry.time", monotonic=lambda: 0.0))
+            waiters = [asyncio.create_task(self.aio.acquire(self.key, ttl=HOUR)) for _ in range(50)]
+            while jitter.call_count < 4:
+                await asyncio.sleep(0.01)
+            jitter.assert_called_with(0, 0.02)
+            with self.assertRaisesRegex(novakms.DeadlineExceeded, "another holder"):
+                await self.aio.acquire(self.key, ttl=HOUR, timeout=0.01)
+            self.assertEqual(len({call.args[1] for call in writes.call_args_list}), 1)
+            for waiter in waiters:
+                waiter.cancel()
+            await asyncio.wait(waiters)
+
     async def test_a_waiter_without_a_turn_asks_before_its_timeout(self) -> None:
         self.enterContext(mock.patch("novakms._lease._call_timeout", return_value=PATIENCE))
         self.enterContext(mock.patch("novakms._retry.time", monotonic=lambda: 0.0))

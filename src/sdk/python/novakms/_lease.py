@@ -25,6 +25,7 @@ CLEANUP_S_MAX = 60.0  # Of a cleanup in the background.
 _SETTLE_TTL_S = 2.0
 _NOTICE_S_MAX = 0.1  # A loss is reported this long before the lease runs out, because timers are late.
 _PAUSE_S_MAX = 0.5  # After a background renewal has failed.
+_SEEN_HELD_S_MAX = 1.0  # How long the result of a poll also applies to the other waiters.
 _BUSY = "another holder had the lock until the timeout"
 _SLOW = "writing the lock took over half of its lease: use a longer ttl"
 _LOST = "the lock was lost: it expired, or another client deleted or replaced it"
@@ -104,14 +105,20 @@ class Lease:
         if not waits:
             return (yield from self._extend(retry))
         # Only the first waiter polls. Together they would use up the rate limit, which renewals need.
-        ticket = Ticket(waiters.of(self._key))
+        queue = waiters.of(self._key)
+        ticket = Ticket(queue)
         try:
-            if not ticket.enter():
-                # Without a turn, make one attempt: the lock may be free, or the agent unreachable.
-                yield Turn(ticket, retry.seconds_to_start)
-            while not (yield from self._extend(retry)):
+            has_turn = ticket.enter() or (yield Turn(ticket, retry.seconds_to_start))
+            if not has_turn and time.monotonic() - queue.seen_held_at < _SEEN_HELD_S_MAX:
+                raise DeadlineExceeded(_BUSY)
+            # Without a turn, this makes one attempt: the lock may be free, or the agent unreachable.
+            while True:
+                is_acquired = yield from self._extend(retry)
+                queue.seen_held_at = time.monotonic()
+                if is_acquired:
+                    return True
+                retry.share(len(queue))
                 yield from self._back_off(DeadlineExceeded(_BUSY), retry)
-            return True
         finally:
             ticket.leave()
 

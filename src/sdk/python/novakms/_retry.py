@@ -16,6 +16,7 @@ from ._turns import Ticket
 T = TypeVar("T")
 _BACKOFF_S_MIN = 0.01
 _BACKOFF_S_MAX = 0.5
+_SHARED_BACKOFF_S_MIN = 0.02  # About 100 attempts a second.
 _RESERVE_S_MAX = 1.0
 _JITTER = random.SystemRandom()  # Independent of the application's seed.
 
@@ -53,6 +54,10 @@ class Retry:
     def seconds_to_start(self) -> float:
         """The time within which another attempt may start."""
         return self.seconds_left - self._reserve
+
+    def share(self, callers: int) -> None:
+        """Shortens the next pause, to retry as often as that many callers would together."""
+        self._backoff = min(self._backoff, max(_BACKOFF_S_MAX / callers, _SHARED_BACKOFF_S_MIN))
 
     def pause(self, error: Error) -> Sleep:
         """Returns the pause before the next attempt. Raises `error` if there is no time for one."""

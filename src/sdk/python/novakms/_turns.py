@@ -5,6 +5,7 @@ A queue is a list of tickets, of which the first few have a turn. Every change i
 operation, so there is no mutex that a fork could inherit or a signal handler could wait for."""
 import asyncio
 import contextlib
+import math
 import threading
 from collections.abc import Callable
 from weakref import WeakValueDictionary
@@ -64,6 +65,7 @@ class Ticket:
 
 class _Queue(list[Ticket]):
     """Unlike a plain list, this can be referenced weakly."""
+    seen_held_at = -math.inf  # For a lock's waiters: when one of them last found it held, or took it.
 
 
 class KeyQueues:
@@ -72,5 +74,5 @@ class KeyQueues:
     def __init__(self) -> None:
         self._queues: WeakValueDictionary[bytes, _Queue] = WeakValueDictionary()
 
-    def of(self, key: bytes) -> list[Ticket]:
+    def of(self, key: bytes) -> _Queue:
         return self._queues.setdefault(key, _Queue())

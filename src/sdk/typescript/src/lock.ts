@@ -57,6 +57,8 @@ const GRACE_MS_MAX = 1000; // How long a write in flight may delay a cancellatio
 const SETTLE_TTL_MS = 2000;
 const NOTICE_MS_MAX = 100; // A loss is reported this long before the lease ends, because timers are late.
 const PAUSE_MS_MAX = 500; // After a background renewal has failed.
+const SEEN_HELD_MS_MAX = 1000; // How long the result of a poll also applies to the other waiters.
+const BUSY = "another holder had the lock until the timeout";
 const RELEASED = "the lock was released";
 const LOST = "the lock was lost: it expired, or another client deleted or replaced it";
 
@@ -94,18 +96,22 @@ export class LockCalls {
   ) {}
 
   /** Only a key's first waiter polls. Together they would use up the rate limit, which renewals need. */
-  async pollInTurn(key: Uint8Array, retry: Retry, poll: () => Promise<void>): Promise<void> {
-    const wait = retry.wait();
-    let hadTurn = false;
-    try {
-      await this.waiters.run(key, wait, () => {
-        hadTurn = true;
-        return poll();
-      });
-    } catch (error) {
-      if (hadTurn || wait.signal?.aborted) throw error;
-      await poll(); // There is time for one attempt: the lock may be free, or the agent unreachable.
-    }
+  pollInTurn(key: Uint8Array, retry: Retry, poll: (queue: Turns) => Promise<void>): Promise<void> {
+    return this.waiters.use(key, async (queue) => {
+      const wait = retry.wait();
+      let hadTurn = false;
+      try {
+        await queue.run(wait, () => {
+          hadTurn = true;
+          return poll(queue);
+        });
+      } catch (error) {
+        if (hadTurn || wait.signal?.aborted) throw error;
+        if (performance.now() - queue.seenHeldAt < SEEN_HELD_MS_MAX)
+          throw new KmsError("DEADLINE_EXCEEDED", BUSY);
+        await poll(queue); // There is time for one attempt: the lock may be free, or the agent unreachable.
+      }
+    });
   }
 
   acquire(key: Uint8Array, value: string, options: PutIfOptions, retry: Retry): Promise<Versioned> {
@@ -183,7 +189,7 @@ export class Lease implements Lock {
     }
     let isAcquired = false;
     try {
-      if (waits) await this.calls.pollInTurn(this.key, retry, () => this.poll(retry));
+      if (waits) await this.calls.pollInTurn(this.key, retry, (queue) => this.poll(queue, retry));
       else if (!(await this.extend(retry))) return false;
       if (options.signal?.aborted)
         throw new KmsError("CANCELLED", "the call was cancelled", { maybeExecuted: true });
@@ -254,10 +260,13 @@ export class Lease implements Lock {
     this.renewalTimer = background(renew, pauseMs);
   }
 
-  private async poll(retry: Retry): Promise<void> {
-    while (!(await this.extend(retry))) {
-      const busy = "another holder had the lock until the timeout";
-      await this.backOff(new KmsError("DEADLINE_EXCEEDED", busy), retry);
+  private async poll(queue: Turns, retry: Retry): Promise<void> {
+    for (;;) {
+      const isAcquired = await this.extend(retry);
+      queue.seenHeldAt = performance.now();
+      if (isAcquired) return;
+      retry.share(queue.length);
+      await this.backOff(new KmsError("DEADLINE_EXCEEDED", BUSY), retry);
     }
   }
 

@@ -6,6 +6,7 @@ import { KmsError } from "./errors";
 
 const BACKOFF_MS_MIN = 10;
 const BACKOFF_MS_MAX = 500;
+const SHARED_BACKOFF_MS_MIN = 20; // About 100 attempts a second.
 const RESERVE_MS_MAX = 1000;
 
 export class Retry {
@@ -32,6 +33,12 @@ export class Retry {
   /** Returns the limits of a wait after which an attempt may still start. */
   wait(): CallOptions & { timeoutMs: number } {
     return { timeoutMs: this.deadline - performance.now() - this.reserveMs, signal: this.signal };
+  }
+
+  /** Shortens the next pause, to retry as often as that many callers would together. */
+  share(callers: number): void {
+    const limitMs = Math.max(BACKOFF_MS_MAX / callers, SHARED_BACKOFF_MS_MIN);
+    this.backoffMs = Math.min(this.backoffMs, limitMs);
   }
 
   /** Waits with exponential backoff and jitter. Throws the error if there is no time for a retry. */

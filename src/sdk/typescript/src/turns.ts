@@ -7,6 +7,8 @@ import { within } from "./wait";
 export class Turns {
   /** The functions that start the operations. The first `width` operations have a turn. */
   private readonly queue = new Set<() => void>();
+  /** For a lock's waiters: when one of them last found it held, or took it. */
+  seenHeldAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     /** What an operation waits behind, for error messages. */
@@ -15,6 +17,10 @@ export class Turns {
     /** After this time the next operation starts, even if the previous operation still runs. */
     private readonly turnMsMax?: number,
   ) {}
+
+  get length(): number {
+    return this.queue.size;
+  }
 
   get isIdle(): boolean {
     return this.queue.size === 0;
@@ -59,12 +65,13 @@ export class KeyTurns {
     private readonly turnMsMax?: number,
   ) {}
 
-  async run<T>(key: Uint8Array, options: CallOptions, operation: () => Promise<T>): Promise<T> {
+  /** Passes the key's queue to `body`, which must call its `run` before it awaits anything. */
+  async use<T>(key: Uint8Array, body: (queue: Turns) => Promise<T>): Promise<T> {
     const id = Buffer.from(key).toString("latin1");
     const queue = this.queues.get(id) ?? new Turns(this.others, 1, this.turnMsMax);
     this.queues.set(id, queue);
     try {
-      return await queue.run(options, operation);
+      return await body(queue);
     } finally {
       if (this.queues.get(id)?.isIdle) this.queues.delete(id);
     }

@@ -39,7 +39,7 @@ export class Updates {
     const apply: Updater = (current) => this.apply(updater, current);
     const operation = () => update(kms, key, apply, { ttlMs, attempts }, retry);
     if (this.isNested.getStore()) return operation();
-    return this.queues.run(key, retry.wait(), operation);
+    return this.queues.use(key, (queue) => queue.run(retry.wait(), operation));
   }
 
   private async apply(updater: Updater, current: Bytes | undefined): Promise<Data> {
