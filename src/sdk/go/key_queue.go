@@ -44,19 +44,21 @@ func (k *keyQueues) enter(r *retry, key string) (leave func(), hasTurn bool) {
 	}, true
 }
 
-// noteHeld records that the lock is held, and returns the number of its waiters. Call it between enter and leave.
-func (k *keyQueues) noteHeld(key string) int {
+// noteHeld records that the lock is held, and returns the numbers of its waiters and of all keys with waiters.
+// Call it between enter and leave.
+func (k *keyQueues) noteHeld(key string) (waiters, keys int) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	k.byKey[key].seenHeldAt = time.Now()
-	return k.byKey[key].operations
+	return k.byKey[key].operations, len(k.byKey)
 }
 
-// sinceHeld returns the time since noteHeld. Call it between enter and leave.
-func (k *keyQueues) sinceHeld(key string) time.Duration {
+// wasJustHeld reports whether noteHeld was called recently, and after `since`. Call it between enter and leave.
+func (k *keyQueues) wasJustHeld(key string, since time.Time) bool {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	return time.Since(k.byKey[key].seenHeldAt)
+	at := k.byKey[key].seenHeldAt
+	return at.After(since) && time.Since(at) < seenHeldMax
 }
 
 // count changes the number of the key's operations, and returns its queue.

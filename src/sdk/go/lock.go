@@ -171,9 +171,10 @@ func (l *Lock) take(ctx context.Context, waits bool) error {
 	defer cancel()
 	if waits {
 		// Only the first waiter polls. Together they would use up the rate limit, which renewals need.
+		enteredAt := time.Now()
 		leave, hasTurn := l.client.waiters.enter(r, l.key)
 		defer leave()
-		if !hasTurn && r.ctx.Err() != context.Canceled && l.client.waiters.sinceHeld(l.key) < seenHeldMax {
+		if !hasTurn && r.ctx.Err() != context.Canceled && l.client.waiters.wasJustHeld(l.key, enteredAt) {
 			return &Error{Code: codes.DeadlineExceeded, Message: busy}
 		}
 		// Without a turn, make one attempt: the lock may be free, or the agent unreachable.

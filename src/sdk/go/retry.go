@@ -35,11 +35,12 @@ func newRetry(ctx context.Context) (*retry, context.CancelFunc) {
 	return &retry{ctx, deadline.Add(-shorter(time.Until(deadline)/10, reserveMax)), backoffMin}, cancel
 }
 
-// share shortens the next pause, to retry as often as that many callers would together.
-func (r *retry) share(callers int) {
+// share shortens the next pause, to retry as often as that many callers would together. The keys that a client
+// polls share one limit.
+func (r *retry) share(callers, keys int) {
 	limit := backoffMax / time.Duration(callers)
-	if limit < sharedBackoffMin {
-		limit = sharedBackoffMin
+	if floor := sharedBackoffMin * time.Duration(keys); limit < floor {
+		limit = floor
 	}
 	r.backoff = shorter(r.backoff, limit)
 }

@@ -115,7 +115,7 @@ check("only one waiter polls", async (key) => {
 });
 
 check("a queued waiter does not ask for a lock that was just seen held", (key) =>
-  withStoppedClock(async () => {
+  withStoppedClock(async (advance) => {
     const lock = await kms.acquire(key, { ttlMs });
     const secondPoll = new Promise((paused) => {
       interceptWrite((send) => {
@@ -126,11 +126,14 @@ check("a queued waiter does not ask for a lock that was just seen held", (key) =
     });
     const first = kms.acquire(key, { ttlMs });
     const resume = await secondPoll;
-    await lock.release(); // An attempt would now succeed.
+    interceptWrite(() => Promise.reject(new Error("it asks")));
     await assert.rejects(kms.acquire(key, { ttlMs, timeoutMs: 10 }), {
       message: /another holder/,
       maybeExecuted: false,
     });
+    advance(1); // A poll from before a call says nothing about it.
+    await assert.rejects(kms.acquire(key, { ttlMs, timeoutMs: 10 }), { message: /it asks/ });
+    await lock.release();
     resume();
     await first;
   }),

@@ -322,6 +322,11 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             with self.assertRaisesRegex(novakms.DeadlineExceeded, "another holder"):
                 await self.aio.acquire(self.key, ttl=HOUR, timeout=0.01)
             self.assertEqual(len({call.args[1] for call in writes.call_args_list}), 1)
+            other = self.key + b"/other"  # Two keys share the client's limit.
+            await self.aio.put_if(other, "held", "absent")
+            waiters += [asyncio.create_task(self.aio.acquire(other, ttl=HOUR)) for _ in range(50)]
+            while jitter.call_args != mock.call(0, 0.04):
+                await asyncio.sleep(0.01)
             for waiter in waiters:
                 waiter.cancel()
             await asyncio.wait(waiters)

@@ -106,10 +106,11 @@ class Lease:
             return (yield from self._extend(retry))
         # Only the first waiter polls. Together they would use up the rate limit, which renewals need.
         queue = waiters.of(self._key)
-        ticket = Ticket(queue)
+        ticket, entered_at = Ticket(queue), time.monotonic()
         try:
             has_turn = ticket.enter() or (yield Turn(ticket, retry.seconds_to_start))
-            if not has_turn and time.monotonic() - queue.seen_held_at < _SEEN_HELD_S_MAX:
+            recently = max(entered_at, time.monotonic() - _SEEN_HELD_S_MAX)
+            if not has_turn and queue.seen_held_at >= recently:
                 raise DeadlineExceeded(_BUSY)
             # Without a turn, this makes one attempt: the lock may be free, or the agent unreachable.
             while True:
@@ -117,7 +118,7 @@ class Lease:
                 queue.seen_held_at = time.monotonic()
                 if is_acquired:
                     return True
-                retry.share(len(queue))
+                retry.share(len(queue), len(waiters))
                 yield from self._back_off(DeadlineExceeded(_BUSY), retry)
         finally:
             ticket.leave()

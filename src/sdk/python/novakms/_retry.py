@@ -55,9 +55,11 @@ class Retry:
         """The time within which another attempt may start."""
         return self.seconds_left - self._reserve
 
-    def share(self, callers: int) -> None:
-        """Shortens the next pause, to retry as often as that many callers would together."""
-        self._backoff = min(self._backoff, max(_BACKOFF_S_MAX / callers, _SHARED_BACKOFF_S_MIN))
+    def share(self, callers: int, keys: int) -> None:
+        """Shortens the next pause, to retry as often as that many callers would together.
+
+        The `keys` that a client polls share one limit."""
+        self._backoff = min(self._backoff, max(_BACKOFF_S_MAX / callers, _SHARED_BACKOFF_S_MIN * keys))
 
     def pause(self, error: Error) -> Sleep:
         """Returns the pause before the next attempt. Raises `error` if there is no time for one."""

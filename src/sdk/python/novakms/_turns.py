@@ -74,5 +74,8 @@ class KeyQueues:
     def __init__(self) -> None:
         self._queues: WeakValueDictionary[bytes, _Queue] = WeakValueDictionary()
 
+    def __len__(self) -> int:
+        return len(self._queues)
+
     def of(self, key: bytes) -> _Queue:
         return self._queues.setdefault(key, _Queue())

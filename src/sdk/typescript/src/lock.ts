@@ -87,7 +87,7 @@ function background(action: () => void, ms: number): NodeJS.Timeout {
 export class LockCalls {
   /** A burst waits here, where a cancellation leaves nothing to clean up. */
   private readonly acquisitions = new Turns("this client's other acquisitions", ACQUISITIONS_MAX);
-  private readonly waiters = new KeyTurns("this client's other waiters for the lock");
+  readonly waiters = new KeyTurns("this client's other waiters for the lock");
 
   constructor(
     private readonly kms: Client,
@@ -99,6 +99,7 @@ export class LockCalls {
   pollInTurn(key: Uint8Array, retry: Retry, poll: (queue: Turns) => Promise<void>): Promise<void> {
     return this.waiters.use(key, async (queue) => {
       const wait = retry.wait();
+      const enteredAt = performance.now();
       let hadTurn = false;
       try {
         await queue.run(wait, () => {
@@ -107,7 +108,7 @@ export class LockCalls {
         });
       } catch (error) {
         if (hadTurn || wait.signal?.aborted) throw error;
-        if (performance.now() - queue.seenHeldAt < SEEN_HELD_MS_MAX)
+        if (queue.seenHeldAt >= Math.max(enteredAt, performance.now() - SEEN_HELD_MS_MAX))
           throw new KmsError("DEADLINE_EXCEEDED", BUSY);
         await poll(queue); // There is time for one attempt: the lock may be free, or the agent unreachable.
       }
@@ -265,7 +266,7 @@ export class Lease implements Lock {
       const isAcquired = await this.extend(retry);
       queue.seenHeldAt = performance.now();
       if (isAcquired) return;
-      retry.share(queue.length);
+      retry.share(queue.length, this.calls.waiters.keyCount);
       await this.backOff(new KmsError("DEADLINE_EXCEEDED", BUSY), retry);
     }
   }

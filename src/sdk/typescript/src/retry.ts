@@ -35,9 +35,12 @@ export class Retry {
     return { timeoutMs: this.deadline - performance.now() - this.reserveMs, signal: this.signal };
   }
 
-  /** Shortens the next pause, to retry as often as that many callers would together. */
-  share(callers: number): void {
-    const limitMs = Math.max(BACKOFF_MS_MAX / callers, SHARED_BACKOFF_MS_MIN);
+  /**
+   * Shortens the next pause, to retry as often as that many callers would together.
+   * The `keys` that a client polls share one limit.
+   */
+  share(callers: number, keys: number): void {
+    const limitMs = Math.max(BACKOFF_MS_MAX / callers, SHARED_BACKOFF_MS_MIN * keys);
     this.backoffMs = Math.min(this.backoffMs, limitMs);
   }
 

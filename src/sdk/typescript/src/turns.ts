@@ -65,6 +65,10 @@ export class KeyTurns {
     private readonly turnMsMax?: number,
   ) {}
 
+  get keyCount(): number {
+    return this.queues.size;
+  }
+
   /** Passes the key's queue to `body`, which must call its `run` before it awaits anything. */
   async use<T>(key: Uint8Array, body: (queue: Turns) => Promise<T>): Promise<T> {
     const id = Buffer.from(key).toString("latin1");
