@@ -38,7 +38,10 @@ async function pay({ query, body }, response) {
       const ciphertext = await kms.encrypt("orders", body, { signal });
       const count = await increment(`counts/${query.account}`, read, signal);
       send({ token: String(lock.token), count });
-      if (query.hold === "1") await once(lock.lost, "abort", { signal });
+      if (query.hold === "1") {
+        await kms.sign("receipts", body, { signal }); // For the disconnect to cancel.
+        await once(lock.lost, "abort", { signal });
+      }
       return { signature: signature.toString("hex"), ciphertext: ciphertext.toString("hex") };
     });
     send(result);

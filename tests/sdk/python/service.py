@@ -43,6 +43,7 @@ async def steps(account: str, order: bytes, hold: bool) -> AsyncIterator[str]:
             count = await increment("counts/" + account, read)
             yield json.dumps({"token": str(lock.token), "count": count}) + "\n"
             if hold:
+                await kms.sign("receipts", order)  # For the disconnect to cancel.
                 await lock.lost.wait()
         yield json.dumps({"signature": signed.signature.hex(), "ciphertext": ciphertext.hex()}) + "\n"
     except novakms.Error as error:

@@ -89,6 +89,7 @@ func pay(w http.ResponseWriter, r *http.Request) (line, error) {
 	}
 	send(w, line{"token": fmt.Sprint(lock.Token()), "count": count})
 	if r.FormValue("hold") == "1" {
+		_, _ = kms.Sign(ctx, "receipts", order, nil) // For the disconnect to cancel.
 		select {
 		case <-ctx.Done():
 		case <-lock.Lost():
