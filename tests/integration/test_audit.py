@@ -206,7 +206,7 @@ def test_a_flood_of_paths_pushes_out_only_its_own(audited: Node, tmp_path: pathl
     assert (metric(audited, "store_keys"), metric(audited, "store_tombstones")) == (records, 0)
 
 
-def test_drops_are_admitted_before_their_count_is_written(make_node: Any, tmp_path: pathlib.Path) -> None:
+def test_drops_are_admitted_before_their_count(make_node: Any, tmp_path: pathlib.Path) -> None:
     app = App(make_node(AUDIT_PERIOD_SECONDS=3600, MAX_CLOCK_SKEW_MS=1000), tmp_path)
     with app.conn:
         for batch in range(4):
