@@ -75,7 +75,8 @@ class KeyQueues:
         self._queues: WeakValueDictionary[bytes, _Queue] = WeakValueDictionary()
 
     def __len__(self) -> int:
-        return len(self._queues)
+        """Counts the keys with tickets. A traceback can keep an empty queue alive."""
+        return sum(1 for ref in self._queues.valuerefs() if ref())
 
     def of(self, key: bytes) -> _Queue:
         return self._queues.setdefault(key, _Queue())
