@@ -11,7 +11,7 @@
 # The node needs permission to lock its memory, which root in an enclave has. Elsewhere:
 # docker run --ulimit memlock=-1:-1.
 #
-# tools/image runs these steps without Docker, and knows only FROM, ARG, ENV, WORKDIR, COPY, RUN,
+# tools/release/image runs these steps without Docker, and knows only FROM, ARG, ENV, WORKDIR, COPY, RUN,
 # USER, EXPOSE and ENTRYPOINT.
 
 # A tag can be moved. To pin the image, add its digest: debian:13-slim@sha256:...
@@ -38,7 +38,7 @@ RUN main="${DEBIAN_MIRROR}" security="${SECURITY_MIRROR}" options="" \
     && printf 'Package: *\nPin: release o=Debian\nPin-Priority: 1001\n' > /etc/apt/preferences.d/one-day \
     && apt-get update --error-on=any \
     && DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -y --allow-downgrades --no-install-recommends
-# Only tools/image uses ccache, and only tools/production uses cmocka.
+# Only tools/release/image uses ccache, and only tools/release/build-and-test uses cmocka.
 RUN DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
     gcc libc6-dev cmake ninja-build pkgconf dpkg-dev bzip2 ca-certificates ccache libcmocka-dev \
     nettle-dev libgmp-dev libsodium-dev libsecp256k1-dev libuv1-dev libnghttp2-dev libllhttp-dev \

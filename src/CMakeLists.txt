@@ -1,4 +1,4 @@
-# The modules in dependency order: each may use only modules above it. tools/checks/check-layers reads this list.
+# The modules in dependency order: each may use only modules above it. tools/internal/check-layers reads this list.
 add_subdirectory(lib/base)
 add_subdirectory(lib/crypto)
 add_subdirectory(lib/accel)

@@ -2,8 +2,8 @@
 # shellcheck shell=bash disable=SC2034 # The scripts that source this use the variables.
 # Shared settings of the scripts in src/sdk, which source it after `set -euo pipefail`.
 
-# shellcheck source=tools/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../../tools/lib.sh"
+# shellcheck source=tools/internal/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../tools/internal/lib.sh"
 
 SDK=$ROOT/src/sdk
 VENV=$ROOT/.cache/sdk/venv

@@ -23,7 +23,7 @@ import urllib.request
 from harness import (CHAIN_ID, DEADLINE_S, ROOT, CallError, Closed, Conn, Wallet, check_end,
                      eventually, keccak256, parse_address, plain_environment, preload, program)
 
-sys.path.append(str(ROOT / "tools/testbed"))
+sys.path.append(str(ROOT / "tools/internal/testbed"))
 import devnet_caddy  # noqa: E402
 from attestation_lib import NODE_ENVIRONMENT, image_of, measured_pcrs  # noqa: E402
 
@@ -297,7 +297,8 @@ class Helios:
 
     def __init__(self, upstream, call_ms=0):
         self.process = subprocess.Popen(
-            [str(ROOT / "tools/helios-sim"), "--upstream", upstream, "--call-ms", str(call_ms)],
+            [str(ROOT / "tools/simulators/helios-sim"), "--upstream", upstream,
+             "--call-ms", str(call_ms)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=plain_environment())
         try:
             self.url = re.search(r"url=(\S+)", self.process.stdout.readline()).group(1)
@@ -616,7 +617,7 @@ class Host:
         listen = "%s:%d" % self.address
         with open(self.dir / "caddy.log", "wb") as log:
             self._start(devnet_caddy.prepare(self.dir, listen), stdout=log, stderr=log)
-        wire = self._start([str(ROOT / "tools/testbed/devnet-wire"), "--names",
+        wire = self._start([str(ROOT / "tools/internal/testbed/devnet-wire"), "--names",
                             "%s=%s" % (devnet_caddy.DOMAIN, listen)], stdout=subprocess.PIPE, text=True)
         ports = dict(re.findall(r"(\w+)=(\S+)", wire.stdout.readline()))
         self.control = parse_address(ports["control"])

@@ -20,7 +20,7 @@ import harness
 from harness import (BUILD, NOT_FOUND, UNAVAILABLE, CallError, Closed, Conn, Wallet, eventually,
                      parse_address)
 
-sys.path.insert(0, str(harness.ROOT / "tools/testbed"))
+sys.path.insert(0, str(harness.ROOT / "tools/internal/testbed"))
 sys.dont_write_bytecode = True
 import devnet_base  # noqa: E402
 import devnet_lib  # noqa: E402

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Kills, restarts, partitions and clock skew for a cluster of real nodes (cluster.py), as tools/faults
-and tools/linearizability inject them."""
+"""Kills, restarts, partitions and clock skew for a cluster of real nodes (cluster.py), as
+tools/stress/faults and tools/stress/linearizability inject them."""
 import collections
 import random
 import time

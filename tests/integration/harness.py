@@ -37,7 +37,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from wallets import Key, keccak256  # noqa: F401: others take it from here.
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tools/testbed"))
+sys.path.append(str(ROOT / "tools/internal/testbed"))
 from attestation_lib import CLIENT_ENVIRONMENT  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("NOVA_BUILD_DIR", ROOT / "build")).resolve()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Concurrent clients that race for a few keys on all nodes of a cluster (cluster.py), and record each
-call and response for the linearizability checker. tools/porcupine/model.go defines the record."""
+call and response for the linearizability checker. tools/stress/porcupine/model.go defines the record."""
 from __future__ import annotations
 
 import collections

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The load table that every SDK must pass through the agent. tools/sdk-load runs all of it."""
+"""The load table that every SDK must pass through the agent. tools/stress/sdk-load runs all of it."""
 import re
 import resource
 import select

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three web services under load while nodes are replaced. tools/sdk-services runs the full form.
+"""Three web services under load while nodes are replaced. tools/stress/sdk-services runs the full form.
 
 A service (tests/sdk/*/service*) runs under its own agent, creates its keys and prints its port. For
 POST /pay?account=N&hold=0 it locks the account, reads its counter, signs and encrypts the body, writes

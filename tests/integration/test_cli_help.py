@@ -115,7 +115,7 @@ def test_the_command_that_was_meant_is_suggested(line: str, meant: list[str]) ->
 
 
 def test_the_man_page_and_the_completion_are_current() -> None:
-    subprocess.run([ROOT / "tools/gen-ctl", "--check", program("novakmsctl")], check=True,
+    subprocess.run([ROOT / "tools/internal/gen-ctl", "--check", program("novakmsctl")], check=True,
                    timeout=DEADLINE_S)
 
 

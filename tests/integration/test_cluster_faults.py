@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Five real nodes on a chain, under load: killed one after the other, cut off, hung, and removed.
-tools/faults does such things for as long as one likes."""
+tools/stress/faults does such things for as long as one likes."""
 import json
 import pathlib
 import re

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/helios-sim: it must be as strict as Helios, or what passes here fails in an enclave."""
+"""tools/simulators/helios-sim must be as strict as Helios, or what passes here fails in an enclave."""
 import contextlib
 import json
 import re

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The short form of tools/lifecycle, its plans, and proof that its model rejects false observations."""
+"""The short form of tools/stress/lifecycle, its plans, and false observations for its model."""
 import itertools
 import os
 import pathlib
@@ -20,7 +20,7 @@ VALUES, SECRETS, RECORDS = {"a": "saved"}, {"S": "saved"}, {"wallet": (1, 0, 2)}
 
 def run_tool(directory: pathlib.Path, *words: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [str(ROOT / "tools/lifecycle"), *map(str, words)], capture_output=True, text=True,
+        [str(ROOT / "tools/stress/lifecycle"), *map(str, words)], capture_output=True, text=True,
         env={**os.environ, "TMPDIR": str(directory)}, timeout=8 * DEADLINE_S, check=False)
 
 

@@ -158,9 +158,9 @@ def test_two_nodes_on_one_directory(tmp_path):
 
 def run_tools_run(place, directory):
     """tools/run as it is, in a tree where everything is installed and built."""
-    (place / "tools").mkdir(parents=True)
-    for name in ("run", "lib.sh"):
-        shutil.copy(harness.ROOT / "tools" / name, place / "tools")
+    (place / "tools/internal").mkdir(parents=True)
+    for name in ("tools/run", "tools/internal/lib.sh"):
+        shutil.copy(harness.ROOT / name, place / name)
     stubs = {"tools/setup": "", "bin/cmake": "", "bin/ninja": ""}
     for name in ("nova-kms", "novakmsctl"):
         stubs["build/" + name] = 'exec "%s" "$@"' % program(name)

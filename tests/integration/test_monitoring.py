@@ -11,7 +11,7 @@ import pytest
 
 import harness
 
-sys.path.insert(0, str(harness.ROOT / "tools/checks"))
+sys.path.insert(0, str(harness.ROOT / "tools/internal"))
 
 import monitoring_lib as monitoring  # noqa: E402
 

@@ -94,7 +94,8 @@ def test_the_takeover_alone_can_be_left_out(tmp_path: pathlib.Path) -> None:
 def test_the_takeover_follows_the_legacy_option_in_an_existing_build(tmp_path: pathlib.Path) -> None:
     (tmp_path / "CMakeLists.txt").write_text(
         'cmake_minimum_required(VERSION 3.20)\nproject(options NONE)\ninclude("%s")\n'
-        'message("takeover=${NOVA_HAS_TAKEOVER}")\n' % (harness.ROOT / "tools/cmake/legacy.cmake"))
+        'message("takeover=${NOVA_HAS_TAKEOVER}")\n'
+        % (harness.ROOT / "tools/internal/cmake/legacy.cmake"))
     for option, expected in [("LEGACY=ON", "takeover=ON"), ("LEGACY=OFF", "takeover=OFF"),
                              ("TAKEOVER=ON", "not allowed"), ("LEGACY=ON", "takeover=ON"),
                              ("TAKEOVER=off", "takeover=OFF"), ("TAKEOVER=OF", "not allowed"),

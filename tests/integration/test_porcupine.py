@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The checker in tools/porcupine accepts the histories that kms.proto allows, and rejects the others."""
+"""tools/stress/porcupine accepts the histories that kms.proto allows, and rejects the others."""
 import json
 import pathlib
 import subprocess
@@ -81,7 +81,7 @@ def check(path: pathlib.Path, keys: dict[str, list[Operation]]) -> subprocess.Co
     path.write_text("".join(
         json.dumps({"key": key, "client": at, "call_ns": 10 * at, "return_ns": 10 * at + 5, **op}) + "\n"
         for key, ops in keys.items() for at, op in enumerate(ops)))
-    return subprocess.run((ROOT / "tools/porcupine/check", path), capture_output=True, text=True,
+    return subprocess.run((ROOT / "tools/stress/porcupine/check", path), capture_output=True, text=True,
                           check=False)
 
 

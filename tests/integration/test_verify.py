@@ -263,7 +263,7 @@ def test_a_relayed_document_proves_no_measurement(chain: Chain, cluster: Cluster
 
 # --- an older release -------------------------------------------------------------------------------
 
-# tools/rolling-upgrade --from 03c4a16 builds it.
+# tools/stress/rolling-upgrade --from 03c4a16 builds it.
 OLD_PROGRAM = os.environ.get("NOVA_OLD_NODE") or next(
     (str(path) for path in harness.ROOT.glob(".cache/releases/03c4a16*/build/src/nova-kms")), "")
 

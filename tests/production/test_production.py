@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The node of a production build (tools/production sets NOVA_PRODUCTION_NODE): what it refuses, and
-that otherwise it becomes ready on a chain with the contracts it was built for, and serves."""
+"""The node of a production build (tools/release/build-and-test sets NOVA_PRODUCTION_NODE): what it
+refuses, and that otherwise it becomes ready on a chain with the contracts it was built for, and serves.
+"""
 import os
 import pathlib
 import re
@@ -17,7 +18,7 @@ from harness import CHAIN_ID, DEADLINE_S, keccak256, plain_environment, without_
 from attestation_lib import TEST_ROOT
 
 NODE = os.environ["NOVA_PRODUCTION_NODE"]
-ODYN_PORT = 18000  # Built in. tools/production runs these tests in a network namespace of their own.
+ODYN_PORT = 18000  # Built in. tools/release/build-and-test gives these tests a network namespace.
 TRUST_ROOTS = {"CHAIN_ID": "84532", "KMS_APP_ID": "49",
                "NOVA_APP_REGISTRY_ADDRESS": "0x" + "1" * 40,
                "KMS_REGISTRY_ADDRESS": "0x" + "2" * 40,

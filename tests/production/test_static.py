@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The static programs as tools/package packs them, in roots of other systems. tools/production names the
-packages, the image and two fresh Debian roots in the environment."""
+"""The static programs as tools/package packs them, in roots of other systems.
+tools/release/build-and-test names the packages, the image and two fresh Debian roots in the environment.
+"""
 import contextlib
 import http.server
 import json

@@ -39,7 +39,7 @@ static void usage(FILE *to) {
 
 /* An ASSERT in the code under test: says which seed it was. */
 static void on_abort(int number) {
-    char text[] = "seed                     : broken off; replay it with tools/sim --seed\n";
+    char text[] = "seed                     : broken off; replay it with tools/stress/sim --seed\n";
     uint64_t seed = current_seed;
     (void)number;
     for (size_t at = 24; at > 5 && seed > 0; at--) {

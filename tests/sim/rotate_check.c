@@ -9,7 +9,7 @@ void rotate_fail(const struct rotate_world *w, const char *what, uint32_t genera
     (void)fflush(stdout);
     (void)fprintf(stderr,
                   "seed %" PRIu64 ", step %" PRIu64 ": generation %" PRIu32 " %s\n"
-                  "replay it with: tools/sim --rotation --seed %" PRIu64 " --trace\n",
+                  "replay it with: tools/stress/sim --rotation --seed %" PRIu64 " --trace\n",
                   w->seed, w->tallies.event_count, generation, what, w->seed);
     exit(1);
 }

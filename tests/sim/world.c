@@ -33,7 +33,7 @@ void world_fail(struct world *w, const char *format, ...) {
     (void)fprintf(stderr, "seed %llu, at %llu ms, event %llu: ", (unsigned long long)w->seed,
                   (unsigned long long)w->now_ms, (unsigned long long)w->event_count);
     (void)vfprintf(stderr, format, args);
-    (void)fprintf(stderr, "\nreplay it with: tools/sim --seed %llu --trace\n",
+    (void)fprintf(stderr, "\nreplay it with: tools/stress/sim --seed %llu --trace\n",
                   (unsigned long long)w->seed);
     va_end(args);
     exit(1);

@@ -50,7 +50,7 @@ if(NOVA_ACCELERATE)
 endif()
 if(TARGET odyn-sim) # Its code makes the documents.
   nova_test(lib/attestation/attestation MODULES attestation LIBRARIES Nettle::Hogweed Nettle::Nettle Gmp::Gmp)
-  set(sim ${CMAKE_SOURCE_DIR}/tools/odyn-sim)
+  set(sim ${CMAKE_SOURCE_DIR}/tools/simulators/odyn-sim)
   target_sources(test_attestation PRIVATE ${sim}/cbor.c ${sim}/pki.c)
   target_include_directories(test_attestation PRIVATE ${sim})
   nova_accelerate(test_attestation)

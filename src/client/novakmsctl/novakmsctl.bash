@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Bash completion for novakmsctl. tools/gen-ctl writes novakmsctl.bash from novakmsctl.bash.in and the
+# Bash completion for novakmsctl. tools/internal/gen-ctl writes novakmsctl.bash from novakmsctl.bash.in and the
 # tables of commands. The names of options come from the program's own --help.
 
 # Prints what may follow the words in $1: commands, or a command's operands.

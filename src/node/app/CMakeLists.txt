@@ -74,7 +74,7 @@ target_compile_definitions(nova-kms PRIVATE NOVA_KMS_VERSION="${PROJECT_VERSION}
 target_link_libraries(nova-kms PRIVATE app nova_warnings)
 nova_accelerate(nova-kms)
 # Link-time optimization for the modules that every call goes through. None of them may contain development
-# code: tools/production detects such code by its function names, which inlining would hide.
+# code: tools/release/build-and-test detects such code by its function names, which inlining would hide.
 nova_optimize_together(nova-kms base crypto wire store auth audit keys net rpc service)
 nova_list_libraries(app nova-kms)
 install(TARGETS nova-kms DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)

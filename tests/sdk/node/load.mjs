@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs rows of the load table, as tools/sdk-load describes.
+// Runs rows of the load table, as tools/stress/sdk-load describes.
 import { createInterface } from "node:readline";
 import { Client } from "novakms";
 

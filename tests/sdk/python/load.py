@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs rows of the load table, as tools/sdk-load describes. Argument: asyncio, threads or grpcio."""
+"""Runs rows of the load table (tools/stress/sdk-load). Argument: asyncio, threads or grpcio."""
 import asyncio
 import collections
 import json

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The only place where novakmsctl opens a client, so that no command can skip the user's trust policy.
- * tools/tidy.sh enforces that. One thread. */
+ * tools/internal/check-style enforces that. One thread. */
 #pragma once
 
 #include "novakmsctl/common/evidence.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Prints --help as text, or as the JSON that tools/gen-ctl reads. */
+/* Prints --help as text, or as the JSON that tools/internal/gen-ctl reads. */
 #include "novakmsctl/common/help.h"
 
 #include <stdio.h>

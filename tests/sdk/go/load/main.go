@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Runs rows of the load table, as tools/sdk-load describes.
+// Runs rows of the load table, as tools/stress/sdk-load describes.
 package main
 
 import (

@@ -1,0 +1,339 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nova KMS as it is deployed, on this machine: an EVM chain (anvil) with the contracts, a proxy that
+terminates TLS as the platform's does (Caddy), and for each node a nova-kms, registered and funded, with
+stand-ins for its enclave's Odyn and Helios. Each node has a network link that can be cut
+(devnet-wire). Everything listens on loopback, on free ports, and lives in one directory.
+
+With --direct nodes are run as somebody does who runs the image himself: their TLS port is published,
+they know their URL, SIGTERM ends them, and they come back with the same wallet.
+
+tools/devnet run             in the foreground (also without a command); Ctrl-C stops everything
+tools/devnet up              in the background
+tools/devnet down            stops it
+tools/devnet demo            three nodes, one killed, one cut off, and a check that nothing is lost
+tools/devnet disaster        all nodes killed, the master secret brought back by custodians
+
+The other commands do what an operator does, and what happens to nodes: see tools/devnet --help."""
+from __future__ import annotations
+
+import argparse
+import fcntl
+import os
+import signal
+import sys
+import time
+from collections.abc import Callable
+from typing import Any
+
+sys.dont_write_bytecode = True
+import devnet_demo  # noqa: E402
+import devnet_disaster  # noqa: E402
+import devnet_show  # noqa: E402
+from devnet_base import ROOT, Failure, Process, is_running, last_line, program, reap, say  # noqa: E402
+from devnet_chain import APP_STATUS, KMS_APP_ID, SAMPLE_APP_ID  # noqa: E402
+from devnet_lib import Devnet  # noqa: E402
+from devnet_ways import Platform  # noqa: E402
+
+Options = argparse.Namespace
+Do = Callable[[Devnet, Options], None]  # What a command does.
+
+
+# --- commands -------------------------------------------------------------------------------------
+
+def start(net: Devnet, options: Options) -> None:
+    """Starts everything, or leaves nothing behind."""
+    net.dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+    with open(net.dir / "lock", "w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise Failure("another tools/devnet is starting in %s" % net.dir) from None
+        before = net.state
+        try:
+            net.up(options)
+        except BaseException:
+            if net.state is not before:
+                stop_everything(net)
+            raise
+
+
+def stop_everything(net: Devnet) -> None:
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.SIG_IGN)  # A second Ctrl-C would leave some behind.
+    net.down()
+
+
+def grow(net: Devnet, options: Options) -> Failure | None:
+    """Waits until all nodes serve; without --together each joins when those before it do. Gives what
+    went wrong, or None."""
+    try:
+        if options.start:
+            net.await_ready(options.ready_seconds)
+        while options.start and len(net.state["nodes"]) < options.nodes:
+            with net.changing():
+                node, = net.add_nodes()
+            net.await_node(node, options.ready_seconds)
+    except Failure as failure:
+        return failure
+    return None
+
+
+def command_up(net: Devnet, options: Options) -> None:
+    start(net, options)
+    failure = grow(net, options)
+    devnet_show.show(net)
+    if failure is not None:
+        raise Failure("%s; the rest runs until tools/devnet down" % failure)
+
+
+def command_run(net: Devnet, options: Options) -> None:
+    start(net, options)
+    try:
+        failure = grow(net, options)
+        devnet_show.show(net)
+        if failure is not None:
+            say(str(failure))
+        say("runs until Ctrl-C")
+        watched: dict[str, Process] = {}
+        while True:
+            reap()
+            net.reload()  # Commands in other terminals stop and start nodes.
+            if not net.state:
+                return
+            for process in [p for p in watched.values() if not is_running(p)]:
+                del watched[process["name"]]
+                say("%s stopped: %s" % (process["name"], last_line(process["log"])))
+            watched.update((p["name"], p) for p in net.state["processes"] if is_running(p))
+            time.sleep(0.5)
+    finally:
+        say("stopping")
+        net.reload()
+        if net.state:
+            stop_everything(net)
+
+
+def command_down(net: Devnet, _: Options) -> None:
+    if not net.state:
+        raise Failure("no devnet runs in %s" % net.dir)
+    stop_everything(net)
+
+
+def app_number(text: str) -> int:
+    number = {"kms": KMS_APP_ID, "sample": SAMPLE_APP_ID}.get(text)
+    if number is None:
+        raise argparse.ArgumentTypeError("'%s': it must be kms or sample" % text)
+    return number
+
+
+def add_starting(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--nodes", type=int, choices=range(0, 10), default=1, metavar="N",
+                        help="how many nodes, 0 to 9 (1)")
+    add_way(parser)
+    parser.add_argument("--no-start", dest="start", action="store_false",
+                        help="register the nodes, but print how to start nova-kms instead")
+    parser.add_argument("--together", action="store_true",
+                        help="start all nodes at once, not each when those before it serve")
+    parser.add_argument("--direct", action="store_true",
+                        help="publish the TLS port of the nodes, without the platform's proxy")
+    parser.add_argument("--wires", action=argparse.BooleanOptionalAction,
+                        help="with --direct: a network link for each node (with more than one node)")
+    parser.add_argument("--custodians", action=argparse.BooleanOptionalAction, default=True,
+                        help="make five custodians, three of whom can recover the cluster")
+    parser.add_argument("--generations", action=argparse.BooleanOptionalAction, default=True,
+                        help="deploy KMSGenerations, so that the master secret can be rotated")
+    add_settings(parser)
+    add_ready(parser)
+
+
+def add_settings(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--set", action="append", type=setting, metavar="NAME=VALUE",
+                        help="a variable of every node's image")
+
+
+def add_way(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--build", default=str(ROOT / "build"), metavar="DIR",
+                        help="where the programs were built (build)")
+    parser.add_argument("--call-ms", type=int, default=750, metavar="N",
+                        help="how long an eth_call takes for a node on the platform (750)")
+    parser.add_argument("--register-after", type=float, default=2, metavar="SECONDS",
+                        help="how long after its start the platform registers an instance (2)")
+
+
+def setting(text: str) -> tuple[str, str]:
+    name, sign, value = text.partition("=")
+    if not name or not sign:
+        raise argparse.ArgumentTypeError("'%s': it must be NAME=VALUE" % text)
+    return name, value
+
+
+def add_ready(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--ready-seconds", type=int, default=60, metavar="N",
+                        help="how long a node may take to become ready (60)")
+
+
+def command_start(net: Devnet, options: Options) -> None:
+    with net.changing():
+        node = net.node(options.node)
+        if options.command == "restart":
+            net.running(node)
+            net.way.end(node)
+        net.start(node)
+    net.await_node(node, options.ready_seconds, may_need_shares=True)
+
+
+def command_add(net: Devnet, options: Options) -> None:
+    own = {"program": program(options.build, "nova-kms")} if options.build else {}
+    with net.changing():
+        node, = net.add_nodes(1, True, dict(options.set or ()), version=options.version, **own)
+    say("%s is at %s" % (node["name"], node["url"]))
+    net.await_node(node, options.ready_seconds, may_need_shares=True)
+
+
+def command_status(net: Devnet, options: Options) -> None:
+    net.require()
+    if options.once or not sys.stdout.isatty():
+        devnet_show.status(net)
+    else:
+        devnet_show.watch(net)
+
+
+def reload_proxy(net: Devnet, _: Options) -> None:
+    if not isinstance(net.way, Platform):
+        raise Failure("no proxy stands before nodes that were started with --direct")
+    net.way.reload()
+
+
+def changes(do: Do) -> Do:
+    """A command of OPERATIONS or FAULTS that changes what devnet.json says."""
+    def command(net: Devnet, options: Options) -> None:
+        with net.changing():
+            do(net, options)
+    return command
+
+
+def obey(word: str) -> Do:
+    def do(net: Devnet, options: Options) -> None:
+        net.order(net.node(options.node), word)
+    return do
+
+
+Operand = tuple[str, dict[str, Any]]
+Command = tuple[str, str, tuple[Operand, ...], Do]
+NODE: Operand = ("node", {"help": "1, 2, ..., or node-1, ..."})
+FAULTS: tuple[Command, ...] = (
+    ("kill", "end a node with SIGKILL", (NODE,), lambda net, o: net.kill(net.node(o.node))),
+    ("stop", "end a node with SIGTERM: it hands over what only it has (with --direct)", (NODE,),
+     lambda net, o: net.stop(net.node(o.node))),
+    ("cut", "cut a node's network: drop its connections, and refuse new ones", (NODE,),
+     obey("cut")),
+    ("hang", "drop a node's traffic, but keep its connections open", (NODE,), obey("hang")),
+    ("heal", "reconnect a node's network", (NODE,), obey("heal")),
+    ("reload-proxy", "let the platform's proxy reload, which ends upgraded connections", (),
+     reload_proxy),
+    ("remove-node", "stop a node, on the chain too, and forget it", (NODE,),
+     lambda net, o: net.remove_node(net.node(o.node))),
+)
+APP: Operand = ("app", {"type": app_number, "help": "kms or sample"})
+VERSION: Operand = ("version", {"type": int, "help": "1, 2, ..."})
+INSTANCE: Operand = ("instance", {"help": "node-1, ..., sample, or node-1.1: the first one that "
+                                  "node-1 was, before another took its place"})
+STATUS: Operand = ("status", {"choices": [s.lower() for s in APP_STATUS]})
+OPERATIONS: tuple[Command, ...] = (
+    ("stop-instance", "stop an instance on chain", (INSTANCE,), lambda net, o: net.platform(
+        "stopInstance(address)", net.instance(o.instance)["wallet"])),
+    ("fail-instance", "mark an instance as failed", (INSTANCE,), lambda net, o: net.platform(
+        "failInstance(address)", net.instance(o.instance)["wallet"])),
+    ("register-instance", "register an instance that ended again", (INSTANCE, VERSION),
+     lambda net, o: net.chain.transact(*net.registration(net.instance(o.instance), o.version))),
+    ("enroll-version", "enroll the next version of an app", (APP,),
+     lambda net, o: net.enroll_version(o.app)),
+    ("deprecate-version", "no new instances of a version", (APP, VERSION),
+     lambda net, o: net.platform("deprecateVersion(uint256,uint256)", o.app, o.version)),
+    ("revoke-version", "trust no instance of a version", (APP, VERSION),
+     lambda net, o: net.platform("revokeVersion(uint256,uint256)", o.app, o.version)),
+    ("set-app-status", "set the status of an app", (APP, STATUS),
+     lambda net, o: net.set_app_status(o.app, o.status)),
+    ("reset-hash", "forget the master secret's hash on the chain", (),
+     lambda net, o: net.reset_hash()),
+    ("show", "what runs where, and commands to paste", (), lambda net, o: devnet_show.show(net)),
+)
+
+
+def there(do: Do) -> Do:
+    """A command for a devnet that runs."""
+    def command(net: Devnet, options: Options) -> None:
+        net.require()
+        do(net, options)
+    return command
+
+
+def parse(arguments: list[str]) -> Options:
+    parser = argparse.ArgumentParser(prog="tools/devnet", description=__doc__.split("\n\n")[0])
+    parser.add_argument("--dir", default=os.environ.get("NOVA_DEVNET_DIR", ROOT / "build/devnet"),
+                        help="where everything is kept (NOVA_DEVNET_DIR, or build/devnet)")
+    commands = parser.add_subparsers(metavar="COMMAND", title="commands")
+    for name, text, do in (("run", "start in the foreground; what no command means", command_run),
+                           ("up", "start in the background", command_up)):
+        command = commands.add_parser(name, help=text)
+        add_starting(command)
+        command.set_defaults(do=do)
+    commands.add_parser("down", help="stop everything").set_defaults(do=command_down)
+    command = commands.add_parser("status", help="what the chain and the nodes say now; the nodes "
+                                  "again and again on a terminal")
+    command.add_argument("--once", action="store_true", help="once, also on a terminal")
+    command.set_defaults(do=command_status)
+    for name, text in (("start", "start a node that has ended; on the platform as a new instance"),
+                       ("restart", "end a node and start it")):
+        command = commands.add_parser(name, help=text)
+        command.add_argument(NODE[0], **NODE[1])
+        add_ready(command)
+        command.set_defaults(do=command_start, command=name)
+    command = commands.add_parser("add-node", help="one more node, registered and started")
+    command.add_argument("--version", type=int, default=1, metavar="N",
+                         help="the enrolled version to register it with (1)")
+    command.add_argument("--build", metavar="DIR", help="where its nova-kms was built (as the devnet's)")
+    command.add_argument("--set", action="append", type=setting, metavar="NAME=VALUE",
+                         help="a variable of this node's image")
+    add_ready(command)
+    command.set_defaults(do=command_add)
+    command = commands.add_parser("wait", help="wait until all nodes serve")
+    add_ready(command)
+    command.set_defaults(do=there(lambda net, o: net.await_ready(o.ready_seconds)))
+    for name, text, operands, act in FAULTS + OPERATIONS:
+        command = commands.add_parser(name, help=text)
+        for operand, settings in operands:
+            command.add_argument(operand, **settings)
+        is_fault = (name, text, operands, act) in FAULTS
+        command.set_defaults(do=there(changes(act) if is_fault else act))
+    command = commands.add_parser("demo", help="three nodes in a directory of their own, one killed "
+                                  "and one cut off under load; 0 if nothing was lost")
+    add_way(command)
+    devnet_demo.add_options(command)
+    command.set_defaults(do=lambda _, options: devnet_demo.run(options))
+    command = commands.add_parser("disaster", help="all nodes killed at once, and the master secret "
+                                  "brought back by custodians; 0 if every key is as before")
+    add_way(command)
+    add_settings(command)
+    devnet_disaster.add_options(command)
+    command.set_defaults(
+        do=lambda _, options: devnet_demo.run(options, "disaster", devnet_disaster.play))
+    for command in commands.choices.values():  # Also after the command.
+        command.add_argument("--dir", default=argparse.SUPPRESS, help=argparse.SUPPRESS)
+    options = parser.parse_args(arguments)
+    return options if "do" in options else parser.parse_args([*arguments, "run"])
+
+
+def main() -> None:
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: sys.exit(0))
+    options = parse(sys.argv[1:])
+    try:
+        options.do(Devnet(options.dir), options)
+    except Failure as failure:
+        sys.exit("devnet: %s" % failure)
+    except KeyboardInterrupt:
+        sys.exit(0 if options.do is command_run else 130)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Packs an image's root into what an enclave boots: a kernel, a command line and two ramdisks. As in
+AWS's enclave image files (EIF), the first ramdisk has init and the second has the application."""
+from __future__ import annotations
+
+import dataclasses
+import json
+import lzma
+import os
+import pathlib
+import re
+import shlex
+import stat
+import struct
+import subprocess
+import zlib
+from collections.abc import Iterable, Iterator
+
+from devnet_base import ROOT, Failure
+
+KERNEL = ROOT / ".cache/enclave"  # tools/setup --enclave fills it.
+# In the order of their dependencies. Debian 13's kernel has the first two built in.
+MODULES = ("virtio_ring", "virtio", "virtio_mmio", "vsock", "vmw_vsock_virtio_transport_common",
+           "vmw_vsock_virtio_transport")
+# A triple fault is the only reset that microvm always has. The timer checks fail on a busy host.
+CMDLINE = "console=ttyS0 quiet reboot=t panic=-1 pci=off mitigations=off tsc=reliable no_timer_check"
+PROXY = "http://127.0.0.1:10000/"
+# What the platform's runtime adds to the image's environment.
+RUNTIME_ENV = {"http_proxy": PROXY, "https_proxy": PROXY, "HTTP_PROXY": PROXY, "HTTPS_PROXY": PROXY,
+               "no_proxy": "localhost,127.0.0.1", "NO_PROXY": "localhost,127.0.0.1"}
+
+Entry = tuple[str, int, bytes]  # A file's name, mode and content, or a link's target.
+
+
+@dataclasses.dataclass
+class Image:
+    """A root, and what the platform keeps of the Dockerfile's last stage."""
+
+    root: pathlib.Path
+    env: dict[str, str] = dataclasses.field(default_factory=dict)
+    workdir: str = "/"
+    entrypoint: list[str] = dataclasses.field(default_factory=list)
+
+    @classmethod
+    def read(cls, root: pathlib.Path) -> Image:
+        image = cls(root)
+        text = (ROOT / "Dockerfile").read_text().replace("\\\n", " ")
+        stage = re.split(r"^\s*FROM\s", text, flags=re.M | re.I)[-1]
+        for word, rest in re.findall(r"^\s*(ENV|WORKDIR|ENTRYPOINT)\s+(.*\S)", stage, re.M | re.I):
+            try:
+                image._apply(word.upper(), rest)
+            except ValueError as error:
+                raise Failure(f"Dockerfile: {word} {rest}: write literal values, in the forms "
+                              'ENV NAME=VALUE and ENTRYPOINT ["PROGRAM"]') from error
+        if not image.entrypoint:
+            raise Failure("Dockerfile: the last stage has no ENTRYPOINT")
+        return image
+
+    def _apply(self, word: str, rest: str) -> None:
+        if "$" in rest:
+            raise ValueError("variables are not expanded")
+        if word == "ENV":
+            for item in shlex.split(rest):
+                name, value = item.split("=", 1)
+                self.env[name] = value
+        elif word == "WORKDIR":
+            self.workdir = os.path.join(self.workdir, rest)
+        else:
+            self.entrypoint = json.loads(rest)
+
+    def settings(self) -> dict[str, str]:
+        """Returns what the node's --check-config prints, which includes the trust roots."""
+        node = self.root / self.entrypoint[0].lstrip("/")
+        if not node.is_file():
+            raise Failure(f"{self.root} is not the root of an image: it has no {self.entrypoint[0]}")
+        done = subprocess.run([node, "--check-config"], env=self.env, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise Failure(f"{node} --check-config failed: {done.stderr.strip()}")
+        return dict(line.partition("=")[::2] for line in done.stdout.splitlines())
+
+
+@dataclasses.dataclass
+class Boot:
+    """What all enclaves of a run boot."""
+
+    kernel: pathlib.Path
+    cmdline: str
+    ramdisks: list[bytes]
+
+    def eif(self) -> bytes:
+        """Returns an unsigned enclave image file of version 4."""
+        kernel, cmdline, ramdisk, metadata = 1, 2, 3, 5
+        build = ("BuildTime", "BuildTool", "BuildToolVersion", "OperatingSystem", "KernelVersion")
+        about = {"ImageName": "nova-kms", "ImageVersion": "0", "DockerInfo": {},
+                 "BuildMetadata": dict.fromkeys(build, "")}
+        sections = [(kernel, self.kernel.read_bytes()), (cmdline, self.cmdline.encode()),
+                    (metadata, json.dumps(about).encode()), *((ramdisk, data) for data in self.ramdisks)]
+        # Magic, version, flags, default memory and CPUs, reserved, the sections' table, reserved.
+        layout = struct.Struct(">4sHHQQHH32Q32QI")
+        offsets, sizes, body = [0] * 32, [0] * 32, b""
+        for index, (kind, data) in enumerate(sections):
+            offsets[index], sizes[index] = layout.size + 4 + len(body), len(data)
+            body += struct.pack(">HHQ", kind, 0, len(data)) + data
+        header = layout.pack(b".eif", 4, 0, 1 << 30, 2, 0, len(sections), *offsets, *sizes, 0)
+        return header + struct.pack(">I", zlib.crc32(body, zlib.crc32(header))) + body
+
+
+def cpio(entries: Iterable[Entry]) -> bytes:
+    """Returns an archive in the kernel's "newc" format, owned by root. It is not compressed, because
+    decompression is slow under emulation."""
+    out = bytearray()
+    for inode, (name, mode, data) in enumerate([*entries, ("TRAILER!!!", 0, b"")], 1):
+        path = os.fsencode(name) + b"\0"
+        fields = inode, mode, 0, 0, 1, 0, len(data), 0, 0, 0, 0, len(path), 0
+        for part in b"070701" + b"%08x" * len(fields) % fields + path, data:
+            out += part
+            out += bytes(-len(out) % 4)
+    return bytes(out)
+
+
+def tree(path: pathlib.Path, name: str) -> Iterator[Entry]:
+    mode = path.lstat().st_mode
+    if stat.S_ISDIR(mode):
+        yield name, mode, b""
+        for child in sorted(path.iterdir()):
+            yield from tree(child, f"{name}/{child.name}")
+    elif stat.S_ISLNK(mode):
+        yield name, mode, os.fsencode(os.readlink(path))
+    elif stat.S_ISREG(mode):
+        yield name, mode, path.read_bytes()
+    else:
+        raise Failure(f"{path} is not a file, a directory or a symbolic link")
+
+
+def runtime(programs: pathlib.Path, kernel: pathlib.Path) -> Iterator[Entry]:
+    """The kernel's built-in ramdisk already has /dev and /dev/console."""
+    yield "init", stat.S_IFREG | 0o755, (programs / "enclave-init").read_bytes()
+    yield "odyn-sim", stat.S_IFREG | 0o755, (programs / "enclave-odyn-sim").read_bytes()
+    yield "modules", stat.S_IFDIR | 0o755, b""
+    for index, name in enumerate(MODULES):
+        for path in kernel.glob(name + ".ko*"):
+            data = lzma.decompress(path.read_bytes()) if path.suffix == ".xz" else path.read_bytes()
+            yield f"modules/{index}-{name}.ko", stat.S_IFREG | 0o644, data
+
+
+def config(image: Image, odyn_port: int) -> Iterator[Entry]:
+    """The lists that tools/simulators/enclave-guest/init.c reads."""
+    env = [f"{name}={value}" for name, value in {**image.env, **RUNTIME_ENV}.items()]
+    lists = {"odyn_port": [str(odyn_port)], "workdir": [image.workdir], "env": env,
+             "cmd": image.entrypoint}
+    yield "config", stat.S_IFDIR | 0o755, b""
+    for name, items in lists.items():
+        yield "config/" + name, stat.S_IFREG | 0o644, b"".join(item.encode() + b"\0" for item in items)
+
+
+def pack(image: Image, odyn_port: int, programs: pathlib.Path) -> Boot:
+    kernels = sorted(KERNEL.glob("vmlinuz-*"))
+    if not kernels:
+        raise Failure(f"there is no kernel in {KERNEL}: run tools/setup --enclave")
+    khz = int(subprocess.run([programs / "enclave-tsc"], check=True, stdout=subprocess.PIPE).stdout)
+    return Boot(kernels[-1], f"{CMDLINE} tsc_early_khz={khz}",
+                [cpio(runtime(programs, KERNEL)),
+                 cpio([*config(image, odyn_port), *tree(image.root, "rootfs")])])
