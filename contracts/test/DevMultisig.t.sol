@@ -32,7 +32,7 @@ contract DevMultisigTest is Test {
         assertTrue(multisig.isValidSignature(HASH, "") == 0x1626ba7e);
     }
 
-    function test_NobodySignsTwice() public {
+    function test_ASignerCountsOnce() public {
         bytes memory signatures = bytes.concat(signed(2), signed(2));
         vm.expectRevert();
         multisig.isValidSignature(HASH, signatures);

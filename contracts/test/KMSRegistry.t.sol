@@ -189,7 +189,7 @@ contract KMSRegistryTest is Fixture {
         assertEq(kms.masterSecretHash(), bytes32(0));
     }
 
-    function test_StrangersCannotSetTheHash() public {
+    function test_UnregisteredWalletsCannotSetTheHash() public {
         expectHashRefused(
             stranger, abi.encodeWithSelector(KMSRegistry.InstanceNotActive.selector, stranger)
         );

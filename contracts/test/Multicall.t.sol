@@ -25,7 +25,7 @@ contract MulticallTest is Fixture {
         );
     }
 
-    function test_EachResultIsByItself() public {
+    function test_ResultsAreIndependent() public {
         register(alice);
         Multicall.Result[] memory results = multicall.aggregate3(calls(true));
         assertEq(results.length, 4);

@@ -244,17 +244,19 @@ def test_the_platforms_routes(agent: Agent, node: Node) -> None:
     ("derive", {"path": "p", "length": 1025}, "1024"), ("kv/get", {"key": " "}, "blank"),
     ("kv/get", {"key": "k" * 1025}, "1024"), ("kv/put", {"key": "k", "value": "?"}, "base64"),
     ("kv/put", {"key": "k", "value": ""}, "empty"), ("kv/delete", {"key": "never"}, "not found")])
-def test_they_refuse_what_the_platform_does(agent: Agent, route: str, body: object, text: str) -> None:
+def test_the_routes_refuse_what_the_platform_refuses(agent: Agent, route: str, body: object,
+                                                     text: str) -> None:
     status, sentence = post(agent, route, body)
     assert status == 400 and text in sentence
 
 
-def test_they_ignore_unknown_fields(agent: Agent) -> None:
+def test_the_routes_ignore_unknown_fields(agent: Agent) -> None:
     for route in "derive", "kv/put", "kv/get", "kv/delete":
         assert post(agent, route, {"path": "p", "key": "extra", "value": "dg==", "note": [1]})[0] == 200
 
 
-def test_they_tell_an_instance_to_wait_for_the_registry(node: Node, tmp_path: pathlib.Path) -> None:
+def test_the_routes_tell_an_instance_to_wait_for_the_registry(node: Node,
+                                                              tmp_path: pathlib.Path) -> None:
     wallet = harness.Wallet()
     (tmp_path / "app.key").touch(0o600)
     (tmp_path / "app.key").write_text(wallet.key.hex())
@@ -263,7 +265,7 @@ def test_they_tell_an_instance_to_wait_for_the_registry(node: Node, tmp_path: pa
         assert status == 503 and "not registered" in text
 
 
-def test_they_refuse_web_pages_and_upgrades(agent: Agent) -> None:
+def test_the_routes_refuse_web_pages_and_upgrades(agent: Agent) -> None:
     for header in {"Origin": "null"}, {"Host": "page.test"}, {"Host": "127.0.0.1.page.test:80"}:
         assert post(agent, "derive", {"path": "p"}, **header)[0] == 403
     with platform(agent) as conn:
@@ -271,7 +273,7 @@ def test_they_refuse_web_pages_and_upgrades(agent: Agent) -> None:
         assert conn.getresponse().status == 404
 
 
-def test_their_connections_are_bounded_and_do_not_keep_the_agent(node: Node) -> None:
+def test_http_connections_are_bounded_and_do_not_block_the_exit(node: Node) -> None:
     with contextlib.ExitStack() as stack, Agent("--dev-dir", node.dir, "--platform-port", 0) as agent:
         conns = [stack.enter_context(platform(agent)) for _ in range(129)]
         for conn in conns:
@@ -312,7 +314,7 @@ if not harness.sanitized():  # Their shadow memory has terabytes.
 
 # --- identity ----------------------------------------------------------------------------------------
 
-def test_the_enclave_signs_once_it_is_there_and_again_in_time(make_node: Any) -> None:
+def test_the_agent_waits_for_odyn_and_renews_its_certificate(make_node: Any) -> None:
     node = make_node(REGISTRY_REFRESH_SECONDS=1)
     clock = node.dir / "clock"
     clock.write_bytes(struct.pack("q", -13 * 3600))

@@ -54,7 +54,7 @@ def test_the_man_page_names_everything() -> None:
     assert "--wait" in words and [word for word in words if word not in page] == []
 
 
-def test_the_socket_takes_nobodys_place(empty: pathlib.Path) -> None:
+def test_an_unsafe_or_occupied_socket_path_is_refused(empty: pathlib.Path) -> None:
     (empty / "open").mkdir()
     (empty / "open").chmod(0o750)
     (empty / "link").symlink_to(empty)
@@ -83,7 +83,7 @@ def test_a_killed_parent_leaves_nothing_in_the_way(node: Node, empty: pathlib.Pa
         second.call("WhoAmI")
 
 
-def test_the_status_is_the_applications(empty: pathlib.Path) -> None:
+def test_the_exit_status_is_the_applications(empty: pathlib.Path) -> None:
     for code, *command in [(0, "true"), (42, "sh", "-c", "exit 42"), (143, "sh", "-c", "kill $$"),
                            (126, empty), (127, empty / "missing")]:
         assert run("--dev-dir", empty, "--", *command).returncode == code
@@ -106,7 +106,7 @@ while (number := signal.sigwait(signal.valid_signals())) != signal.SIGUSR2:
 """
 
 
-def test_signals_go_to_the_application_which_has_keys_to_its_end(node: Node) -> None:
+def test_signals_are_forwarded_and_keys_served_until_the_exit(node: Node) -> None:
     with Agent("--dev-dir", node.dir, "--", sys.executable, "-c", LISTENER) as agent:
         agent.process.stdout.readline()
         for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1:

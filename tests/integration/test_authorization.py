@@ -139,7 +139,7 @@ def test_an_app_id_of_twenty_digits(node):
         assert conn.call("WhoAmI").app_id == 2 ** 64 - 1
 
 
-def test_strangers_do_not_exhaust_the_node(node, kms):
+def test_unknown_wallets_do_not_exhaust_the_node(node, kms):
     """Unknown wallets have a budget of their own; known callers are served meanwhile."""
     for _ in range(60):
         with node.connect(Wallet()) as conn:

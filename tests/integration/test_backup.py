@@ -138,8 +138,9 @@ def test_nothing_is_in_the_clear(backup: pathlib.Path, custodians: list[Custodia
         assert text not in data
 
 
-def test_who_may_not_take_one(cluster: Cluster, backup: pathlib.Path, taker: tuple[pathlib.Path, str],
-                              tmp_path: pathlib.Path) -> None:
+def test_an_unauthorized_backup_is_refused(cluster: Cluster, backup: pathlib.Path,
+                                           taker: tuple[pathlib.Path, str],
+                                           tmp_path: pathlib.Path) -> None:
     node, stranger = cluster.nodes[0], tmp_path / "stranger.key"
     assert ctl(node, "identity", "new", stranger).returncode == USAGE  # It takes no --server.
     stranger.write_text(Wallet().key.hex())
@@ -358,7 +359,7 @@ def dev(node: Node, *words: object) -> Done:
                           stdin=subprocess.DEVNULL, env=harness.plain_environment())
 
 
-def test_an_interrupted_backup_goes_on(node: Node, tmp_path: pathlib.Path) -> None:
+def test_an_interrupted_backup_resumes(node: Node, tmp_path: pathlib.Path) -> None:
     """And begins again where that is not possible, as at another node. A whole one stays until then."""
     wallet, conn = node.new_app()
     values = {b"%d" % i: b"%d " % i * 100 for i in range(1000)}
@@ -388,7 +389,7 @@ def test_an_interrupted_backup_goes_on(node: Node, tmp_path: pathlib.Path) -> No
     assert file.read_bytes()[:100] != whole[:100]
 
 
-def test_files_that_are_no_whole_backup(node: Node, tmp_path: pathlib.Path) -> None:
+def test_incomplete_or_invalid_files(node: Node, tmp_path: pathlib.Path) -> None:
     file = tmp_path / "backup"
     assert dev(node, "backup", file).returncode == DONE
     whole = file.read_bytes()

@@ -70,7 +70,7 @@ def test_bench_writes_each_key_once(node, tmp_path):
     assert keys == [b"bench/%012d" % n for n in range(900000, 900020)]
 
 
-def test_the_yardstick_has_the_distributions_mbedtls():
+def test_the_baseline_uses_the_distributions_mbedtls():
     assert b"libmbedcrypto.so" in subprocess.check_output(["ldd", BUILD / "bin/novakms-bare"])
 
 

@@ -51,7 +51,7 @@ def certificate(node):
         return conn.tls.getpeercert(binary_form=True)
 
 
-def test_its_own_url_is_the_registrys(chain, make_live_node):
+def test_a_node_uses_its_registered_url(chain, make_live_node):
     """Nothing but the image's environment: URL and registration come after the start."""
     node = make_live_node(register=False, NODE_URL=None)
     node.await_reason("waiting until wallet ")
@@ -102,7 +102,7 @@ def own_entries(kms):
     return [(node.instance_id, node.url) for node in nodes if node.is_self]
 
 
-def test_membership_is_lost_and_won(chain, make_live_node):
+def test_membership_is_lost_and_regained(chain, make_live_node):
     node = make_live_node()
     node.await_ready()
     key = check_serves(node)

@@ -30,7 +30,7 @@ def mine_the_hash(chain, node):
     assert chain.secret_hash() != ZERO_HASH
 
 
-def test_before_its_confirmation(chain, make_live_node, frozen):
+def test_reorg_before_confirmation(chain, make_live_node, frozen):
     """Keys of a hash that may still be taken back are never handed out."""
     odyn, wallet = frozen
     node = make_live_node(odyn=odyn, register=False, HASH_CONFIRMATIONS="3", **SLOW)
@@ -60,7 +60,7 @@ def test_before_its_confirmation(chain, make_live_node, frozen):
     assert node.output().count("bootstrap.secret") == 1
 
 
-def test_after_its_confirmation(chain, make_live_node, frozen):
+def test_reorg_after_confirmation(chain, make_live_node, frozen):
     """Deeper than HASH_CONFIRMATIONS: the holder keeps its secret and its data, leaves service, and
     submits the hash again."""
     odyn, wallet = frozen

@@ -252,7 +252,7 @@ def test_ttl_units(ctl, text, ms):
 
 @pytest.mark.parametrize("text", ["0s", "10", "m", "1.5h", "-1s", "3651d", "99999999999999999999s",
                                   "1 s", "10M", "", "1w", "0x1s"])
-def test_ttl_that_is_none(ctl, text):
+def test_an_invalid_ttl(ctl, text):
     ctl("put", "ttl", "v", "--ttl=" + text, code=USAGE)
 
 
@@ -401,7 +401,7 @@ def test_environment(node):
     assert run("whoami", "--timeout", "10s", **env).returncode == DONE
 
 
-def test_dev_dir_counts_before_the_environment(node, tmp_path):
+def test_dev_dir_overrides_the_environment(node, tmp_path):
     """A test must not write to the node, or as the wallet, that the shell is set up for."""
     key = tmp_path / "key"
     run("identity", "new", key)
@@ -467,7 +467,7 @@ def test_a_default_durability_in_the_environment(ctl):
         ctl(*words, "--durability", "local", **more)
 
 
-def test_rate_limit_is_said(make_node):
+def test_a_rate_limit_is_reported(make_node):
     node = make_node(RATE_LIMIT_PER_MINUTE=1)
     codes = []
     for _ in range(3):
@@ -479,7 +479,7 @@ def test_rate_limit_is_said(make_node):
     assert len(re.findall(rb"try again in \d+ s\b", done.stderr)) == 1
 
 
-def test_dev_dir_that_is_none(tmp_path):
+def test_an_invalid_dev_dir(tmp_path):
     assert "node.json" in fails(UNAVAILABLE, "--dev-dir", tmp_path, "whoami")
     (tmp_path / "node.json").write_text('{"rpc":')
     assert "node.json" in fails(USAGE, "--dev-dir", tmp_path, "whoami")
@@ -547,13 +547,13 @@ def test_a_value_that_looks_like_an_option_is_not_repeated(value):
     (["whoami", "--rpc-url", "http://HELD", "--registry", "0x" + "11" * 20], "--kms-app-id"),
     (["whoami", "--registry", "0x" + "11" * 20], "--rpc-url"),
 ])
-def test_what_is_missing_is_said(held, arguments, missing):
+def test_missing_input_is_reported(held, arguments, missing):
     assert missing in fails(USAGE, *(a.replace("HELD", held) for a in arguments))
 
 
 @pytest.mark.parametrize("server", ["HOST", "HOST:", ":PORT", "HOST:0", "HOST:65536", "HOST:b",
                                     "[::1:PORT"])
-def test_servers_that_are_none(held, server):
+def test_invalid_servers(held, server):
     host, port = held.split(":")
     fails(USAGE, "--server", server.replace("HOST", host).replace("PORT", port), "--server-wallet",
           "0x" + "11" * 20, "status")

@@ -23,7 +23,7 @@ def test_all_serve_without_a_durability_reset(chain, cluster):
     assert len(events) == 1
 
 
-def test_they_are_a_quorum(cluster):
+def test_the_new_nodes_form_a_quorum(cluster):
     for node in cluster.nodes:
         with node.connect_known(cluster.caller) as kms:
             kms.call("Put", key=b"k", value=b"v", durability=kms_pb.DURABILITY_QUORUM)

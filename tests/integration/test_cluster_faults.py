@@ -45,7 +45,7 @@ def test_each_node_is_killed_in_turn(cluster):
     assert cluster.resets() == 0
 
 
-def test_both_sides_of_a_cut_go_on_and_meet(cluster):
+def test_both_sides_of_a_partition_serve_and_converge(cluster):
     """The cut node serves those on its side; a quorum it has not."""
     cluster.order(2, "cut")
     with Load(cluster, keys=50) as load:

@@ -67,7 +67,7 @@ def test_a_secret_that_members_hold_stays(chain, cluster, cut_off, is_cut_off):
     chain.stop_instance(odyn.wallet)
 
 
-def test_a_newcomer_costs_nobody_the_secret(chain, cluster, cut_off):
+def test_no_member_loses_the_secret_to_a_new_node(chain, cluster, cut_off):
     """The holders cannot pay, and the newcomer reaches nobody: its own secret's hash is confirmed."""
     before, key = chain.secret_hash(), derived(cluster, cluster.nodes[0])
     with cluster.nodes[0].connect_known(cluster.caller) as kms:

@@ -18,7 +18,7 @@ RESTARTS = int(os.environ.get("NOVA_RESTARTS", "4"))
 EVERY_S = float(os.environ.get("NOVA_RESTART_EVERY", "0"))
 
 
-def test_restarts_that_nobody_stops() -> None:
+def test_restarts_leave_old_instances_registered() -> None:
     with Cluster(3) as cluster:
         numbers = cluster.numbers
         eventually("all count", lambda: cluster.has_voters(numbers))
@@ -44,7 +44,7 @@ def stop_on_chain(cluster: Cluster, numbers: list[int]) -> None:
         cluster.net.platform("stopInstance(address)", cluster.node(number)["wallet"])
 
 
-def test_two_of_three_end_and_are_stopped_on_chain() -> None:
+def test_two_of_three_crash_and_are_stopped_on_chain() -> None:
     """The third names them and refuses QUORUM, until it is the only one listed. No key is another one,
     nothing that it has is lost, and that others may have had more is counted."""
     with Cluster(3) as cluster:

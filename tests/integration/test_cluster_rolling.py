@@ -136,7 +136,7 @@ def test_a_quota_binds_the_node_that_is_asked(cluster):
     cluster.await_same()
 
 
-def test_a_node_comes_and_one_goes(cluster):
+def test_one_node_joins_and_one_leaves(cluster):
     """add-node and remove-node of tools/devnet, under load."""
     with Load(cluster, keys=50) as load:
         load.await_acked(5)

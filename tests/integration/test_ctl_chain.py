@@ -144,7 +144,7 @@ def test_a_registered_server_is_accepted(net):
         assert server.certificates >= 1
 
 
-def test_dead_nodes_are_passed_over(net):
+def test_dead_nodes_are_skipped(net):
     """Of another app, so that the node does not wait for them; it is known by its wallet there."""
     with contextlib.ExitStack() as held:
         dead = [held.enter_context(held_address()) for _ in range(3)]
@@ -155,7 +155,7 @@ def test_dead_nodes_are_passed_over(net):
             assert net.ctl("get", "failover", **known).stdout == str(number)
 
 
-def test_a_hung_node_is_passed_over(net):
+def test_a_hung_node_is_skipped(net):
     """It takes connections and says nothing; a second one refuses them."""
     with held_address() as dead, socket.create_server(("127.0.0.1", 0)) as hung:
         servers = "%s,127.0.0.1:%d,%s" % (dead, hung.getsockname()[1], net.rpc)
@@ -163,7 +163,7 @@ def test_a_hung_node_is_passed_over(net):
         assert hung.accept()
 
 
-def test_urls_that_are_no_nodes(net):
+def test_urls_without_a_node(net):
     with held_address() as at:
         app = net.add_app("http://" + at, "https://user:secret@" + at, "https://%s/path" % at)
         error = net.fails(UNAVAILABLE, "derive", "p", kms_app_id=app)

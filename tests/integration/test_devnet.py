@@ -230,7 +230,7 @@ def test_status_reads_the_chain(net):
     assert re.search(r"odyn-1 +running", status)
 
 
-def test_wrong_use_is_one_sentence(net, tmp_path):
+def test_wrong_usage_prints_one_error(net, tmp_path):
     assert "runs in %s already" % net.dir in net.refused("up", "--no-start", "--build", str(BUILD))
     assert "must be one of node-1, sample" in net.refused("stop-instance", "node-2")
     for words in (["status"], ["down"]):
@@ -310,7 +310,7 @@ def test_a_stopped_app_is_cut_off(served):
     eventually("the key again", lambda: sample_derives(served) == 0, every_s=0.2)
 
 
-def test_a_cable_is_cut_and_healed(served):
+def test_a_partition_is_made_and_healed(served):
     assert re.search(r"node-1 +ready +open +0 ", served.do("status", "--once"))
     served.do("cut", "1")
     assert sample_derives(served) == 5

@@ -59,7 +59,7 @@ def test_a_node_is_told_nothing_but_its_image(net: Net) -> None:
     assert pathlib.Path("/proc/%d/cmdline" % pid).read_text().count("\0") == 1
 
 
-def test_it_learns_its_url_from_the_registry(net: Net) -> None:
+def test_a_node_learns_its_url_from_the_registry(net: Net) -> None:
     assert [node["url"] for node in net.state["nodes"]] == [
         "https://384.devnet.test/", "https://385.devnet.test/"]
     status, page = ask(net, net.node["url"] + "status")
@@ -88,7 +88,7 @@ def enter(net: Net, node: Any) -> Conn:
                 host="%d.devnet.test" % node["deployment"])
 
 
-def test_a_reload_of_the_proxy_ends_upgraded_connections(net: Net) -> None:
+def test_a_proxy_reload_closes_upgraded_connections(net: Net) -> None:
     with enter(net, net.node) as conn:
         assert conn.call("WhoAmI").app_id == 1001
         net.do("reload-proxy")
@@ -98,7 +98,7 @@ def test_a_reload_of_the_proxy_ends_upgraded_connections(net: Net) -> None:
         assert conn.call("WhoAmI").app_id == 1001
 
 
-def test_a_cable_is_cut_between_the_proxy_and_the_node(net: Net) -> None:
+def test_a_partition_between_the_proxy_and_the_node(net: Net) -> None:
     with enter(net, net.node) as conn:
         conn.call("WhoAmI")
         net.do("cut", "1")
@@ -109,7 +109,7 @@ def test_a_cable_is_cut_between_the_proxy_and_the_node(net: Net) -> None:
     assert ask(net, net.node["url"] + "health")[0] == 200
 
 
-def test_a_start_is_another_instance(net: Net) -> None:
+def test_each_start_is_a_new_instance(net: Net) -> None:
     """And nobody stops the one before on the chain, unless somebody asks for it."""
     former = net.state["nodes"][1]
     assert "ends node-2 without a signal" in net.refused("stop", "2")

@@ -64,7 +64,7 @@ def details(answer: h2.Answer) -> Any:
 
 # --- calls -------------------------------------------------------------------------------------------
 
-def test_keys_and_data_are_those_of_frames(connect: Connect, app: Wallet, kms: Any) -> None:
+def test_grpc_and_frames_serve_the_same_data(connect: Connect, app: Wallet, kms: Any) -> None:
     client = connect(app)
     answer = client.call(KMS + "Derive", body("Derive", path=b"p"), {"grpc-timeout": "99999999H"})
     assert answer.status == (0, "")
@@ -175,7 +175,7 @@ def test_an_unknown_method_is_answered_before_its_request_ends(connect: Connect)
     assert client.answers[1].status[0] == UNIMPLEMENTED
 
 
-def test_a_write_whose_time_is_over_is_not_made(connect: Connect, app: Wallet, kms: Any) -> None:
+def test_a_write_past_its_deadline_is_not_made(connect: Connect, app: Wallet, kms: Any) -> None:
     client = connect(app)
     client.send(client.head(KMS + "Put", {"grpc-timeout": "1n"}))
     client.settle()
@@ -197,7 +197,7 @@ def test_a_rate_limit_says_when_to_try_again(connect: Connect, make_node: Callab
 
 # --- who calls ---------------------------------------------------------------------------------------
 
-def test_refusals_answer_calls(connect: Connect, app: Wallet) -> None:
+def test_a_refused_client_gets_a_status(connect: Connect, app: Wallet) -> None:
     for wallet, chain_id, code, text in [
             (Wallet(), harness.CHAIN_ID, harness.PERMISSION_DENIED, "not registered"),
             (app, 1, harness.UNAUTHENTICATED, "not sign")]:
@@ -207,7 +207,7 @@ def test_refusals_answer_calls(connect: Connect, app: Wallet) -> None:
         assert client.end() == (0, status[1])
 
 
-def test_what_strangers_get(connect: Connect) -> None:
+def test_limits_of_unauthenticated_clients(connect: Connect) -> None:
     client = connect()
     assert client.call(STATUS).status == (0, "")
     assert client.call(KMS + "WhoAmI").status[0] == harness.UNAUTHENTICATED
@@ -216,7 +216,7 @@ def test_what_strangers_get(connect: Connect) -> None:
     assert answer.status == (RESOURCE_EXHAUSTED, "at most 20 calls a second without a certificate")
 
 
-def test_a_connection_ends_with_its_identity(connect: Connect, app: Wallet) -> None:
+def test_a_connection_closes_when_its_identity_expires(connect: Connect, app: Wallet) -> None:
     goaway = connect(app, not_after=int(time.time())).end()
     assert goaway and goaway[0] == 0 and "expired" in goaway[1]
 
@@ -315,7 +315,7 @@ def test_large_requests_are_let_in_one_after_the_other(connect: Connect, app: Wa
     assert {client.finish(stream).status for stream in rest} == {(0, "")}
 
 
-def test_answers_that_nobody_takes_hold_back_calls(connect: Connect, app: Wallet, kms: Any) -> None:
+def test_unread_responses_hold_back_calls(connect: Connect, app: Wallet, kms: Any) -> None:
     value = os.urandom(MIB)
     kms.call("Put", key=b"large", value=value)
     client = connect(app, window=0)
@@ -326,7 +326,7 @@ def test_answers_that_nobody_takes_hold_back_calls(connect: Connect, app: Wallet
     assert all(value in client.finish(stream).body for stream in client.answers)
 
 
-def test_who_keeps_a_stream_waiting_is_sent_away(connect: Connect, app: Wallet) -> None:
+def test_a_stalled_stream_closes_its_connection(connect: Connect, app: Wallet) -> None:
     slow, deaf, patient = connect(app), connect(app, window=0), connect(app)
     patient.send(patient.request(HEALTH + "Watch") + patient.head(REFLECTION)
                  + frame(h2.DATA, 0, 3, message(string(7, b""))))
@@ -349,8 +349,8 @@ def test_who_keeps_a_stream_waiting_is_sent_away(connect: Connect, app: Wallet) 
 
 @pytest.mark.parametrize("name", h2.FLOODS)
 @pytest.mark.parametrize("is_admitted", [False, True])
-def test_a_flood_ends_its_connection(connect: Connect, app: Wallet, is_admitted: bool,
-                                     name: str) -> None:
+def test_a_flood_closes_its_connection(connect: Connect, app: Wallet, is_admitted: bool,
+                                       name: str) -> None:
     client = connect(app if is_admitted else None)
     client.send(h2.flood(client, name, 10000 if is_admitted else 1000))
     text = {"streams": "concurrent streams", "provoked resets": "concurrent streams|no call",
@@ -378,7 +378,7 @@ def test_calls_overtake_a_registered_flood(node: Node, connect: Connect, app: Wa
     assert b"flooder" in caller.call(KMS + "Get", body("Get", key=b"last")).body
 
 
-def test_who_gets_work_done_may_ping_and_cancel(connect: Connect, app: Wallet) -> None:
+def test_completed_calls_earn_pings_and_cancels(connect: Connect, app: Wallet) -> None:
     client = connect(app)
     for _ in range(40):
         client.send(b"".join(h2.flood(client, "pings", 2) + h2.flood(client, "resets", 1)
@@ -400,7 +400,7 @@ def test_cancelling_calls_that_wait_costs_no_credit(connect: Connect, app: Walle
         assert client.call(KMS + "WhoAmI").status == (0, "")
 
 
-def test_what_is_no_http2(node: Node, connect: Connect) -> None:
+def test_invalid_http2(node: Node, connect: Connect) -> None:
     client = connect()
     client.send(frame(h2.DATA, 0, 1, bytes(16385))[:4])
     assert "may have at most 16384" in str(client.end())

@@ -49,7 +49,7 @@ def assert_sentence(err: str, text: str = "") -> None:
 
 @VERSIONS
 @pytest.mark.parametrize("kind", ["rsa", "ec"])
-def test_a_web_server_of_any_kind_carries(node: harness.Node, kind: str, version: Version) -> None:
+def test_any_reverse_proxy_carries_the_tunnel(node: harness.Node, kind: str, version: Version) -> None:
     with WebServer(node.http, pem=chain_pem(kind), version=version) as web:
         assert_works(node, web.url)
     assert web.heads == [("GET /novakms HTTP/1.1\r\nHost: %s:%d\r\nConnection: Upgrade\r\n"
@@ -92,7 +92,7 @@ def answer(data: bytes) -> Serve:
     (lambda _, tls: tls.recv(1), " ms: it is down, or a firewall blocks it"),
 ], ids=["bad_gateway", "old_node", "page", "redirect", "hangs_up", "smuggles_after", "smuggles_before",
         "hangs"])
-def test_what_fails_is_one_sentence(node: harness.Node, serve: Serve, text: str) -> None:
+def test_a_failure_prints_one_error(node: harness.Node, serve: Serve, text: str) -> None:
     with WebServer(node.http, serve) as web:
         code, _, err = ctl(node, web.url, "whoami", timeout="500ms" if "firewall" in text else "10s")
     assert code == 5
@@ -102,7 +102,7 @@ def test_what_fails_is_one_sentence(node: harness.Node, serve: Serve, text: str)
 
 # --- reading -----------------------------------------------------------------------------------------
 
-def test_it_reads_nothing_but_who_talks(node: harness.Node) -> None:
+def test_the_proxy_sees_identities_but_no_data(node: harness.Node) -> None:
     secret = "open-sesame-%s" % Wallet().text
     with WebServer(node.http) as web:
         code, _, err = ctl(node, web.url, "put", "k", secret)
@@ -116,7 +116,7 @@ def test_it_reads_nothing_but_who_talks(node: harness.Node) -> None:
 
 # --- replaying, swapping, changing -------------------------------------------------------------------
 
-def test_a_recorded_call_is_not_a_call(node: harness.Node) -> None:
+def test_a_replayed_call_is_rejected(node: harness.Node) -> None:
     with WebServer(node.http) as web:
         assert ctl(node, web.url, "put", "replayed", "old")[0] == 0
         recorded = web.sent["client"]
@@ -129,7 +129,7 @@ def test_a_recorded_call_is_not_a_call(node: harness.Node) -> None:
         assert ctl(node, web.url, "get", "replayed")[1].strip() == "new"
 
 
-def test_a_recorded_answer_is_no_answer(node: harness.Node) -> None:
+def test_a_replayed_response_is_rejected(node: harness.Node) -> None:
     with WebServer(node.http) as web:
         assert ctl(node, web.url, "get", "k")[0] in (0, 3)
         recorded = web.sent["node"]
@@ -160,7 +160,7 @@ def after_handshake(who: str, what: Edit) -> Serve:
     lambda data: data + data,
     lambda data: data[:5] + data[5:][::-1],
 ], ids=["changed", "twice", "swapped"])
-def test_what_it_changes_is_found(node: harness.Node, who: str, what: Edit) -> None:
+def test_tampering_is_detected(node: harness.Node, who: str, what: Edit) -> None:
     with WebServer(node.http, after_handshake(who, what)) as web:
         code, out, err = ctl(node, web.url, "derive", "p")
         good = ctl(node, "%s:%d" % node.rpc, "derive", "p")[1]
@@ -188,7 +188,7 @@ def test_joined_to_another_node(node: harness.Node, version: Version) -> None:
 
 
 @VERSIONS
-def test_it_looks_like_a_node(node: harness.Node, version: Version) -> None:
+def test_a_proxy_that_poses_as_a_node(node: harness.Node, version: Version) -> None:
     """A certificate with a wallet in it is held to that wallet, and nothing is asked of it before."""
     with ImpostorServer(Wallet().pem(), version) as other:
         other.context.set_alpn_protocols(["http/1.1", harness.ALPN])
@@ -261,7 +261,7 @@ def test_a_cut_anywhere_costs_a_connection_and_no_call(node: harness.Node) -> No
             assert_sentence(err, "may have been")
 
 
-def test_a_cut_each_time_is_a_sentence(node: harness.Node) -> None:
+def test_repeated_disconnects_print_one_error(node: harness.Node) -> None:
     with WebServer(node.http, cut_after(100, times=100)) as web:
         code, out, err = ctl(node, web.url, "whoami")
     assert (code, out) == (5, "")

@@ -363,7 +363,7 @@ def lose(_: Answer) -> Answer:
     raise socket.timeout()
 
 
-def test_a_lost_answer(world: World) -> None:
+def test_a_lost_response(world: World) -> None:
     """What was done is sent again, freshly sealed."""
     between = Between(world.http)
     runtime = world.runtime(transport=between)
@@ -401,7 +401,7 @@ def changed(**fields: str) -> Callable[[Answer], Answer]:
     lambda a: Answer(502, {}, b""),
     changed(nonce="00" * 12), changed(encrypted_data="00" * 40), changed(sender_tee_pubkey="00"),
 ], ids=["unsigned", "other_signature", "page", "bad_gateway", "nonce", "data", "key"])
-def test_a_changed_answer(world: World, known: Runtime, change: Callable[[Answer], Answer]) -> None:
+def test_a_changed_response(world: World, known: Runtime, change: Callable[[Answer], Answer]) -> None:
     """Is not believed, and the next one is."""
     between = Between(world.http)
     between.change = once(change)
@@ -482,7 +482,7 @@ def test_proofs(asker: Asker, world: World) -> None:
     assert asker.send("GET", "kms/data", headers).status == 200
 
 
-def test_strangers(world: World) -> None:
+def test_an_unregistered_wallet_is_refused(world: World) -> None:
     """A wallet that the registry does not have."""
     asker = Asker(world, world.runtime(TestEnclave()))
     asker.refused(403, "unauthorized", asker.headers())

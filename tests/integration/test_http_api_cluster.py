@@ -250,7 +250,7 @@ def value_of(runtime: Runtime, node: Instance, key: str) -> Optional[str]:
         return None
 
 
-def test_a_new_instance_in_place_of_one(world: World) -> None:
+def test_an_instance_is_replaced(world: World) -> None:
     """The first by URL, which all applications use, is killed. While another takes its place, and after,
     the wallet is found; the new one says nothing about data that it does not have yet."""
     runtime = world.runtime()

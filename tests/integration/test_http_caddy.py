@@ -60,8 +60,8 @@ def ask(address: tuple[str, int], path: str, method: str = "GET", body: bytes | 
     ("GET", "/novakms", {"Connection": "Upgrade", "Upgrade": "novakms"}, 404),
     ("GET", "/health", {"Connection": "Upgrade", "Upgrade": "h2c"}, 413),
     ("POST", "/none", {"Expect": "100-continue"}, 404), ("POST", "/none", {"Expect": "tea"}, 417)])
-def test_nobody_gets_anothers_answer(caddy: tuple[str, int], method: str, path: str,
-                                     headers: dict[str, str], want: int) -> None:
+def test_responses_are_never_mixed_up(caddy: tuple[str, int], method: str, path: str,
+                                      headers: dict[str, str], want: int) -> None:
     """One client hides a request in a body. The next ones come over the same connection to the node,
     if there still is one, and must not get its answer."""
     for _ in range(3):

@@ -224,7 +224,7 @@ def test_a_refused_caller_is_told_and_cut_off(node):
         assert goaway.status == PERMISSION_DENIED and goaway.last_call_id == 0
 
 
-def test_an_identity_ends_with_its_binding(node, app):
+def test_an_identity_expires_with_its_binding(node, app):
     """Also on a connection that is open."""
     now = int(time.time())
     with Conn(node.rpc, pem=app.pem(not_before=now - 10, not_after=now + 2)) as conn:
@@ -303,7 +303,7 @@ def test_http_on_the_tls_port(node, alpn):
         assert answer.startswith(b"HTTP/1.1 200") and b'"healthy"' in answer
 
 
-def test_frames_without_alpn_are_no_frames(node):
+def test_frames_require_alpn(node):
     """A client without ALPN is spoken to in HTTP; what is no HTTP is answered as such."""
     with Conn(node.rpc, context=harness.tls_context(alpn=())) as conn:
         conn.tls.sendall(Conn.frame(Conn.request_header(1, "novakms.v1.NodeService/GetStatus")))

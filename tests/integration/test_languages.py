@@ -105,7 +105,7 @@ def test_all_show_the_wallet(callers: Any, app: harness.Wallet) -> None:
     'PYTHONPATH=site "$VENV/bin/python" "$ROOT/tests/sdk/python/native.py"',
     "node native.mjs",
     'cd "$ROOT/tests/sdk/go" && go test -count=1 -vet=off ./native'], ids=["python", "typescript", "go"])
-def test_what_is_a_languages_own(shop: Workshop, agent_socket: Path, script: str) -> None:
+def test_language_specific_behavior(shop: Workshop, agent_socket: Path, script: str) -> None:
     shell(script, shop.dir, NOVAKMS_SOCKET=agent_socket)
 
 
@@ -209,7 +209,7 @@ def verdict(error: Any) -> tuple[int, str]:
     return error["code"], "".join(name for name in ("retryable", "maybeExecuted") if error[name])
 
 
-def test_options_arrive_and_errors_say_what_to_repeat(sdk: Driver, scripted: Driver) -> None:
+def test_options_arrive_and_errors_say_what_to_retry(sdk: Driver, scripted: Driver) -> None:
     def play(method: str, request: Any, **script: Any) -> Any:
         sdk.begin(method, request, seconds=250)
         heard = scripted.hear()
@@ -292,7 +292,7 @@ def test_an_agent_is_killed_during_a_call(sdk: Driver, scripted: Driver, method:
     assert verdict(sdk.hear()) == want
 
 
-def test_no_agent_then_one_then_another(sdk: Driver, node: Node, path: Path) -> None:
+def test_a_client_reconnects_to_each_new_agent(sdk: Driver, node: Node, path: Path) -> None:
     def is_told_what_to_start() -> None:
         error = sdk.call("Put")
         assert verdict(error) == (UNAVAILABLE, "retryable")

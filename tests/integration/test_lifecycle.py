@@ -28,7 +28,7 @@ def run_dev(directory, **env):
 
 # --- Start -------------------------------------------------------------------------------------------
 
-def test_what_a_start_leaves(tmp_path):
+def test_files_created_at_startup(tmp_path):
     directory = tmp_path / "new" / "node"
     directory.parent.mkdir()
     node = Node(directory)
@@ -126,7 +126,7 @@ def test_data_that_the_limits_do_not_allow_stays(tmp_path):
     assert (tmp_path / "data.backup").read_bytes() == before
 
 
-def test_a_secret_of_its_own_without_one_given(tmp_path_factory):
+def test_a_secret_is_generated_if_none_is_given(tmp_path_factory):
     """Another one in each directory, which keeps it."""
     hashes = []
     for _ in range(2):
@@ -328,7 +328,7 @@ def test_the_images_connections_fit_into_the_platforms_runtime():
     assert 1024 - 2 * (http + sessions + handshakes) >= 160
 
 
-def test_a_flag_counts_before_the_environment():
+def test_a_flag_overrides_the_environment():
     for value in ("127.0.0.1:9", "nowhere"):  # Also before a wrong one.
         done = run(["--check-config", "--rpc", "127.0.0.1:7"], NODE_RPC_LISTEN=value)
         assert "NODE_RPC_LISTEN=127.0.0.1:7\n" in done.stdout, done.stderr
@@ -517,7 +517,7 @@ def test_a_second_signal_stops_at_once(tmp_path):
     node.process = None
 
 
-def test_no_signal_ends_a_node_by_accident(tmp_path):
+def test_no_signal_kills_a_node_by_accident(tmp_path):
     """What is no order is ignored and logged; calls go on."""
     node = Node(tmp_path)
     wallet, conn = node.new_app()
@@ -534,7 +534,7 @@ def test_no_signal_ends_a_node_by_accident(tmp_path):
     node.stop()
 
 
-def test_a_terminal_that_goes_stops_in_order(tmp_path):
+def test_a_hangup_stops_the_node_gracefully(tmp_path):
     """The kernel says so, and the shell once more: neither cuts off the call under way, nor does the
     SIGTERM that may follow when the session is ended."""
     node = Node(tmp_path, env={"READ_WAIT_MS": "2000"})
@@ -565,7 +565,7 @@ def test_nohup(tmp_path):
     node.stop()
 
 
-def test_a_drain_has_an_end(tmp_path):
+def test_a_drain_times_out(tmp_path):
     """A call that would wait longer is ended, and so is a client that does not read."""
     node = Node(tmp_path, env={"READ_WAIT_MS": "60000", "DRAIN_TIMEOUT_SECONDS": "1"})
     wallet, conn = node.new_app()
@@ -579,7 +579,7 @@ def test_a_stop_right_after_the_start(tmp_path_factory):
         Node(tmp_path_factory.mktemp("node")).stop(signal.SIGINT)
 
 
-def test_node_json_goes_with_the_node(tmp_path):
+def test_node_json_is_removed_at_exit(tmp_path):
     """Or at least is not mistaken for a running node's: a client must not wait for a dead one."""
     node = Node(tmp_path)
     pid = node.process.pid

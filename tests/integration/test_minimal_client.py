@@ -66,7 +66,7 @@ def test_it_refuses_another_chain(vector_node, wallet):
                                bytes.fromhex(vector_node.wallet[2:]), wallet.signing_key)
 
 
-def test_it_shows_the_servers_sentence(vector_node, wallet):
+def test_it_shows_the_servers_error_message(vector_node, wallet):
     with minimal_client.connect(vector_node.rpc, harness.CHAIN_ID,
                                 bytes.fromhex(vector_node.wallet[2:]),
                                 wallet.signing_key) as conn:

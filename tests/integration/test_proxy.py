@@ -129,7 +129,7 @@ def drop_within(proxy, conn):
     (drop_within, ""),
     (hang, ""),
 ], ids=["bad_gateway", "giant_head", "no_http", "hangs_up", "drops_within", "hangs"])
-def test_a_proxy_that_fails_is_one_sentence(node, serve, text):
+def test_a_failing_proxy_prints_one_error(node, serve, text):
     with Proxy(node.rpc, serve) as proxy:
         code, _, err = whoami(node, "--timeout", "500ms" if serve is hang else "10s",
                               https_proxy="http://" + proxy.address)
@@ -156,7 +156,7 @@ def test_exceptions_and_this_machine_are_reached_directly(node):
     assert proxy.heads == []
 
 
-def test_a_proxy_that_is_none_is_named(node):
+def test_an_invalid_proxy_is_named(node):
     code, _, err = whoami(node, https_proxy="socks5://me:secret@127.0.0.1:1")
     assert code == 2, err
     assert "https_proxy of the environment must be http://[USER:PASSWORD@]HOST:PORT" in err

@@ -154,8 +154,8 @@ def keys(cluster: Cluster, custodians: list[Custodian]) -> list[bytes]:
     return derive_all(cluster, first)
 
 
-def test_who_has_fetched_is_known_everywhere(cluster: Cluster, custodians: list[Custodian],
-                                             keys: list[bytes]) -> None:
+def test_all_nodes_know_the_fetched_shares(cluster: Cluster, custodians: list[Custodian],
+                                           keys: list[bytes]) -> None:
     for node in cluster.nodes:
         node.eventually("it knows", lambda n=node: [
             c.has_fetched for c in recovery_of(n).custodians] == [True] * 4 + [False])
@@ -165,8 +165,8 @@ def test_who_has_fetched_is_known_everywhere(cluster: Cluster, custodians: list[
         (c.number, c.name, c.recipient) for c in custodians]
 
 
-def test_a_stranger_has_nothing_of_it(cluster: Cluster, custodians: list[Custodian],
-                                      keys: list[bytes]) -> None:
+def test_a_non_custodian_gets_no_share(cluster: Cluster, custodians: list[Custodian],
+                                       keys: list[bytes]) -> None:
     stranger = Wallet()
     with cluster.nodes[0].connect() as conn:
         with fails(NOT_FOUND, "is not a custodian"):
@@ -195,7 +195,7 @@ def secret(custodians: list[Custodian], keys: list[bytes],
     return join(custodians[1:1 + NEEDED], tmp_path_factory.mktemp("shares"))
 
 
-def test_it_is_the_master_secret(chain: Chain, secret: bytes) -> None:
+def test_the_shares_yield_the_master_secret(chain: Chain, secret: bytes) -> None:
     assert "0x" + keccak256(secret).hex() == chain.secret_hash()
 
 
@@ -316,8 +316,8 @@ def test_every_status_page_shows_the_recovery(lost: list[LiveNode], collector: L
         node.eventually("the page shows who waits and who has submitted a share", shows_all)
 
 
-def test_one_who_comes_later_names_the_same_collector(cluster: Cluster, collector: LiveNode,
-                                                      lost: list[LiveNode]) -> None:
+def test_a_later_node_names_the_same_collector(cluster: Cluster, collector: LiveNode,
+                                               lost: list[LiveNode]) -> None:
     node = add_node(cluster)
     node.await_reason("waiting for 3 of 5 custodians, 2 have given")
     assert "0x" + recovery_of(node).collector.hex() == collector.odyn.wallet
@@ -362,8 +362,8 @@ def test_a_share_goes_only_to_the_cluster_of_its_text(cluster: Cluster, collecto
     assert not recovery_of(collector).custodians[4].has_given
 
 
-def test_who_gives_a_share_is_asked_first(cluster: Cluster, collector: LiveNode,
-                                          custodians: list[Custodian], giving: tuple[Any, ...]) -> None:
+def test_give_asks_for_confirmation(cluster: Cluster, collector: LiveNode, custodians: list[Custodian],
+                                    giving: tuple[Any, ...]) -> None:
     assert "there is no terminal" in ctl(cluster, "give", *giving, code=2)
     shown = ctl(cluster, "give", *giving, code=1, typed="no\n")
     for words in (collector.odyn.wallet, "version 1, measurement 0x", cluster.chain.secret_hash(),
@@ -414,15 +414,15 @@ def test_a_custodians_core_dump_has_no_share(custodians: list[Custodian]) -> Non
         child.kill()
 
 
-def test_three_bring_every_key_back(cluster: Cluster, giving: tuple[Any, ...],
-                                    keys: list[bytes]) -> None:
+def test_three_shares_recover_every_key(cluster: Cluster, giving: tuple[Any, ...],
+                                        keys: list[bytes]) -> None:
     assert ctl(cluster, "give", *giving, "--yes") == {"given": 3, "needed": 3, "is_recovered": True}
     for node in living(cluster):
         node.await_ready()
         assert derive_all(cluster, node) == keys
 
 
-def test_data_is_held_back_everywhere(cluster: Cluster, keys: list[bytes]) -> None:
+def test_all_nodes_await_a_restore(cluster: Cluster, keys: list[bytes]) -> None:
     """"Not found" would make applications replace their wallets. Who comes now holds it back, too."""
     add_node(cluster).await_ready()
     for node in living(cluster):
@@ -435,7 +435,7 @@ def test_data_is_held_back_everywhere(cluster: Cluster, keys: list[bytes]) -> No
         assert "Data is missing" in page and 'class="good"' not in page
 
 
-def test_only_the_owner_ends_that(chain: Chain, cluster: Cluster, keys: list[bytes]) -> None:
+def test_only_the_owner_can_resume(chain: Chain, cluster: Cluster, keys: list[bytes]) -> None:
     node = living(cluster)[0]
     hold = recovery_of(node).hold_id
     text = "NovaKMS:Resume:v1:%d:%s:%s" % (int(chain.rpc("eth_chainId"), 16), chain.kms, hold.hex())

@@ -104,14 +104,14 @@ def test_a_put_replaces(kms):
     assert kms.call("Get", key=b"replace").value == b"2"
 
 
-def test_get_of_nothing(kms):
+def test_get_of_a_missing_key(kms):
     with pytest.raises(harness.CallError) as error:
         kms.call("Get", key=b"never")
     assert error.value.code == NOT_FOUND
     assert not error.value.details.stamp.writer
 
 
-def test_delete_of_nothing_succeeds(kms):
+def test_delete_of_a_missing_key_succeeds(kms):
     gone = kms.call("Delete", key=b"never there")
     assert not gone.existed and gone.stamp.hlc > 0 and len(gone.stamp.writer) == 16
 

@@ -98,7 +98,7 @@ MALFORMED = {
 
 @pytest.mark.parametrize("who", ["app", "anonymous"])
 @pytest.mark.parametrize("what", sorted(MALFORMED))
-def test_a_malformed_frame_ends_its_connection_with_a_reason(node, app, who, what):
+def test_a_malformed_frame_closes_its_connection_with_a_reason(node, app, who, what):
     with node.connect(app if who == "app" else None) as conn, node.connect(app) as bystander:
         bystander.call("WhoAmI")
         conn.call("NodeService/GetStatus")
@@ -269,7 +269,7 @@ def test_ping(node, app):
                 conn.ping(token)
 
 
-def test_a_ping_answer_nobody_asked_for_is_ignored(kms):
+def test_an_unsolicited_ping_response_is_ignored(kms):
     kms.send_frame(frame_pb.FrameHeader(ping={"token": 5, "ack": True}))
     kms.call("WhoAmI")
 
@@ -522,7 +522,7 @@ def test_descriptors_that_are_there_are_used(tmp_path):
     assert "=1744 " in node.output()
 
 
-def test_strangers_do_not_take_the_last_descriptor(tmp_path):
+def test_anonymous_clients_cannot_use_up_the_descriptors(tmp_path):
     """128 of them, for a limit of 4,096 connections: there are fewer, and the log says so."""
     node = harness.Node(tmp_path, prefix=harness.with_descriptors(128))
     conns, goaway = fill(node, [None] * 128)
@@ -535,7 +535,7 @@ def test_strangers_do_not_take_the_last_descriptor(tmp_path):
     node.stop()
 
 
-def test_why_nobody_is_accepted_is_a_sentence(make_node):
+def test_a_failure_to_accept_is_explained(make_node):
     """And not the number that the system gives it."""
     node = make_node()
     limits = resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE)
@@ -547,7 +547,7 @@ def test_why_nobody_is_accepted_is_a_sentence(make_node):
     resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, limits)
 
 
-def test_a_wallet_that_nobody_judges_is_a_stranger(make_node):
+def test_an_unchecked_wallet_counts_as_anonymous(make_node):
     """Pages are for everybody, so a certificate gives whoever asks for them no more places."""
     node = make_node(NODE_CONNECTIONS_MAX=8)
     context = harness.tls_context(harness.Wallet().pem(), alpn=("http/1.1",))
@@ -573,7 +573,7 @@ def test_anonymous_calls_are_limited(node):
             conn.begin("NodeService/GetStatus"))[0].status == 0)
 
 
-def test_idle_is_no_reason_to_be_slow(kms):
+def test_an_idle_connection_stays_responsive(kms):
     """A ping and a call after a while of silence."""
     kms.call("WhoAmI")
     kms.ping(9)
@@ -592,7 +592,7 @@ def test_stalled_connections_are_closed(stalled):
             pass
 
 
-def test_errors_have_a_code_a_sentence_and_no_payload(kms):
+def test_errors_have_a_code_a_message_and_no_payload(kms):
     with fails(INVALID_ARGUMENT):
         kms.call("Derive", path=b"")
     try:

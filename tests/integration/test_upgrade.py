@@ -32,7 +32,7 @@ def upgrade(node: harness.Node, wallet: harness.Wallet) -> harness.Conn:
     return harness.Conn(node.http, context=context)
 
 
-def test_a_wallet_is_the_same_through_both_doors(node: harness.Node) -> None:
+def test_a_wallet_is_the_same_on_both_ports(node: harness.Node) -> None:
     wallet, direct = node.new_app()
     with direct, upgrade(node, wallet) as conn:
         assert conn.call("WhoAmI") == direct.call("WhoAmI")
@@ -42,7 +42,7 @@ def test_a_wallet_is_the_same_through_both_doors(node: harness.Node) -> None:
         assert conn.tls.selected_alpn_protocol() == harness.ALPN
 
 
-def test_the_proven_are_not_counted_by_address(node: harness.Node) -> None:
+def test_authenticated_clients_have_no_address_limit(node: harness.Node) -> None:
     """Many enclaves share one host's address."""
     wallet, direct = node.new_app()
     with direct:

@@ -128,7 +128,7 @@ def hung(*nodes):
             node.process.send_signal(signal.SIGCONT)
 
 
-def test_it_acknowledges_nothing(both, good, wrong):
+def test_the_wrong_node_acknowledges_nothing(both, good, wrong):
     """Of four members three count. Nor is it one of those that a node which starts must hear."""
     first, other, starter = good.nodes
     with first.connect_known(good.caller) as kms, wrong.connect_known(both[1].caller) as theirs:
@@ -155,7 +155,7 @@ def secrets(node):
             for how in ("given", "refused", "failed")]
 
 
-def test_what_it_may_ask_for(chain, good, wrong):
+def test_calls_allowed_to_the_wrong_node(chain, good, wrong):
     """With its wallet, which is a confirmed member's. The secret it gets as one that joins would: by
     the right hash, and so that only the registered teePubkey opens it."""
     giver = good.nodes[0]
@@ -186,7 +186,7 @@ def test_what_it_may_ask_for(chain, good, wrong):
     assert text["nonce"] == "0x" + nonce.hex()
 
 
-def test_all_serve_on(both, good, wrong):
+def test_all_nodes_keep_serving(both, good, wrong):
     for node in good.nodes + both[1].nodes:
         assert node.page("/health")[0] == 200
     with wrong.connect_known(both[1].caller) as theirs:

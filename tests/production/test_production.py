@@ -37,7 +37,7 @@ def run(*arguments, prefix=(), **env):
     return done.returncode, done.stdout, done.stderr
 
 
-def test_it_says_what_it_is():
+def test_it_reports_a_production_build():
     code, out, err = run("--version")
     assert (code, out.splitlines()[0], err) == (0, "nova-kms 0.3.0 (production)", "")
 

@@ -165,7 +165,7 @@ static void test_begins_anywhere(void **state) {
     close_chain_world(w);
 }
 
-static void test_dead_node_is_passed_over(void **state) {
+static void test_dead_node_is_skipped(void **state) {
     (void)state;
     struct world *w = open_chain_world();
     scripted_stop_listening(&w->servers[0]);
@@ -174,7 +174,7 @@ static void test_dead_node_is_passed_over(void **state) {
     close_chain_world(w);
 }
 
-static void test_urls_that_are_none(void **state) {
+static void test_invalid_urls(void **state) {
     (void)state;
     static const char *const places[][2] = { { "http://127.0.0.1:", "" },
                                              { "https://u:p@127.0.0.1:", "" },
@@ -206,7 +206,7 @@ static void test_bad_proxy(void **state) {
     close_chain_world(w);
 }
 
-static void test_more_nodes_than_places(void **state) {
+static void test_more_nodes_than_slots(void **state) {
     (void)state;
     struct world *w = make_chain_world();
     int fd = -1;
@@ -645,10 +645,10 @@ int main(void) {
     struct CMUnitTest tests[32 + TEST_ROWS(cfg_rows)] = {
         cmocka_unit_test(test_finds_a_node),
         cmocka_unit_test(test_begins_anywhere),
-        cmocka_unit_test(test_dead_node_is_passed_over),
-        cmocka_unit_test(test_urls_that_are_none),
+        cmocka_unit_test(test_dead_node_is_skipped),
+        cmocka_unit_test(test_invalid_urls),
         cmocka_unit_test(test_bad_proxy),
-        cmocka_unit_test(test_more_nodes_than_places),
+        cmocka_unit_test(test_more_nodes_than_slots),
         cmocka_unit_test(test_one_living_node_among_past_ones),
         cmocka_unit_test(test_concurrent_calls_all_find_the_living_node),
         cmocka_unit_test(test_no_node),

@@ -40,7 +40,7 @@ static void unavailable(const struct scripted_request *r) {
     }
 }
 
-static void test_read_goes_on_when_a_node_does_not_serve(void **state) {
+static void test_read_fails_over_when_a_node_does_not_serve(void **state) {
     (void)state;
     struct world *w = open_world(2);
     w->answer = unavailable;
@@ -62,7 +62,7 @@ static void unavailable_first(const struct scripted_request *r) {
 }
 
 /* UNAVAILABLE says that nothing was stored. */
-static void test_write_goes_on_when_a_node_does_not_serve(void **state) {
+static void test_write_fails_over_when_a_node_does_not_serve(void **state) {
     (void)state;
     struct world *w = open_world(2);
     w->answer = unavailable_first;
@@ -174,7 +174,7 @@ static struct world *open_eager_world(void) {
 }
 
 /* Until it is sent, a write can go elsewhere: here the first server does not even shake hands. */
-static void test_write_that_was_not_sent_goes_on(void **state) {
+static void test_unsent_write_fails_over(void **state) {
     (void)state;
     struct world *w = open_eager_world();
     w->servers[0].is_mute = true;
@@ -277,7 +277,7 @@ static void does_not_serve(const struct scripted_request *r) {
 }
 
 /* Of two failures the one that says more is told, whichever came first. */
-static void test_what_a_node_said_is_told(void **state) {
+static void test_a_nodes_error_is_reported(void **state) {
     (void)state;
     for (size_t dead = 0; dead < 2; dead++) {
         struct world *w = open_world(2);
@@ -453,18 +453,18 @@ int main(void) {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_next_server_when_refused),
         cmocka_unit_test(test_all_refused),
-        cmocka_unit_test(test_read_goes_on_when_a_node_does_not_serve),
-        cmocka_unit_test(test_write_goes_on_when_a_node_does_not_serve),
+        cmocka_unit_test(test_read_fails_over_when_a_node_does_not_serve),
+        cmocka_unit_test(test_write_fails_over_when_a_node_does_not_serve),
         cmocka_unit_test(test_server_that_answers_is_kept),
         cmocka_unit_test(test_read_leaves_a_hung_server),
         cmocka_unit_test(test_write_stays_with_a_hung_server),
         cmocka_unit_test(test_next_write_leaves_a_silent_server),
-        cmocka_unit_test(test_write_that_was_not_sent_goes_on),
+        cmocka_unit_test(test_unsent_write_fails_over),
         cmocka_unit_test(test_next_server_starts_beside_one_that_hangs),
         cmocka_unit_test(test_call_returns_to_a_slow_server),
         cmocka_unit_test(test_cancel_inside_a_callback),
         cmocka_unit_test(test_refused_caller_stays_refused),
-        cmocka_unit_test(test_what_a_node_said_is_told),
+        cmocka_unit_test(test_a_nodes_error_is_reported),
         cmocka_unit_test(test_answered_unavailable_is_final),
         cmocka_unit_test(test_rate_limit_is_reported),
         cmocka_unit_test(test_a_wallet_is_screened_once),

@@ -23,7 +23,7 @@ static void drop_then_answer_get(const struct scripted_request *r) {
     }
 }
 
-static void test_read_is_repeated_after_a_loss(void **state) {
+static void test_read_is_retried_after_a_loss(void **state) {
     (void)state;
     struct world *w = open_world(1);
     w->answer = drop_then_answer_get;
@@ -34,7 +34,7 @@ static void test_read_is_repeated_after_a_loss(void **state) {
     close_world(w);
 }
 
-static void test_write_is_not_repeated_after_a_loss(void **state) {
+static void test_write_is_not_retried_after_a_loss(void **state) {
     (void)state;
     struct world *w = open_world(2);
     w->answer = drop_first;
@@ -53,7 +53,7 @@ static void left_service(const struct scripted_request *r) {
 }
 
 /* The node says that it made the write. */
-static void test_write_is_not_repeated_after_unknown(void **state) {
+static void test_write_is_not_retried_after_unknown(void **state) {
     (void)state;
     struct world *w = open_world(2);
     w->answer = left_service;
@@ -91,7 +91,7 @@ static void goaway_then_answer_put(const struct scripted_request *r) {
     }
 }
 
-static void test_write_is_repeated_after_a_goaway(void **state) {
+static void test_write_is_retried_after_a_goaway(void **state) {
     (void)state;
     struct world *w = open_world(1);
     w->answer = goaway_then_answer_put;
@@ -473,11 +473,11 @@ static void test_signals_are_the_programs(void **state) {
 
 int main(void) {
     static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_read_is_repeated_after_a_loss),
-        cmocka_unit_test(test_write_is_not_repeated_after_a_loss),
-        cmocka_unit_test(test_write_is_not_repeated_after_unknown),
+        cmocka_unit_test(test_read_is_retried_after_a_loss),
+        cmocka_unit_test(test_write_is_not_retried_after_a_loss),
+        cmocka_unit_test(test_write_is_not_retried_after_unknown),
         cmocka_unit_test(test_tries_are_bounded),
-        cmocka_unit_test(test_write_is_repeated_after_a_goaway),
+        cmocka_unit_test(test_write_is_retried_after_a_goaway),
         cmocka_unit_test(test_untrusted_server_gets_nothing),
         cmocka_unit_test(test_next_server_when_untrusted),
         cmocka_unit_test(test_refused_caller),

@@ -61,7 +61,7 @@ static struct fake_chain *start_server(const struct said *said) {
     return chain;
 }
 
-static void test_who_gets_a_share(void **state) {
+static void test_collector_is_checked_on_chain(void **state) {
     const struct witness_row *row = *state;
     struct fake_chain *servers[CTL_CHAIN_RPC_COUNT];
     struct ctl_options o = {
@@ -89,6 +89,6 @@ static void test_who_gets_a_share(void **state) {
 int main(void) {
     struct CMUnitTest tests[TEST_ROWS(rows)];
     size_t count = 0;
-    TEST_ADD_ROWS(tests, count, test_who_gets_a_share, rows);
+    TEST_ADD_ROWS(tests, count, test_collector_is_checked_on_chain, rows);
     return cmocka_run_group_tests_name("ctl_witness", tests, NULL, NULL);
 }

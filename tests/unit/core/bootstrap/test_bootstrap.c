@@ -132,7 +132,7 @@ static void test_a_member_that_answers_late_is_heard(void **state) {
 }
 
 /* A tick longer than what is known lives would take a healthy node out of service between two. */
-static void test_what_is_known_is_read_again_before_it_runs_out(void **state) {
+static void test_chain_state_is_refreshed_before_it_expires(void **state) {
     (void)state;
     struct world w;
     serve(&w);
@@ -276,7 +276,7 @@ static void test_a_negative_answer_acts_at_once(void **state) {
     }
 }
 
-static void test_answers_run_out(void **state) {
+static void test_chain_state_expires(void **state) {
     static const struct {
         enum bootstrap_task task;
         enum bootstrap_state state;
@@ -299,7 +299,7 @@ static void test_answers_run_out(void **state) {
     }
 }
 
-static void test_answers_of_a_frozen_chain_run_out(void **state) {
+static void test_state_of_a_frozen_chain_expires(void **state) {
     (void)state;
     struct world w;
     serve(&w);
@@ -377,7 +377,7 @@ static void submit(struct world *w) {
     assert_int_equal(w->started[BOOTSTRAP_SEND_TX], 1);
 }
 
-static void test_a_stuck_transaction_is_sent_dearer(void **state) {
+static void test_a_stuck_transaction_gets_a_higher_fee(void **state) {
     (void)state;
     struct world w;
     submit(&w);
@@ -508,19 +508,19 @@ int main(void) {
         cmocka_unit_test(test_generates_only_when_no_member_holds_a_secret),
         cmocka_unit_test(test_silent_members_have_time_to_set_their_hash),
         cmocka_unit_test(test_a_member_that_answers_late_is_heard),
-        cmocka_unit_test(test_what_is_known_is_read_again_before_it_runs_out),
+        cmocka_unit_test(test_chain_state_is_refreshed_before_it_expires),
         cmocka_unit_test(test_the_winner_waits_until_another_member_holds_it),
         cmocka_unit_test(test_past_instances_keep_nobody_from_serving),
         cmocka_unit_test(test_a_lone_node_stays_when_another_is_registered),
         cmocka_unit_test(test_a_zero_hash_never_erases),
         cmocka_unit_test(test_a_negative_answer_acts_at_once),
-        cmocka_unit_test(test_answers_run_out),
-        cmocka_unit_test(test_answers_of_a_frozen_chain_run_out),
+        cmocka_unit_test(test_chain_state_expires),
+        cmocka_unit_test(test_state_of_a_frozen_chain_expires),
         cmocka_unit_test(test_old_answers_take_nothing_back),
         cmocka_unit_test(test_answers_from_the_future_are_not_believed),
         cmocka_unit_test(test_another_wallet_starts_over),
         cmocka_unit_test(test_an_oversized_key_is_no_identity),
-        cmocka_unit_test(test_a_stuck_transaction_is_sent_dearer),
+        cmocka_unit_test(test_a_stuck_transaction_gets_a_higher_fee),
         cmocka_unit_test(test_a_forgotten_transaction_is_sent_again),
         cmocka_unit_test(test_a_wallet_without_funds_says_so),
         cmocka_unit_test(test_a_rolled_back_block_submits_again),

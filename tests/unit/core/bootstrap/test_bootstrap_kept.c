@@ -23,7 +23,7 @@ static void test_a_new_secret_is_with_a_second_member_before_its_hash_is_sent(vo
 
 /* One of an earlier version fetches nothing before the hash is there; those that hold another new
  * secret never will. */
-static void test_nobody_who_takes_it_keeps_the_hash_from_being_sent(void **state) {
+static void test_the_hash_is_sent_even_if_no_member_fetches_the_secret(void **state) {
     (void)state;
     for (uint32_t holder_count = 0; holder_count < 2; holder_count++) {
         struct world w;
@@ -93,7 +93,7 @@ static void test_a_new_secret_that_lost_is_forgotten(void **state) {
 }
 
 /* The holders' wallets are empty: a member that can pay sets the hash of their secret. */
-static void test_who_can_pay_sets_the_hash_for_a_holder(void **state) {
+static void test_a_funded_member_sets_the_hash_for_a_holder(void **state) {
     (void)state;
     struct world w;
     fetch_ahead(&w);
@@ -158,7 +158,7 @@ static void test_a_former_secret_of_others_goes_first(void **state) {
     assert_true(bootstrap_hash_equal(&w.last[BOOTSTRAP_SEND_TX].hash, &w.peers.offer));
 }
 
-static void test_a_former_secret_that_nobody_gives_stops_nobody(void **state) {
+static void test_an_unavailable_former_secret_blocks_no_node(void **state) {
     (void)state;
     struct world w;
     serve(&w);
@@ -194,14 +194,14 @@ static void test_no_former_secret_gives_way_to_another(void **state) {
 int main(void) {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_new_secret_is_with_a_second_member_before_its_hash_is_sent),
-        cmocka_unit_test(test_nobody_who_takes_it_keeps_the_hash_from_being_sent),
+        cmocka_unit_test(test_the_hash_is_sent_even_if_no_member_fetches_the_secret),
         cmocka_unit_test(test_a_secret_outlives_its_maker),
         cmocka_unit_test(test_the_maker_is_asked_again),
         cmocka_unit_test(test_a_new_secret_that_lost_is_forgotten),
-        cmocka_unit_test(test_who_can_pay_sets_the_hash_for_a_holder),
+        cmocka_unit_test(test_a_funded_member_sets_the_hash_for_a_holder),
         cmocka_unit_test(test_a_newcomer_erases_no_secret),
         cmocka_unit_test(test_a_former_secret_of_others_goes_first),
-        cmocka_unit_test(test_a_former_secret_that_nobody_gives_stops_nobody),
+        cmocka_unit_test(test_an_unavailable_former_secret_blocks_no_node),
         cmocka_unit_test(test_no_former_secret_gives_way_to_another),
     };
     return cmocka_run_group_tests_name("bootstrap_kept", tests, NULL, NULL);

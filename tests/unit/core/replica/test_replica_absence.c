@@ -29,7 +29,7 @@ static struct need_row {
 };
 
 /* So many that no majority is without one of them, this node aside. */
-static void test_needed(void **state) {
+static void test_read_quorum_size(void **state) {
     const struct need_row *row = *state;
     struct cluster c;
     cluster_open(&c, row->count);
@@ -203,6 +203,6 @@ int main(void) {
         cmocka_unit_test(test_out_of_service),
     };
     size_t count = 6;
-    TEST_ADD_ROWS(tests, count, test_needed, need_rows);
+    TEST_ADD_ROWS(tests, count, test_read_quorum_size, need_rows);
     return _cmocka_run_group_tests("replica_absence", tests, count, NULL, NULL);
 }

@@ -147,7 +147,7 @@ static void test_pages_ahead(void **state) {
 }
 
 /* Who waits for another's pass asks for nothing ahead. */
-static void test_who_is_held_asks_nothing_ahead(void **state) {
+static void test_a_waiting_pass_prefetches_nothing(void **state) {
     (void)state;
     scene_open_with(3);
     static struct pull other;
@@ -204,7 +204,7 @@ static void one_ahead(enum fate fate) {
 }
 
 /* The page is asked for again, from where the merged ones end. */
-static void test_one_is_void(void **state) {
+static void test_a_void_page_is_requested_again(void **state) {
     const struct one_row *row = *state;
     struct pull *pulls = scene.pulls;
     scene_open();
@@ -602,7 +602,7 @@ static void test_repeated_and_in_another_order(void **state) {
 }
 
 /* How many requests one empty page of the relay rule makes. */
-static void test_again_makes_few_requests(void **state) {
+static void test_an_empty_page_causes_few_requests(void **state) {
     (void)state;
     scene_open();
     struct pull *pulls = scene.pulls;
@@ -634,7 +634,7 @@ int main(void) {
         tests[TEST_ROWS(one_rows) + TEST_ROWS(two_rows) + TEST_ROWS(nothing_rows) + 12];
     const struct CMUnitTest single[] = {
         cmocka_unit_test(test_pages_ahead),
-        cmocka_unit_test(test_who_is_held_asks_nothing_ahead),
+        cmocka_unit_test(test_a_waiting_pass_prefetches_nothing),
         cmocka_unit_test(test_the_second_fails_later),
         cmocka_unit_test(test_the_first_fails_later),
         cmocka_unit_test(test_the_second_is_unsent),
@@ -644,10 +644,10 @@ int main(void) {
         cmocka_unit_test(test_read_in_another_order),
         cmocka_unit_test(test_follows_what_was_read_in_sections),
         cmocka_unit_test(test_repeated_and_in_another_order),
-        cmocka_unit_test(test_again_makes_few_requests),
+        cmocka_unit_test(test_an_empty_page_causes_few_requests),
     };
     size_t count = 0;
-    TEST_ADD_ROWS(tests, count, test_one_is_void, one_rows);
+    TEST_ADD_ROWS(tests, count, test_a_void_page_is_requested_again, one_rows);
     TEST_ADD_ROWS(tests, count, test_two, two_rows);
     TEST_ADD_ROWS(tests, count, test_nothing_to_follow, nothing_rows);
     for (size_t i = 0; i < TEST_ROWS(single); i++) {

@@ -4,7 +4,7 @@
 
 /* The third is listed, and was never heard. It is away a day after that, also when this node has begun again
  * meanwhile. */
-static void test_who_was_never_heard(void **state) {
+static void test_a_member_that_never_responded(void **state) {
     (void)state;
     open_as(3, 3, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = RETENTION_MS });
     struct node *n = &c.nodes[0];
@@ -40,7 +40,7 @@ static void live_retentions(int count) {
 }
 
 /* The second is away for the first alone, and its write takes days to get to the third. */
-static void test_who_is_away_for_one_only(void **state) {
+static void test_a_member_absent_for_one_node_only(void **state) {
     (void)state;
     open_as(3, ~0U, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = RETENTION_MS });
     set_link(0, 1, false);
@@ -58,7 +58,7 @@ static void test_who_is_away_for_one_only(void **state) {
 }
 
 /* It says that it is starting, later than the replica last looked at the time. */
-static void test_who_just_answered_is_waited_for(void **state) {
+static void test_a_member_that_just_responded_is_awaited(void **state) {
     (void)state;
     open_as(2, ~0U, (struct how){ .leave_ms = LEAVE_MS });
     struct node *n = &c.nodes[0];
@@ -76,9 +76,9 @@ static void test_who_just_answered_is_waited_for(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_who_was_never_heard),
-        cmocka_unit_test(test_who_is_away_for_one_only),
-        cmocka_unit_test(test_who_just_answered_is_waited_for),
+        cmocka_unit_test(test_a_member_that_never_responded),
+        cmocka_unit_test(test_a_member_absent_for_one_node_only),
+        cmocka_unit_test(test_a_member_that_just_responded_is_awaited),
     };
     return cmocka_run_group_tests_name("replica_away", tests, NULL, NULL);
 }

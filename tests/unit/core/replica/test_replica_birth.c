@@ -34,7 +34,7 @@ static bool joins(struct cluster *c, size_t idx) {
 }
 
 /* All come into service at once, with the founder's data, and none counts a durability_reset. */
-static void test_born_together(void **state) {
+static void test_nodes_start_together(void **state) {
     (void)state;
     struct cluster c;
     birth_open(&c, 3);
@@ -80,10 +80,14 @@ static struct birth_row {
     const char *name;
     enum birth_fault fault;
 } birth_rows[] = {
-    { "unshared", BIRTH_UNSHARED },         { "late", BIRTH_LATE },
-    { "second_incarnation", BIRTH_SECOND }, { "after_a_reset", BIRTH_RESET },
-    { "stranger", BIRTH_UNAUTHENTICATED },  { "members_changed", BIRTH_CHANGED },
-    { "founder_again", BIRTH_FOUNDER_2 },   { "hasty_second_incarnation", BIRTH_HASTY },
+    { "unshared", BIRTH_UNSHARED },
+    { "late", BIRTH_LATE },
+    { "second_incarnation", BIRTH_SECOND },
+    { "after_a_reset", BIRTH_RESET },
+    { "unauthenticated", BIRTH_UNAUTHENTICATED },
+    { "members_changed", BIRTH_CHANGED },
+    { "founder_again", BIRTH_FOUNDER_2 },
+    { "hasty_second_incarnation", BIRTH_HASTY },
 };
 
 /* Its own setting makes it serve alone after a moment. */
@@ -212,7 +216,7 @@ static void test_newcomers_are_bounded(void **state) {
 
 int main(void) {
     struct CMUnitTest tests[TEST_ROWS(birth_rows) + 5] = {
-        cmocka_unit_test(test_born_together),
+        cmocka_unit_test(test_nodes_start_together),
         cmocka_unit_test(test_a_newcomer_asks_again),
         cmocka_unit_test(test_members_join_before_the_first_newcomer),
         cmocka_unit_test(test_newcomers_are_bounded),

@@ -252,7 +252,7 @@ static void test_a_link_that_was_broken(void **state) {
 /* The third starts, and reaches the others, but these do not reach it: its port is closed, say. It lives, and is
  * waited for. It was away with each collection, and back with each request, and nobody remembered others that
  * had left. */
-static void test_one_that_only_calls(void **state) {
+static void test_a_member_with_only_outgoing_connections(void **state) {
     (void)state;
     struct cluster c;
     open_for_days(&c);
@@ -374,7 +374,7 @@ static enum replica_verdict pull_after(uint64_t away_ms) {
     return verdict;
 }
 
-static void test_resets_one_that_was_away_too_long(void **state) {
+static void test_resets_a_member_that_was_away_too_long(void **state) {
     (void)state;
     assert_int_equal(pull_after(RETENTION_MS + SKEW_MS - 1), REPLICA_TAKE);
     assert_int_equal(pull_after(RETENTION_MS + SKEW_MS), REPLICA_RESET);
@@ -382,7 +382,7 @@ static void test_resets_one_that_was_away_too_long(void **state) {
 
 /* The same, where b had never got an answer from a. So nothing says which incarnation of a it was that left,
  * and the first one that comes back with something stands for it. */
-static void test_resets_one_that_it_never_pulled(void **state) {
+static void test_resets_a_member_that_it_never_pulled(void **state) {
     (void)state;
     struct pair p;
     open_apart(&p);
@@ -408,14 +408,14 @@ int main(void) {
         cmocka_unit_test(test_a_member_that_restarts_often),
         cmocka_unit_test(test_a_member_that_is_listed_late),
         cmocka_unit_test(test_a_link_that_was_broken),
-        cmocka_unit_test(test_one_that_only_calls),
+        cmocka_unit_test(test_a_member_with_only_outgoing_connections),
         cmocka_unit_test(test_drops_what_counts_as_known),
         cmocka_unit_test(test_drops_after_an_absence_it_never_saw),
         cmocka_unit_test(test_drops_what_was_set_aside),
         cmocka_unit_test(test_keeps_what_is_not_known_yet),
         cmocka_unit_test(test_keeps_what_it_has_while_listed),
-        cmocka_unit_test(test_resets_one_that_was_away_too_long),
-        cmocka_unit_test(test_resets_one_that_it_never_pulled),
+        cmocka_unit_test(test_resets_a_member_that_was_away_too_long),
+        cmocka_unit_test(test_resets_a_member_that_it_never_pulled),
     };
     return cmocka_run_group_tests_name("replica_collect", tests, NULL, NULL);
 }

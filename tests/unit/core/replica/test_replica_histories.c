@@ -245,7 +245,7 @@ static void test_nothing_is_shortened_in_doubt(void **state) {
 
 /* The others have shortened their vectors, and this node has not got there yet: its own floor must
  * not turn it away from itself. */
-static void test_the_floor_follows_the_vector(void **state) {
+static void test_the_horizon_follows_the_vector(void **state) {
     (void)state;
     cluster_boot(&c, 2);
     cluster_join(&c, 2);
@@ -310,7 +310,7 @@ int main(void) {
         cmocka_unit_test(test_it_was_always_elsewhere),
         cmocka_unit_test(test_listed_a_moment_before),
         cmocka_unit_test(test_nothing_is_shortened_in_doubt),
-        cmocka_unit_test(test_the_floor_follows_the_vector),
+        cmocka_unit_test(test_the_horizon_follows_the_vector),
         cmocka_unit_test(test_a_short_absence),
         cmocka_unit_test(test_a_short_absence_beside_a_dead_member),
     };

@@ -28,7 +28,7 @@ static void open_two(struct cluster *c, bool is_first_held) {
     assert_true(is_held(&c->nodes[1]));
 }
 
-static void test_it_travels_with_the_secret(void **state) {
+static void test_awaiting_restore_travels_with_the_secret(void **state) {
     (void)state;
     struct cluster c;
     struct replica_state said;
@@ -46,7 +46,7 @@ static void test_it_travels_with_the_secret(void **state) {
     cluster_close(&c);
 }
 
-static void test_it_is_of_one_secret(void **state) {
+static void test_awaiting_restore_applies_to_one_secret(void **state) {
     (void)state;
     struct cluster c;
     cluster_boot(&c, 1);
@@ -63,7 +63,7 @@ static void test_it_is_of_one_secret(void **state) {
     cluster_close(&c);
 }
 
-static void test_holds_of_other_secrets_do_not_replace_it(void **state) {
+static void test_waits_of_other_secrets_do_not_replace_the_wait(void **state) {
     (void)state;
     struct cluster c;
     cluster_boot(&c, 1);
@@ -85,7 +85,7 @@ static void test_holds_of_other_secrets_do_not_replace_it(void **state) {
 }
 
 /* It never lost the data: so it never held it back, and what it has is here now. */
-static void test_a_member_that_serves_ends_it(void **state) {
+static void test_a_serving_member_ends_the_wait(void **state) {
     (void)state;
     struct cluster c;
     open_two(&c, false);
@@ -98,7 +98,7 @@ static void test_a_member_that_serves_ends_it(void **state) {
     cluster_close(&c);
 }
 
-static void test_a_member_that_holds_does_not(void **state) {
+static void test_a_waiting_member_does_not_end_the_wait(void **state) {
     (void)state;
     struct cluster c;
     open_two(&c, true);
@@ -132,7 +132,7 @@ static void test_a_page_counts_as_it_was_made(void **state) {
 }
 
 /* One of the first release serves whatever there is: that proves nothing. */
-static void test_who_knows_of_no_recovery_does_not_end_it(void **state) {
+static void test_a_release_without_recovery_does_not_end_the_wait(void **state) {
     (void)state;
     struct cluster c;
     static struct pull pull;
@@ -148,7 +148,7 @@ static void test_who_knows_of_no_recovery_does_not_end_it(void **state) {
 }
 
 /* Who answers nobody keeps holding, however long: a start without enough others proves nothing either. */
-static void test_time_does_not_end_it(void **state) {
+static void test_the_wait_does_not_expire(void **state) {
     (void)state;
     struct cluster c;
     open_two(&c, false);
@@ -180,14 +180,14 @@ static void test_old_nodes_end_only_a_takeover(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_it_travels_with_the_secret),
-        cmocka_unit_test(test_it_is_of_one_secret),
-        cmocka_unit_test(test_holds_of_other_secrets_do_not_replace_it),
-        cmocka_unit_test(test_a_member_that_serves_ends_it),
-        cmocka_unit_test(test_a_member_that_holds_does_not),
+        cmocka_unit_test(test_awaiting_restore_travels_with_the_secret),
+        cmocka_unit_test(test_awaiting_restore_applies_to_one_secret),
+        cmocka_unit_test(test_waits_of_other_secrets_do_not_replace_the_wait),
+        cmocka_unit_test(test_a_serving_member_ends_the_wait),
+        cmocka_unit_test(test_a_waiting_member_does_not_end_the_wait),
         cmocka_unit_test(test_a_page_counts_as_it_was_made),
-        cmocka_unit_test(test_who_knows_of_no_recovery_does_not_end_it),
-        cmocka_unit_test(test_time_does_not_end_it),
+        cmocka_unit_test(test_a_release_without_recovery_does_not_end_the_wait),
+        cmocka_unit_test(test_the_wait_does_not_expire),
         cmocka_unit_test(test_old_nodes_end_only_a_takeover),
     };
     return cmocka_run_group_tests_name("replica_hold", tests, NULL, NULL);

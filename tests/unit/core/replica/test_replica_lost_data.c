@@ -135,7 +135,7 @@ static void test_one_complete_copy_is_enough(void **state) {
     cluster_close(&c);
 }
 
-static void test_a_member_that_knows_no_holds_ends_it(void **state) {
+static void test_a_release_that_never_awaits_a_restore_ends_the_wait(void **state) {
     (void)state;
     open_founder(2, OLD);
     wait_out_start(~OLD);
@@ -308,7 +308,7 @@ int main(void) {
         cmocka_unit_test(test_an_empty_node_that_was_away_is_accepted),
         cmocka_unit_test(test_waiting_nodes_agree_on_one_id),
         cmocka_unit_test(test_one_complete_copy_is_enough),
-        cmocka_unit_test(test_a_member_that_knows_no_holds_ends_it),
+        cmocka_unit_test(test_a_release_that_never_awaits_a_restore_ends_the_wait),
         cmocka_unit_test(test_former_data_is_served),
         cmocka_unit_test(test_a_waiting_node_keeps_its_vector_whole),
         cmocka_unit_test(test_an_unlisted_node_takes_nobody_for_away),

@@ -19,7 +19,7 @@ static void pair_meet(struct pair *p) {
 
 /* ---- Refused requests ---- */
 
-static void stranger(struct pair *p) {
+static void non_member(struct pair *p) {
     p->b.wallet.bytes[0] = 77;
 }
 
@@ -86,7 +86,7 @@ static struct refuse_row {
     enum status_code want;
     const char *text;
 } refuse_rows[] = {
-    { "stranger", stranger, STATUS_PERMISSION_DENIED, "not a member" },
+    { "non_member", non_member, STATUS_PERMISSION_DENIED, "not a member" },
     { "other_secret", other_secret, STATUS_FAILED_PRECONDITION, "different master secrets" },
     { "no_secret", no_secret, STATUS_FAILED_PRECONDITION, "different master secrets" },
     { "no_incarnation", no_incarnation, STATUS_INVALID_ARGUMENT, "state.incarnation" },
@@ -504,9 +504,9 @@ static void test_sections(void **state) {
     assert_ok(store_floor_copy(p.a.store, entries, 4, &floor));
     assert_false(store_needs_reset(p.b.store, &floor));
     struct store_known_entry e = { { 77 }, 1 };
-    const struct store_known stranger = { &e, 1, 0 };
-    assert_int_equal(store_needs_reset(p.b.store, &stranger),
-                     store_needs_reset(p.a.store, &stranger));
+    const struct store_known non_member = { &e, 1, 0 };
+    assert_int_equal(store_needs_reset(p.b.store, &non_member),
+                     store_needs_reset(p.a.store, &non_member));
     pair_close(&p);
 }
 

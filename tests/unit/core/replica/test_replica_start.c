@@ -57,7 +57,7 @@ static void test_start(void **state) {
 }
 
 /* Whoever answers is pulled to the end first, however long ago the start was. */
-static void test_start_waits_for_whoever_answers(void **state) {
+static void test_start_waits_for_responding_members(void **state) {
     (void)state;
     struct cluster c;
     cluster_open(&c, 3);
@@ -289,7 +289,7 @@ static void test_leaving_and_coming_back(void **state) {
 /* ---- Scheduling ---- */
 
 /* One that has not answered for long may be over for good; when it calls, it lives. */
-static void test_a_silent_one_is_asked_less(void **state) {
+static void test_a_silent_member_is_asked_less_often(void **state) {
     (void)state;
     struct cluster c;
     cluster_open(&c, 2);
@@ -458,7 +458,7 @@ static void test_the_first_page_is_small(void **state) {
 }
 
 /* A pass that fails makes nobody wait. */
-static void test_a_failed_pass_holds_nobody(void **state) {
+static void test_a_failed_pass_blocks_no_other(void **state) {
     (void)state;
     struct cluster c;
     pass_open(&c);
@@ -478,7 +478,7 @@ static void test_a_failed_pass_holds_nobody(void **state) {
 /* The second member serves cut off from the first, and does not know what was collected there. Its
  * vector alone would have a starting node told to begin again each time: so the first one's pass
  * comes first. */
-static void test_who_asked_for_a_reset_goes_first(void **state) {
+static void test_the_requester_of_a_reset_is_pulled_first(void **state) {
     (void)state;
     struct cluster c;
     cluster_boot(&c, 3);
@@ -510,7 +510,7 @@ static void test_who_asked_for_a_reset_goes_first(void **state) {
 }
 
 /* It is waited for no longer than its answers come. */
-static void test_who_asked_for_a_reset_is_not_waited_for(void **state) {
+static void test_a_silent_requester_of_a_reset_is_not_awaited(void **state) {
     (void)state;
     struct cluster c;
     cluster_boot(&c, 3);
@@ -574,7 +574,7 @@ static void test_config(void **state) {
 int main(void) {
     struct CMUnitTest tests[TEST_ROWS(start_rows) + TEST_ROWS(members_rows) + 16];
     const struct CMUnitTest single[] = {
-        cmocka_unit_test(test_start_waits_for_whoever_answers),
+        cmocka_unit_test(test_start_waits_for_responding_members),
         cmocka_unit_test(test_start_beside_a_new_incarnation),
         cmocka_unit_test(test_start_while_a_member_leaves),
         cmocka_unit_test(test_starting_is_not_asked_for_data),
@@ -582,13 +582,13 @@ int main(void) {
         cmocka_unit_test(test_too_many_members),
         cmocka_unit_test(test_leaving_and_coming_back),
         cmocka_unit_test(test_backoff),
-        cmocka_unit_test(test_a_silent_one_is_asked_less),
+        cmocka_unit_test(test_a_silent_member_is_asked_less_often),
         cmocka_unit_test(test_a_starting_node_pulls_from_one_at_a_time),
         cmocka_unit_test(test_the_first_to_answer_goes_on),
         cmocka_unit_test(test_the_first_page_is_small),
-        cmocka_unit_test(test_a_failed_pass_holds_nobody),
-        cmocka_unit_test(test_who_asked_for_a_reset_goes_first),
-        cmocka_unit_test(test_who_asked_for_a_reset_is_not_waited_for),
+        cmocka_unit_test(test_a_failed_pass_blocks_no_other),
+        cmocka_unit_test(test_the_requester_of_a_reset_is_pulled_first),
+        cmocka_unit_test(test_a_silent_requester_of_a_reset_is_not_awaited),
         cmocka_unit_test(test_config),
     };
     size_t count = 0;

@@ -297,7 +297,7 @@ static void test_members_change(void **state) {
 }
 
 /* A node that begins again, or was out of the registry, knows of no turns. */
-static void test_beginning_again(void **state) {
+static void test_a_restart_forgets_turns(void **state) {
     (void)state;
     lead_open(2);
     node_begin_again(race.n, 99);
@@ -334,7 +334,7 @@ int main(void) {
         cmocka_unit_test(test_a_first_page_under_way),
         cmocka_unit_test(test_a_failure),
         cmocka_unit_test(test_members_change),
-        cmocka_unit_test(test_beginning_again),
+        cmocka_unit_test(test_a_restart_forgets_turns),
         cmocka_unit_test(test_after_an_absence),
         cmocka_unit_test(test_pages_behind_stall),
     };

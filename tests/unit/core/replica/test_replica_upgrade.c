@@ -8,7 +8,7 @@ static bool are_both_in_service(void) {
 
 /* Two of the first release have asked the founder, and it has not been answered by them yet: they may
  * have written something together, which it does not know. */
-static void test_members_of_the_first_release_that_only_asked(void **state) {
+static void test_members_of_7fb4dd1_that_only_sent_requests(void **state) {
     (void)state;
     open_as(3, 1, (struct how){ .leave_ms = LEAVE_MS, .old = 6 });
     struct replica_now now = now_of(&c.nodes[0]);
@@ -24,7 +24,7 @@ static void test_members_of_the_first_release_that_only_asked(void **state) {
 
 /* A third node has started from the second, and the founder does not know: with one of the first release
  * they are three of five that the registry lists. The next one needs what these agreed on. */
-static void test_a_member_of_the_first_release_and_a_founder_behind(void **state) {
+static void test_a_member_of_7fb4dd1_and_a_lagging_founder(void **state) {
     (void)state;
     open_as(5, 1, (struct how){ .leave_ms = LEAVE_MS, .old = 24 });
     struct replica_now now = now_of(&c.nodes[0]);
@@ -46,7 +46,7 @@ static void test_a_member_of_the_first_release_and_a_founder_behind(void **state
 
 /* One of two that count is cut off when a third node begins, and one of the first release: it does not
  * know that the registry's list counts as well, and would prove that nothing was written. */
-static void test_a_member_of_the_first_release_and_a_voter_cut_off(void **state) {
+static void test_a_member_of_7fb4dd1_and_a_partitioned_voter(void **state) {
     (void)state;
     open_as(4, 3, (struct how){ .leave_ms = LEAVE_MS, .old = 8 });
     live(5, 1000);
@@ -62,7 +62,7 @@ static void test_a_member_of_the_first_release_and_a_voter_cut_off(void **state)
 
 /* One of the first release has written something with the first, and begins again as a later one. The
  * second does not have it yet, and nobody else says any more that the registry's list counts. */
-static void test_a_member_of_the_first_release_is_upgraded(void **state) {
+static void test_a_member_of_7fb4dd1_is_upgraded(void **state) {
     (void)state;
     open_as(3, 3, (struct how){ .leave_ms = LEAVE_MS, .old = 4 });
     live(7, 3000);
@@ -111,7 +111,7 @@ static void test_an_upgrade_seen_only_through_requests(void **state) {
 
 /* Two of the first release agree with the founder, and the second node does not reach them. The third one
  * starts from the second, and must be told that there are such. */
-static void test_who_has_not_heard_the_first_release(void **state) {
+static void test_a_node_that_reaches_no_member_of_7fb4dd1(void **state) {
     (void)state;
     open_as(5, 1, (struct how){ .leave_ms = LEAVE_MS, .old = 24 });
     struct replica_now now = now_of(&c.nodes[0]);
@@ -131,7 +131,7 @@ static void test_who_has_not_heard_the_first_release(void **state) {
 }
 
 /* Nobody that starts later can hear one that has ended, though the registry lists it still. */
-static void test_a_member_of_the_first_release_has_ended(void **state) {
+static void test_a_member_of_7fb4dd1_has_exited(void **state) {
     (void)state;
     open_as(4, ~0U, (struct how){ .leave_ms = LEAVE_MS, .old = 8 });
     expect_voters(7, "1 2 3 ");
@@ -144,13 +144,13 @@ static void test_a_member_of_the_first_release_has_ended(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_members_of_the_first_release_that_only_asked),
-        cmocka_unit_test(test_a_member_of_the_first_release_and_a_founder_behind),
-        cmocka_unit_test(test_a_member_of_the_first_release_and_a_voter_cut_off),
-        cmocka_unit_test(test_a_member_of_the_first_release_is_upgraded),
+        cmocka_unit_test(test_members_of_7fb4dd1_that_only_sent_requests),
+        cmocka_unit_test(test_a_member_of_7fb4dd1_and_a_lagging_founder),
+        cmocka_unit_test(test_a_member_of_7fb4dd1_and_a_partitioned_voter),
+        cmocka_unit_test(test_a_member_of_7fb4dd1_is_upgraded),
         cmocka_unit_test(test_an_upgrade_seen_only_through_requests),
-        cmocka_unit_test(test_who_has_not_heard_the_first_release),
-        cmocka_unit_test(test_a_member_of_the_first_release_has_ended),
+        cmocka_unit_test(test_a_node_that_reaches_no_member_of_7fb4dd1),
+        cmocka_unit_test(test_a_member_of_7fb4dd1_has_exited),
     };
     return cmocka_run_group_tests_name("replica_upgrade", tests, NULL, NULL);
 }

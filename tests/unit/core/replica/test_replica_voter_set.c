@@ -91,7 +91,7 @@ static void test_a_secret_is_given_before_the_first_list(void **state) {
 
 /* Two members have made a secret. A third gets both ahead of their hashes, and passes the first one on:
  * with who counts there. */
-static void test_two_secrets_at_a_birth(void **state) {
+static void test_two_secrets_in_a_new_cluster(void **state) {
     (void)state;
     static const uint8_t none[REPLICA_HASH_BYTES];
     static const uint8_t other_hash[REPLICA_HASH_BYTES] = { 8 };
@@ -274,7 +274,7 @@ static bool can_agree(const struct node *n) {
 }
 
 /* All end at once, and two come back: no majority will ever have what they write, but both have it. */
-static void test_after_the_end_of_all(void **state) {
+static void test_after_all_nodes_crash(void **state) {
     (void)state;
     open_some(4, 0xf);
     boot_again(0, 11);
@@ -292,7 +292,7 @@ static void test_after_the_end_of_all(void **state) {
 
 /* Two that were silent for so long that nobody keeps deletes for them are stopped on chain: that they have
  * not left before they can have seen it does not depend on how long they were silent. */
-static void test_who_was_away_and_is_stopped(void **state) {
+static void test_absent_voters_are_stopped_on_chain(void **state) {
     (void)state;
     open_as(5, ~0U, (struct how){ .leave_ms = LEAVE_MS, .silent_keep_ms = SILENCE_MS / 2 });
     live(7, how.silent_keep_ms);
@@ -311,7 +311,7 @@ static void test_who_was_away_and_is_stopped(void **state) {
 
 /* One that counts was never in a list that this node read: it may stand where that was not read yet, or have
  * been taken out just before the first whole one. */
-static void test_who_was_never_listed_here(void **state) {
+static void test_a_voter_that_this_node_never_saw_listed(void **state) {
     (void)state;
     open_as(3, ~0U, (struct how){ .leave_ms = 2 * SILENCE_MS });
     c.count = 4;
@@ -341,7 +341,7 @@ static void test_who_was_never_listed_here(void **state) {
 
 /* One that was stopped on chain comes back as another incarnation, and has a vote before this node has read that
  * it is listed again. It lives, and a read may ask it. */
-static void test_who_is_back_before_that_is_read(void **state) {
+static void test_a_voter_returns_before_the_list_shows_it(void **state) {
     (void)state;
     open_cluster(4);
     c.listed[3] = NULL;
@@ -362,7 +362,7 @@ static void test_who_is_back_before_that_is_read(void **state) {
 
 /* Two of four have ended. When one of them is stopped on chain, and would have seen that by now if it
  * lived, the two that are left are a majority: long before anybody counts as silent. */
-static void test_who_is_stopped_does_not_count(void **state) {
+static void test_a_stopped_voter_does_not_count(void **state) {
     (void)state;
     open_cluster(4);
     live(3, FIXTURE_WAIT_MS + 1000);
@@ -385,7 +385,7 @@ static void test_who_is_stopped_does_not_count(void **state) {
 }
 
 /* One that is stopped on chain while it lives may answer others until it has seen that. */
-static void test_who_is_stopped_alive_counts_until_he_knows(void **state) {
+static void test_a_live_voter_counts_until_it_sees_its_stop(void **state) {
     (void)state;
     open_cluster(2);
     c.listed[1] = NULL;
@@ -403,7 +403,7 @@ static void test_who_is_stopped_alive_counts_until_he_knows(void **state) {
 
 /* One is stopped on chain and registered again before it sees that: it serves, and may prove alone that nothing was
  * written. The other has read the list in between, and cannot read it any more. */
-static void test_who_is_registered_again(void **state) {
+static void test_a_stopped_voter_is_registered_again(void **state) {
     (void)state;
     open_cluster(2);
     c.listed[1] = NULL;
@@ -445,7 +445,7 @@ static void test_voters_in_a_long_list(void **state) {
 
 /* Another node is registered at the URL of one that lives: the other one follows that, and soon goes on
  * alone. */
-static void test_who_has_lost_its_url(void **state) {
+static void test_a_voter_loses_its_url_to_another_node(void **state) {
     (void)state;
     open_cluster(2);
     struct node other = { .wallet = { { 9 } } };
@@ -499,7 +499,7 @@ static void say(struct node *from, struct node *to, const struct voter_set *vote
 
 /* Of the new voter set {1 2 3 4} two are enough for a read. But what was on 2 and 3 when the voter set was
  * {1 2 3} may not be on 4 yet: its answers count once it has pulled two of those. */
-static void test_a_read_asks_who_has_what_counted_before(void **state) {
+static void test_a_read_counts_only_voters_that_caught_up(void **state) {
     (void)state;
     open_some(4, 7);
     expect_voters(7, "1 2 3 ");
@@ -522,7 +522,7 @@ static void test_a_read_asks_who_has_what_counted_before(void **state) {
 }
 
 /* The same for a start: of {1 2} one is enough, but not 1 before it has what was on 2 and 3. */
-static void test_a_start_asks_who_has_what_counted_before(void **state) {
+static void test_a_start_counts_only_voters_that_caught_up(void **state) {
     (void)state;
     open_some(4, 7);
     assert_true(is_acked(&c.nodes[1], 6));
@@ -543,7 +543,7 @@ static void test_a_start_asks_who_has_what_counted_before(void **state) {
 
 /* Of {1 2 3 4} two are enough for a read. Once one of them has accepted that 5 joins, there may be writes
  * on 2, 4 and 5. */
-static void test_a_read_asks_the_voter_set_to_come(void **state) {
+static void test_a_read_asks_the_proposed_voter_set(void **state) {
     (void)state;
     open_some(5, 15);
     expect_voters(15, "1 2 3 4 ");
@@ -587,7 +587,7 @@ static void test_a_proposal_goes_on(void **state) {
 }
 
 /* Two of three end at once, and begin again: what only they had is gone, and counted. */
-static void test_most_begin_again(void **state) {
+static void test_a_majority_restarts(void **state) {
     (void)state;
     open_cluster(3);
     boot_again(1, 50);
@@ -614,7 +614,7 @@ static void pull_from(struct node *n, struct node *to) {
 
 /* Node 0 is cut off. Node 1 has its write, ends, and begins again with another wallet, which node 0
  * has not read yet; then node 2 has the write too. It is on two of five. */
-static void test_an_acknowledgement_of_the_dead(void **state) {
+static void test_an_acknowledgement_from_a_crashed_node(void **state) {
     (void)state;
     open_cluster(5);
     struct node *writer = &c.nodes[0];
@@ -659,7 +659,7 @@ int main(void) {
         cmocka_unit_test(test_members_join),
         cmocka_unit_test(test_a_newcomer_misses_nothing),
         cmocka_unit_test(test_a_newcomer_and_a_founder_behind),
-        cmocka_unit_test(test_two_secrets_at_a_birth),
+        cmocka_unit_test(test_two_secrets_in_a_new_cluster),
         cmocka_unit_test(test_a_silent_member),
         cmocka_unit_test(test_broken_links),
         cmocka_unit_test(test_two_broken_links),
@@ -668,22 +668,22 @@ int main(void) {
         cmocka_unit_test(test_no_majority),
         cmocka_unit_test(test_a_recovery),
         cmocka_unit_test(test_keys_are_served_through_a_recovery),
-        cmocka_unit_test(test_who_is_stopped_does_not_count),
-        cmocka_unit_test(test_after_the_end_of_all),
-        cmocka_unit_test(test_who_was_away_and_is_stopped),
-        cmocka_unit_test(test_who_was_never_listed_here),
-        cmocka_unit_test(test_who_is_back_before_that_is_read),
-        cmocka_unit_test(test_who_is_stopped_alive_counts_until_he_knows),
-        cmocka_unit_test(test_who_is_registered_again),
+        cmocka_unit_test(test_a_stopped_voter_does_not_count),
+        cmocka_unit_test(test_after_all_nodes_crash),
+        cmocka_unit_test(test_absent_voters_are_stopped_on_chain),
+        cmocka_unit_test(test_a_voter_that_this_node_never_saw_listed),
+        cmocka_unit_test(test_a_voter_returns_before_the_list_shows_it),
+        cmocka_unit_test(test_a_live_voter_counts_until_it_sees_its_stop),
+        cmocka_unit_test(test_a_stopped_voter_is_registered_again),
         cmocka_unit_test(test_voters_in_a_long_list),
-        cmocka_unit_test(test_who_has_lost_its_url),
+        cmocka_unit_test(test_a_voter_loses_its_url_to_another_node),
         cmocka_unit_test(test_three_of_seven),
-        cmocka_unit_test(test_a_read_asks_who_has_what_counted_before),
-        cmocka_unit_test(test_a_start_asks_who_has_what_counted_before),
-        cmocka_unit_test(test_a_read_asks_the_voter_set_to_come),
+        cmocka_unit_test(test_a_read_counts_only_voters_that_caught_up),
+        cmocka_unit_test(test_a_start_counts_only_voters_that_caught_up),
+        cmocka_unit_test(test_a_read_asks_the_proposed_voter_set),
         cmocka_unit_test(test_a_proposal_goes_on),
-        cmocka_unit_test(test_most_begin_again),
-        cmocka_unit_test(test_an_acknowledgement_of_the_dead),
+        cmocka_unit_test(test_a_majority_restarts),
+        cmocka_unit_test(test_an_acknowledgement_from_a_crashed_node),
         cmocka_unit_test(test_a_partition),
     };
     return cmocka_run_group_tests_name("replica_voter_set", tests, NULL, NULL);

@@ -302,7 +302,7 @@ static void test_quota_tombstones(void **state) {
 }
 
 /* An app that makes a key and deletes it, again and again, has its storage for what it holds. */
-static void test_quota_of_the_dead(void **state) {
+static void test_deleted_keys_leave_the_quota_usable(void **state) {
     (void)state;
     struct store_cfg cfg = fixture_cfg(7);
     cfg.app_bytes_max = 2 * (STORE_RECORD_BYTES + 3);
@@ -430,7 +430,7 @@ int main(void) {
         cmocka_unit_test(test_quota_app),
         cmocka_unit_test(test_quota_total),
         cmocka_unit_test(test_quota_tombstones),
-        cmocka_unit_test(test_quota_of_the_dead),
+        cmocka_unit_test(test_deleted_keys_leave_the_quota_usable),
         cmocka_unit_test(test_quota_share),
         cmocka_unit_test(test_quota_namespaces),
         cmocka_unit_test(test_quota_expired),

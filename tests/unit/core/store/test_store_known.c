@@ -329,7 +329,7 @@ static void test_late_page(void **state) {
 }
 
 /* A newcomer takes over a vector; with the floor it also knows whom to turn away. */
-static void test_join_floor(void **state) {
+static void test_join_horizon(void **state) {
     (void)state;
     struct store *s = fixture_open(7);
     struct store *newcomer = fixture_open(8);
@@ -366,7 +366,7 @@ static void test_join_floor(void **state) {
 }
 
 /* It tells whether anything was collected that the floor did not cover. */
-static void test_floor_rise_count(void **state) {
+static void test_horizon_rise_count(void **state) {
     (void)state;
     struct store *s = fixture_open(7);
     struct store_known_entry e[] = { entry(2, 5) };
@@ -485,10 +485,10 @@ int main(void) {
         cmocka_unit_test(test_reset),
         cmocka_unit_test(test_reset_keeping),
         cmocka_unit_test(test_own_records_ignore_quotas),
-        cmocka_unit_test(test_join_floor),
+        cmocka_unit_test(test_join_horizon),
         cmocka_unit_test(test_late_page),
         cmocka_unit_test(test_collect_then_write),
-        cmocka_unit_test(test_floor_rise_count),
+        cmocka_unit_test(test_horizon_rise_count),
     };
     size_t count = 15;
     TEST_ADD_ROWS(tests, count, test_join, join_rows);

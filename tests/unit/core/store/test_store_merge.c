@@ -218,7 +218,7 @@ static void test_refuse(void **state) {
     store_close(&s);
 }
 
-static void test_own_comes_back(void **state) {
+static void test_own_record_returns_from_a_peer(void **state) {
     (void)state;
     struct store *s = fixture_open(7);
     struct store *peer = fixture_open(8);
@@ -269,7 +269,7 @@ static void test_hard_bytes(void **state) {
 }
 
 /* Each start of a node writes under another name, and what it wrote stays. */
-static void test_writers_that_only_records_name(void **state) {
+static void test_incarnations_that_only_records_name(void **state) {
     (void)state;
     struct store_cfg cfg = fixture_cfg(7);
     cfg.writer_count_max = 2;
@@ -370,9 +370,9 @@ static void test_names(void **state) {
 
 int main(void) {
     struct CMUnitTest tests[64] = {
-        cmocka_unit_test(test_own_comes_back),
+        cmocka_unit_test(test_own_record_returns_from_a_peer),
         cmocka_unit_test(test_hard_bytes),
-        cmocka_unit_test(test_writers_that_only_records_name),
+        cmocka_unit_test(test_incarnations_that_only_records_name),
         cmocka_unit_test(test_old_dead_loser),
         cmocka_unit_test(test_names),
         cmocka_unit_test(test_ahead),

@@ -136,7 +136,7 @@ static void test_a_file_that_is_mounted_alone(void **state) {
     assert_int_equal(unlink(path), 0);
 }
 
-static void test_what_is_no_file(void **state) {
+static void test_not_a_regular_file(void **state) {
     (void)state;
     assert_ok(file_replace("/dev/null", SPAN_LIT("x")));
     assert_err(file_replace("/dev/full", SPAN_LIT("x")), IO);
@@ -146,7 +146,7 @@ static void test_what_is_no_file(void **state) {
 }
 
 /* Of a long path the end says most. */
-static void test_a_path_in_a_sentence(void **state) {
+static void test_a_path_in_an_error_message(void **state) {
     (void)state;
     char long_path[FILE_SHOWN_BYTES + 1];
     char shown[FILE_SHOWN_BYTES];
@@ -194,8 +194,8 @@ int main(void) {
         cmocka_unit_test(test_a_replaced_file_keeps_mode_and_links),
         cmocka_unit_test(test_without_room_a_file_stays_as_it_was),
         cmocka_unit_test(test_a_file_that_is_mounted_alone),
-        cmocka_unit_test(test_what_is_no_file),
-        cmocka_unit_test(test_a_path_in_a_sentence),
+        cmocka_unit_test(test_not_a_regular_file),
+        cmocka_unit_test(test_a_path_in_an_error_message),
         cmocka_unit_test(test_reading_text),
     };
     return cmocka_run_group_tests_name("file", tests, make_dir, remove_dir);

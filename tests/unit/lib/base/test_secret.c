@@ -180,7 +180,7 @@ static int harden_with_the_right(void) {
     return err == (may_lock ? E_OK : E_NOMEM) ? 0 : 3;
 }
 
-static void test_the_right_needs_no_limit(void **state) {
+static void test_the_capability_overrides_the_limit(void **state) {
     (void)state;
     assert_int_equal(run_in_child(harden_with_the_right), 0);
 }
@@ -195,7 +195,7 @@ int main(void) {
 #if LOCKS_MEMORY
         cmocka_unit_test(test_fails_closed),
         cmocka_unit_test(test_a_limit_is_refused),
-        cmocka_unit_test(test_the_right_needs_no_limit),
+        cmocka_unit_test(test_the_capability_overrides_the_limit),
 #endif
     };
     return cmocka_run_group_tests_name("secret", tests, NULL, NULL);

@@ -24,7 +24,7 @@ static void test_err_table(void **state) {
 }
 
 /* Members read these sentences as protobuf strings, and scripts as JSON: both are UTF-8. */
-static void test_a_sentence_is_utf8(void **state) {
+static void test_an_error_message_is_utf8(void **state) {
     (void)state;
     struct status status;
     for (int spaces = 0; spaces < 2; spaces++) {
@@ -128,7 +128,7 @@ static void test_clocks_agree(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_err_table),      cmocka_unit_test(test_a_sentence_is_utf8),
+        cmocka_unit_test(test_err_table),      cmocka_unit_test(test_an_error_message_is_utf8),
         cmocka_unit_test(test_try_and_ensure), cmocka_unit_test(test_panic_says_where_and_aborts),
         cmocka_unit_test(test_status_text),    cmocka_unit_test(test_status_lead),
         cmocka_unit_test(test_status_text),    cmocka_unit_test(test_status_names),

@@ -309,7 +309,7 @@ static void test_limits(void **state) {
 }
 
 /* A point of small order shares the same with every key: the file would be open to all. */
-static void test_recipient_that_nobody_is(void **state) {
+static void test_small_order_recipient(void **state) {
     (void)state;
     size_t len = 0;
     const struct age_recipient zero = { { 0 } };
@@ -328,7 +328,7 @@ int main(void) {
         cmocka_unit_test(test_mistyped_identity),
         cmocka_unit_test(test_changed_and_cut),
         cmocka_unit_test(test_limits),
-        cmocka_unit_test(test_recipient_that_nobody_is),
+        cmocka_unit_test(test_small_order_recipient),
     };
     size_t count = 9;
     TEST_ADD_ROWS(tests, count, test_recipient_text, text_rows);

@@ -164,7 +164,7 @@ static void test_public_key_forms(void **state) {
     envelope_key_close(&key);
 }
 
-static void test_points_that_are_none(void **state) {
+static void test_invalid_points(void **state) {
     (void)state;
     struct envelope_public read;
     uint8_t point[ENVELOPE_POINT_BYTES] = { 0x04 };
@@ -196,7 +196,7 @@ static void test_close_of_zero(void **state) {
 int main(void) {
     struct CMUnitTest tests[5 + TEST_ROWS(scalar_rows)] = {
         cmocka_unit_test(test_vectors),          cmocka_unit_test(test_what_differs_is_refused),
-        cmocka_unit_test(test_public_key_forms), cmocka_unit_test(test_points_that_are_none),
+        cmocka_unit_test(test_public_key_forms), cmocka_unit_test(test_invalid_points),
         cmocka_unit_test(test_close_of_zero),
     };
     size_t count = 5;

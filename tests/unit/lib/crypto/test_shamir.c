@@ -79,7 +79,7 @@ static void test_gfcombine_joins_ours(void **state) {
 
 /* Whatever the secret is, the missing coefficients make each share as likely as any other: who has too few
  * knows nothing. */
-static void test_too_few_say_nothing(void **state) {
+static void test_too_few_shares_reveal_nothing(void **state) {
     (void)state;
     for (uint32_t secret = 0; secret < 256; secret += 85) {
         bool is_seen[256] = { false };
@@ -98,7 +98,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_joins_shares_of_gfsplit),
         cmocka_unit_test(test_gfcombine_joins_ours),
-        cmocka_unit_test(test_too_few_say_nothing),
+        cmocka_unit_test(test_too_few_shares_reveal_nothing),
     };
     return cmocka_run_group_tests_name("shamir", tests, NULL, NULL);
 }

@@ -111,7 +111,7 @@ static void test_load_size_limit(void **state) {
 }
 
 /* As orchestrators mount it: root's, for the group of a container's user. Only root can try that. */
-static void test_load_what_is_roots(void **state) {
+static void test_load_a_file_owned_by_root(void **state) {
     (void)state;
     const gid_t other = 65534;
     struct place place;
@@ -169,7 +169,7 @@ static void test_load_utf16(void **state) {
     close_place(&place);
 }
 
-static void test_load_what_is_no_file(void **state) {
+static void test_load_not_a_regular_file(void **state) {
     (void)state;
     struct place place;
     open_place(&place);
@@ -237,9 +237,9 @@ int main(void) {
     struct CMUnitTest tests[7 + TEST_ROWS(load_rows)] = {
         cmocka_unit_test(test_load_size_limit),
         cmocka_unit_test(test_load_utf16),
-        cmocka_unit_test(test_load_what_is_roots),
+        cmocka_unit_test(test_load_a_file_owned_by_root),
         cmocka_unit_test(test_a_key_in_place_of_its_path_is_not_repeated),
-        cmocka_unit_test(test_load_what_is_no_file),
+        cmocka_unit_test(test_load_not_a_regular_file),
         cmocka_unit_test(test_create_then_load),
         cmocka_unit_test(test_signer_refuses_identity_texts),
     };

@@ -80,7 +80,7 @@ static void close_crowd(void) {
     }
 }
 
-static void test_each_has_its_tick_and_not_all_at_once(void **state) {
+static void test_ticks_are_spread_over_time(void **state) {
     (void)state;
     open_crowd(0);
     while (guests[0].tick_count == 0) {
@@ -93,7 +93,7 @@ static void test_each_has_its_tick_and_not_all_at_once(void **state) {
     close_crowd();
 }
 
-static void test_a_round_outlives_those_it_has_not_come_to(void **state) {
+static void test_a_round_survives_closing_unvisited_connections(void **state) {
     (void)state;
     open_crowd(1);
     while (gone_count < GUEST_COUNT) {
@@ -107,8 +107,8 @@ static void test_a_round_outlives_those_it_has_not_come_to(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_has_its_tick_and_not_all_at_once),
-        cmocka_unit_test(test_a_round_outlives_those_it_has_not_come_to),
+        cmocka_unit_test(test_ticks_are_spread_over_time),
+        cmocka_unit_test(test_a_round_survives_closing_unvisited_connections),
     };
     return cmocka_run_group_tests_name("net_crowd", tests, NULL, NULL);
 }

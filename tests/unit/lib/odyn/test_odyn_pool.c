@@ -114,7 +114,7 @@ static void test_long_texts(void **state) {
 /* ---- The connections ---- */
 
 /* Odyn closed what was kept: the next job gets a new connection, and nothing is sent twice. */
-static void test_kept_is_closed(void **state) {
+static void test_odyn_closes_an_idle_connection(void **state) {
     (void)state;
     struct outcome out = { 0 };
     for (unsigned i = 0; i < 3; i++) {
@@ -440,7 +440,7 @@ int main(void) {
         CASE(test_each),
         CASE(test_request),
         CASE(test_long_texts),
-        CASE(test_kept_is_closed),
+        CASE(test_odyn_closes_an_idle_connection),
         CASE(test_unasked),
         CASE(test_deadline),
         CASE(test_order),

@@ -247,7 +247,7 @@ static struct row {
     { "key_padding", 17, 31, 1, E_MALFORMED, false, "teePubkey: its padding" },
 };
 
-static void test_spoiled(void **state) {
+static void test_corrupted_encoding(void **state) {
     const struct row *row = *state;
     struct encoding e = encode_instance(30, 120);
     struct auth_instance got;
@@ -452,7 +452,7 @@ int main(void) {
         cmocka_unit_test(test_escape),
     };
     size_t count = 9;
-    TEST_ADD_ROWS(tests, count, test_spoiled, rows);
+    TEST_ADD_ROWS(tests, count, test_corrupted_encoding, rows);
     TEST_ADD_ROWS(tests, count, test_revert, revert_rows);
     ASSERT(count <= TEST_ROWS(tests));
     return _cmocka_run_group_tests("registry_abi", tests, count, NULL, NULL);

@@ -282,7 +282,7 @@ static void test_refreshes_go_first(void **state) {
 }
 
 /* Whoever floods one of the two ways does not keep the other waiting. */
-static void test_unknown_ones_have_two_budgets(void **state) {
+static void test_unknown_wallets_have_two_budgets(void **state) {
     (void)state;
     struct registry_service_cfg cfg = test_cfg();
     cfg.unknown_count_max = 8;
@@ -305,7 +305,7 @@ static void test_unknown_ones_have_two_budgets(void **state) {
 }
 
 /* What reads have cost whoever stands behind the source is paid by those for whom they were. */
-static void test_reads_for_strangers_are_paid(void **state) {
+static void test_lookups_of_unknown_wallets_use_their_budget(void **state) {
     (void)state;
     struct registry_service_cfg cfg = test_cfg();
     cfg.unknown_count_max = 8;
@@ -637,8 +637,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_failure_has_a_reason, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refreshes_go_first, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_unknown_ones_have_two_budgets, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_reads_for_strangers_are_paid, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unknown_wallets_have_two_budgets, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_lookups_of_unknown_wallets_use_their_budget, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_changes_are_told, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_lookup_for_many_askers, setup, teardown),
         cmocka_unit_test_setup_teardown(test_queues_at_limit_and_one_past, setup, teardown),

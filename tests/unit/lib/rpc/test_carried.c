@@ -71,7 +71,7 @@ static void exchange_much(struct carried *c, size_t count) {
     free(big);
 }
 
-static void test_much(void **state) {
+static void test_large_transfers(void **state) {
     (void)state;
     struct carried *c = open_carried();
     exchange_much(c, 4);
@@ -165,7 +165,7 @@ static void test_node_is_remembered(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_calls),         cmocka_unit_test(test_much),
+        cmocka_unit_test(test_calls),         cmocka_unit_test(test_large_transfers),
         cmocka_unit_test(test_short_writes),  cmocka_unit_test(test_short_writes_without_carrier),
         cmocka_unit_test(test_proxy_reloads), cmocka_unit_test(test_node_is_remembered),
     };

@@ -422,7 +422,7 @@ static void test_new_credential(void **state) {
 
 /* ---- A server that is not wanted any more ---- */
 
-static void test_binding_that_ended(void **state) {
+static void test_expired_binding(void **state) {
     (void)state;
     struct world *w = open_world((struct rpc_channel_cfg){ 0 });
     w->server.is_echoing = false;
@@ -481,7 +481,7 @@ int main(void) {
         cmocka_unit_test(test_answer_that_does_not_parse),
         cmocka_unit_test(test_answer_over_memory),
         cmocka_unit_test(test_new_credential),
-        cmocka_unit_test(test_binding_that_ended),
+        cmocka_unit_test(test_expired_binding),
         cmocka_unit_test(test_server_that_was_revoked),
     };
     size_t count = 23;

@@ -317,7 +317,7 @@ static void test_visitor_addresses(void **state) {
     assert_true(is_same("2001:0db8:0000:0000:0000:0000:0000:0001, and much more", ""));
 }
 
-static void test_visitors(void **state) {
+static void test_connections_per_address(void **state) {
     (void)state;
     struct visitors v = { 0 };
     assert_ok(visitors_init(&v, 20));
@@ -354,7 +354,7 @@ int main(void) {
         cmocka_unit_test(test_deadlines),
         cmocka_unit_test(test_placement),
         cmocka_unit_test(test_visitor_addresses),
-        cmocka_unit_test(test_visitors),
+        cmocka_unit_test(test_connections_per_address),
         cmocka_unit_test(test_latency),
         cmocka_unit_test(test_mailbox),
         cmocka_unit_test(test_mail_from_the_loops_thread),

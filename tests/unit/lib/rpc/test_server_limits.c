@@ -42,7 +42,7 @@ static void send_frame_of(struct client *c, uint64_t id, const char *method, siz
 
 #define STATUS_METHOD "novakms.v1.NodeService/GetStatus"
 
-static void test_stranger_frame(void **state) {
+static void test_unauthenticated_frame_limit(void **state) {
     (void)state;
     fixture_start(&the_fixture, (struct rpc_server_cfg){ 0 });
     struct client c = client_open(&the_fixture, NULL, TLS_ALPN_NOVAKMS);
@@ -481,16 +481,26 @@ static void test_few_descriptors(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        CASE(test_stranger_frame),    CASE(test_caller_frame),
-        CASE(test_answer_size),       CASE(test_message_budget),
-        CASE(test_back_pressure),     CASE(test_slow_reader),
-        CASE(test_handshake_timeout), CASE(test_handshake_count),
-        CASE(test_conn_limit),        CASE(test_idle),
-        CASE(test_wallet_limit),      CASE(test_anonymous_limits),
-        CASE(test_unfinished_frame),  CASE(test_buffer_budget),
-        CASE(test_placement),         CASE(test_identity_end),
-        CASE(test_tiny_frames),       CASE(test_drip),
-        CASE(test_bad_configs),       CASE(test_hard_limit_is_raised),
+        CASE(test_unauthenticated_frame_limit),
+        CASE(test_caller_frame),
+        CASE(test_answer_size),
+        CASE(test_message_budget),
+        CASE(test_back_pressure),
+        CASE(test_slow_reader),
+        CASE(test_handshake_timeout),
+        CASE(test_handshake_count),
+        CASE(test_conn_limit),
+        CASE(test_idle),
+        CASE(test_wallet_limit),
+        CASE(test_anonymous_limits),
+        CASE(test_unfinished_frame),
+        CASE(test_buffer_budget),
+        CASE(test_placement),
+        CASE(test_identity_end),
+        CASE(test_tiny_frames),
+        CASE(test_drip),
+        CASE(test_bad_configs),
+        CASE(test_hard_limit_is_raised),
         CASE(test_few_descriptors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

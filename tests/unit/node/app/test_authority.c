@@ -397,7 +397,7 @@ static void test_rate_limit(void **state) {
     close_bench(&b);
 }
 
-static void test_gates(void **state) {
+static void test_readiness_checks(void **state) {
     (void)state;
     struct bench b;
     struct rpc_session session;
@@ -451,7 +451,7 @@ int main(void) {
         cmocka_unit_test(test_revoked_while_away),
         cmocka_unit_test(test_back_while_the_registry_is_down),
         cmocka_unit_test(test_rate_limit),
-        cmocka_unit_test(test_gates),
+        cmocka_unit_test(test_readiness_checks),
         cmocka_unit_test(test_app_changes_during_a_call),
     };
     memcpy(tests + count, others, sizeof(others));

@@ -162,7 +162,7 @@ static void test_after_an_error_the_same(void **state) {
     assert_int_equal(world_state.signed_count, 1);
 }
 
-static void test_dearer(void **state) {
+static void test_fee_is_raised(void **state) {
     (void)state;
     send_ok();
     action.raises_fee = true;
@@ -194,7 +194,7 @@ static void test_underpriced_pays_more(void **state) {
 }
 
 /* A used nonce, a reset hash, another wallet, another secret: another transaction. */
-static void test_anew(void **state) {
+static void test_changed_inputs_make_a_new_transaction(void **state) {
     (void)state;
     send_ok();
     world_state.mined_raw = 1;
@@ -278,9 +278,9 @@ int main(void) {
         cmocka_unit_test_setup(test_first, setup),
         cmocka_unit_test_setup(test_resend_is_the_same, setup),
         cmocka_unit_test_setup(test_after_an_error_the_same, setup),
-        cmocka_unit_test_setup(test_dearer, setup),
+        cmocka_unit_test_setup(test_fee_is_raised, setup),
         cmocka_unit_test_setup(test_underpriced_pays_more, setup),
-        cmocka_unit_test_setup(test_anew, setup),
+        cmocka_unit_test_setup(test_changed_inputs_make_a_new_transaction, setup),
         cmocka_unit_test_setup(test_funds, setup),
         cmocka_unit_test_setup(test_limits, setup),
         cmocka_unit_test_setup(test_tried_first, setup),

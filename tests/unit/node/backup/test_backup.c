@@ -5,7 +5,7 @@
 
 /* ---- Whole backups ---- */
 
-static void test_there_and_back(void **state) {
+static void test_round_trip(void **state) {
     (void)state;
     struct store *s = fixture_open(1);
     fill(s, 900);
@@ -187,7 +187,7 @@ static void expect_again(const struct store *s, const struct backup_head *head, 
     assert_non_null(strstr(why.text, text));
 }
 
-static void test_what_cannot_go_on(void **state) {
+static void test_cursors_that_cannot_resume(void **state) {
     (void)state;
     struct store *s = fixture_open(1);
     struct store *other = fixture_open(2);
@@ -555,12 +555,12 @@ static void test_version_2_holds_dead_records(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_there_and_back),
+        cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_an_empty_store),
         cmocka_unit_test(test_version_2_holds_dead_records),
         cmocka_unit_test(test_a_record_larger_than_a_chunk),
         cmocka_unit_test(test_writes_meanwhile),
-        cmocka_unit_test(test_what_cannot_go_on),
+        cmocka_unit_test(test_cursors_that_cannot_resume),
         cmocka_unit_test(test_later_writes_win),
         cmocka_unit_test(test_restored_stamps_are_known),
         cmocka_unit_test(test_a_shortened_vector),

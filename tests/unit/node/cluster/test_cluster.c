@@ -21,7 +21,7 @@ static void answer_error(struct member *m, const struct scripted_request *r) {
 
 /* One accepts and says no word, one answers no call, one fails each, and one hangs up. Each round
  * of the good one takes no longer for that: one after the other, fifty would take hours. */
-static void test_who_hangs_delays_no_other(void **state) {
+static void test_a_hung_member_delays_no_other(void **state) {
     struct world *w = *state;
     struct member *mute = add_member(w, NULL);
     struct member *silent = add_member(w, answer_nothing);
@@ -358,7 +358,7 @@ static void test_cancel_ends_all_calls(void **state) {
 
 int main(void) {
     const struct CMUnitTest worlds[] = {
-        WORLD(test_who_hangs_delays_no_other),
+        WORLD(test_a_hung_member_delays_no_other),
         WORLD(test_failures_are_followed_by_pauses),
         WORLD(test_a_removed_member_is_dropped),
         WORLD(test_another_credential),

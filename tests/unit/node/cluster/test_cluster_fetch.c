@@ -391,7 +391,7 @@ static void test_cancelled(void **state) {
 
 /* One that never answers, nor ends the connection. A good one may be slow too, on a slow
  * machine. */
-static void test_a_slow_one(void **state) {
+static void test_a_slow_member(void **state) {
     struct world *w = *state;
     struct member *slow = add_member(w, status_silent);
     (void)add_member(w, answer_gift);
@@ -444,7 +444,7 @@ int main(void) {
         WORLD(test_among_past_instances),
         WORLD(test_cancelled),
         WORLD(test_nonces_differ),
-        cmocka_unit_test_setup_teardown(test_a_slow_one, setup_impatient, teardown),
+        cmocka_unit_test_setup_teardown(test_a_slow_member, setup_impatient, teardown),
     };
     struct CMUnitTest tests[TEST_ROWS(worlds) + TEST_ROWS(liars)];
     size_t count = TEST_ROWS(worlds);

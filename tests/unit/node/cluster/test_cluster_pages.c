@@ -160,7 +160,7 @@ static void test_pages_wait(void **state) {
 }
 
 /* The first is merged: the second is being, the others wait, and one more is asked for. */
-static void test_it_goes_on_so(void **state) {
+static void test_a_merge_requests_one_more_page(void **state) {
     (void)state;
     scene.blocks_twice = true;
     asks_ahead(1 + AHEAD);
@@ -179,7 +179,7 @@ static void second_is_garbage(Novakms__V1__PullResponse *page, size_t idx) {
 }
 
 /* It is asked for again in its turn, and so is what was asked for behind it. */
-static void test_garbage_among_them(void **state) {
+static void test_garbage_among_the_pages(void **state) {
     (void)state;
     scene.change = second_is_garbage;
     asks_ahead(1 + AHEAD);
@@ -189,7 +189,7 @@ static void test_garbage_among_them(void **state) {
 }
 
 /* What waits behind it, and what is under way, is void. */
-static void test_a_forged_record_before_them(void **state) {
+static void test_a_forged_record_before_queued_pages(void **state) {
     (void)state;
     scene.first_is_forged = true;
     asks_ahead(1 + AHEAD);
@@ -201,7 +201,7 @@ static void test_a_forged_record_before_them(void **state) {
     assert_int_equal(stats.dropped_page_count, AHEAD);
 }
 
-static void test_the_member_goes(void **state) {
+static void test_the_member_leaves(void **state) {
     (void)state;
     struct replica_view view;
     char error[REPLICA_ERROR_BYTES];
@@ -219,7 +219,7 @@ static void second_is_a_reset(Novakms__V1__PullResponse *page, size_t idx) {
 }
 
 /* It is heard in its turn, and what came behind it is an earlier incarnation's. */
-static void test_a_reset_among_them(void **state) {
+static void test_a_reset_among_the_pages(void **state) {
     (void)state;
     fixture_put_text(&scene.w->f, "k", "v");
     scene.change = second_is_a_reset;
@@ -233,7 +233,7 @@ static void test_a_reset_among_them(void **state) {
 }
 
 /* What has come and waits goes with the node. */
-static void test_the_end(void **state) {
+static void test_close_frees_queued_pages(void **state) {
     (void)state;
     asks_ahead(1 + AHEAD);
     cluster_cancel(scene.w->cluster);
@@ -247,12 +247,12 @@ int main(void) {
     (void)setenv("UV_THREADPOOL_SIZE", "1", 1);
     const struct CMUnitTest tests[] = {
         SCENE(test_pages_wait),
-        SCENE(test_it_goes_on_so),
-        SCENE(test_garbage_among_them),
-        SCENE(test_a_forged_record_before_them),
-        SCENE(test_the_member_goes),
-        SCENE(test_a_reset_among_them),
-        SCENE(test_the_end),
+        SCENE(test_a_merge_requests_one_more_page),
+        SCENE(test_garbage_among_the_pages),
+        SCENE(test_a_forged_record_before_queued_pages),
+        SCENE(test_the_member_leaves),
+        SCENE(test_a_reset_among_the_pages),
+        SCENE(test_close_frees_queued_pages),
     };
     return cmocka_run_group_tests_name("cluster_pages", tests, NULL, NULL);
 }

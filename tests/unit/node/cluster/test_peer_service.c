@@ -480,7 +480,7 @@ static void expect_failure(struct worker *w, struct asker *a, enum status_code c
     arena_close(&call.arena);
 }
 
-static void test_who_may_pull(void **state) {
+static void test_only_members_may_pull(void **state) {
     (void)state;
     struct worker w;
     struct asker a;
@@ -667,7 +667,7 @@ int main(void) {
         cmocka_unit_test(test_long_poll_ends),
         cmocka_unit_test(test_merged_records_wake_once),
         cmocka_unit_test(test_long_polls_are_bounded),
-        cmocka_unit_test(test_who_may_pull),
+        cmocka_unit_test(test_only_members_may_pull),
         cmocka_unit_test(test_digests),
         cmocka_unit_test(test_secret_is_asked_for),
         cmocka_unit_test(test_secret_requests_are_limited),

@@ -8,7 +8,7 @@ static const struct secret_text said = {
     .hash = { 1 }, .nonce = { 2 }, .from = { { 3 } }, .to = { { 4 } }
 };
 
-static void test_there_and_back(void **state) {
+static void test_round_trip(void **state) {
     (void)state;
     uint8_t text[SECRET_TEXT_BYTES];
     uint8_t got[KDF_MASTER_BYTES];
@@ -55,7 +55,7 @@ static void test_nothing_else(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_there_and_back),
+        cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_nothing_else),
     };
     return cmocka_run_group_tests_name("secret_text", tests, NULL, NULL);

@@ -78,7 +78,7 @@ static void test_half_a_pass_does_not_come_back(void **state) {
     shelf_close(&shelf);
 }
 
-static void test_the_oldest_gives_way(void **state) {
+static void test_the_oldest_is_evicted(void **state) {
     (void)state;
     struct shelf shelf = { 0 };
     for (size_t i = 0; i < 2; i++) {
@@ -109,7 +109,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_data_is_what_it_was),
         cmocka_unit_test(test_half_a_pass_does_not_come_back),
-        cmocka_unit_test(test_the_oldest_gives_way),
+        cmocka_unit_test(test_the_oldest_is_evicted),
     };
     return cmocka_run_group_tests_name("shelf", tests, NULL, NULL);
 }

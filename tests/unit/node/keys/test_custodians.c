@@ -114,7 +114,7 @@ static struct rc read_many(uint8_t count, struct custodians *out, struct status 
     return custodians_read(writer_span(&w), out, why);
 }
 
-static void test_most(void **state) {
+static void test_count_limit(void **state) {
     (void)state;
     struct custodians custodians;
     struct status why = { 0 };
@@ -151,7 +151,7 @@ static void test_approval(void **state) {
 int main(void) {
     struct CMUnitTest tests[4 + TEST_ROWS(rows)] = {
         cmocka_unit_test(test_utf16),
-        cmocka_unit_test(test_most),
+        cmocka_unit_test(test_count_limit),
         cmocka_unit_test(test_approval),
         cmocka_unit_test(test_built_in),
     };

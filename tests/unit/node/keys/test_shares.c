@@ -123,7 +123,7 @@ static void test_any_three(void **state) {
 
 /* Two wrong ones, one of them all zeros: the three others are found, and the two named. Who then gives his
  * right one is in no doubt any more. */
-static void test_wrong_ones_are_named(void **state) {
+static void test_wrong_shares_are_named(void **state) {
     (void)state;
     struct world w;
     world_open_3_of_5(&w, 1);
@@ -215,7 +215,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_vectors),
         cmocka_unit_test(test_any_three),
-        cmocka_unit_test(test_wrong_ones_are_named),
+        cmocka_unit_test(test_wrong_shares_are_named),
         cmocka_unit_test(test_others_do_not_join),
         cmocka_unit_test(test_search),
         cmocka_unit_test(test_gfcombine),

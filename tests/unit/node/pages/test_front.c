@@ -340,7 +340,7 @@ static void test_degraded(void **state) {
 }
 
 /* Others choose their URLs, and what they answer ends up in errors. */
-static void test_nothing_of_others_is_html(void **state) {
+static void test_untrusted_text_is_escaped(void **state) {
     (void)state;
     static const char hostile[] = "\"><script>alert('1')</script><img src=x onerror=y>";
     struct world world;
@@ -382,7 +382,7 @@ int main(void) {
         cmocka_unit_test(test_lag),
         cmocka_unit_test(test_silent_instances),
         cmocka_unit_test(test_degraded),
-        cmocka_unit_test(test_nothing_of_others_is_html),
+        cmocka_unit_test(test_untrusted_text_is_escaped),
         cmocka_unit_test(test_fields),
         cmocka_unit_test(test_no_custodians),
         cmocka_unit_test(test_waiting_for_shares),

@@ -362,7 +362,7 @@ static void test_status_has_the_guides_fields(void **state) {
 }
 
 /* Whoever asks too often gets what others have got; a second later it is made anew. */
-static void test_status_is_made_so_often_only(void **state) {
+static void test_status_is_cached(void **state) {
     (void)state;
     struct site site;
     open_site(&site);
@@ -526,7 +526,7 @@ int main(void) {
         cmocka_unit_test(test_front),
         cmocka_unit_test(test_health),
         cmocka_unit_test(test_status_has_the_guides_fields),
-        cmocka_unit_test(test_status_is_made_so_often_only),
+        cmocka_unit_test(test_status_is_cached),
         cmocka_unit_test(test_metrics),
         cmocka_unit_test(test_targets),
         cmocka_unit_test(test_bounded),

@@ -106,7 +106,7 @@ static void test_challenge(void **state) {
     desk_close(&d);
 }
 
-static void test_strangers_are_bounded(void **state) {
+static void test_unauthenticated_calls_are_rate_limited(void **state) {
     (void)state;
     struct desk d;
     struct status why = { 0 };
@@ -459,7 +459,7 @@ static void test_made_up_lists_evict_nothing(void **state) {
     story_close(s);
 }
 
-static void test_who_does_not_collect(void **state) {
+static void test_only_the_collector_accepts_shares(void **state) {
     (void)state;
     static struct story s;
     struct recovery_given given;
@@ -482,11 +482,12 @@ int main(void) {
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_resume);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_challenge);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_resume_in_service);
-    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_strangers_are_bounded);
+    tests[count++] =
+        (struct CMUnitTest)cmocka_unit_test(test_unauthenticated_calls_are_rate_limited);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_marks);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_recovery);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_wrong_shares);
-    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_who_does_not_collect);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_only_the_collector_accepts_shares);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_previous_list_recovers);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_unlisted_custodians_recover);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_made_up_lists_evict_nothing);

@@ -175,7 +175,7 @@ static void test_put_get_delete(void **state) {
 }
 
 /* "Not found" would make applications replace what they have lost. */
-static void test_data_that_is_held_back(void **state) {
+static void test_data_that_awaits_a_restore(void **state) {
     (void)state;
     struct fixture f;
     atomic_bool is_held = true;
@@ -459,7 +459,7 @@ static void test_a_batch_loses_its_first_item(void **state) {
     fixture_close(&f);
 }
 
-static void test_apps_are_apart(void **state) {
+static void test_apps_are_isolated(void **state) {
     (void)state;
     struct fixture f;
     fixture_open(&f);
@@ -510,7 +510,7 @@ static void test_ciphertexts_cannot_be_moved(void **state) {
 }
 
 /* The store holds no plaintext, and the same value twice is not the same bytes. */
-static void test_values_are_sealed(void **state) {
+static void test_values_are_encrypted(void **state) {
     (void)state;
     struct fixture f;
     fixture_open(&f);
@@ -600,7 +600,7 @@ int main(void) {
         cmocka_unit_test(test_old_paths),
         cmocka_unit_test(test_app_zero_is_refused),
         cmocka_unit_test(test_put_get_delete),
-        cmocka_unit_test(test_data_that_is_held_back),
+        cmocka_unit_test(test_data_that_awaits_a_restore),
         cmocka_unit_test(test_put_only_new),
         cmocka_unit_test(test_put_again),
         cmocka_unit_test(test_value_sizes),
@@ -610,9 +610,9 @@ int main(void) {
         cmocka_unit_test(test_durability_waits),
         cmocka_unit_test(test_batch_durability),
         cmocka_unit_test(test_a_batch_loses_its_first_item),
-        cmocka_unit_test(test_apps_are_apart),
+        cmocka_unit_test(test_apps_are_isolated),
         cmocka_unit_test(test_ciphertexts_cannot_be_moved),
-        cmocka_unit_test(test_values_are_sealed),
+        cmocka_unit_test(test_values_are_encrypted),
         cmocka_unit_test(test_quota_names_the_limit),
         cmocka_unit_test(test_who_am_i),
     };

@@ -257,7 +257,7 @@ struct judged_row {
 };
 
 static struct judged_row judged_rows[] = {
-    { "stranger", STATUS_PERMISSION_DENIED, "wallet 0x: wallet is not registered", 403,
+    { "unregistered", STATUS_PERMISSION_DENIED, "wallet 0x: wallet is not registered", 403,
       "Instance not found" },
     { "stopped", STATUS_PERMISSION_DENIED, "wallet 0x: instance is STOPPED", 403,
       "Instance not active" },
@@ -265,7 +265,7 @@ static struct judged_row judged_rows[] = {
     { "too_many", STATUS_RESOURCE_EXHAUSTED, "too many", 503, "out of sync" },
 };
 
-static void test_judged(void **state) {
+static void test_authorization_result(void **state) {
     const struct judged_row *row = *state;
     world_open_ready(&w);
     struct http_exchange x[2];
@@ -635,7 +635,7 @@ int main(void) {
         tests[TEST_ROWS(wrong_rows) + TEST_ROWS(judged_rows) + TEST_ROWS(early_rows) + 19];
     size_t count = 0;
     TEST_ADD_ROWS(tests, count, test_wrong, wrong_rows);
-    TEST_ADD_ROWS(tests, count, test_judged, judged_rows);
+    TEST_ADD_ROWS(tests, count, test_authorization_result, judged_rows);
     TEST_ADD_ROWS(tests, count, test_early, early_rows);
     const struct CMUnitTest others[] = {
         IN_WORLD(test_derive),

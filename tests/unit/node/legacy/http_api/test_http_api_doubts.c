@@ -13,7 +13,7 @@ static int clear(void **state) {
     return 0;
 }
 
-static void test_an_address_has_its_time(void **state) {
+static void test_an_address_has_a_time_budget(void **state) {
     (void)state;
     for (int i = 0; i < 1000; i++) { /* As many mistakes as apps behind one address make. */
         assert_false(http_api_doubts_has(&doubts, 7, NOW_MS));
@@ -52,7 +52,7 @@ static void test_a_known_caller_is_spared_what_others_do(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_an_address_has_its_time, clear),
+        cmocka_unit_test_setup(test_an_address_has_a_time_budget, clear),
         cmocka_unit_test_setup(test_good_requests_cost_nothing, clear),
         cmocka_unit_test_setup(test_a_known_caller_is_spared_what_others_do, clear),
     };
