@@ -49,7 +49,7 @@ OPTIONS = {
     "backup": f"{CALLER} check permission unproven",
     "restore": f"{CALLER} app-id key-format nonce prefix salvage signature yes",
     "permit": f"{CALLER} app-id out scope signature ttl until",
-    "rotate": f"{CALLER} abandon generation permission show-text signature skip status until yes",
+    "rotate": f"{CALLER} abandon generation permission safe-file show-text signature skip status until yes",
     "anchor": f"{CLUSTER} dev-dir rpc-url server server-wallet",
     "approve": f"{CALLER} recipient text ttl withdraw yes",
     "audit": f"{CALLER} {OWNER} as before file follow kind out signer since",

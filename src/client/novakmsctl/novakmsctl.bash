@@ -68,6 +68,7 @@ _novakmsctl_values() {
     *' --recipient') echo '' ;;
     *' --registry') echo 'FILE' ;;
     *' --rpc-url') echo '' ;;
+    *' --safe-file') echo 'FILE' ;;
     *' --salt') echo '' ;;
     *' --save') echo 'FILE' ;;
     *' --scope') echo 'secrets keys secrets,keys audit rotation' ;;

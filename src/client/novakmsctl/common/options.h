@@ -74,6 +74,7 @@ struct ctl_options {
     const char *signer;
     bool skips_attestation;
     const char *anchor_dir;
+    const char *safe_file;
     bool show_text;
     uint64_t issued_unix_ms;
 

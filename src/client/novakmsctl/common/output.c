@@ -310,6 +310,27 @@ enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
     return CTL_DONE;
 }
 
+enum ctl_exit ctl_json_write_file(const struct ctl_options *o, const char *out,
+                                  const json_t *value) {
+    char *text = value == NULL ? NULL : json_dumps(value, JSON_PRESERVE_ORDER | JSON_INDENT(2));
+    if (text == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    const struct novakms_span bytes = { text, strlen(text) + 1 };
+    text[bytes.len - 1] = '\n';
+    const enum ctl_exit code = ctl_write_file(o, out, bytes, CTL_FORMAT_RAW);
+    ctl_free(text);
+    return code;
+}
+
+const char *ctl_hex_text(struct span bytes, char *text) {
+    text[0] = '0';
+    text[1] = 'x';
+    hex_encode(bytes, text + 2);
+    return text;
+}
+
 enum ctl_exit ctl_write_key(struct novakms_span key, enum ctl_format format) {
     if (format == CTL_FORMAT_HEX || format == CTL_FORMAT_BASE64) {
         return ctl_write_bytes(STDOUT_FILENO, key, format);

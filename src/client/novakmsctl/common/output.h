@@ -60,6 +60,11 @@ bool ctl_is_standard_output(const char *out);
  * failure the file is unchanged. */
 enum ctl_exit ctl_write_file(const struct ctl_options *o, const char *out,
                              struct novakms_span bytes, enum ctl_format format);
+/* Like ctl_write_file, for indented JSON. A value of NULL means that memory is exhausted. */
+enum ctl_exit ctl_json_write_file(const struct ctl_options *o, const char *out,
+                                  const json_t *value);
+/* Writes "0x" and the bytes in hex, and returns text, which holds 2 + HEX_TEXT_BYTES(bytes.len). */
+const char *ctl_hex_text(struct span bytes, char *text);
 /* Writes a key as one line in format. In raw format, backslashes, control characters and invalid
  * UTF-8 are written as \xNN. */
 enum ctl_exit ctl_write_key(struct novakms_span key, enum ctl_format format);

@@ -110,6 +110,8 @@ const struct cli_option ctl_shared_options[] = {
       "Accept a node whose attestation document is missing or fails." },
     { "text", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(text), "a file", NULL },
     { "yes", NULL, NULL, 0, ctl_parse_flag, CTL_FIELD(yes), "", "Do not ask for confirmation." },
+    { "safe-file", "FILE", NULL, 0, cli_parse_text, CTL_FIELD(safe_file), "a file",
+      "Also write the transactions to FILE, for a Safe's Transaction Builder." },
     { "until", "N", NULL, 0, cli_parse_u64, CTL_FIELD(until_unix_s), "a time in Unix seconds",
       "The expiry in the text that --signature signs." },
     { "signature", "0x...", NULL, 0, cli_parse_text, CTL_FIELD(signature), "0x and hex digits",

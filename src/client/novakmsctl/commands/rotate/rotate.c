@@ -104,6 +104,9 @@ static enum ctl_exit poll_again(struct run *run) {
 }
 
 static enum ctl_exit show_status(const struct run *run) {
+    if (ctl_rotation_write_transaction(run->o, &run->state) != CTL_DONE) {
+        return CTL_OTHER;
+    }
     if (run->o->json) {
         return ctl_rotation_print_json(run->nodes, &run->state);
     }
@@ -126,13 +129,15 @@ static enum ctl_exit show_progress(struct run *run) {
         ctl_complain("out of memory.");
         return CTL_OTHER;
     }
+    enum ctl_exit code = CTL_DONE;
     if (run->shown == NULL || strcmp(run->shown, text) != 0) {
+        code = ctl_rotation_write_transaction(run->o, &run->state);
         printf("%s\n", text);
         run->pause_ms = PAUSE_MS_MIN;
     }
     free(run->shown);
     run->shown = text;
-    return ctl_finish(CTL_DONE); /* Flushes, and fails if nobody reads the output any more. */
+    return ctl_finish(code); /* Flushes, and fails if nobody reads the output any more. */
 }
 
 /* Of two concurrent rotations, the nodes settle on one. Shares of the other are of no use. */
@@ -206,6 +211,7 @@ static enum ctl_exit watch(struct run *run) {
     while (code == CTL_DONE && !is_reached(run)) {
         follow_pending(run);
         if (refuse_dead_end(run)) {
+            (void)ctl_rotation_write_transaction(run->o, &run->state);
             return CTL_OTHER;
         }
         if (clock_mono_ms() > deadline_at_ms) {

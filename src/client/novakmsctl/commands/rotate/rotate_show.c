@@ -8,54 +8,48 @@
 #include "ethereum/abi.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/transaction.h"
 
-#define APPEND "append(uint32,bytes32,bytes32,bytes32)"
 #define WORD_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_WORD_BYTES))
-#define DATA_TEXT_BYTES (2 + HEX_TEXT_BYTES(ABI_SELECTOR_BYTES + 4 * ABI_WORD_BYTES))
 #define FETCHED_BITS 32u
 
 typedef Novakms__V1__GetRotationResponse rotation_view;
 
 /* ---- Shared by both forms ---- */
 
-/* An entry in hex, with 0x. */
-struct entry_text {
-    char hash[WORD_TEXT_BYTES];
-    char parent_hash[WORD_TEXT_BYTES];
-    char encrypted_parent[WORD_TEXT_BYTES];
-    char data[DATA_TEXT_BYTES]; /* The calldata that appends it. */
-};
-
-static void write_word(const uint8_t word[static ABI_WORD_BYTES],
-                       char text[static WORD_TEXT_BYTES]) {
-    text[0] = '0';
-    text[1] = 'x';
-    hex_encode((struct span){ word, ABI_WORD_BYTES }, text + 2);
-}
-
-static void write_entry(const struct generation_entry *entry, struct entry_text *out) {
-    const struct abi_word number = abi_word_of_number(entry->number);
-    struct abi_call head = { 0 };
-    abi_encode(APPEND, &number, 1, &head);
-    const struct span parts[] = { { head.bytes, ABI_SELECTOR_BYTES + ABI_WORD_BYTES },
-                                  { entry->hash, ABI_WORD_BYTES },
-                                  { entry->parent_hash, ABI_WORD_BYTES },
-                                  { entry->encrypted_parent, ABI_WORD_BYTES } };
-    size_t len = 0;
-    out->data[len++] = '0';
-    out->data[len++] = 'x';
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        hex_encode(parts[i], out->data + len);
-        len += 2 * parts[i].len;
-    }
-    write_word(entry->hash, out->hash);
-    write_word(entry->parent_hash, out->parent_hash);
-    write_word(entry->encrypted_parent, out->encrypted_parent);
+static const char *word_text(const uint8_t word[static ABI_WORD_BYTES],
+                             char text[static WORD_TEXT_BYTES]) {
+    return ctl_hex_text((struct span){ word, ABI_WORD_BYTES }, text);
 }
 
 static bool has_transaction(const struct ctl_rotation *state) {
     return (state->step == CTL_STEP_READY || state->step == CTL_STEP_REAPPEND) &&
            state->view->generations_contract.len == WALLET_BYTES;
+}
+
+static struct ctl_transaction transaction_of(const struct ctl_rotation *state) {
+    const struct generation_entry *entry = &state->entry;
+    struct ctl_transaction tx = { .sender = "KMSRegistry's owner",
+                                  .chain_id = state->view->chain_id,
+                                  .function = "append(uint32,bytes32,bytes32,bytes32)" };
+    (void)snprintf(tx.purpose, sizeof(tx.purpose),
+                   "Append entry %" PRIu32 " to KMSGenerations, once. It cannot be undone.",
+                   entry->number);
+    memcpy(tx.to.bytes, state->view->generations_contract.data, WALLET_BYTES);
+    tx.args[0] = abi_word_of_number(entry->number);
+    memcpy(tx.args[1].bytes, entry->hash, ABI_WORD_BYTES);
+    memcpy(tx.args[2].bytes, entry->parent_hash, ABI_WORD_BYTES);
+    memcpy(tx.args[3].bytes, entry->encrypted_parent, ABI_WORD_BYTES);
+    return tx;
+}
+
+enum ctl_exit ctl_rotation_write_transaction(const struct ctl_options *o,
+                                             const struct ctl_rotation *state) {
+    if (!has_transaction(state)) {
+        return ctl_transactions_write(o, NULL, 0);
+    }
+    const struct ctl_transaction tx = transaction_of(state);
+    return ctl_transactions_write(o, &tx, 1);
 }
 
 static size_t custodian_count(const struct ctl_rotation *state) {
@@ -91,22 +85,13 @@ static const char *failure_of(const struct ctl_node *node) {
 /* ---- Text ---- */
 
 static void show_transaction(FILE *out, const struct ctl_rotation *state) {
-    struct entry_text text;
-    char to[NOVAKMS_WALLET_TEXT_BYTES];
     if (!has_transaction(state)) {
         (void)fprintf(out, "On a development node, `novakmsctl rotate` appends it.\n");
         return;
     }
-    write_entry(&state->entry, &text);
-    (void)ctl_wallet_text(state->view->generations_contract.data, to);
-    (void)fprintf(out,
-                  "KMSRegistry's owner sends this transaction once. It cannot be undone.\n\n"
-                  "    cast send %s '" APPEND "' %" PRIu32 " %s %s %s --chain %" PRIu64
-                  " --rpc-url \"$RPC_URL\" --ledger\n\n"
-                  "For a multisig:\n\n    to:    %s\n    value: 0\n    data:  %s\n\n"
-                  "The nodes notice the transaction once its block is confirmed.\n",
-                  to, state->entry.number, text.hash, text.parent_hash, text.encrypted_parent,
-                  state->view->chain_id, to, text.data);
+    const struct ctl_transaction tx = transaction_of(state);
+    ctl_transaction_print(out, &tx);
+    (void)fprintf(out, "The nodes notice the transaction once its block is confirmed.\n");
 }
 
 static void show_voters(FILE *out, const struct ctl_nodes *nodes,
@@ -155,7 +140,7 @@ static void show_custodians(FILE *out, const struct ctl_rotation *state) {
 static void show_pending(FILE *out, const struct ctl_nodes *nodes,
                          const struct ctl_rotation *state) {
     char hash[WORD_TEXT_BYTES];
-    write_word(state->entry.hash, hash);
+    (void)word_text(state->entry.hash, hash);
     (void)fprintf(out, "Generation %" PRIu32 " is %s. Its hash is %s.\n", state->generation,
                   state->step == CTL_STEP_READY             ? "ready"
                   : state->pending->generation->is_on_chain ? "on chain, but not ready"
@@ -195,7 +180,7 @@ static void show_switching(FILE *out, const struct ctl_nodes *nodes,
 static void show_missing(FILE *out, const struct ctl_nodes *nodes,
                          const struct ctl_rotation *state) {
     char hash[WORD_TEXT_BYTES];
-    write_word(state->entry.hash, hash);
+    (void)word_text(state->entry.hash, hash);
     (void)fprintf(out,
                   "No responding node has the secret of entry %" PRIu32
                   " on chain. Its hash is %s.\n"
@@ -290,22 +275,22 @@ static json_t *append(json_t *list, json_t *item) {
 }
 
 static json_t *entry_json(const struct generation_entry *entry) {
-    struct entry_text text;
-    write_entry(entry, &text);
+    char text[3][WORD_TEXT_BYTES];
     return json_pack("{s:I,s:s,s:s,s:s}", "generation", (json_int_t)entry->number, "hash",
-                     text.hash, "parent_hash", text.parent_hash, "encrypted_parent",
-                     text.encrypted_parent);
+                     word_text(entry->hash, text[0]), "parent_hash",
+                     word_text(entry->parent_hash, text[1]), "encrypted_parent",
+                     word_text(entry->encrypted_parent, text[2]));
 }
 
 static json_t *transaction_json(const struct ctl_rotation *state) {
-    struct entry_text text;
     if (!has_transaction(state)) {
         return json_null();
     }
-    write_entry(&state->entry, &text);
-    return json_pack("{s:o,s:o,s:s,s:o}", "chain_id", ctl_json_u64(state->view->chain_id), "to",
-                     ctl_json_wallet(state->view->generations_contract.data), "data", text.data,
-                     "entry", entry_json(&state->entry));
+    const struct ctl_transaction tx = transaction_of(state);
+    json_auto_t *object = ctl_transaction_json(&tx);
+    return json_object_set_new(object, "entry", entry_json(&state->entry)) == 0
+               ? json_incref(object)
+               : NULL;
 }
 
 static json_t *pending_json(const struct ctl_nodes *nodes, const struct ctl_rotation *state) {
@@ -315,7 +300,7 @@ static json_t *pending_json(const struct ctl_nodes *nodes, const struct ctl_rota
     char hash[WORD_TEXT_BYTES];
     json_t *voters = json_array();
     json_t *custodians = json_array();
-    write_word(state->entry.hash, hash);
+    (void)word_text(state->entry.hash, hash);
     for (size_t i = 0; i < state->pending->n_voters; i++) {
         const Novakms__V1__RotationVoter *voter = state->pending->voters[i];
         voters =

@@ -19,6 +19,7 @@ static const struct ctl_option_use rotate_options[] = {
     { .name = "abandon" },
     { .name = "skip" },
     { .name = "yes" },
+    { .name = "safe-file" },
     { .name = "permission" },
     { .name = "show-text" },
     { .name = "until" },

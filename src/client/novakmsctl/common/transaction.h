@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes a transaction that somebody else sends: as text, as JSON, or as a file for the Transaction
+ * Builder of a Safe. novakmsctl never sends one. One thread. */
+#pragma once
+
+#include <stdio.h>
+
+#include <jansson.h>
+
+#include "ethereum/abi.h"
+#include "novakmsctl/common/options.h"
+
+#define CTL_TRANSACTION_ARG_COUNT_MAX 4
+
+/* A call of a contract, with a value of 0. It may be copied. */
+struct ctl_transaction {
+    char purpose[160];  /* A sentence, such as "Revoke version 3." */
+    const char *sender; /* Who must send it, such as "KMSRegistry's owner". Static. */
+    struct wallet from; /* That account's address; zero if it is not known. */
+    uint64_t chain_id;
+    struct wallet to;
+    /* Static, such as "revokeVersion(uint256,uint256)". The types are uintN with a value below 2^64, address
+     * and bytes32. */
+    const char *function;
+    struct abi_word args[CTL_TRANSACTION_ARG_COUNT_MAX];
+};
+
+/* Prints the purpose, the sender, a `cast send` line, and the fields that other wallets ask for. */
+void ctl_transaction_print(FILE *out, const struct ctl_transaction *tx);
+/* Returns {purpose, sender, from, chain_id, to, function, data, command}, which the caller owns; NULL if
+ * memory is exhausted. `from` may be null. */
+json_t *ctl_transaction_json(const struct ctl_transaction *tx);
+/* Writes the transactions to --safe-file, which the command lists as { .name = "safe-file" }, and says so on
+ * stderr. Does nothing without that option. A Safe executes them all or none, so they need one sender and one
+ * chain. A count of 0 empties an earlier batch at that path, so that nobody sends what is no longer due. Prints
+ * any error. */
+enum ctl_exit ctl_transactions_write(const struct ctl_options *o, const struct ctl_transaction *txs,
+                                     size_t count);
