@@ -19,8 +19,9 @@ DONE, OTHER, USAGE, NOT_FOUND, PERMISSION, UNAVAILABLE = range(6)
 COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status", "nodes", "identity",
             "certificate", "backup", "restore", "permit", "recovery", "key", "public-key", "verify",
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
-            "approve", "audit", "usage"]
-GROUPS = {"recovery": ["status", "fetch", "give", "resume"],
+            "approve", "audit", "usage", "cluster"]
+GROUPS = {"cluster": ["init"],
+          "recovery": ["status", "fetch", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],
           "secret": ["set", "list", "delete"]}
 BINARY = bytes(range(256)) + b"\n\0\n"

@@ -12,7 +12,7 @@ from harness import DEADLINE_S, ROOT, program
 from test_cli import DONE, GROUPS, USAGE, complete, run
 
 TABLE = json.loads(run("--help", "--json").stdout)["commands"]
-CLUSTER = "registry kms-app-id chain-id timeout anchor-dir"
+CLUSTER = "cluster registry kms-app-id chain-id timeout anchor-dir"
 NODES = f"{CLUSTER} server server-wallet rpc-url dev-dir measurement attestation-root"
 CALLER = f"{NODES} identity"
 OWNER = "app-id permission show-text issued signature"
@@ -45,6 +45,7 @@ OPTIONS = {
     "nodes": f"{CALLER}",
     "verify": f"{NODES} at document save",
     "identity": "",
+    "cluster init": "rpc-url kms-registry kms-generations chain-id registry kms-app-id timeout",
     "certificate": f"{CALLER} lifetime out",
     "backup": f"{CALLER} check permission unproven",
     "restore": f"{CALLER} app-id key-format nonce prefix salvage signature yes",
@@ -96,7 +97,8 @@ def test_help_is_about_its_own_command() -> None:
 def test_the_examples_parse() -> None:
     """With --help after it, an example is parsed but not run."""
     for row in TABLE:
-        words = shlex.split(row["example"].replace("$MEASUREMENT", "0x" + "12" * 32))[1:]
+        example = row["example"].replace("$CONTRACT", "0x" + "12" * 20)
+        words = shlex.split(example.replace("$MEASUREMENT", "0x" + "12" * 32))[1:]
         assert json.loads(run(*words, "--help", "--json").stdout) == {"commands": [row]}
         named = {word[2:] for word in words if word[:2] == "--"}
         assert named <= {"json", *OPTIONS[row["name"]].split()}

@@ -16,7 +16,7 @@ VECTORS = json.loads((harness.ROOT / "tests/vectors/named-keys.json").read_text(
 # What follows each command, in an order in which they work against a development node.
 ARGUMENTS = {
     "derive": "db", "put": "key value", "get": "key", "list": "", "batch": "derive batch.json",
-    "usage": "",
+    "usage": "", "cluster init": "kms.cluster",
     "whoami": "", "status": "", "nodes": "", "identity": "new taker.key", "certificate": "--out tls",
     "backup": "backup", "delete": "key", "restore": "backup --app-id 1001 --yes",
     "permit": "0x" + "12" * 20, "audit": "--out log.audit", "recovery status": "",
@@ -32,7 +32,7 @@ ARGUMENTS = {
 }
 OFFLINE = {"verify-statement", "anchor"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
-NEED_A_CHAIN = {"approve", "verify", "recovery give", "recovery resume"}
+NEED_A_CHAIN = {"cluster init", "approve", "verify", "recovery give", "recovery resume"}
 
 
 def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:

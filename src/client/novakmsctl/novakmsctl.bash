@@ -6,12 +6,14 @@
 # Prints what may follow the words in $1: commands, or a command's operands.
 _novakmsctl_operands() {
     case $1 in
-    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret usage status nodes whoami identity certificate verify backup restore permit rotate audit anchor approve recovery' ;;
+    '') echo 'derive put get delete list batch key public-key verify-statement sign encrypt decrypt rewrap secret cluster usage status nodes whoami identity certificate verify backup restore permit rotate audit anchor approve recovery' ;;
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
+    'cluster') echo 'init' ;;
     'recovery') echo 'status fetch give resume' ;;
     'batch') echo 'derive get put FILE' ;;
     'verify-statement') echo 'FILE' ;;
+    'cluster init') echo 'FILE' ;;
     'identity') echo 'new show FILE' ;;
     'backup') echo 'FILE' ;;
     'restore') echo 'FILE' ;;
@@ -33,6 +35,7 @@ _novakmsctl_values() {
     *' --before') echo '' ;;
     *' --chain-id') echo '' ;;
     *' --chain-rpc') echo '' ;;
+    *' --cluster') echo 'FILE' ;;
     *' --context') echo '' ;;
     *' --dev-dir') echo 'DIR' ;;
     *' --document') echo 'FILE' ;;
@@ -54,6 +57,8 @@ _novakmsctl_values() {
     *' --key-format') echo 'hex base64 raw' ;;
     *' --kind') echo '' ;;
     *' --kms-app-id') echo '' ;;
+    *' --kms-generations') echo '' ;;
+    *' --kms-registry') echo '' ;;
     *' --length') echo '' ;;
     *' --lifetime') echo '' ;;
     *' --limit') echo '' ;;
@@ -66,6 +71,7 @@ _novakmsctl_values() {
     *' --permission') echo 'FILE' ;;
     *' --prefix') echo '' ;;
     *' --recipient') echo '' ;;
+    'cluster init --registry') echo '' ;;
     *' --registry') echo 'FILE' ;;
     *' --rpc-url') echo '' ;;
     *' --safe-file') echo 'FILE' ;;
@@ -98,7 +104,7 @@ _novakmsctl() {
             ! _novakmsctl_values "$command" "$text" >/dev/null || option=$text
         else
             case $command in
-            '' | 'key' | 'secret' | 'recovery')
+            '' | 'key' | 'secret' | 'cluster' | 'recovery')
                 command+=${command:+ }$text
                 ;;
             *) operand_count=$((operand_count + 1)) ;;

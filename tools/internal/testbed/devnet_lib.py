@@ -151,12 +151,21 @@ class Devnet:
         self.way.prepare()
         self.deploy(getattr(options, "generations", False))
         self.register_apps()
+        self.write_cluster_file()
         count = options.nodes
         if options.start and not options.together:
             count = min(count, 1)  # The others join when it serves.
         if count > 0:
             self.add_nodes(count, options.start)
         self.save()
+
+    def write_cluster_file(self) -> None:
+        """Does the work of `novakmsctl cluster init`, which older releases lack."""
+        values = {"app_registry": self.state["nova_app_registry"], **self.state}
+        names = "chain_id", "app_registry", "kms_app_id", "kms_registry", "kms_generations", "rpc_url"
+        path = self.dir / "kms.cluster"
+        path.write_text("".join("%s=%s\n" % (name, values.get(name, "")) for name in names))
+        self.state["cluster_file"] = str(path)
 
     def start_chain(self) -> None:
         say("starting the chain")

@@ -134,6 +134,8 @@ def show(net: Devnet) -> None:
     rows += [("%s, wallet" % n["name"], n["wallet"]) for n in [*net.nodes, *state["past"]]]
     rows.append(("sample app, wallet", state["sample_app"]["wallet"]))
     table(("on the chain", "address"), rows)
+    if "cluster_file" in state:
+        print("Cluster file, for novakmsctl --cluster: %s\n" % shown(state["cluster_file"]))
     for title, lines in commands(net):
         print("# " + title)
         for words in lines:

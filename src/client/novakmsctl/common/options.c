@@ -211,10 +211,18 @@ bool ctl_options_parse(struct ctl_options *out, int argc, char *const argv[],
         ctl_complain("a command is missing; --help lists them.");
         return false;
     }
+    /* These options override NOVAKMS_CLUSTER, as they do the variables that it replaces. */
+    const bool ignores_file = out->cluster.path == NULL &&
+                              (out->where.dev_dir != NULL || out->where.server_wallet != NULL);
     /* The environment's identity is an application's, never a custodian's. */
     struct status why;
     if (cli_read_environment(&w.line, !out->command->is_custodian, &why).err != E_OK) {
         ctl_complain("%s", why.text);
+        return false;
+    }
+    if (out->cluster.path != NULL && !ignores_file &&
+        ctl_command_accepts(out->command, ctl_option_named("cluster")) &&
+        !ctl_cluster_file_apply(out)) {
         return false;
     }
     return check(&w, out) && check_repeats(&w, out);

@@ -11,6 +11,7 @@
 #include "novakmsctl/commands/approve/options.h"
 #include "novakmsctl/commands/audit/options.h"
 #include "novakmsctl/commands/backup/options.h"
+#include "novakmsctl/commands/cluster/options.h"
 #include "novakmsctl/commands/identity/options.h"
 #include "novakmsctl/commands/keys/options.h"
 #include "novakmsctl/commands/kv/options.h"
@@ -18,6 +19,7 @@
 #include "novakmsctl/commands/rotate/options.h"
 #include "novakmsctl/commands/secrets/options.h"
 #include "novakmsctl/commands/verify/options.h"
+#include "novakmsctl/common/cluster_file.h"
 #include "novakmsctl/common/condition.h"
 #include "novakmsctl/common/format.h"
 #include "options/where.h"
@@ -56,6 +58,7 @@ struct ctl_options {
     struct ctl_trust *trust;
 
     /* The options that several groups use. */
+    struct ctl_cluster_source cluster;
     enum ctl_format format;
     enum ctl_format key_format;
     bool json;
@@ -82,6 +85,7 @@ struct ctl_options {
     struct ctl_approve_options approve;
     struct ctl_audit_options audit;
     struct ctl_backup_options backup;
+    struct ctl_contract_options contracts;
     struct ctl_identity_options identity;
     struct ctl_keys_options keys;
     struct ctl_kv_options kv;

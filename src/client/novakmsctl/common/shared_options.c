@@ -72,6 +72,9 @@ static bool parse_out(const char *text, void *field) {
 }
 
 const struct cli_option ctl_shared_options[] = {
+    { "cluster", "FILE", "NOVAKMS_CLUSTER", CTL_CLUSTER_OPTIONS, cli_parse_text,
+      CTL_FIELD(cluster.path), "a file",
+      "The file from `cluster init`, which names the chain, the contracts and an RPC server." },
     CLI_WHERE_OPTIONS(CTL_NODE_OPTIONS, CTL_CLUSTER_OPTIONS),
     CLI_ATTESTATION_OPTIONS(CTL_ATTESTATION_OPTIONS, "NOVAKMS_ATTESTATION_ROOT"),
     CLI_IDENTITY_OPTION(CTL_IDENTITY_OPTIONS, "The caller's key file."),

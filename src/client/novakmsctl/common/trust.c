@@ -39,6 +39,24 @@ static void warn_of_override(const struct ctl_trust *trust) {
     }
 }
 
+enum ctl_exit ctl_trust_check_file(const struct ctl_options *o, const struct ctl_anchor *anchor,
+                                   bool is_strict) {
+    struct ctl_anchor_survey survey;
+    if (!o->cluster.names_cluster ||
+        (!is_strict && (anchor->is_set || o->where.measurements != NULL))) {
+        return CTL_DONE;
+    }
+    if (!ctl_anchor_survey(o, &survey)) {
+        return CTL_OTHER;
+    }
+    if (survey.file_count <= (anchor->is_set || anchor->has_seen_approval ? 1U : 0U)) {
+        return CTL_DONE;
+    }
+    ctl_complain("you require measurements for another cluster than the cluster file names, and a "
+                 "file must not decide which anchor applies. " CTL_OWN_CLUSTER_ADVICE);
+    return CTL_PERMISSION;
+}
+
 enum ctl_exit ctl_trust_decide(const struct ctl_options *o) {
     struct ctl_trust trust = { .source = CTL_TRUST_REGISTRY,
                                .root = o->where.attestation_root,
@@ -56,6 +74,10 @@ enum ctl_exit ctl_trust_decide(const struct ctl_options *o) {
     }
     if (trust.cluster.kms_app_id != 0 && !ctl_anchor_read(o, &trust.cluster, &trust.anchor)) {
         return CTL_OTHER;
+    }
+    const enum ctl_exit checked = ctl_trust_check_file(o, &trust.anchor, o->command->is_custodian);
+    if (checked != CTL_DONE) {
+        return checked;
     }
     warn_of_override(&trust);
     if (trust.source != CTL_TRUST_OPTION && trust.anchor.is_set) {
@@ -89,8 +111,9 @@ const char *ctl_trust_origin(const struct ctl_trust *trust) {
 
 void ctl_trust_warn(const struct ctl_options *o) {
     if (o->trust->source == CTL_TRUST_REGISTRY && o->where.dev_dir == NULL) {
+        const char *own = o->where.registry != NULL ? "the registry" : "--server-wallet";
         ctl_warn("warning: you have no anchor for this cluster, so only %s vouches for the node. "
                  "See `novakmsctl anchor --help`.",
-                 o->where.registry != NULL ? "the registry" : "--server-wallet");
+                 o->cluster.names_cluster || o->cluster.names_rpc_url ? "the cluster file" : own);
     }
 }

@@ -5,6 +5,10 @@
 
 #include "novakmsctl/common/anchor.h"
 
+#define CTL_OWN_CLUSTER_ADVICE                                                                   \
+    "Name the cluster from your own records: --registry 0x... --kms-app-id N, and --chain-id N " \
+    "unless it is on Base Sepolia."
+
 struct ctl_trust {
     enum {
         CTL_TRUST_UNDECIDED, /* No connection can be opened. */
@@ -24,6 +28,10 @@ struct ctl_trust {
 /* Fills *o->trust from --measurement, or else from the anchor of the cluster that the options name. If they
  * name none, a custodian's command uses the user's only anchor. Prints any error, and returns the exit code. */
 enum ctl_exit ctl_trust_decide(const struct ctl_options *o);
+/* Refuses a cluster that only the cluster file names, if the file could thereby evade an anchor. `anchor` is that
+ * cluster's. If is_strict, the file may not choose among several anchors either. Returns the exit code. */
+enum ctl_exit ctl_trust_check_file(const struct ctl_options *o, const struct ctl_anchor *anchor,
+                                   bool is_strict);
 /* Returns the measurements of which a node must prove one, borrowed; NULL if any code is accepted. */
 const struct client_measurements *ctl_trust_measurements(const struct ctl_trust *trust);
 /* Returns true if the user has chosen the measurements, in the anchor or with --measurement. */

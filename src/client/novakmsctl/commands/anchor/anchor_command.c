@@ -7,8 +7,8 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
-#include "novakmsctl/common/anchor.h"
 #include "novakmsctl/common/output.h"
+#include "novakmsctl/common/trust.h"
 
 #define ENTRY_TEXT_BYTES (2 + HEX_TEXT_BYTES(ATTESTATION_MEASUREMENT_BYTES))
 
@@ -77,6 +77,23 @@ static bool read_change(const struct ctl_options *o, struct ctl_anchor_change *o
     return true;
 }
 
+/* A file could direct a change to another cluster's anchor, and leave the real cluster without one. */
+static enum ctl_exit check_file(const struct ctl_options *o, const struct ctl_cluster *cluster) {
+    struct ctl_anchor anchor = { 0 };
+    if (o->operand_count == 0 || !o->cluster.names_cluster) {
+        return CTL_DONE;
+    }
+    if (!ctl_anchor_read(o, cluster, &anchor)) {
+        return CTL_OTHER;
+    }
+    if (!anchor.is_set) {
+        ctl_complain("you have no anchor for the file's cluster, and a cluster file never creates "
+                     "one. " CTL_OWN_CLUSTER_ADVICE);
+        return CTL_PERMISSION;
+    }
+    return ctl_trust_check_file(o, &anchor, true);
+}
+
 enum ctl_exit ctl_anchor_command(const struct ctl_options *o) {
     const struct ctl_cluster cluster = ctl_cluster_of_options(o);
     struct ctl_anchor_change change = { 0 };
@@ -89,6 +106,10 @@ enum ctl_exit ctl_anchor_command(const struct ctl_options *o) {
         ctl_complain("anchor needs the cluster: --registry 0x..., the address of NovaAppRegistry, "
                      "and --kms-app-id N. Take them from your own records.");
         return CTL_USAGE;
+    }
+    const enum ctl_exit code = check_file(o, &cluster);
+    if (code != CTL_DONE) {
+        return code;
     }
     if (!ctl_anchor_path(o, &cluster, path) ||
         !(o->operand_count > 0 ? ctl_anchor_change(o, &cluster, &change, &anchor)

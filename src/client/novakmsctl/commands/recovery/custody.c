@@ -101,7 +101,11 @@ enum ctl_exit ctl_custody_decide_fetch(const struct ctl_options *o, const struct
     if (code != CTL_DONE) {
         return code;
     }
-    struct search search = { .key = key, .cluster = o->trust->cluster };
+    struct search search = { .key = key };
+    /* A cluster file must not hide the folder's texts by naming another cluster. */
+    if (!o->cluster.names_cluster) {
+        search.cluster = o->trust->cluster;
+    }
     const bool is_strict = search_folder(o, dir, &search);
     if (ctl_trust_is_chosen(o->trust)) {
         return CTL_DONE;

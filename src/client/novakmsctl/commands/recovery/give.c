@@ -120,9 +120,10 @@ struct destination {
 };
 
 static enum ctl_exit refuse_option(const char *option, const char *field) {
-    ctl_complain("--%s, or its environment variable, differs from \"%s\" in the share's text. A "
-                 "share goes only to its own cluster: leave the option out. Nothing was given.",
-                 option, field);
+    ctl_complain(
+        "--%s, its variable or the cluster file differs from \"%s\" in the share's text. A "
+        "share goes only to its own cluster: leave the option out. Nothing was given.",
+        option, field);
     return CTL_PERMISSION;
 }
 
@@ -137,11 +138,11 @@ static enum ctl_exit find_destination(const struct ctl_options *o, struct share_
         return refuse_option("chain-id", "chain");
     }
     if (text->kms_app_id == 0) {
-        if (!has_registry || where->kms_app_id == 0) {
+        if (!has_registry || where->kms_app_id == 0 || o->cluster.names_cluster) {
             ctl_complain(
                 "%s does not name the cluster's app, so recovery give needs --registry "
                 "0x..., the address of NovaAppRegistry, and --kms-app-id N. Take them from "
-                "your own records, not from a caller.",
+                "your own records, not from a caller or a cluster file.",
                 text->count != 0 ? "this share's text" : "a share without its text");
             return CTL_USAGE;
         }
@@ -155,6 +156,7 @@ static enum ctl_exit find_destination(const struct ctl_options *o, struct share_
         return refuse_option("kms-app-id", "app-id");
     }
     out->options = *o;
+    out->options.cluster = (struct ctl_cluster_source){ 0 }; /* Nothing relies on the file now. */
     out->options.where.registry = wallet_format(&text->app_registry, out->registry);
     out->options.where.kms_app_id = text->kms_app_id;
     out->options.where.chain_id = text->count != 0 ? text->chain_id : where->chain_id;

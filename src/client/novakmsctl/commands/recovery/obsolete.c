@@ -65,6 +65,11 @@ RC ctl_successor_check(const struct ctl_options *o, const struct ctl_successor *
                     "until the chain confirms this generation: add --rpc-url, --registry and "
                     "--kms-app-id");
     }
+    if (o->cluster.names_rpc_url) {
+        return FAIL(why, DENIED,
+                    "until a server of your own choice confirms this generation, not the cluster "
+                    "file's: add --rpc-url");
+    }
     struct chain_generations *seen = calloc(1, sizeof(*seen));
     const struct rc rc = seen == NULL ? ERR(NOMEM) : check_chain(o, successor, seen, why);
     free(seen);

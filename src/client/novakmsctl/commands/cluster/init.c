@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The cluster init command: follows the contracts from one address, and writes the cluster file. It cannot use
+ * registry/chain.h, which needs the values that this command discovers. */
+#include "novakmsctl/commands/cluster/init.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/text.h"
+#include "base/url.h"
+#include "ethereum/jsonrpc.h"
+#include "libnovakms/members.h"
+#include "novakmsctl/common/output.h"
+#include "registry/chain.h"
+#include "registry/contracts.h"
+
+#define NEW_ARGUMENTS "ARG NOVA_KMS_TAKEOVER=OFF\n"
+#define NEW_SETTINGS "ENV NODE_REQUIRE_TEE_KEY=true\nENV NODE_HTTP_API=false\n"
+
+struct discovery {
+    struct ctl_cluster_file file;
+    struct wallet owner;
+    bool is_new; /* KMSRegistry has no hash of a master secret. */
+};
+
+/* ---- The chain ---- */
+
+static RC read_chain_id(struct jsonrpc *rpc, uint64_t *out, struct status *why) {
+    AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
+    const json_t *result = NULL;
+    TRY(jsonrpc_batch_add(&batch, "eth_chainId", json_array()));
+    TRY(jsonrpc_send(rpc, &batch, why));
+    TRY(jsonrpc_batch_result(&batch, 0, &result, why));
+    return jsonrpc_quantity(result, out);
+}
+
+static RC read_word(struct jsonrpc *rpc, const struct wallet *contract, enum abi_function function,
+                    struct abi_word *out, struct status *why) {
+    AUTO(jsonrpc_batch_close) struct jsonrpc_batch batch = { 0 };
+    const json_t *result = NULL;
+    struct abi_call call;
+    char to[WALLET_TEXT_BYTES];
+    abi_encode_call(function, NULL, &call);
+    json_t *data = jsonrpc_data_json((struct span){ call.bytes, call.len });
+    TRY(jsonrpc_batch_add(
+        &batch, "eth_call",
+        json_pack("[{s:s,s:o},s]", "to", wallet_format(contract, to), "data", data, "latest")));
+    TRY(jsonrpc_send(rpc, &batch, why));
+    const struct rc rc = jsonrpc_batch_result(&batch, 0, &result, why);
+    if (rc.err == E_DENIED ||
+        (rc.err == E_OK && jsonrpc_data_fixed(result, out->bytes, ABI_WORD_BYTES).err != E_OK)) {
+        return FAIL(why, INVALID, "%s is not a %s contract on this chain: it has no %s", to,
+                    function == ABI_KMS_REGISTRY ? "KMSGenerations" : "KMSRegistry",
+                    abi_function_signature(function));
+    }
+    return rc;
+}
+
+static RC read_address(struct jsonrpc *rpc, const struct wallet *contract,
+                       enum abi_function function, struct wallet *out, struct status *why) {
+    struct abi_word word = { 0 };
+    TRY(read_word(rpc, contract, function, &word, why));
+    ENSURE(span_is_zero((struct span){ word.bytes, ABI_WORD_BYTES - WALLET_BYTES }), MALFORMED);
+    memcpy(out->bytes, word.bytes + ABI_WORD_BYTES - WALLET_BYTES, WALLET_BYTES);
+    return OK;
+}
+
+static RC find_registry(struct jsonrpc *rpc, const struct ctl_contract_options *given,
+                        struct wallet *out, struct status *why) {
+    char address[WALLET_TEXT_BYTES];
+    *out = given->kms_registry;
+    if (!wallet_is_zero(&given->kms_generations)) {
+        TRY(read_address(rpc, &given->kms_generations, ABI_KMS_REGISTRY, out, why));
+    }
+    if (!wallet_is_zero(&given->kms_registry) && !wallet_equal(out, &given->kms_registry)) {
+        return FAIL(why, INVALID, "KMSGenerations belongs to %s, not to --kms-registry",
+                    wallet_format(out, address));
+    }
+    return OK;
+}
+
+static RC read_registry(struct jsonrpc *rpc, struct discovery *d, struct status *why) {
+    const struct wallet *registry = &d->file.kms_registry;
+    struct abi_word word = { 0 };
+    const struct span bytes = { word.bytes, ABI_WORD_BYTES };
+    TRY(read_word(rpc, registry, ABI_KMS_APP_ID, &word, why));
+    TRY(abi_decode_number(bytes, &d->file.kms_app_id, why));
+    if (d->file.kms_app_id == 0) {
+        return FAIL(why, INVALID, "KMSRegistry has no app id yet: run `make set-app-id` first");
+    }
+    TRY(read_word(rpc, registry, ABI_MASTER_SECRET_HASH, &word, why));
+    d->is_new = span_is_zero(bytes);
+    TRY(read_address(rpc, registry, ABI_OWNER, &d->owner, why));
+    return read_address(rpc, registry, ABI_NOVA_APP_REGISTRY, &d->file.app_registry, why);
+}
+
+static RC discover(const struct ctl_options *o, struct discovery *d, struct status *why) {
+    const struct span url = text_setting(o->where.rpc_url);
+    const uint32_t ms = o->where.timeout_ms != 0 ? o->where.timeout_ms : NOVAKMS_TIMEOUT_DEFAULT_MS;
+    const struct jsonrpc_cfg cfg = { .url = d->file.rpc_url,
+                                     .connect_timeout_ms = ms,
+                                     .timeout_ms = ms,
+                                     .total_ms = ms,
+                                     .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT,
+                                     .backoff_ms = CHAIN_RPC_BACKOFF_MS,
+                                     .answer_bytes_max = CHAIN_RPC_ANSWER_BYTES };
+    AUTO(jsonrpc_close) struct jsonrpc *rpc = NULL;
+    struct writer copy = { (uint8_t *)d->file.rpc_url, 0, CTL_CLUSTER_URL_BYTES - 1 };
+    if (write_span(&copy, url).err != E_OK || strchr(d->file.rpc_url, '\'') != NULL) {
+        return FAIL(why, INVALID, "--rpc-url must have at most 1023 bytes, and %%27 for a quote");
+    }
+    d->file.kms_generations = o->contracts.kms_generations;
+    TRY(jsonrpc_init(&rpc, &cfg, why));
+    TRY(read_chain_id(rpc, &d->file.chain_id, why));
+    TRY(find_registry(rpc, &o->contracts, &d->file.kms_registry, why));
+    TRY(read_registry(rpc, d, why));
+    if (ctl_cluster_file_compare(&d->file, &o->where, why).err != E_OK) {
+        status_lead(why, "the server reports ");
+        return ERR(INVALID);
+    }
+    return OK;
+}
+
+/* ---- The file ---- */
+
+static bool save(const char *path, const struct ctl_cluster_file *file) {
+    static char buffers[2][CTL_CLUSTER_FILE_BYTES_MAX];
+    const struct span text = ctl_cluster_file_format(file, buffers[0]);
+    struct ctl_cluster_file parsed;
+    struct status why = { 0 };
+    if (ctl_cluster_file_parse(text, &parsed, &why).err != E_OK) {
+        ctl_complain("%s was not written, because it would be invalid: %s.", path, why.text);
+        return false;
+    }
+    const struct rc rc = file_create(path, text);
+    if (rc.err != E_OK && rc.err != E_EXISTS) {
+        ctl_complain("%s could not be written: %s.", path, strerror(errno));
+        return false;
+    }
+    /* Reading a pipe or a terminal would block. */
+    struct stat info;
+    if (rc.err == E_EXISTS && (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
+                               ctl_cluster_file_read(path, &parsed, &why).err != E_OK ||
+                               !span_equal(ctl_cluster_file_format(&parsed, buffers[1]), text))) {
+        ctl_complain("%s exists with other content: move it away, or name another file.", path);
+        return false;
+    }
+    return true;
+}
+
+/* ---- The report ---- */
+
+/* The settings for a new cluster could lock out the applications of a running one, or prevent its takeover. */
+static void print_lines(const struct discovery *d, const char *arguments) {
+    printf("\nReplace the lines of the same names in the Dockerfile:\n\n%s", arguments);
+    if (!d->is_new) {
+        printf("\nThis cluster already has a master secret, so keep its other lines.\n");
+        return;
+    }
+    printf(NEW_ARGUMENTS "\nAdd these before ENTRYPOINT. Omit the second if an application needs "
+                         "the HTTP API:\n\n" NEW_SETTINGS
+                         "\nList the custodians in src/node/keys/custodians.txt, with this line "
+                         "(docs/operators/approval.md):\n\napproval on\n");
+}
+
+static enum ctl_exit tell(const struct ctl_options *o, const char *path,
+                          const struct discovery *d) {
+    const struct ctl_cluster_file *file = &d->file;
+    char apps[WALLET_TEXT_BYTES];
+    char registry[WALLET_TEXT_BYTES];
+    char owner[WALLET_TEXT_BYTES];
+    char buffer[WALLET_TEXT_BYTES];
+    char arguments[512];
+    const bool can_rotate = !wallet_is_zero(&file->kms_generations);
+    const char *generations = wallet_format(&file->kms_generations, buffer);
+    (void)wallet_format(&d->owner, owner);
+    /* An empty line for KMSGenerations could replace the address that a running cluster needs. */
+    (void)snprintf(arguments, sizeof(arguments),
+                   "ARG NOVA_KMS_CHAIN_ID=%" PRIu64 "\nARG NOVA_KMS_APP_ID=%" PRIu64
+                   "\nARG NOVA_KMS_APP_REGISTRY=%s\nARG NOVA_KMS_REGISTRY=%s%s%s\n",
+                   file->chain_id, file->kms_app_id, wallet_format(&file->app_registry, apps),
+                   wallet_format(&file->kms_registry, registry),
+                   can_rotate ? "\nARG NOVA_KMS_GENERATIONS=" : "", can_rotate ? generations : "");
+    if (!can_rotate) {
+        ctl_warn("warning: no --kms-generations was given. A build without that contract cannot "
+                 "rotate the master secret.");
+    }
+    if (o->json) {
+        return ctl_json_print(
+            json_pack("{s:o,s:o,s:s,s:o,s:s,s:s?,s:s,s:b,s:s+}", "file", ctl_json_text(path),
+                      "chain_id", ctl_json_u64(file->chain_id), "app_registry", apps, "kms_app_id",
+                      ctl_json_u64(file->kms_app_id), "kms_registry", registry, "kms_generations",
+                      can_rotate ? generations : NULL, "owner", owner, "is_new", d->is_new,
+                      "dockerfile", arguments, d->is_new ? NEW_ARGUMENTS NEW_SETTINGS : ""));
+    }
+    printf("cluster  chain %" PRIu64 ", app %" PRIu64 " of NovaAppRegistry %s\n"
+           "owner    %s, of KMSRegistry %s\nfile     ",
+           file->chain_id, file->kms_app_id, apps, owner, registry);
+    ctl_print_text(stdout, path);
+    printf(", for --cluster or NOVAKMS_CLUSTER\n");
+    print_lines(d, arguments);
+    return CTL_DONE;
+}
+
+enum ctl_exit ctl_cluster_init(const struct ctl_options *o) {
+    static char buffer[PATH_MAX];
+    const char *path = ctl_path(o->operands[0], buffer);
+    struct discovery d = { 0 };
+    struct status why = { 0 };
+    struct url_parts url;
+    const struct rc rc = discover(o, &d, &why);
+    if (rc.err != E_OK) {
+        status_complete(&why, rc);
+        ctl_complain("no file was written: %s.", why.text);
+        return rc.err == E_INVALID || rc.err == E_BAD_CONFIG ? CTL_USAGE : CTL_UNAVAILABLE;
+    }
+    if (!save(path, &d.file)) {
+        return CTL_OTHER;
+    }
+    if (url_parse(d.file.rpc_url, &url).err == E_OK && !url.is_origin) {
+        ctl_warn("warning: the file has the whole RPC URL. If that contains an API key, replace it "
+                 "before you share the file.");
+    }
+    return tell(o, path, &d);
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The values of the options that this folder's table.c defines. */
+#pragma once
+
+#include "base/wallet.h"
+
+/* Zero: not given. */
+struct ctl_contract_options {
+    struct wallet kms_registry;
+    struct wallet kms_generations;
+};

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command for the cluster file: its options, help and example. */
+#include "base/text.h"
+#include "novakmsctl/commands/cluster/init.h"
+#include "novakmsctl/commands/groups.h"
+#include "novakmsctl/common/shared_options.h"
+
+static bool parse_address(const char *text, void *field) {
+    return text_read_wallet(text_setting(text), field).err == E_OK && !wallet_is_zero(field);
+}
+
+static const struct cli_option options[] = {
+    { "kms-registry", "0x...", NULL, 0, parse_address, CTL_FIELD(contracts.kms_registry),
+      "a contract's address: 0x and 40 hex digits",
+      "The address of KMSRegistry. Default: the one that KMSGenerations names." },
+    { "kms-generations", "0x...", NULL, 0, parse_address, CTL_FIELD(contracts.kms_generations),
+      "a contract's address: 0x and 40 hex digits",
+      "The address of KMSGenerations. Without it, the master secret cannot be rotated." },
+};
+
+static const struct ctl_option_use init_options[] = {
+    { .name = "rpc-url", .help = "The JSON-RPC server to read, and to name in the file." },
+    { .name = "kms-generations" },
+    { .name = "kms-registry" },
+    { .name = "chain-id", .help = "Fail unless the server has this chain." },
+    { .name = "registry",
+      .help = "Fail unless KMSRegistry names this NovaAppRegistry.",
+      .operand = "0x..." },
+    { .name = "kms-app-id", .help = "Fail unless KMSRegistry names this app." },
+    { .name = "timeout" },
+    { 0 },
+};
+
+static const char *check_init(const struct ctl_options *o) {
+    if (o->where.rpc_url == NULL || (wallet_is_zero(&o->contracts.kms_registry) &&
+                                     wallet_is_zero(&o->contracts.kms_generations))) {
+        return "cluster init needs --rpc-url URL, and --kms-generations 0x... or --kms-registry "
+               "0x...";
+    }
+    return text_is(text_path(o->operands[0]), "-") ? "cluster init needs a file's name, not -."
+                                                   : NULL;
+}
+
+static const struct ctl_command commands[] = {
+    {
+        .name = "cluster init",
+        .operands = "FILE",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_OPERATOR,
+        .help = "Read the chain, write the file for --cluster, and show the Dockerfile's lines.",
+        .example = "cluster init kms.cluster --rpc-url \"$RPC\" --kms-generations \"$CONTRACT\"",
+        .options = init_options,
+        .check = check_init,
+        .run = ctl_cluster_init,
+    },
+};
+
+const struct ctl_group ctl_cluster_group = {
+    .commands = commands,
+    .command_count = sizeof(commands) / sizeof(commands[0]),
+    .options = options,
+    .option_count = sizeof(options) / sizeof(options[0]),
+    .start = "cluster ",
+    .help = "The cluster file, which replaces the options that name a cluster.",
+};
