@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "app/legacy.h"
 #include "app/node.h"
 #include "app/start.h"
 #include "base/fds.h"
@@ -196,7 +197,9 @@ static bool load_config(struct command *command, struct node_config *config) {
     warn_of_typos();
     bool good = check_address("--rpc", &command->rpc);
     good = check_address("--http", &command->http) && good;
-    if (config_load(config, get_variable, command, errors).err != E_OK) {
+    const unsigned omitted_parts = (legacy_is_built() ? 0U : CONFIG_PART_HTTP_API) |
+                                   (legacy_takeover_is_built() ? 0U : CONFIG_PART_TAKEOVER);
+    if (config_load(config, omitted_parts, get_variable, command, errors).err != E_OK) {
         (void)fprintf(stderr, "nova-kms: the configuration has invalid values:\n%s", errors);
         good = false;
     }

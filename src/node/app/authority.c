@@ -4,6 +4,7 @@
 #include "app/authority.h"
 
 #include <inttypes.h>
+#include <novakms/v1/peer.pb-c.h>
 #include <stdlib.h>
 
 #include <utlist.h>
@@ -12,8 +13,8 @@
 #include "auth/limiter.h"
 #include "base/log.h"
 #include "base/secret.h"
-#include "cluster/answer.h"
 #include "crypto/random.h"
+#include "service/kms_methods.h"
 #include "wire/frame.h"
 
 #define TICK_MS 100u

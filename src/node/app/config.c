@@ -11,7 +11,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "app/legacy.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -404,13 +403,13 @@ static void refuse_rows(config_get_fn get, void *ctx, char errors[static CONFIG_
     }
 }
 
-static void check_legacy(const struct node_config *c, bool has_takeover_setting,
-                         char errors[static CONFIG_ERRORS_BYTES]) {
-    if (c->http_api && !legacy_is_built()) {
+static void check_legacy(const struct node_config *c, unsigned omitted_parts,
+                         bool has_takeover_setting, char errors[static CONFIG_ERRORS_BYTES]) {
+    if (c->http_api && (omitted_parts & CONFIG_PART_HTTP_API) != 0) {
         add_error(errors, "NODE_HTTP_API=true: not allowed; this node was built without the HTTP "
                           "API (NOVA_KMS_LEGACY=OFF): unset it\n");
     }
-    if (has_takeover_setting && !legacy_takeover_is_built()) {
+    if (has_takeover_setting && (omitted_parts & CONFIG_PART_TAKEOVER) != 0) {
         add_error(errors, "TAKEOVER_SETTLE_SECONDS: not allowed; this node was built without the "
                           "takeover (NOVA_KMS_TAKEOVER=OFF or NOVA_KMS_LEGACY=OFF): unset it\n");
     }
@@ -482,19 +481,19 @@ static void check_together(const struct node_config *c, char errors[static CONFI
     }
 }
 
-RC config_load(struct node_config *out, config_get_fn get, void *ctx,
+RC config_load(struct node_config *out, unsigned omitted_parts, config_get_fn get, void *ctx,
                char errors[static CONFIG_ERRORS_BYTES]) {
     *out = (struct node_config){ .workers = cpu_count() };
     errors[0] = '\0';
     default_rows(out, config_rows());
     default_rows(out, config_build_rows());
     default_rows(out, config_build_fixed());
-    out->http_api = out->http_api && legacy_is_built();
+    out->http_api = out->http_api && (omitted_parts & CONFIG_PART_HTTP_API) == 0;
     load_rows(out, config_rows(), get, ctx, errors);
     load_rows(out, config_build_rows(), get, ctx, errors);
     refuse_rows(get, ctx, errors);
     out->is_store_bytes_set = !is_blank(get(ctx, "MAX_STORE_BYTES"));
-    check_legacy(out, !is_blank(get(ctx, "TAKEOVER_SETTLE_SECONDS")), errors);
+    check_legacy(out, omitted_parts, !is_blank(get(ctx, "TAKEOVER_SETTLE_SECONDS")), errors);
     check_chain(out, errors);
     check_together(out, errors);
     return errors[0] == '\0' ? OK : ERR(BAD_CONFIG);

@@ -134,9 +134,12 @@ bool config_build_allows_rpc(const char *url);
 /* Returns the value of a variable, or NULL. */
 typedef const char *(*config_get_fn)(void *ctx, const char *name);
 
+/* The optional parts of the node, as bits. The settings of a part that a build omits are refused. */
+enum config_part { CONFIG_PART_HTTP_API = 1, CONFIG_PART_TAKEOVER = 2 };
+
 /* Fills *out from the defaults and the variables. BAD_CONFIG if any value is invalid; errors
  * then has one line for each, which says what is allowed. It never contains a secret. */
-RC config_load(struct node_config *out, config_get_fn get, void *ctx,
+RC config_load(struct node_config *out, unsigned omitted_parts, config_get_fn get, void *ctx,
                char errors[static CONFIG_ERRORS_BYTES]);
 /* Lowers store_bytes_max if necessary, so that a full store cannot exhaust memory_bytes. */
 void config_fit_memory(struct node_config *config, uint64_t memory_bytes);

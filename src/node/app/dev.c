@@ -408,7 +408,7 @@ static struct service_development describe(const struct dev *dev,
     return out;
 }
 
-RC dev_run(struct dev *dev, const struct node_config *config, const char *version,
+RC dev_run(struct dev *dev, const struct node_config *config, const char *version, node_run_fn *run,
            struct status *why) {
     dev->version = version;
     dev->generations.dir = dev->is_dir_given || config->has_master_secret ? dev->dir : NULL;
@@ -438,7 +438,7 @@ RC dev_run(struct dev *dev, const struct node_config *config, const char *versio
         .generation_cb = generation_cb,
         .ctx = dev,
     };
-    rc = node_run(&cfg, &source, why);
+    rc = run(&cfg, &source, why);
     char path[PATH_MAX];
     path_of(dev, "node.json", path);
     (void)unlink(path);

@@ -27,7 +27,7 @@ static RC run_dev(const struct node_args *args, const struct node_config *config
     AUTO(dev_close) struct dev *dev = NULL;
     TRY(dev_init(&dev, args->dir, config, why));
     TRY(privileges_drop(config, true, why));
-    return dev_run(dev, config, args->version, why);
+    return dev_run(dev, config, args->version, node_run, why);
 }
 
 int node_start(const struct node_args *args, struct node_config *config) {

@@ -10,6 +10,7 @@
 #include "base/arena.h"
 #include "base/status.h"
 #include "replica/replica.h"
+#include "service/shared.h"
 
 #define PEER_NONCE_BYTES 32
 #define PEER_DIGEST_BYTES 16
@@ -23,8 +24,6 @@
 
 /* The size limit of a page, as the change log counts it. A larger record is sent alone. */
 #define PEER_PAGE_BYTES_MAX (1u << 20)
-/* The frame limit between members: the largest possible record plus two full version vectors. */
-#define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 
 struct peer_limits {
     size_t known_count_max;  /* Entries per version vector. */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "http/text.h"
-#include "service/kms_methods.h"
+#include "service/shared.h"
 
 /* Appends them. If the body is full, sets its `failed` flag. */
 void http_write_audit(const struct service_shared *shared, struct http_text *body);

@@ -147,16 +147,16 @@ static void write_custodian(const struct recovery_view *view, uint32_t idx, bool
           class, idx + 1, html_escape(arena, view->custodians->at[idx].name), state);
 }
 
-static void write_waiting(const struct http_front *front, const char *collector_url,
-                          struct arena *arena, struct http_text *out) {
-    const struct recovery_view *view = front->recovery;
-    const char *url = html_escape(arena, collector_url);
+static void write_waiting(const struct recovery_notice *notice, struct arena *arena,
+                          struct http_text *out) {
+    const struct recovery_view *view = notice->view;
+    const char *url = html_escape(arena, notice->collector_url);
     char wallet[WALLET_TEXT_BYTES];
     PRINT(
         "<div class=\"card note notice bad\"><p><b>No reachable node has the master secret.</b> ");
-    if (wallet_equal(&view->collector, &front->now->wallet)) {
+    if (wallet_equal(&view->collector, notice->self)) {
         PRINT("This node is the collector: it receives the custodians' shares.");
-    } else if (span_has_prefix(span_str(collector_url), SPAN_LIT("https://"))) {
+    } else if (span_has_prefix(span_str(notice->collector_url), SPAN_LIT("https://"))) {
         PRINT("The collector, <a href=\"%s\">%s</a>, receives the custodians' shares.", url, url);
     } else {
         PRINT("The collector, %s, receives the custodians' shares.",
@@ -190,11 +190,11 @@ static void write_restore(const struct service_status_cfg *cfg, struct http_text
         cfg->chain_id, cfg->kms_app_id, wallet_format(&cfg->app_registry, registry));
 }
 
-void http_write_recovery_notice(const struct http_front *front, const char *collector_url,
-                                struct arena *arena, struct http_text *out) {
-    const struct recovery_view *view = front->recovery;
+void http_write_recovery_notice(const struct recovery_notice *notice, struct arena *arena,
+                                struct http_text *out) {
+    const struct recovery_view *view = notice->view;
     bool is_on_chain =
-        front->cfg->development.secret == NULL && !wallet_is_zero(&front->cfg->kms_registry);
+        notice->cfg->development.secret == NULL && !wallet_is_zero(&notice->cfg->kms_registry);
     if (view->custodians->count == 0 && is_on_chain) {
         PRINT("<div class=\"card note notice warn\"><p><b>This cluster cannot be recovered.</b> "
               "Its build "
@@ -204,8 +204,8 @@ void http_write_recovery_notice(const struct http_front *front, const char *coll
               "(docs/operators/deployment.md).</p></div>\n");
     }
     if (view->is_waiting) {
-        write_waiting(front, collector_url, arena, out);
+        write_waiting(notice, arena, out);
     } else if (view->is_data_held) {
-        write_restore(front->cfg, out);
+        write_restore(notice->cfg, out);
     }
 }

@@ -444,7 +444,9 @@ void http_front_write(const struct http_front *front, struct arena *arena, struc
     write_start(&page);
     write_degraded(&page);
     const struct auth_instance *collector = instance_of(front, &front->recovery->collector);
-    http_write_recovery_notice(front, collector == NULL ? "" : collector->url, arena, out);
+    const struct recovery_notice notice = { front->recovery, front->cfg, &front->now->wallet,
+                                            collector == NULL ? "" : collector->url };
+    http_write_recovery_notice(&notice, arena, out);
     http_write_rotation_notice(&front->rotation, arena, out);
     write_facts(&page);
     write_members(&page);

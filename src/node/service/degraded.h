@@ -4,7 +4,7 @@
  * must keep sending the calls that still work. Any thread. */
 #pragma once
 
-#include "service/kms_methods.h"
+#include "service/shared.h"
 #include "service/status.h"
 
 enum degraded_cause { DEGRADED_MAJORITY_LOST, DEGRADED_CHAIN_STALE, DEGRADED_CAUSE_COUNT };

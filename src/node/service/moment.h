@@ -3,7 +3,7 @@
 #pragma once
 
 #include "replica/replica.h"
-#include "service/kms_methods.h"
+#include "service/shared.h"
 
 /* Like service_kv_lock, and also sets *now. The clock is read under the lock: a time read earlier
  * could precede one that another thread has since passed to the replica. */

@@ -4,7 +4,9 @@
  * caller must not hold the store's lock. */
 #pragma once
 
-#include "service/kms_methods.h"
+#include "base/record.h"
+#include "crypto/random.h"
+#include "service/shared.h"
 
 #define SERVICE_OWN_VALUE_BYTES_MAX 128
 

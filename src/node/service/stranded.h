@@ -4,8 +4,8 @@
  * encrypted form (docs/reference/security.md). Any thread. */
 #pragma once
 
-#include "service/kms_methods.h"
 #include "service/readiness.h"
+#include "service/shared.h"
 
 /* The bits of service_readiness.standing. A development node has none. */
 #define STANDING_BLIND 1U    /* The node has no fresh read of the chain. */

@@ -132,7 +132,7 @@ static void test_value(void **state) {
     const char *pairs[] = { row->variable, row->value, NULL };
     struct node_config config = { 0 };
     char errors[CONFIG_ERRORS_BYTES];
-    struct rc rc = config_load(&config, get_pair, pairs, errors);
+    struct rc rc = config_load(&config, 0, get_pair, pairs, errors);
     assert_string_equal(errors, row->error == NULL ? "" : row->error);
     assert_err_equal(rc, row->error == NULL ? E_OK : E_BAD_CONFIG);
     config_close(&config);
@@ -150,7 +150,7 @@ static void test_all_wrong_at_once(void **state) {
     (void)state;
     struct node_config config = { 0 };
     char errors[CONFIG_ERRORS_BYTES];
-    assert_err(config_load(&config, get_wrong, NULL, errors), BAD_CONFIG);
+    assert_err(config_load(&config, 0, get_wrong, NULL, errors), BAD_CONFIG);
     const struct config_rows tables[] = { config_rows(), config_build_rows() };
     const char *at = errors;
     for (size_t t = 0; t < 2; t++) {
@@ -174,7 +174,7 @@ static void test_defaults(void **state) {
     struct node_config config = { 0 };
     const char *none[] = { NULL };
     char errors[CONFIG_ERRORS_BYTES];
-    assert_ok(config_load(&config, get_pair, none, errors));
+    assert_ok(config_load(&config, 0, get_pair, none, errors));
     assert_in_range(config.workers, 1, 8);
     assert_int_equal(config.tick_s, 60);
     assert_int_equal(config.data_sync_interval_s, 10);
@@ -219,7 +219,7 @@ static void test_store_fits_memory(void **state) {
         struct node_config config = { 0 };
         const char *pairs[] = { "MAX_STORE_BYTES", cases[i].value, NULL };
         char errors[CONFIG_ERRORS_BYTES];
-        assert_ok(config_load(&config, get_pair, pairs, errors));
+        assert_ok(config_load(&config, 0, get_pair, pairs, errors));
         config_fit_memory(&config, cases[i].memory_mib * mib);
         assert_int_equal(config.store_bytes_max, cases[i].want_mib * mib);
         assert_int_equal(config.store_lowered.text[0] != '\0', cases[i].is_lowered);
@@ -269,7 +269,7 @@ static void test_proxy(void **state) {
                            "no_proxy",    "low.example",
                            "NO_PROXY",    "*",
                            NULL };
-    assert_ok(config_load(&config, get_pair, both, errors));
+    assert_ok(config_load(&config, 0, get_pair, both, errors));
     assert_string_equal(config.proxy.target.host, "low");
     assert_string_equal(config.proxy.except, "low.example");
     char *text = printed(config_print, &config);
@@ -281,12 +281,12 @@ static void test_proxy(void **state) {
     assert_string_equal(config.proxy.authorization, "");
     const char *capitals[] = { "https_proxy", "",  "HTTPS_PROXY", "http://up:1",
                                "NO_PROXY",    "*", NULL };
-    assert_ok(config_load(&config, get_pair, capitals, errors));
+    assert_ok(config_load(&config, 0, get_pair, capitals, errors));
     assert_string_equal(config.proxy.target.host, "up");
     assert_string_equal(config.proxy.except, "*");
     config_close(&config);
     const char *none[] = { NULL };
-    assert_ok(config_load(&config, get_pair, none, errors));
+    assert_ok(config_load(&config, 0, get_pair, none, errors));
     text = printed(config_print, &config);
     assert_non_null(strstr(text, "https_proxy=\nno_proxy=\n"));
     free(text);
@@ -298,7 +298,7 @@ static void test_keys_in_urls_are_not_printed(void **state) {
     char errors[CONFIG_ERRORS_BYTES];
     const char *pairs[] = { "NODE_URL", "https://kms.example/node", "HELIOS_RPC_URL",
                             "http://127.0.0.1:8545/v2/s3cret", NULL };
-    assert_ok(config_load(&config, get_pair, pairs, errors));
+    assert_ok(config_load(&config, 0, get_pair, pairs, errors));
     char *text = printed(config_print, &config);
     assert_non_null(strstr(text, "HELIOS_RPC_URL=http://127.0.0.1:8545/(hidden)\n"));
     assert_non_null(
@@ -444,7 +444,7 @@ static void test_secret_is_never_printed(void **state) {
     const char *pairs[] = { "MASTER_SECRET_HEX", secret, NULL };
     struct node_config config = { 0 };
     char errors[CONFIG_ERRORS_BYTES];
-    assert_ok(config_load(&config, get_pair, pairs, errors));
+    assert_ok(config_load(&config, 0, get_pair, pairs, errors));
     assert_true(config.has_master_secret);
     assert_int_equal(config.master_secret[31], 15);
     char *text = printed(config_print, &config);
