@@ -2,8 +2,8 @@
 /* What a member may send, unpacked as the node does and taken in: the first byte says which
  * message. */
 #include "cluster/message_vote.h"
+#include "features/rotation/report.h"
 #include "fuzz.h"
-#include "rotator/report.h"
 
 #define MEMORY_BYTES_MAX ((size_t)1 << 20)
 

@@ -171,7 +171,7 @@ def test_guide_has_the_reasons():
     reasons = re.findall(r'\[BOOTSTRAP_\w+\] = "([^"]+)"', source)
     assert len(reasons) > 8
     gates = re.findall(r'^ +X\(\w+, "(\w+)"\)',
-                       (harness.ROOT / "src/node/service/readiness.h").read_text(), re.M)
+                       (harness.ROOT / "src/node/state/readiness.h").read_text(), re.M)
     assert len(gates) >= 8
     missing = [r for r in reasons if f"| {r} |" not in text]
     missing += [g for g in gates if f"| `{g}` |" not in text]

@@ -4,11 +4,11 @@ set(sources chain.c check.c client.c conditional.c converge.c disaster.c driver.
   tally.c vote.c world.c)
 
 # Two pieces of later modules that nodes' decisions need; they are as pure.
-add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/node/service/clock.c
-  ${CMAKE_SOURCE_DIR}/src/node/recovery/choose.c)
+add_library(sim_parts STATIC ${sources} ${CMAKE_SOURCE_DIR}/src/node/state/clock.c
+  ${CMAKE_SOURCE_DIR}/src/node/features/recovery/choose.c)
 target_include_directories(sim_parts PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
-  ${CMAKE_BINARY_DIR}/modules/service ${CMAKE_BINARY_DIR}/modules/recovery)
-target_link_libraries(sim_parts PUBLIC rotation crypto consensus auth backup bootstrap replica store base PRIVATE nova_warnings)
+  ${CMAKE_BINARY_DIR}/modules/state ${CMAKE_BINARY_DIR}/modules/feature_recovery)
+target_link_libraries(sim_parts PUBLIC rotation crypto consensus auth feature_backup bootstrap replica store base PRIVATE nova_warnings)
 # vote.c observes every commit of a conditional write.
 target_link_options(sim_parts INTERFACE -Wl,--wrap=store_commit -Wl,--undefined=__wrap_store_commit)
 if(NOVA_SIMULATE)

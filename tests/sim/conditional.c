@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Clients of conditional writes and linearizable reads. They contend for two keys on any nodes, and do
- * what service/agreement.c does around the consensus module. */
+ * what dispatch/agreement.c does around the consensus module. */
 #include "sim.h"
 
 #define CALL_TIMEOUT_MS 2400

@@ -2,7 +2,7 @@
 /* Simulates the loss of all nodes and the recovery (docs/operators/recovery.md). Custodians submit
  * their shares to the collector, and the owner restores a backup or declares that there is none.
  * This file stands in for the impure parts of the recovery module. */
-#include "recovery/choose.h"
+#include "features/recovery/choose.h"
 #include "sim.h"
 
 #define ONE_IN 20 /* Seeds. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Restores the data after a recovery, or lets the owner declare that there is none. The production
  * code reads the backup, and this file stands in for the service module around it. */
-#include "backup/restorer.h"
+#include "features/backup/restorer.h"
 #include "sim.h"
 
 static const struct adoption_data by_owner = { .source = ADOPTION_FROM_OWNER,

@@ -12,7 +12,7 @@
 #include "conditional.h"
 #include "queue.h"
 #include "replica/replica.h"
-#include "service/clock.h"
+#include "state/clock.h"
 #include "store/store.h"
 #include "tally.h"
 

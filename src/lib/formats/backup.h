@@ -8,12 +8,12 @@
  * and gives its date and record counts.
  *
  * The node fills chunks from its change log in short critical sections, as it does for pulls
- * (node/backup/take.h). The last head is the cursor from which it continues. The file ends at the
+ * (node/features/backup/take.h). The last head is the cursor from which it continues. The file ends at the
  * end of the log, so it holds the whole store as of that moment despite concurrent writes. A key
  * that changed after it was read appears again in a later chunk.
  *
  * A restore reads the chunks from last to first, and writes nothing until all are verified
- * (node/backup/restorer.h). A development node keeps its data in a file of the same format.
+ * (node/features/backup/restorer.h). A development node keeps its data in a file of the same format.
  *
  * Pure, any thread. Programs without the key can read headers and frames. */
 #pragma once

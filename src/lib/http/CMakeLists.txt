@@ -1,4 +1,4 @@
 nova_module(http
-  SOURCES head.c http.c lines.c reading.c stream.c text.c
+  SOURCES head.c html.c http.c lines.c reading.c samples.c stream.c text.c
   MODULES rpc net crypto base
   LIBRARIES Llhttp::Llhttp Jansson::Jansson)

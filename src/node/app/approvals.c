@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Wires the approval of new code to the attestation of members, the registry's thread and the workers. */
 #include "app/internal.h"
-#include "attest/members.h"
+#include "features/attestation/members.h"
 
 static void evidence_of(const struct attest_result *result, struct approval_evidence *out) {
     *out = (struct approval_evidence){ .is_verified = result->state == ATTEST_VERIFIED };

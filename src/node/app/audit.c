@@ -5,8 +5,8 @@
 #include <inttypes.h>
 
 #include "app/internal.h"
-#include "audit/queue.h"
-#include "service/moment.h"
+#include "state/audit_queue.h"
+#include "state/moment.h"
 
 /* A worker's new events are queued after one tick, and written in the next. */
 #define TICK_MS 500u

@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "service/audit_writer.h"
+#include "features/audit/writer.h"
 
 struct node;
 

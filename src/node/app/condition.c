@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "replica/voters.h"
-#include "service/degraded.h"
+#include "state/degraded.h"
 
 /* A result ages from its block's timestamp, so even a fresh one may be two blocks old. */
 #define BLOCK_LAG_MS 4000u

@@ -4,27 +4,27 @@
 
 #include <stdatomic.h>
 
-#include "admission/service.h"
 #include "app/audit.h"
-#include "app/authority.h"
-#include "app/driver.h"
 #include "app/node.h"
-#include "app/post.h"
 #include "app/signals.h"
 #include "cluster/answer.h"
 #include "cluster/cluster.h"
 #include "cluster/share.h"
+#include "dispatch/authority.h"
+#include "dispatch/node_service.h"
+#include "dispatch/owner_service.h"
+#include "dispatch/post.h"
+#include "dispatch/run.h"
+#include "features/approval/service.h"
+#include "features/audit/service.h"
+#include "features/backup/service.h"
+#include "features/recovery/service.h"
+#include "features/rotation/service.h"
 #include "http/stream.h"
 #include "odyn/lease.h"
 #include "pages/pages.h"
-#include "recovery/service.h"
-#include "rotator/service.h"
 #include "rpc/server.h"
-#include "service/audit_service.h"
-#include "service/backup_service.h"
-#include "service/kms.h"
-#include "service/node_service.h"
-#include "service/owner_service.h"
+#include "startup/driver.h"
 
 /* The services of one worker thread. */
 struct node_worker {

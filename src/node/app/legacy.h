@@ -10,7 +10,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/questions.h"
-#include "recovery/recovery.h"
+#include "features/recovery/recovery.h"
 
 struct node;
 

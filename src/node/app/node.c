@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "crypto/random.h"
 #include "pages/published.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 #define REGISTRY_QUEUE_COUNT_MAX 8192u
 #define REGISTRY_FAILURE_HOLD_MS 1000u

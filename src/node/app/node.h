@@ -4,7 +4,7 @@
  * secret come from (app/start.h). */
 #pragma once
 
-#include "app/launch.h"
+#include "config/launch.h"
 
 #define NODE_EXIT_OK 0
 #define NODE_EXIT_FAILED 1

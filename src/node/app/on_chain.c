@@ -14,7 +14,7 @@
 #include "base/url.h"
 #include "crypto/random.h"
 #include "registry/chain.h"
-#include "service/stranded.h"
+#include "state/stranded.h"
 
 #define POST_RETRY_MS 10u
 /* A member makes two eth_calls in a row before it sends the master secret. This is for everything else. */

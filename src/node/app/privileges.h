@@ -3,8 +3,8 @@
  * the node cannot also control the machine. docs/reference/security.md, "Privileges", has the rules. */
 #pragma once
 
-#include "app/config.h"
 #include "base/status.h"
+#include "config/config.h"
 
 /* The user and group id of a node that root has started. Debian reserves it for no account, it needs no
  * /etc/passwd, and it is among the 65,536 ids that a rootless container has. */

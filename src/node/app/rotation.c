@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Wires the rotation of the master secret (rotator/rotator.h) to the node. */
+/* Wires the rotation of the master secret (features/rotation/rotator.h) to the node. */
 #include "app/internal.h"
 
 static void reason_cb(void *ctx, const char *reason) {

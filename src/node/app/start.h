@@ -3,8 +3,8 @@
  * both implement node_start, and a build links one of them. */
 #pragma once
 
-#include "app/config.h"
 #include "base/status.h"
+#include "config/config.h"
 
 struct node_args {
     bool is_dev;

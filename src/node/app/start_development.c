@@ -3,13 +3,13 @@
  * registry file, and needs no chain and no Odyn. Without --dev it runs on chain. */
 #include <stdio.h>
 
-#include "app/dev.h"
 #include "app/node.h"
 #include "app/privileges.h"
 #include "app/start.h"
 #include "base/lock_limit.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "dev/dev.h"
 
 const char *node_start_help(void) {
     return "  --dev             run a development node on loopback, with a local wallet and "

@@ -7,7 +7,7 @@
 #include "app/internal.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 /* Check often until the node serves, so that it starts quickly. */
 #define WATCH_STARTING_MS 20u

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies the approval of new code (admission/admission.h) to the messages between members. Any thread, without
+/* Applies the approval of new code (features/approval/admission.h) to the messages between members. Any thread, without
  * the store's lock. If `admission` is NULL, approval is off: everybody is admitted, and nothing is written. */
 #pragma once
 
 #include <novakms/v1/peer.pb-c.h>
 
-#include "admission/admission.h"
+#include "features/approval/admission.h"
 
 #define PEER_NOT_ADMITTED "it is not admitted: its code is neither this node's nor approved"
 

@@ -12,8 +12,8 @@
 #include "cluster/message_vote.h"
 #include "crypto/envelope.h"
 #include "crypto/eth.h"
-#include "service/kms_methods.h"
-#include "service/waits.h"
+#include "dispatch/call.h"
+#include "dispatch/waits.h"
 
 /* The most long polls that wait on one worker. Further pulls return at once. */
 #define PEER_POLL_COUNT_MAX 1024u

@@ -2,7 +2,7 @@
 /* PeerService.GetDigest: returns the digests of the next namespaces together with this node's
  * version vector, from one consistent read. */
 #include "cluster/answer_internal.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 /* Namespaces per page, which is one critical section. A member of release 0.1.0 may request only
  * 128 pages, and those must cover as many namespaces as clients can create. */

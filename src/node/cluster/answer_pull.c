@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "cluster/answer_internal.h"
 #include "cluster/record.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 /* A long poll ends this long before the call's deadline, so that the response arrives in time. */
 #define ANSWER_MARGIN_MS 200u

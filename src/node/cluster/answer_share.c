@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PeerService.FetchMasterSecret on the worker: validates and rate-limits the request, and waits for
  * the thread that checks the registry and encrypts the secret (share.h). */
-#include "audit/audit.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "cluster/admitted.h"
 #include "cluster/answer_internal.h"
 #include "cluster/key_claim.h"
-#include "service/moment.h"
-#include "service/status.h"
+#include "state/audit.h"
+#include "state/moment.h"
+#include "state/status.h"
 
 static void leave(struct share_wait *wait) {
     struct share_wait **at = &wait->peer->shares;

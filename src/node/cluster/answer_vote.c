@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PeerService.Vote: passes a request from another member's proposer to this node's voter. */
 #include "cluster/answer_internal.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 static RC serve(const struct peer_service *peer, const struct consensus_incoming *incoming,
                 struct arena *arena, struct consensus_response *response) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls a member's GetAttestation for attest/members.h, over the connection that replication uses. */
+/* Calls a member's GetAttestation for features/attestation/members.h, over the connection that replication uses. */
 #include <novakms/v1/node.pb-c.h>
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 #define BUFFER_BYTES_MAX ((size_t)128 * 1024 * 1024)
 #define MESSAGE_BYTES_MAX ((size_t)32 * 1024 * 1024)

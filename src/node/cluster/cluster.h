@@ -9,12 +9,12 @@
 
 #include <novakms/v1/rotation.pb-c.h>
 
-#include "attest/members.h"
 #include "cluster/questions.h"
+#include "dispatch/call.h"
+#include "features/attestation/members.h"
 #include "keys/ring.h"
 #include "net/proxy.h"
 #include "net/tls.h"
-#include "service/kms_methods.h"
 
 struct admission;
 struct cluster; /* Opaque. */

@@ -14,7 +14,7 @@
 #include "crypto/envelope_label.h"
 #include "crypto/keccak.h"
 #include "crypto/random.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 /* With more members than this, the node first asks which of them have the secret. */
 #define ONE_BY_ONE_COUNT_MAX 8u

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 #define KEPT_MS 60000u
 #define CONNECT_TIMEOUT_MS 3000u

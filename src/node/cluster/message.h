@@ -10,7 +10,7 @@
 #include "base/arena.h"
 #include "base/status.h"
 #include "replica/replica.h"
-#include "service/shared.h"
+#include "state/shared.h"
 
 #define PEER_NONCE_BYTES 32
 #define PEER_DIGEST_BYTES 16

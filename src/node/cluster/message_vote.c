@@ -2,7 +2,7 @@
 /* Validates and converts the messages of PeerService.Vote (message_vote.h). */
 #include "cluster/message_vote.h"
 
-#include "service/checks.h"
+#include "dispatch/checks.h"
 
 _Static_assert((int)CONSENSUS_READ == (int)NOVAKMS__V1__ASK__PHASE__READ &&
                    (int)CONSENSUS_PREPARE == (int)NOVAKMS__V1__ASK__PHASE__PREPARE &&

@@ -7,12 +7,12 @@
 
 #include <utlist.h>
 
-#include "backup/horizon.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/internal.h"
 #include "crypto/random.h"
-#include "service/moment.h"
+#include "state/horizon.h"
+#include "state/moment.h"
 
 /* The memory limit for all queued pages. There are at most four per member, and during startup all
  * come from one member. A page over the limit is dropped and requested again later. */

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "cluster/internal.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 /* The timeout of a pull, in addition to its long-poll time. */
 #define PULL_TIMEOUT_MS 10000u

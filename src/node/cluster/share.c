@@ -6,7 +6,6 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "admission/admission.h"
 #include "base/auth_rules.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -14,6 +13,7 @@
 #include "cluster/secret_text.h"
 #include "crypto/envelope_label.h"
 #include "crypto/random.h"
+#include "features/approval/admission.h"
 #include "keys/generations.h"
 #include "odyn/lease.h"
 #include "registry/chain.h"

@@ -4,8 +4,8 @@
  * encrypts it to the registered key. Both pass the same checks. Any thread. */
 #pragma once
 
-#include "attest/members.h"
 #include "cluster/answer.h"
+#include "features/attestation/members.h"
 #include "keys/ring.h"
 #include "registry/chain.h"
 

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "cluster/internal.h"
 #include "cluster/message_vote.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 /* One request, until its closure has run. */
 struct vote_call {

@@ -8,12 +8,12 @@
 #include "base/hex.h"
 #include "crypto/eth.h"
 #include "crypto/sha256.h"
+#include "features/attestation/pages.h"
+#include "features/recovery/pages.h"
+#include "features/rotation/pages.h"
 #include "http/head.h"
-#include "pages/attestation.h"
-#include "pages/custody.h"
+#include "http/html.h"
 #include "pages/front_style.h"
-#include "pages/generations.h"
-#include "pages/html.h"
 #include "pages/tee_key.h"
 
 #define REFRESH_S 30

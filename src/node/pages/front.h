@@ -3,16 +3,16 @@
  * no external resources. All text that others can influence is escaped. Any thread. */
 #pragma once
 
-#include "attest/members.h"
 #include "base/arena.h"
+#include "features/attestation/members.h"
+#include "features/backup/pages.h"
+#include "features/recovery/recovery.h"
+#include "features/rotation/rotator.h"
 #include "http/text.h"
-#include "pages/backups.h"
 #include "pages/replication.h"
-#include "recovery/recovery.h"
 #include "registry/registry.h"
-#include "rotator/rotator.h"
-#include "service/degraded.h"
-#include "service/status.h"
+#include "state/degraded.h"
+#include "state/status.h"
 
 /* The page's data. All pointers are borrowed during the call. */
 struct http_front {

@@ -9,16 +9,16 @@
 
 #include "base/process.h"
 #include "base/status.h"
-#include "pages/approvals.h"
-#include "pages/attestation.h"
-#include "pages/audit.h"
-#include "pages/backups.h"
-#include "pages/custody.h"
-#include "pages/generations.h"
+#include "features/approval/pages.h"
+#include "features/attestation/pages.h"
+#include "features/audit/pages.h"
+#include "features/backup/pages.h"
+#include "features/recovery/pages.h"
+#include "features/rotation/pages.h"
+#include "http/samples.h"
 #include "pages/replication.h"
-#include "pages/samples.h"
 #include "pages/tee_key.h"
-#include "service/degraded.h"
+#include "state/degraded.h"
 
 static void write_node(const struct http_node *node, const struct service_snapshot *now,
                        struct http_text *body) {

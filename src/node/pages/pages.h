@@ -5,17 +5,17 @@
 
 #include <jansson.h>
 
-#include "attest/members.h"
 #include "auth/view.h"
+#include "dispatch/call.h"
+#include "features/attestation/members.h"
+#include "features/recovery/recovery.h"
+#include "features/rotation/rotator.h"
 #include "http/exchange.h"
 #include "http/text.h"
 #include "pages/recent.h"
-#include "recovery/recovery.h"
 #include "registry/service.h"
-#include "rotator/rotator.h"
 #include "rpc/server.h"
-#include "service/kms_methods.h"
-#include "service/status.h"
+#include "state/status.h"
 
 struct admission;
 

@@ -4,8 +4,8 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "dispatch/checks.h"
 #include "formats/public_key.h"
-#include "service/checks.h"
 
 #define PATH "/keys/"
 #define JSON_TYPE "application/json"

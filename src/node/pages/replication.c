@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "pages/samples.h"
-#include "service/degraded.h"
-#include "service/moment.h"
+#include "http/samples.h"
+#include "state/degraded.h"
+#include "state/moment.h"
 
 bool http_member_read(const struct http_node *node, size_t idx, struct http_member *out) {
     const struct service_shared *shared = node->shared;

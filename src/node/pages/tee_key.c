@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "pages/samples.h"
+#include "http/samples.h"
 
 /* 20 digits and a NUL. */
 #define NAME_BYTES 21

@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 #include "http/text.h"
-#include "service/status.h"
+#include "state/status.h"
 
 /* Appends the metrics to body. */
 void http_write_tee_key(const struct service_tee_key *tee_key, struct http_text *body);

@@ -1,11 +1,17 @@
 # A module is one folder under src/ and one static library. Its include path shows only the modules
-# that it depends on, so an include of any other module does not compile.
+# that it depends on, so an include of any other module does not compile. Includes name a feature of the node
+# as "features/NAME/", and its target is feature_NAME.
 #
 #   nova_module(<target> SOURCES <file>... [MODULES <target>...] [LIBRARIES <target>...])
 function(nova_module name)
   cmake_parse_arguments(ARG "" "" "SOURCES;MODULES;LIBRARIES" ${ARGN})
   cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
   set(view ${CMAKE_BINARY_DIR}/modules/${folder})
+  if(name MATCHES "^feature_")
+    set(view ${CMAKE_BINARY_DIR}/modules/${name})
+    set(folder features/${folder})
+    file(MAKE_DIRECTORY ${view}/features)
+  endif()
   file(MAKE_DIRECTORY ${view})
   file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${view}/${folder} SYMBOLIC)
   add_library(${name} STATIC ${ARG_SOURCES})

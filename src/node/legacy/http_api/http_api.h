@@ -6,11 +6,11 @@
  * nothing blocks. */
 #pragma once
 
+#include "dispatch/call.h"
 #include "http/exchange.h"
 #include "odyn/pool.h"
 #include "rpc/server.h"
-#include "service/kms_methods.h"
-#include "service/status.h"
+#include "state/status.h"
 
 struct http_api; /* Opaque. */
 

@@ -6,6 +6,7 @@
 #include <novakms/v1/kms.pb-c.h>
 
 #include "base/auth_table.h"
+#include "dispatch/call.h"
 #include "http_api/doubts.h"
 #include "http_api/envelope.h"
 #include "http_api/http_api.h"
@@ -13,7 +14,6 @@
 #include "http_api/result.h"
 #include "http_api/seen.h"
 #include "platform/request.h"
-#include "service/kms_methods.h"
 
 /* ---- Callers and replay protection (callers.c) ---- */
 

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "http_api/internal.h"
-#include "service/moment.h"
+#include "state/moment.h"
 
 #define MEMBER_COUNT_MAX REPLICA_MEMBER_COUNT_MAX
 

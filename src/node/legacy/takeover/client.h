@@ -11,7 +11,7 @@
 #include "keys/ring.h"
 #include "net/proxy.h"
 #include "registry/registry.h"
-#include "service/clock.h"
+#include "state/clock.h"
 #include "takeover/record.h"
 
 /* A snapshot is decrypted by the enclave's runtime, which accepts no more than this. */

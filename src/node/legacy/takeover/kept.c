@@ -6,7 +6,7 @@
 
 #include "base/auth_rules.h"
 #include "crypto/random.h"
-#include "service/own_records.h"
+#include "state/own_records.h"
 
 static RC encrypt_value(struct takeover_kept *kept, const struct takeover_write *write,
                         struct span *out) {

@@ -3,7 +3,7 @@
  * continue the takeover. They are ordinary records, encrypted like all others. One owner thread. */
 #pragma once
 
-#include "service/kms_methods.h"
+#include "dispatch/call.h"
 
 struct takeover_kept {
     const struct service_shared *shared; /* Borrowed, like keys. */

@@ -2,7 +2,7 @@
 /* The takeover's metrics. They are computed from its object in /status, so the two cannot disagree. */
 #include <inttypes.h>
 
-#include "pages/samples.h"
+#include "http/samples.h"
 #include "takeover/takeover.h"
 
 /* Jansson returns 0 or NULL for anything that is missing. */

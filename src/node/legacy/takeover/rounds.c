@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "service/moment.h"
+#include "state/moment.h"
 #include "takeover/internal.h"
 #include "takeover/settle.h"
 

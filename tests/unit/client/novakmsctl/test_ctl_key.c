@@ -3,9 +3,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "features/recovery/challenge.h"
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/common/output.h"
-#include "recovery/challenge.h"
 #include "test.h"
 
 static char complaint[256];

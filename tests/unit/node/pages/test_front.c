@@ -2,9 +2,9 @@
 /* The page for people, from figures that this file makes up. How it looks: test_front.py. */
 #include <stdio.h>
 
+#include "http/html.h"
 #include "pages/front.h"
 #include "pages/front_style.h"
-#include "pages/html.h"
 #include "test.h"
 
 #define NOW_MS 1000000U

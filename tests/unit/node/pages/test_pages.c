@@ -8,7 +8,7 @@
 #include "http/http.h"
 #include "pages/metrics.h"
 #include "pages/pages.h"
-#include "service/readiness.h"
+#include "state/readiness.h"
 #include "test.h"
 
 const struct histogram_scale rpc_latency_scale = {

@@ -1,4 +1,0 @@
-nova_module(audit
-  SOURCES audit.c counter.c
-  MODULES formats crypto base
-  LIBRARIES Threads::Threads)

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns the calls of applications and their owners into audit events. Private to this module. The functions run
+ * on the call's worker. */
+#pragma once
+
+#include "dispatch/records.h"
+#include "state/audit_counter.h"
+
+static inline struct audit_event service_audit_event(const struct service_call *call,
+                                                     enum audit_kind kind) {
+    const struct service_caller *caller = call->caller;
+    return (struct audit_event){ .kind = kind,
+                                 .app_id = caller->app_id,
+                                 .wallet = caller->wallet,
+                                 .instance_id = caller->instance_id,
+                                 .version_id = caller->version_id,
+                                 .method = call->method };
+}
+
+static inline void service_audit_count(const struct service_worker *worker,
+                                       const struct audit_event *event) {
+    if (!audit_counter_add(worker->counter, event)) {
+        audit_add(worker->shared->audit, event);
+    }
+}
+
+/* Counts a use of a path, a key or a secret, or with an empty name a call. Anybody can ask for a published key,
+ * so such calls are not the application's. */
+static inline void service_audit_use(const struct service_worker *worker,
+                                     const struct service_call *call, enum audit_kind kind,
+                                     struct span name, uint32_t number) {
+    if (worker->counter == NULL || call->is_unauthenticated) {
+        return;
+    }
+    struct audit_event event = service_audit_event(call, kind);
+    event.name = name;
+    event.number = number;
+    service_audit_count(worker, &event);
+}
+
+struct key_use; /* features/named_keys/key_use.h */
+/* Counts a use of a key's version, with the selector that chose its generation. */
+void service_audit_key(const struct key_use *use, const struct named_key_id *id);
+/* Counts a failed call or item of a batch, with the reason and the key or secret that the request names. */
+void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
+                           const ProtobufCMessage *request, const struct status *why);
+
+/* Describes the change from a key's or secret's latest value to `next`. *out borrows the change's name. Returns
+ * false if the change is not an event, because it leaves all versions of a key as they are. */
+bool service_audit_change(const struct service_call *call,
+                          const struct service_record_change *change,
+                          const struct service_value *latest, struct span next,
+                          struct audit_event *out);

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The methods of KmsService, KeyService and PublicKeyService, independent of the transport: each takes a request and its caller, and
+ * produces a response or an error. run.h connects them to the generated service. A method runs on
+ * one worker's thread; struct service_shared holds what all workers share. */
+#pragma once
+
+#include <novakms/v1/keys.pb-c.h>
+#include <novakms/v1/kms.pb-c.h>
+
+#include "base/arena.h"
+#include "base/auth_facts.h"
+#include "base/record.h"
+#include "base/status.h"
+#include "crypto/random.h"
+#include "dispatch/lease.h"
+#include "dispatch/turns.h"
+#include "keys/named.h"
+#include "state/shared.h"
+
+#define SERVICE_PATH_BYTES_MAX 1024u
+#define SERVICE_CONTEXT_BYTES_MAX 1024u
+/* The limit of both path and context with takes_old_paths. The longest derivation takes about a
+ * millisecond. */
+#define SERVICE_OLD_PATH_BYTES_MAX 4096u
+#define SERVICE_KEY_LENGTH_DEFAULT 32u
+#define SERVICE_LIST_LIMIT_DEFAULT 100u
+#define SERVICE_LIST_LIMIT_MAX 1000u
+#define SERVICE_BATCH_COUNT_MAX 256u
+/* The total length of a batch's keys. That much occupies a worker for a few milliseconds. */
+#define SERVICE_BATCH_KEY_BYTES_MAX 32768u
+
+struct audit_counter; /* state/audit_counter.h */
+
+/* One worker's view. */
+struct service_worker {
+    const struct service_shared *shared;
+    struct keys_apps *keys;
+    bool takes_old_paths; /* See struct service_kms_cfg. */
+    bool is_for_node;     /* It serves no client, and may use the cluster's namespace. */
+    struct random_nonces nonces;
+    struct keys_named *named;    /* NULL if the worker does not serve KeyService. */
+    struct service_turns *turns; /* NULL: slow work runs at once. */
+    struct service_lease lease;
+    struct audit_counter *counter;  /* NULL: calls are not audited. */
+    void (*ask_members)(void *ctx); /* See struct service_kms_cfg. */
+    void *ctx;
+};
+
+/* The caller, according to the current registry state. */
+struct service_caller {
+    struct wallet wallet;
+    uint64_t app_id;
+    uint64_t version_id;
+    uint64_t instance_id;
+    bool is_kms_member;
+    uint8_t tee_pubkey[AUTH_TEE_PUBKEY_BYTES_MAX]; /* The encryption key of the caller's enclave. */
+    size_t tee_pubkey_len;                         /* 0 if there is none. */
+};
+
+enum service_outcome {
+    SERVICE_ANSWERED, /* The response is filled; its parts are in the arena. */
+    SERVICE_FAILED,   /* why is set. */
+    /* Call the method again:
+     * - if service_agreement_is_open, after service_agreement_collect;
+     * - with awaits_turn, when it is the app's turn;
+     * - with pause_until_ms, at that time, or once the responding members have pause_stamp;
+     * - with awaits_absence, when replica_prove_absence succeeds, or with is_unproven set;
+     * - with awaits_acks, when service_is_durable holds, or with is_over set;
+     * - otherwise when this node has the writes in `shown`, or with may_miss set. */
+    SERVICE_WAITS,
+};
+
+struct service_agreement;   /* dispatch/agreement.h */
+struct service_record_call; /* dispatch/records.c */
+
+struct service_call {
+    const struct service_caller *caller; /* Borrowed. */
+    struct arena *arena;                 /* Borrowed; lives until the response is sent. */
+    const char *method;                  /* Static; for the audit log. May be NULL. */
+    uint64_t now_unix_ms;
+    uint64_t deadline_at_ms; /* Monotonic. */
+    size_t answer_bytes_max; /* Of the packed response. */
+    bool may_miss;           /* The wait for `shown` timed out: proceed, and tell the caller. */
+    bool is_over;            /* The wait for acknowledgements timed out. */
+    bool is_unproven;        /* The wait for the proof of absence timed out. */
+    bool is_unauthenticated; /* Anybody may have sent the call. */
+    /* Out. */
+    struct status why;
+    struct store_stamp stamp;   /* Of the delete that NOT_FOUND read, or none. */
+    struct store_stamp version; /* Of the value that made a condition fail, or none. */
+    struct service_shown shown; /* The caller's timestamps, which SERVICE_WAITS waits for. */
+    bool is_write;              /* The call writes after the wait. */
+    bool awaits_absence;        /* The call waits for the proof of absence. */
+    bool awaits_acks;           /* The call waits for acknowledgements of its writes. */
+    bool awaits_turn;
+    uint64_t pause_until_ms;        /* Monotonic. 0: the call does not pause. */
+    struct store_stamp pause_stamp; /* None: the pause does not end early. */
+    /* In and out: the moment since which members must have been pulled. 0: none was asked. */
+    uint64_t absence_moment;
+    /* In and out: what the call has written. A resumed call does not write it again. */
+    struct service_written written;
+    /* In and out: the call's conditional writes and linearizable reads, newest first; or NULL. */
+    struct service_agreement *agreements;
+    struct service_record_call *records; /* In and out: the progress of records.h; or NULL. */
+    void *state;                         /* In and out: the method's own, in the arena; or NULL. */
+};
+
+/* A method, for the code that runs it. */
+struct service_method {
+    const char *name; /* For the log. */
+    const ProtobufCMessageDescriptor *response;
+    enum service_outcome (*run)(struct service_worker *worker, struct service_call *call,
+                                const void *in, void *out);
+};
+
+/* Each method fills *out, which was initialised with its INIT macro. */
+/* Columns: method, request type, response type, and the response's prefix in generated
+ * functions. */
+#define SERVICE_METHOD_MAP(X)                                                       \
+    X(derive, DeriveRequest, DeriveResponse, derive_response)                       \
+    X(put, PutRequest, PutResponse, put_response)                                   \
+    X(get, GetRequest, GetResponse, get_response)                                   \
+    X(delete, DeleteRequest, DeleteResponse, delete_response)                       \
+    X(list, ListRequest, ListResponse, list_response)                               \
+    X(batch_derive, BatchDeriveRequest, BatchDeriveResponse, batch_derive_response) \
+    X(batch_get, BatchGetRequest, BatchGetResponse, batch_get_response)             \
+    X(batch_put, BatchPutRequest, BatchPutResponse, batch_put_response)             \
+    X(put_if, PutIfRequest, PutIfResponse, put_if_response)                         \
+    X(delete_if, DeleteIfRequest, DeleteIfResponse, delete_if_response)             \
+    X(get_latest, GetLatestRequest, GetLatestResponse, get_latest_response)         \
+    X(get_usage, GetUsageRequest, GetUsageResponse, get_usage_response)             \
+    X(who_am_i, WhoAmIRequest, WhoAmIResponse, who_am_iresponse)
+
+#define SERVICE_KEY_METHOD_MAP(X)                                                         \
+    X(create_key, CreateKeyRequest, CreateKeyResponse, create_key_response)               \
+    X(describe_key, DescribeKeyRequest, DescribeKeyResponse, describe_key_response)       \
+    X(list_keys, ListKeysRequest, ListKeysResponse, list_keys_response)                   \
+    X(rotate_key, RotateKeyRequest, RotateKeyResponse, rotate_key_response)               \
+    X(disable_key, DisableKeyRequest, DisableKeyResponse, disable_key_response)           \
+    X(encrypt, EncryptRequest, EncryptResponse, encrypt_response)                         \
+    X(decrypt, DecryptRequest, DecryptResponse, decrypt_response)                         \
+    X(rewrap, RewrapRequest, RewrapResponse, rewrap_response)                             \
+    X(generate_data_key, GenerateDataKeyRequest, GenerateDataKeyResponse,                 \
+      generate_data_key_response)                                                         \
+    X(batch_encrypt, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)      \
+    X(batch_decrypt, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)      \
+    X(batch_rewrap, BatchCipherRequest, BatchCipherResponse, batch_cipher_response)       \
+    X(sign, SignRequest, SignResponse, sign_response)                                     \
+    X(get_public_key, GetPublicKeyRequest, GetPublicKeyResponse, get_public_key_response) \
+    X(get_secret, GetSecretRequest, GetSecretResponse, get_secret_response)               \
+    X(list_secrets, ListSecretsRequest, ListSecretsResponse, list_secrets_response)
+
+#define SERVICE_PUBLIC_METHOD_MAP(X) \
+    X(get_published_key, GetPublishedKeyRequest, GetPublicKeyResponse, get_public_key_response)
+
+#define SERVICE_METHOD_DECLARE(name, request, response, response_name)                            \
+    enum service_outcome service_##name(struct service_worker *worker, struct service_call *call, \
+                                        const Novakms__V1__##request *in,                         \
+                                        Novakms__V1__##response *out);
+SERVICE_METHOD_MAP(SERVICE_METHOD_DECLARE)
+SERVICE_KEY_METHOD_MAP(SERVICE_METHOD_DECLARE)
+SERVICE_PUBLIC_METHOD_MAP(SERVICE_METHOD_DECLARE)
+#undef SERVICE_METHOD_DECLARE

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The GetStatus and ListNodes methods of NodeService (node_service.h). */
+#include "dispatch/node_service.h"
+
+#include "base/clock.h"
+#include "replica/voters.h"
+#include "rpc/server.h"
+#include "state/degraded.h"
+
+static void fail_nomem(struct rpc_call *call) {
+    struct status why = { 0 };
+    status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");
+    rpc_call_fail(call, &why, NULL);
+}
+
+/* Copies bytes into the arena. Returns no data if memory is out. */
+static ProtobufCBinaryData bytes_out(struct arena *arena, struct span in) {
+    uint8_t *copy = arena_take(arena, in.len);
+    if (copy == NULL) {
+        return (ProtobufCBinaryData){ 0 };
+    }
+    memcpy(copy, in.ptr, in.len);
+    return (ProtobufCBinaryData){ in.len, copy };
+}
+
+static char *text_out(struct arena *arena, const char *text) {
+    return (char *)bytes_out(arena, (struct span){ (const uint8_t *)text, strlen(text) + 1 }).data;
+}
+
+/* The response borrows from the snapshot. */
+static void add_kept(struct service_kept *kept, ProtobufCBinaryData *former,
+                     Novakms__V1__GetStatusResponse *out) {
+    static const uint8_t none[SERVICE_HASH_BYTES];
+    const struct span next = { kept->next, sizeof(kept->next) };
+    for (size_t i = 0; i < kept->former_count; i++) {
+        former[i] = (ProtobufCBinaryData){ SERVICE_HASH_BYTES, kept->former[i] };
+    }
+    out->n_former_secret_hashes = kept->former_count;
+    out->former_secret_hashes = former;
+    if (!span_equal(next, (struct span){ none, sizeof(none) })) {
+        out->next_secret_hash = (ProtobufCBinaryData){ sizeof(kept->next), kept->next };
+    }
+}
+
+/* Returns false without memory. */
+static bool add_signers(struct service_status *status, struct arena *arena,
+                        Novakms__V1__GetStatusResponse *out) {
+    struct service_signers *signers = arena_take(arena, sizeof(*signers));
+    out->statement_signers =
+        arena_take(arena, (GENERATION_MAX + 1) * sizeof(Novakms__V1__StatementSigner *));
+    if (signers == NULL || out->statement_signers == NULL) {
+        return false;
+    }
+    service_status_signers(status, signers);
+    for (uint32_t generation = 0; generation <= GENERATION_MAX; generation++) {
+        if (wallet_is_zero(&signers->at[generation])) {
+            continue;
+        }
+        Novakms__V1__StatementSigner *signer = arena_take(arena, sizeof(*signer));
+        if (signer == NULL) {
+            return false;
+        }
+        novakms__v1__statement_signer__init(signer);
+        signer->generation = generation;
+        signer->address = (ProtobufCBinaryData){ WALLET_BYTES, signers->at[generation].bytes };
+        out->statement_signers[out->n_statement_signers++] = signer;
+        if (generation == 0) {
+            out->statement_signer = signer->address;
+        }
+    }
+    return true;
+}
+
+/* Returns false without memory. */
+static bool add_degraded(const struct service_node_cfg *cfg, struct arena *arena,
+                         Novakms__V1__GetStatusResponse *out) {
+    struct service_degraded *state = arena_take(arena, sizeof(*state));
+    Novakms__V1__Degradation *items = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(*items));
+    out->degraded = arena_take(arena, DEGRADED_CAUSE_COUNT * sizeof(Novakms__V1__Degradation *));
+    if (state == NULL || items == NULL || out->degraded == NULL) {
+        return false;
+    }
+    service_degraded_read(cfg->shared, cfg->status, clock_mono_ms(), state);
+    for (size_t i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
+        if (state->at[i].applies) {
+            novakms__v1__degradation__init(&items[i]);
+            items[i].cause = state->at[i].cause;
+            items[i].detail = state->at[i].detail;
+            items[i].fails = state->at[i].fails;
+            items[i].action = state->at[i].action;
+            out->degraded[out->n_degraded++] = &items[i];
+        }
+    }
+    return true;
+}
+
+/* Returns false without memory. */
+static bool add_live_members(const struct service_shared *shared, struct arena *arena,
+                             Novakms__V1__GetStatusResponse *out) {
+    struct replica_alive *alive = arena_take(arena, REPLICA_MEMBER_COUNT_MAX * sizeof(*alive));
+    if (alive == NULL) {
+        return false;
+    }
+    (void)service_kv_lock(shared->kv);
+    const size_t count = replica_alive(shared->replica, alive);
+    service_kv_unlock(shared->kv, false);
+    if (count == 0) {
+        return true;
+    }
+    Novakms__V1__LiveMember *items = arena_take(arena, count * sizeof(*items));
+    out->live_members = arena_take(arena, count * sizeof(Novakms__V1__LiveMember *));
+    if (items == NULL || out->live_members == NULL) {
+        return false;
+    }
+    const uint64_t now_ms = clock_mono_ms();
+    for (size_t i = 0; i < count; i++) {
+        novakms__v1__live_member__init(&items[i]);
+        items[i].wallet = (ProtobufCBinaryData){ WALLET_BYTES, alive[i].wallet.bytes };
+        items[i].age_ms = now_ms - alive[i].at_ms;
+        out->live_members[out->n_live_members++] = &items[i];
+    }
+    return true;
+}
+
+static void get_status(Novakms__V1__NodeService_Service *service,
+                       const Novakms__V1__GetStatusRequest *in,
+                       Novakms__V1__GetStatusResponse_Closure closure, void *closure_data) {
+    (void)in;
+    const struct service_node *node = (const struct service_node *)service;
+    const struct service_status_cfg *cfg = service_status_cfg(node->cfg.status);
+    struct rpc_call *call = rpc_call_from(closure_data);
+    struct arena *arena = rpc_call_arena(call);
+    struct service_snapshot now;
+    service_status_read(node->cfg.status, uv_now(rpc_call_loop(call)), &now);
+    Novakms__V1__DataStoreStatus data = NOVAKMS__V1__DATA_STORE_STATUS__INIT;
+    data.namespaces = now.store.namespace_count;
+    data.total_keys = now.store.key_count;
+    data.total_bytes = now.store.bytes;
+    data.tombstones = now.store.tombstone_count;
+    ProtobufCBinaryData writer = { sizeof(now.writer), now.writer };
+    Novakms__V1__GetStatusResponse out;
+    novakms__v1__get_status_response__init(&out); /* The INIT macro casts a const away. */
+    out.serving = now.serving;
+    out.reason = now.why.text;
+    out.version = text_out(arena, cfg->version);
+    out.uptime_ms = now.uptime_ms;
+    out.wallet = bytes_out(arena, wallet_span(&now.wallet));
+    out.chain_id = cfg->chain_id;
+    out.kms_app_id = cfg->kms_app_id;
+    out.master_secret_hash = bytes_out(arena, (struct span){ now.master_hash, SERVICE_HASH_BYTES });
+    out.n_writers = 1;
+    out.writers = &writer;
+    out.data_store = &data;
+    out.total_instances = now.member_count;
+    out.collecting = now.collecting;
+    out.collected_from = now.collected_from;
+    struct wallet contract = cfg->kms_generations;
+    if (!wallet_is_zero(&contract)) {
+        out.generations_contract = (ProtobufCBinaryData){ WALLET_BYTES, contract.bytes };
+    }
+    ProtobufCBinaryData former[SERVICE_FORMER_COUNT_MAX];
+    add_kept(&now.kept, former, &out);
+    if (out.version == NULL || out.wallet.data == NULL || out.master_secret_hash.data == NULL ||
+        !add_signers(node->cfg.status, arena, &out) || !add_degraded(&node->cfg, arena, &out) ||
+        !add_live_members(node->cfg.shared, arena, &out)) {
+        fail_nomem(call);
+        return;
+    }
+    closure(&out, closure_data);
+}
+
+struct listing {
+    struct arena *arena;
+    struct wallet self;
+    Novakms__V1__Node **nodes;
+    size_t count;
+    bool failed;
+};
+
+static bool add_node(void *ctx, const struct auth_instance *member) {
+    struct listing *listing = ctx;
+    Novakms__V1__Node *node = arena_take(listing->arena, sizeof(*node));
+    if (node == NULL) {
+        listing->failed = true;
+        return false;
+    }
+    novakms__v1__node__init(node);
+    node->wallet = bytes_out(listing->arena, wallet_span(&member->wallet));
+    node->url = text_out(listing->arena, member->url);
+    node->instance_id = member->id;
+    node->version_id = member->version_id;
+    node->is_self = wallet_equal(&member->wallet, &listing->self);
+    listing->failed = node->wallet.data == NULL || node->url == NULL;
+    listing->nodes[listing->count] = node;
+    listing->count++;
+    return !listing->failed;
+}
+
+static void list_nodes(Novakms__V1__NodeService_Service *service,
+                       const Novakms__V1__ListNodesRequest *in,
+                       Novakms__V1__ListNodesResponse_Closure closure, void *closure_data) {
+    (void)in;
+    const struct service_node *node = (const struct service_node *)service;
+    struct rpc_call *call = rpc_call_from(closure_data);
+    struct service_snapshot now;
+    service_status_read(node->cfg.status, uv_now(rpc_call_loop(call)), &now);
+    struct listing listing = { .arena = rpc_call_arena(call), .self = now.wallet };
+    listing.nodes =
+        arena_take(listing.arena, REGISTRY_MEMBER_COUNT_MAX * sizeof(Novakms__V1__Node *));
+    if (listing.nodes == NULL) {
+        fail_nomem(call);
+        return;
+    }
+    service_status_each_member(node->cfg.status, add_node, &listing);
+    if (listing.failed) {
+        fail_nomem(call);
+        return;
+    }
+    Novakms__V1__ListNodesResponse out = NOVAKMS__V1__LIST_NODES_RESPONSE__INIT;
+    out.n_nodes = listing.count;
+    out.nodes = listing.nodes;
+    closure(&out, closure_data);
+}
+
+void service_node_init(struct service_node *node, const struct service_node_cfg *cfg) {
+    node->service = (Novakms__V1__NodeService_Service){
+        .base = NOVAKMS__V1__NODE_SERVICE__BASE_INIT,
+        .get_status = get_status,
+        .list_nodes = list_nodes,
+        .get_attestation = service_node_get_attestation,
+    };
+    node->cfg = *cfg;
+}

@@ -1,0 +1,649 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the methods of applications on a worker. A method that must wait is parked, and is called again
+ * from its start when the wait ends (run.h). */
+#include "dispatch/run.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "dispatch/agreement.h"
+#include "dispatch/audit_calls.h"
+#include "state/audit_queue.h"
+
+/* The size of the largest response's struct. */
+#define RESPONSE_BYTES_MAX 256u
+
+/* The generated code passes the address of a service, which is the first member of these. */
+struct key_service {
+    Novakms__V1__KeyService_Service service;
+    struct service_kms *kms;
+};
+struct public_service {
+    Novakms__V1__PublicKeyService_Service service;
+    struct service_kms *kms;
+};
+struct service_kms {
+    Novakms__V1__KmsService_Service service;
+    struct key_service key_service;
+    struct public_service public_service;
+    struct service_worker worker;
+    struct service_kms_cfg cfg;
+    struct service_waits waits;
+    struct service_turns turns;
+};
+
+enum awaited { AWAITS_SHOWN, AWAITS_ABSENCE, AWAITS_AGREEMENT, AWAITS_ACKS, AWAITS_PAUSE };
+
+/* One call. On the stack of its stub; copied into the call's arena if it must wait. */
+struct run {
+    union { /* First. */
+        struct service_wait wait;
+        struct service_turn turn;
+    };
+    struct service_kms *kms;
+    struct rpc_call *call;
+    const struct service_method *method;
+    const void *in;
+    ProtobufCClosure closure;
+    const struct service_caller *caller; /* Of service_kms_run. NULL: the connection's. */
+    bool is_unauthenticated;
+    bool is_store_call;
+    bool may_miss;
+    bool is_over;
+    bool is_unproven;
+    enum awaited awaited;
+    uint64_t absence_moment;
+    uint64_t app_id; /* When it began to wait. */
+    bool is_write;
+    struct service_shown shown;
+    struct service_written written;
+    struct service_agreement *agreements;
+    struct store_stamp pause_stamp;
+    struct service_record_call *records;
+    void *state;
+};
+
+static bool park(struct run *run, const struct service_call *call);
+static void queue(struct run *run, struct service_call *call);
+
+static void fill_call(const struct run *run, struct service_call *call) {
+    const struct service_clock *clock = run->kms->worker.shared->clock;
+    call->caller = run->caller != NULL ? run->caller : rpc_call_context(run->call);
+    call->arena = rpc_call_arena(run->call);
+    call->method = run->method->name;
+    call->now_unix_ms = service_clock_unix_ms(clock, uv_now(run->kms->cfg.worker.loop));
+    call->deadline_at_ms = rpc_call_deadline_at_ms(run->call);
+    call->answer_bytes_max = rpc_call_answer_bytes_max(run->call);
+    call->may_miss = run->may_miss;
+    call->is_over = run->is_over;
+    call->is_unproven = run->is_unproven;
+    call->absence_moment = run->absence_moment;
+    call->awaits_absence = false;
+    call->awaits_acks = false;
+    call->awaits_turn = false;
+    call->pause_until_ms = 0;
+    call->pause_stamp = STORE_STAMP_NONE;
+    call->is_unauthenticated = run->is_unauthenticated;
+    call->records = run->records;
+    call->state = run->state;
+    call->written = run->written;
+    call->agreements = run->agreements;
+    call->stamp = STORE_STAMP_NONE;
+    call->version = STORE_STAMP_NONE;
+    call->shown = (struct service_shown){ 0 };
+    call->is_write = false;
+}
+
+/* Logs the errors that only the node's operator can fix. */
+static void log_fault(const struct run *run, const struct service_call *call) {
+    if (call->why.code == STATUS_INTERNAL || call->why.code == STATUS_DATA_LOSS) {
+        LOG_LIMITED(ERROR, "service.fault", "method=%s app=%" PRIu64 " code=%s reason=\"%s\"",
+                    run->method->name, call->caller->app_id, status_name(call->why.code),
+                    call->why.text);
+    }
+}
+
+static struct rpc_error_details details_of(const struct service_call *call,
+                                           const struct store_stamp *stamp) {
+    struct rpc_error_details details = { .may_miss = call->may_miss };
+    if (!store_stamp_is_none(stamp)) {
+        details.has_stamp = true;
+        details.stamp_hlc = stamp->hlc;
+        memcpy(details.stamp_writer, stamp->writer, STORE_WRITER_BYTES);
+    }
+    if (!store_stamp_is_none(&call->version)) {
+        details.has_version = true;
+        details.version_hlc = call->version.hlc;
+        memcpy(details.version_writer, call->version.writer, STORE_WRITER_BYTES);
+    }
+    return details;
+}
+
+static void fail(const struct run *run, struct service_call *call) {
+    log_fault(run, call);
+    if (run->is_store_call) {
+        service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
+    } else {
+        service_audit_failure(&run->kms->worker, call, run->in, &call->why);
+    }
+    service_record_audit_unsettled(run->kms->worker.shared, call->records, &call->written);
+    bool is_written = call->written.count > 0;
+    if ((is_written || call->written.may_be_written) && call->why.code == STATUS_UNAVAILABLE) {
+        call->why.code = STATUS_UNKNOWN; /* UNAVAILABLE would promise that nothing was written. */
+    }
+    const struct rpc_error_details details =
+        details_of(call, is_written ? &call->written.stamp : &call->stamp);
+    rpc_call_fail(run->call, &call->why, &details);
+}
+
+/* Marks the call as executed, before the transport can end it on its own. */
+static void say_executed(const struct run *run, const struct service_call *call) {
+    const struct rpc_error_details details = details_of(call, &call->written.stamp);
+    rpc_call_set_executed(run->call, &details);
+}
+
+static void answer(const struct run *run, const struct service_call *call,
+                   const ProtobufCMessage *out) {
+    if (call->written.count > 0 || call->written.may_be_written) {
+        say_executed(run, call);
+    }
+    if (run->is_store_call) {
+        service_audit_use(&run->kms->worker, call, AUDIT_STORE_CALLED, SPAN_EMPTY, 0);
+    }
+    run->closure(out, run->call);
+}
+
+/* Calls the method, and completes or parks the call. A call that cannot be parked continues at once. */
+static void run_method(struct run *run) {
+    struct service_kms *kms = run->kms; /* A parked run is wiped when its call ends. */
+    const struct service_method *method = run->method;
+    struct service_call call;
+    UNFILLED union {
+        ProtobufCMessage base;
+        uint8_t bytes[RESPONSE_BYTES_MAX];
+    } out;
+    enum service_outcome outcome = SERVICE_WAITS;
+    ASSERT(method->response->sizeof_message <= sizeof(out));
+    do {
+        method->response->message_init(&out.base);
+        fill_call(run, &call);
+        outcome = method->run(&kms->worker, &call, run->in, &out);
+    } while (outcome == SERVICE_WAITS && !call.awaits_turn && !park(run, &call));
+    if (outcome == SERVICE_ANSWERED) {
+        answer(run, &call, &out.base);
+    } else if (outcome == SERVICE_FAILED) {
+        fail(run, &call);
+    } else if (call.awaits_turn) {
+        queue(run, &call);
+    }
+    service_turns_end(&kms->turns);
+}
+
+/* The authority does not check calls of public services. Returns false if the call has ended. */
+static bool check_ready(const struct run *run, bool is_ready) {
+    struct status why;
+    if (!is_ready) {
+        status_set(&why, STATUS_UNAVAILABLE, "the node is not in service; /status has the reason");
+        rpc_call_fail(run->call, &why, NULL);
+    }
+    return is_ready;
+}
+
+void service_kms_run(struct service_kms *kms, const struct service_request *request) {
+    struct service_caller *caller = arena_take(rpc_call_arena(request->call), sizeof(*caller));
+    struct run run = { .kms = kms,
+                       .call = request->call,
+                       .method = request->method,
+                       .in = request->in,
+                       .closure = request->closure,
+                       .caller = caller,
+                       .is_unauthenticated = request->is_unauthenticated,
+                       .state = request->state };
+    if (caller == NULL) {
+        struct status why;
+        status_set(&why, STATUS_UNAVAILABLE, "the node is out of memory for this call; try again");
+        rpc_call_fail(run.call, &why, NULL);
+    } else if (check_ready(&run, service_readiness_admits(kms->worker.shared->readiness))) {
+        *caller = (struct service_caller){ .wallet = request->wallet, .app_id = request->app_id };
+        run_method(&run);
+    }
+}
+
+void service_kms_run_for_caller(struct service_kms *kms, const struct service_request *request) {
+    struct run run = { .kms = kms,
+                       .call = request->call,
+                       .method = request->method,
+                       .in = request->in,
+                       .closure = request->closure,
+                       .state = request->state };
+    run_method(&run);
+}
+
+/* ---- The generated services ---- */
+
+#define METHOD(name, request, response, response_name)                                             \
+    static enum service_outcome run_##name(struct service_worker *worker,                          \
+                                           struct service_call *call, const void *in, void *out) { \
+        return service_##name(worker, call, in, out);                                              \
+    }                                                                                              \
+    static const struct service_method method_##name = {                                           \
+        #name, &novakms__v1__##response_name##__descriptor, run_##name                             \
+    };
+SERVICE_METHOD_MAP(METHOD)
+SERVICE_KEY_METHOD_MAP(METHOD)
+SERVICE_PUBLIC_METHOD_MAP(METHOD)
+#undef METHOD
+
+/* Returns true for the methods of KmsService that the audit log counts as calls of the store. */
+static bool is_store_method(const ProtobufCServiceDescriptor *service,
+                            const struct service_method *method) {
+    return service == &novakms__v1__kms_service__descriptor && method != &method_derive &&
+           method != &method_batch_derive && method != &method_who_am_i &&
+           method != &method_get_usage;
+}
+
+/* Defines stub_<name>, which the generated service calls. `owner` finds the struct service_kms. */
+#define STUB(type, owner, name, request, response)                                           \
+    static void stub_##name(Novakms__V1__##type##_Service *service,                          \
+                            const Novakms__V1__##request *in,                                \
+                            Novakms__V1__##response##_Closure closure, void *closure_data) { \
+        struct run run = { .kms = (owner),                                                   \
+                           .call = rpc_call_from(closure_data),                              \
+                           .method = &method_##name,                                         \
+                           .in = in,                                                         \
+                           .is_store_call =                                                  \
+                               is_store_method(service->base.descriptor, &method_##name),    \
+                           .closure = (ProtobufCClosure)closure };                           \
+        run_method(&run);                                                                    \
+    }
+#define KMS_STUB(name, request, response, response_name) \
+    STUB(KmsService, (struct service_kms *)service, name, request, response)
+#define KEY_STUB(name, request, response, response_name) \
+    STUB(KeyService, ((struct key_service *)service)->kms, name, request, response)
+SERVICE_METHOD_MAP(KMS_STUB)
+SERVICE_KEY_METHOD_MAP(KEY_STUB)
+#undef KEY_STUB
+#undef KMS_STUB
+#undef STUB
+
+static void stub_get_published_key(Novakms__V1__PublicKeyService_Service *service,
+                                   const Novakms__V1__GetPublishedKeyRequest *in,
+                                   Novakms__V1__GetPublicKeyResponse_Closure closure,
+                                   void *closure_data) {
+    const struct service_request request = { .call = rpc_call_from(closure_data),
+                                             .method = &method_get_published_key,
+                                             .in = in,
+                                             .closure = (ProtobufCClosure)closure,
+                                             .app_id = in->app_id,
+                                             .is_unauthenticated = true };
+    service_kms_run(((struct public_service *)service)->kms, &request);
+}
+
+/* ---- Waiting ---- */
+
+static const struct run *run_of(const struct service_wait *wait) {
+    return (const struct run *)(const void *)wait;
+}
+
+static bool knows_shown(const struct service_wait *wait, const struct store *store) {
+    return service_shown_is_known(&run_of(wait)->shown, store);
+}
+
+static bool is_proven(const struct service_wait *wait, const struct store *store) {
+    const struct run *run = run_of(wait);
+    struct replica_absence absence;
+    (void)store;
+    replica_prove_absence(run->kms->worker.shared->replica, run->absence_moment, &absence);
+    return absence.is_proven;
+}
+
+static bool is_agreed(const struct service_wait *wait, const struct store *store) {
+    (void)store;
+    return consensus_result(run_of(wait)->agreements->op) != NULL;
+}
+
+static bool has_acks(const struct service_wait *wait, const struct store *store) {
+    const struct run *run = run_of(wait);
+    uint32_t ack_count = 0;
+    return service_is_durable(run->kms->worker.shared->replica, store, &run->written, &ack_count);
+}
+
+static bool is_spread(const struct service_wait *wait, const struct store *store) {
+    const struct run *run = run_of(wait);
+    (void)store;
+    return !store_stamp_is_none(&run->pause_stamp) &&
+           replica_living_have(run->kms->worker.shared->replica, &run->pause_stamp);
+}
+
+/* Rechecks a call that waited before it had any effect. The caller is authorized against the
+ * current registry state, and must still belong to the same app. A node that is handing over makes
+ * no more writes, because the members may already have pulled everything. Returns false if the call
+ * has ended. */
+static bool may_go_on(const struct run *run) {
+    const struct service_readiness *readiness = run->kms->worker.shared->readiness;
+    if (run->caller != NULL ? !check_ready(run, service_readiness_allows(readiness))
+                            : !rpc_call_recheck(run->call)) {
+        return false;
+    }
+    const struct service_caller *caller =
+        run->caller != NULL ? run->caller : rpc_call_context(run->call);
+    struct status why;
+    if (caller->app_id != run->app_id) {
+        status_set(&why, STATUS_ABORTED, "the wallet's app changed during the call; try again");
+    } else if (run->is_write && !service_readiness_admits(readiness)) {
+        status_set(&why, STATUS_UNAVAILABLE, "the node is stopping");
+    } else {
+        return true;
+    }
+    rpc_call_fail(run->call, &why, NULL);
+    return false;
+}
+
+static void ask_members(const struct service_kms *kms) {
+    if (kms->cfg.ask_members != NULL) {
+        kms->cfg.ask_members(kms->cfg.ctx);
+    }
+}
+
+static bool may_have_written(const struct run *run) {
+    return run->written.count > 0 || run->written.may_be_written;
+}
+
+static void end_agreement(struct run *run, bool is_due) {
+    service_agreement_collect(run->kms->worker.shared, rpc_call_arena(run->call), run->agreements,
+                              &run->written);
+    if (!may_have_written(run)) {
+        rpc_call_clear_executed(run->call);
+    }
+    if (!is_due) {
+        ask_members(run->kms); /* Other operations may have waited for this one. */
+    }
+}
+
+static void end_wait(struct run *run, bool is_due) {
+    switch (run->awaited) {
+    case AWAITS_SHOWN:
+        run->may_miss = !is_due;
+        break;
+    case AWAITS_ABSENCE:
+        run->is_unproven = !is_due;
+        break;
+    case AWAITS_AGREEMENT:
+        end_agreement(run, is_due);
+        break;
+    case AWAITS_ACKS:
+        run->is_over = true;
+        break;
+    case AWAITS_PAUSE:
+        break;
+    }
+}
+
+static void go_on_cb(void *ctx) {
+    struct run *run = ctx;
+    if (may_have_written(run) || may_go_on(run)) {
+        run_method(run);
+    }
+}
+
+static void resume_cb(struct service_wait *wait, bool is_due) {
+    struct run *run = (struct run *)(void *)wait;
+    end_wait(run, is_due);
+    if (run->awaited == AWAITS_ACKS) {
+        service_durability_count(run->kms->worker.shared->durability_stats,
+                                 uv_now(run->kms->cfg.worker.loop) - run->written.at_ms, is_due);
+    }
+    go_on_cb(run);
+}
+
+static void abandon_cb(struct service_wait *wait) {
+    struct run *run = (struct run *)(void *)wait;
+    end_agreement(run, false);
+    service_record_audit_unsettled(run->kms->worker.shared, run->records, &run->written);
+}
+
+static uint64_t left_ms_of(const struct run *run, uint64_t now_ms) {
+    uint64_t deadline_at_ms = rpc_call_deadline_at_ms(run->call);
+    return deadline_at_ms > now_ms ? deadline_at_ms - now_ms : 0;
+}
+
+/* Returns the latest end of a wait that still lets the response arrive before the deadline. */
+static uint64_t until_answer(const struct run *run, uint64_t now_ms) {
+    uint64_t left_ms = left_ms_of(run, now_ms);
+    uint64_t margin_ms = left_ms / 10;
+    margin_ms = margin_ms < SERVICE_ANSWER_MARGIN_MIN_MS ? SERVICE_ANSWER_MARGIN_MIN_MS : margin_ms;
+    margin_ms = margin_ms > SERVICE_ANSWER_MARGIN_MAX_MS ? SERVICE_ANSWER_MARGIN_MAX_MS : margin_ms;
+    return now_ms + (left_ms > margin_ms ? left_ms - margin_ms : 0);
+}
+
+/* Returns the end of the wait for the caller's timestamps. The call must not time out over this
+ * optional wait, or the caller would never receive may_miss and drop the timestamps. A write keeps
+ * half of its time for execution and acknowledgement. */
+static uint64_t until_known(const struct run *run, const struct service_call *call,
+                            uint64_t now_ms) {
+    uint64_t until_ms = now_ms + run->kms->worker.shared->read_wait_ms;
+    uint64_t last_ms =
+        call->is_write ? now_ms + left_ms_of(run, now_ms) / 2 : until_answer(run, now_ms);
+    /* The call fails without the proof of absence, so that wait uses all available time. */
+    return until_ms < last_ms && !call->awaits_absence ? until_ms : last_ms;
+}
+
+static uint64_t until_of(const struct run *run, const struct service_call *call, uint64_t now_ms) {
+    uint64_t until_ms = until_answer(run, now_ms);
+    uint64_t sooner_ms = until_ms;
+    switch (run->awaited) {
+    case AWAITS_SHOWN:
+        return until_known(run, call, now_ms);
+    case AWAITS_ABSENCE:
+        if (call->records == NULL) {
+            return until_known(run, call, now_ms);
+        }
+        /* A partitioned node refuses every use of a key. The client needs time for another node. */
+        sooner_ms = left_ms_of(run, now_ms) / 2;
+        sooner_ms = now_ms + (sooner_ms < SERVICE_LEASE_MS ? sooner_ms : SERVICE_LEASE_MS);
+        break;
+    case AWAITS_PAUSE:
+        sooner_ms = call->pause_until_ms;
+        break;
+    case AWAITS_AGREEMENT:
+    case AWAITS_ACKS:
+        break;
+    }
+    return sooner_ms < until_ms ? sooner_ms : until_ms;
+}
+
+static enum awaited awaited_by(const struct service_call *call) {
+    if (service_agreement_is_open(call->agreements)) {
+        return AWAITS_AGREEMENT;
+    }
+    if (call->pause_until_ms != 0) {
+        return AWAITS_PAUSE;
+    }
+    if (call->awaits_absence) {
+        return AWAITS_ABSENCE;
+    }
+    return call->awaits_acks ? AWAITS_ACKS : AWAITS_SHOWN;
+}
+
+/* Copies what the method's next run needs. */
+static void keep(struct run *run, const struct service_call *call) {
+    run->written = call->written;
+    run->agreements = call->agreements;
+    run->absence_moment = call->absence_moment;
+    run->is_over = call->is_over;
+    run->records = call->records;
+    run->state = call->state;
+    run->pause_stamp = call->pause_stamp;
+    run->app_id = call->caller->app_id;
+    run->is_write = call->is_write;
+    run->shown = call->shown;
+}
+
+/* Queues the call for its app's turn, or fails it. Unauthenticated clients share one queue. */
+static void queue(struct run *run, struct service_call *call) {
+    struct run *queued = arena_take(call->arena, sizeof(*queued));
+    struct rc rc = ERR(NOMEM);
+    keep(run, call);
+    if (queued != NULL) {
+        *queued = *run;
+        queued->turn =
+            (struct service_turn){ .call = run->call, .resume = go_on_cb, .ctx = queued };
+        rc = service_turns_add(&run->kms->turns, run->is_unauthenticated ? 0 : run->app_id,
+                               &queued->turn);
+    }
+    if (rc.err != E_OK) {
+        status_set(&call->why, STATUS_UNAVAILABLE,
+                   "too many slow calls are queued on this node; try again");
+        fail(run, call);
+    }
+}
+
+static bool may_wait(const struct run *run) {
+    const struct service_waits *waits = &run->kms->waits;
+    /* Owners' changes have a reserve, which the waiting calls of instances cannot fill. */
+    if (run->caller != NULL && run->is_write) {
+        return atomic_load(&waits->count) < SERVICE_WAIT_COUNT_MAX + SERVICE_WAIT_COUNT_MAX / 16 &&
+               waits->bytes < SERVICE_WAIT_BYTES_MAX + SERVICE_WAIT_BYTES_MAX / 16;
+    }
+    return service_waits_has_capacity(waits, run->call) &&
+           (!run->is_unauthenticated ||
+            atomic_load(&waits->count) < SERVICE_WAIT_UNAUTHENTICATED_COUNT_MAX);
+}
+
+/* Parks the call. Returns false if it cannot wait: the method must then be called again, and will
+ * not wait for the same thing. A call may wait several times, for example first for the caller's
+ * timestamps and then for acknowledgements. */
+static bool park(struct run *run, const struct service_call *call) {
+    static bool (*const is_due[])(const struct service_wait *wait, const struct store *store) = {
+        [AWAITS_SHOWN] = knows_shown, [AWAITS_ABSENCE] = is_proven, [AWAITS_AGREEMENT] = is_agreed,
+        [AWAITS_ACKS] = has_acks,     [AWAITS_PAUSE] = is_spread,
+    };
+    struct service_kms *kms = run->kms;
+    uint64_t now_ms = uv_now(kms->cfg.worker.loop);
+    keep(run, call);
+    run->written.at_ms = now_ms;
+    run->awaited = awaited_by(call);
+    bool is_agreeing = run->awaited == AWAITS_AGREEMENT;
+    uint64_t until_ms = until_of(run, call, now_ms);
+    struct run *parked = NULL;
+    if (until_ms > now_ms) {
+        parked = arena_take(rpc_call_arena(run->call), sizeof(*parked));
+    }
+    if (parked == NULL || !may_wait(run)) {
+        end_wait(run, false);
+        return false;
+    }
+    *parked = *run;
+    parked->wait = (struct service_wait){
+        .call = run->call,
+        .until_ms = until_ms,
+        .is_due = is_due[run->awaited],
+        .resume = resume_cb,
+        .abandon = is_agreeing ? abandon_cb : NULL,
+    };
+    if (may_have_written(run) || (is_agreeing && service_agreement_is_write(run->agreements))) {
+        say_executed(run, call);
+    }
+    service_waits_add(&kms->waits, &parked->wait);
+    if (is_agreeing || run->awaited == AWAITS_ABSENCE) {
+        ask_members(kms);
+    }
+    return true;
+}
+
+/* ---- Lifecycle ---- */
+
+RC service_kms_init(struct service_kms **out, const struct service_kms_cfg *cfg) {
+    *out = NULL;
+    struct service_kms *kms = calloc(1, sizeof(*kms));
+    ENSURE(kms != NULL, NOMEM);
+    kms->cfg = *cfg;
+    kms->service = (Novakms__V1__KmsService_Service)NOVAKMS__V1__KMS_SERVICE__INIT(stub_);
+    kms->key_service = (struct key_service){ NOVAKMS__V1__KEY_SERVICE__INIT(stub_), kms };
+    kms->public_service =
+        (struct public_service){ NOVAKMS__V1__PUBLIC_KEY_SERVICE__INIT(stub_), kms };
+    kms->worker.shared = cfg->shared;
+    kms->worker.turns = &kms->turns;
+    kms->worker.ask_members = cfg->ask_members;
+    kms->worker.ctx = cfg->ctx;
+    kms->worker.takes_old_paths = cfg->takes_old_paths;
+    uint32_t key_count = cfg->key_count == 0 ? SERVICE_KEYS_PER_WORKER : cfg->key_count;
+    struct rc rc = keys_apps_init(&kms->worker.keys, cfg->shared->keys, key_count);
+    rc = rc.err == E_OK ? keys_named_init(&kms->worker.named, kms->worker.keys, key_count) : rc;
+    if (rc.err == E_OK && cfg->shared->audit != NULL) {
+        rc = audit_counter_init(&kms->worker.counter);
+    }
+    if (rc.err == E_OK) {
+        keys_apps_use(kms->worker.keys, cfg->shared->secret_hash);
+        const struct service_waits_cfg waits = {
+            .kv = cfg->shared->kv,
+            .worker = cfg->worker,
+            .count_max = SERVICE_WAIT_COUNT_MAX,
+            .bytes_max = SERVICE_WAIT_BYTES_MAX,
+        };
+        rc = service_waits_init(&kms->waits, &waits);
+    }
+    if (rc.err != E_OK) {
+        service_kms_close(&kms);
+        return rc;
+    }
+    service_turns_init(&kms->turns, cfg->worker.loop, clock_mono_us);
+    *out = kms;
+    return OK;
+}
+
+ProtobufCService *service_kms_service(struct service_kms *kms) {
+    return &kms->service.base;
+}
+
+ProtobufCService *service_kms_key_service(struct service_kms *kms) {
+    return &kms->key_service.service.base;
+}
+
+ProtobufCService *service_kms_public_service(struct service_kms *kms) {
+    return &kms->public_service.service.base;
+}
+
+struct service_waits *service_kms_waits(struct service_kms *kms) {
+    return &kms->waits;
+}
+
+void service_kms_use_secret(struct service_kms *kms, const uint8_t hash[static KEYS_HASH_BYTES]) {
+    keys_apps_use(kms->worker.keys, hash);
+    keys_named_forget(kms->worker.named);
+    kms->worker.lease = (struct service_lease){ 0 };
+}
+
+bool service_kms_is_genuine(struct service_kms *kms, const struct store_remote *record,
+                            struct arena *arena) {
+    const struct keys_app *keys = NULL;
+    uint8_t *scratch = arena_take(arena, record->ciphertext.len);
+    return scratch != NULL && record->app_id != 0 &&
+           keys_apps_get(kms->worker.keys, record->app_id, &keys).err == E_OK &&
+           service_seal_is_good(&keys->seal, record, scratch);
+}
+
+void service_kms_collect_audit(struct service_kms *kms, bool ends_period) {
+    if (kms->worker.counter != NULL) {
+        audit_collect(kms->worker.shared->audit, kms->worker.counter, ends_period);
+    }
+}
+
+void service_kms_stop(struct service_kms *kms) {
+    service_waits_stop(&kms->waits);
+    service_turns_stop(&kms->turns);
+}
+
+void service_kms_close(struct service_kms **kms) {
+    if (*kms == NULL) {
+        return;
+    }
+    service_kms_collect_audit(*kms, true);
+    audit_counter_close(&(*kms)->worker.counter);
+    keys_named_close(&(*kms)->worker.named);
+    keys_apps_close(&(*kms)->worker.keys);
+    free(*kms);
+    *kms = NULL;
+}

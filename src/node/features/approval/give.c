@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides on a member's request for a secret. An approval counts only after a read quorum has confirmed that no
+ * withdrawal is missing here, so a partitioned node hands nothing to other code. */
+#include <uv.h>
+
+#include "base/clock.h"
+#include "features/approval/internal.h"
+#include "keys/generations.h"
+#include "state/audit.h"
+
+#define PROOF_WAIT_MS 2000u
+#define PROOF_LOOK_MS 5u
+
+/* ---- Proofs ---- */
+
+bool admission_can_agree(const struct admission *a, const struct admission_view *view,
+                         struct status *why) {
+    const struct service_shared *shared = a->cfg.shared;
+    if (!view->is_serving) {
+        status_set(why, STATUS_UNAVAILABLE, "this node does not serve data");
+        return false;
+    }
+    /* Without a voter set, whoever controls the registry chooses the quorum. */
+    if (view->voter_set_number == 0) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "the cluster has no voter set yet; every listed instance must serve, or be "
+                   "stopped on chain");
+        return false;
+    }
+    (void)service_kv_lock(shared->kv);
+    bool can_agree = replica_can_agree(shared->replica, why);
+    service_kv_unlock(shared->kv, false);
+    return can_agree;
+}
+
+struct admission_proof admission_ask(const struct admission *a, const struct admission_view *view) {
+    const struct service_shared *shared = a->cfg.shared;
+    struct admission_proof proof = { 0 };
+    memcpy(proof.incarnation, view->incarnation, sizeof(proof.incarnation));
+    (void)service_kv_lock(shared->kv);
+    proof.moment = replica_ask_absence(shared->replica);
+    service_kv_unlock(shared->kv, false);
+    a->cfg.ask_members(a->cfg.ctx);
+    return proof;
+}
+
+bool admission_is_proven(const struct admission *a, const struct admission_proof *proof) {
+    const struct service_shared *shared = a->cfg.shared;
+    struct replica_absence absence;
+    const struct store *store = service_kv_lock(shared->kv);
+    replica_prove_absence(shared->replica, proof->moment, &absence);
+    bool is_same_store = span_equal((struct span){ store_writer(store), STORE_WRITER_BYTES },
+                                    (struct span){ proof->incarnation, STORE_WRITER_BYTES });
+    service_kv_unlock(shared->kv, false);
+    return proof->moment != 0 && is_same_store && absence.is_proven;
+}
+
+static bool await_proof(const struct admission *a, const struct admission_view *view,
+                        struct status *why) {
+    if (!admission_can_agree(a, view, why)) {
+        return false;
+    }
+    const struct admission_proof proof = admission_ask(a, view);
+    const uint64_t until_ms = clock_mono_ms() + PROOF_WAIT_MS;
+    while (!admission_is_proven(a, &proof)) {
+        if (clock_mono_ms() >= until_ms) {
+            status_set(why, STATUS_UNAVAILABLE, "a majority of the voters did not respond in time");
+            return false;
+        }
+        uv_sleep(PROOF_LOOK_MS);
+    }
+    return true;
+}
+
+/* ---- The decision ---- */
+
+static bool judge(const struct admission *a, const struct admission_view *view,
+                  const struct approval_request *request, struct status *why) {
+    AUTO(admission_ledger_close) struct admission_ledger ledger = { 0 };
+    struct rc rc = admission_ledger_read(a, view, &ledger);
+    if (rc.err != E_OK) {
+        status_set(why, STATUS_UNAVAILABLE, "the approvals cannot be read: %s", err_text(rc.err));
+        return false;
+    }
+    return approval_may_give(&ledger.rules, request, why);
+}
+
+/* The first judgement spares the members a proof for each request of unapproved code. */
+static bool is_approved(const struct admission *a, const struct admission_view *view,
+                        const struct approval_request *request, struct status *why) {
+    if (request->requester.is_verified && request->is_in_use && !view->is_serving) {
+        return admission_can_agree(a, view, why);
+    }
+    return judge(a, view, request, why) && await_proof(a, view, why) &&
+           judge(a, view, request, why);
+}
+
+bool admission_may_give(struct admission *admission, const struct auth_instance *member,
+                        const uint8_t hash[static KEYS_HASH_BYTES], struct status *why) {
+    struct admission *a = admission;
+    struct approval_request request = { 0 };
+    struct admission_view view;
+    struct status refusal = { 0 };
+    uint32_t number = 0;
+    if (a == NULL) {
+        return true;
+    }
+    a->cfg.check_cb(a->cfg.ctx, member, &request.requester);
+    a->cfg.find_cb(a->cfg.ctx, NULL, &request.giver);
+    admission_look(a, &view);
+    request.is_in_use = !span_is_zero((struct span){ view.root, sizeof(view.root) }) &&
+                        keys_generation_find(a->cfg.shared->keys, view.root, hash, &number);
+    bool is_same_code = approval_is_same_code(&request.giver, &request.requester);
+    if (!is_same_code && !is_approved(a, &view, &request, &refusal)) {
+        if (refusal.code == STATUS_UNAVAILABLE) {
+            status_lead(&refusal, "the giver cannot confirm an approval: ");
+        } else {
+            audit_note(a->cfg.shared->audit, AUDIT_MEMBER_REFUSED, &member->wallet, "reason=%s",
+                       request.requester.is_verified ? "not_approved" : "not_verified");
+        }
+        *why = refusal;
+        return false;
+    }
+    if (request.is_in_use) {
+        admission_add(a, &member->wallet, view.root, is_same_code ? "same_code" : "approval");
+        admission_record(a, &view, &member->wallet);
+    }
+    return true;
+}

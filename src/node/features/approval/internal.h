@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the source files of this module share. Private to this module. */
+#pragma once
+
+#include <pthread.h>
+
+#include "approval/roll.h"
+#include "base/auth_bucket.h"
+#include "base/secret.h"
+#include "features/approval/admission.h"
+
+_Static_assert(APPROVAL_CUSTODIAN_COUNT_MAX == CUSTODIAN_COUNT_MAX, "a ledger has all custodians");
+_Static_assert(APPROVAL_KEY_BYTES == AGE_KEY_BYTES, "a custodian is an age recipient");
+
+#define GIFT_COUNT_MAX 4u
+
+/* The state of the replica and the keys at one moment. */
+struct admission_view {
+    uint8_t root[KEYS_HASH_BYTES]; /* Of the data in the store. Zero: the node has no secret. */
+    /* The root's newest generation, which authenticates the records. Valid if has_newest. */
+    uint8_t newest[KEYS_HASH_BYTES];
+    uint32_t generation;
+    bool has_newest;
+    bool is_serving; /* The node serves data. Implies has_newest. */
+    uint8_t incarnation[STORE_WRITER_BYTES];
+    uint64_t voter_set_number;
+    uint64_t mono_ms;
+    uint64_t unix_ms;
+};
+
+/* A request for the proof that the store has every decision that was acknowledged before. */
+struct admission_proof {
+    uint64_t moment; /* 0: none was requested. */
+    uint8_t incarnation[STORE_WRITER_BYTES];
+};
+
+struct admission {
+    struct admission_cfg cfg;
+    struct secret challenge_key;
+    /* Only the reviewing thread uses these. */
+    struct admission_view reviewed;
+    struct wallet candidate; /* Is admitted once `proof` is complete. */
+    struct admission_proof proof;
+
+    pthread_mutex_t mutex; /* Guards the rest. No other lock is taken while it is held. */
+    struct approval_roll roll;
+    struct admission_gift gifts[GIFT_COUNT_MAX]; /* A ring. An unused slot has a count of 0. */
+    size_t gift_count;
+    struct admission_summary summary;
+    struct auth_bucket bucket; /* For ApprovalService. */
+};
+
+/* ---- admission.c ---- */
+
+void admission_look(const struct admission *a, struct admission_view *out);
+/* Adds the member to the roll. `basis` is for the logs. */
+void admission_add(struct admission *a, const struct wallet *wallet,
+                   const uint8_t root[static KEYS_HASH_BYTES], const char *basis);
+
+/* ---- records.c ---- */
+
+/* A ledger that owns its decisions. Zero is closed. */
+struct admission_ledger {
+    struct approval_ledger rules;
+    struct approval_decision *decisions;
+};
+/* Reads the decisions that are in the store now. The ledger is empty unless the node serves data. The caller
+ * closes *out, also on error. AGAIN: the store was replaced since the view. TOO_BIG, NOMEM, CRYPTO. */
+RC admission_ledger_read(const struct admission *a, const struct admission_view *view,
+                         struct admission_ledger *out);
+void admission_ledger_close(struct admission_ledger *ledger);
+/* Stores a decision. Returns the errors of service_own_write. */
+RC admission_decision_write(const struct admission *a, const struct admission_view *view,
+                            const struct approval_decision *decision, struct store_stamp *stamp);
+/* Returns true if the store has a record that admits the member. */
+bool admission_is_recorded(const struct admission *a, const struct admission_view *view,
+                           const struct wallet *wallet);
+/* Writes that record, if the node serves data and lacks it. A failure is logged; the next review retries. */
+void admission_record(const struct admission *a, const struct admission_view *view,
+                      const struct wallet *wallet);
+
+/* ---- give.c ---- */
+
+/* Returns true if the node can rely on a majority for approvals. Otherwise *why is UNAVAILABLE. */
+bool admission_can_agree(const struct admission *a, const struct admission_view *view,
+                         struct status *why);
+/* Requests a proof for the view's store. */
+struct admission_proof admission_ask(const struct admission *a, const struct admission_view *view);
+/* Returns true if the proof is complete. Read the ledger afterwards, with a view from before the request. */
+bool admission_is_proven(const struct admission *a, const struct admission_proof *proof);

@@ -1,0 +1,486 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The methods of ApprovalService (approval.proto). A challenge's nonce is derived from a secret key of this
+ * process and from everything that the decision will contain, so the client can carry the rest in the ticket.
+ * The decision's record makes the challenge unusable a second time. */
+#include "features/approval/service.h"
+
+#include <inttypes.h>
+
+#include "base/auth_rules.h"
+#include "base/hex.h"
+#include "base/log.h"
+#include "crypto/hkdf.h"
+#include "crypto/random.h"
+#include "features/approval/internal.h"
+#include "formats/approval_claim.h"
+#include "state/audit.h"
+
+#define CHALLENGE_MS 300000u
+/* The time of issue and the decision. */
+#define TICKET_BYTES (8 + APPROVAL_DECISION_BYTES)
+#define PLAIN_BYTES (APPROVAL_CLAIM_TEXT_BYTES + APPROVAL_CLAIM_NONCE_BYTES)
+#define CHALLENGE_BYTES (PLAIN_BYTES + AGE_OVERHEAD_BYTES_MAX)
+
+/* Each call reads all decisions, and may make the node pull from the other members. */
+static const struct auth_bucket_rate call_rate = { .per_minute = 1200, .burst_count = 100 };
+
+/* One run of a method. */
+struct run {
+    struct admission *admission;
+    struct service_call *call;
+    struct admission_view view;
+    struct admission_ledger ledger;
+    uint32_t number; /* Of the custodian. */
+    struct approval_decision decision;
+};
+
+static void run_close(struct run *run) {
+    admission_ledger_close(&run->ledger);
+}
+
+static enum service_outcome fail(struct run *run, struct rc rc) {
+    status_set(&run->call->why, STATUS_UNAVAILABLE, "the node cannot process approvals now: %s",
+               err_text(rc.err));
+    return SERVICE_FAILED;
+}
+
+/* ---- Reading ---- */
+
+static enum service_outcome read_ledger(struct run *run) {
+    admission_look(run->admission, &run->view);
+    if (!admission_can_agree(run->admission, &run->view, &run->call->why)) {
+        return SERVICE_FAILED;
+    }
+    struct rc rc = admission_ledger_read(run->admission, &run->view, &run->ledger);
+    return rc.err == E_OK ? SERVICE_ANSWERED : fail(run, rc);
+}
+
+/* Like read_ledger, but first waits until the store has every acknowledged decision. */
+static enum service_outcome read_latest(struct run *run) {
+    struct service_call *call = run->call;
+    admission_look(run->admission, &run->view);
+    if (!admission_can_agree(run->admission, &run->view, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    struct admission_proof proof = { .moment = call->absence_moment };
+    memcpy(proof.incarnation, run->view.incarnation, sizeof(proof.incarnation));
+    if (proof.moment == 0) {
+        proof = admission_ask(run->admission, &run->view);
+        call->absence_moment = proof.moment;
+    }
+    if (admission_is_proven(run->admission, &proof)) {
+        return read_ledger(run);
+    }
+    if (call->is_unproven) {
+        status_set(&call->why, STATUS_UNAVAILABLE,
+                   "a majority of the voters did not respond in time");
+        return SERVICE_FAILED;
+    }
+    call->awaits_absence = true;
+    return SERVICE_WAITS;
+}
+
+/* ---- Responses ---- */
+
+static RC bytes_out(struct arena *arena, const uint8_t *bytes, size_t len,
+                    ProtobufCBinaryData *out) {
+    uint8_t *copy = arena_take(arena, len);
+    ENSURE(copy != NULL, NOMEM);
+    memcpy(copy, bytes, len);
+    *out = (ProtobufCBinaryData){ len, copy };
+    return OK;
+}
+
+struct approval_message {
+    Novakms__V1__Approval message;
+    Novakms__V1__CustodianApproval *list[CUSTODIAN_COUNT_MAX];
+};
+struct custodian_message {
+    Novakms__V1__CustodianApproval message;
+    char name[CUSTODIAN_NAME_BYTES];
+};
+
+static RC approval_out(const struct run *run, const struct approval_tally *tally,
+                       Novakms__V1__Approval **out) {
+    struct arena *arena = run->call->arena;
+    const struct custodians *custodians = run->admission->cfg.custodians;
+    struct approval_message *approval = arena_take(arena, sizeof(*approval));
+    ENSURE(approval != NULL, NOMEM);
+    Novakms__V1__Approval *message = &approval->message;
+    novakms__v1__approval__init(message);
+    message->approved_until_unix_s = tally->approved_until_unix_s;
+    message->custodians = approval->list;
+    for (uint32_t i = 0; i < custodians->count; i++) {
+        if (tally->until_unix_s[i] == 0) {
+            continue;
+        }
+        struct custodian_message *one = arena_take(arena, sizeof(*one));
+        ENSURE(one != NULL, NOMEM);
+        novakms__v1__custodian_approval__init(&one->message);
+        memcpy(one->name, custodians->at[i].name, sizeof(one->name));
+        one->message.number = i + 1;
+        one->message.name = one->name;
+        one->message.until_unix_s = tally->until_unix_s[i];
+        approval->list[message->n_custodians++] = &one->message;
+    }
+    *out = message;
+    return bytes_out(arena, tally->measurement, sizeof(tally->measurement), &message->measurement);
+}
+
+static RC list_approvals_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
+    const struct approval_ledger *ledger = &run->ledger.rules;
+    struct approval_tally tally;
+    size_t cursor = 0;
+    out->approvals = arena_take(run->call->arena, (ledger->count + 1) * sizeof(void *));
+    ENSURE(out->approvals != NULL, NOMEM);
+    while (approval_next(ledger, &cursor, &tally)) {
+        TRY(approval_out(run, &tally, &out->approvals[out->n_approvals]));
+        out->n_approvals++;
+    }
+    return OK;
+}
+
+struct waiting_messages {
+    struct admission_summary summary;
+    Novakms__V1__WaitingInstance at[ADMISSION_SHOWN_COUNT_MAX];
+    Novakms__V1__WaitingInstance *list[ADMISSION_SHOWN_COUNT_MAX];
+};
+
+static RC list_waiting_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
+    struct waiting_messages *all = arena_take(run->call->arena, sizeof(*all));
+    ENSURE(all != NULL, NOMEM);
+    admission_summary(run->admission, &all->summary);
+    out->waiting_count = all->summary.waiting_count;
+    out->waiting = all->list;
+    for (size_t i = 0; i < out->waiting_count && i < ADMISSION_SHOWN_COUNT_MAX; i++) {
+        struct admission_waiting *waiting = &all->summary.waiting[i];
+        Novakms__V1__WaitingInstance *message = &all->at[i];
+        novakms__v1__waiting_instance__init(message);
+        message->measurement =
+            (ProtobufCBinaryData){ sizeof(waiting->measurement), waiting->measurement };
+        message->wallet = (ProtobufCBinaryData){ WALLET_BYTES, waiting->wallet.bytes };
+        message->instance_id = waiting->instance_id;
+        message->version_id = waiting->version_id;
+        all->list[out->n_waiting++] = message;
+    }
+    return OK;
+}
+
+static RC list_out(const struct run *run, Novakms__V1__ListApprovalsResponse *out) {
+    const struct admission_cfg *cfg = &run->admission->cfg;
+    struct arena *arena = run->call->arena;
+    struct approval_evidence own;
+    cfg->find_cb(cfg->ctx, NULL, &own);
+    out->threshold = cfg->custodians->needed;
+    out->chain_id = cfg->shared->chain_id;
+    TRY(bytes_out(arena, cfg->shared->kms_registry.bytes, WALLET_BYTES, &out->kms_registry));
+    TRY(bytes_out(arena, run->view.root, sizeof(run->view.root), &out->master_secret_hash));
+    if (own.is_verified) {
+        TRY(bytes_out(arena, own.measurement, sizeof(own.measurement), &out->own_measurement));
+    }
+    TRY(list_approvals_out(run, out));
+    return list_waiting_out(run, out);
+}
+
+static enum service_outcome run_list(struct service_worker *worker, struct service_call *call,
+                                     const void *in, void *out) {
+    (void)worker, (void)in;
+    AUTO(run_close) struct run run = { .admission = call->state, .call = call };
+    enum service_outcome outcome = read_latest(&run);
+    if (outcome != SERVICE_ANSWERED) {
+        return outcome;
+    }
+    struct rc rc = list_out(&run, out);
+    return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
+}
+
+/* ---- Challenges ---- */
+
+static bool find_custodian(struct run *run, const char *text) {
+    const struct custodians *custodians = run->admission->cfg.custodians;
+    struct age_recipient recipient;
+    if (age_recipient_read(span_str(text), &recipient).err != E_OK) {
+        status_set(&run->call->why, STATUS_INVALID_ARGUMENT,
+                   "recipient: must be an age recipient, \"age1...\" as age-keygen prints it");
+        return false;
+    }
+    memcpy(run->decision.custodian, recipient.key, sizeof(run->decision.custodian));
+    run->number = custodians_find(custodians, &recipient);
+    if (run->number == 0) {
+        status_set(&run->call->why, STATUS_NOT_FOUND,
+                   "recipient: is not a custodian of this node's build");
+    }
+    return run->number != 0;
+}
+
+/* Fills run->number, and the fields of run->decision that the custodian chooses. */
+static bool decision_in(struct run *run, const Novakms__V1__ApprovalDecision *in) {
+    struct status *why = &run->call->why;
+    if (in == NULL || in->measurement.len != APPROVAL_MEASUREMENT_BYTES ||
+        span_is_zero((struct span){ in->measurement.data, in->measurement.len })) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "measurement: must have %d bytes, not all zero",
+                   APPROVAL_MEASUREMENT_BYTES);
+        return false;
+    }
+    memcpy(run->decision.measurement, in->measurement.data, APPROVAL_MEASUREMENT_BYTES);
+    run->decision.until_unix_s = in->until_unix_s;
+    return find_custodian(run, in->recipient);
+}
+
+static bool check_until(struct run *run) {
+    uint64_t now_s = run->call->now_unix_ms / 1000;
+    uint64_t until_s = run->decision.until_unix_s;
+    if (until_s == 0 || (until_s > now_s && until_s - now_s <= APPROVAL_CLAIM_LIFETIME_S_MAX)) {
+        return true;
+    }
+    status_set(&run->call->why, STATUS_INVALID_ARGUMENT,
+               "until_unix_s: must be within the next 30 days; the node's time is %" PRIu64, now_s);
+    return false;
+}
+
+static RC write_ticket(const struct run *run, uint64_t issued_at_ms, struct writer *ticket) {
+    TRY(write_u64(ticket, issued_at_ms));
+    return approval_decision_write(&run->decision, ticket);
+}
+
+/* The incarnation changes with the master secret, and whenever the store loses its records. */
+static RC make_nonce(const struct run *run, struct span ticket,
+                     uint8_t nonce[static APPROVAL_CLAIM_NONCE_BYTES]) {
+    const struct secret *key = &run->admission->challenge_key;
+    uint8_t bytes[TICKET_BYTES + KEYS_HASH_BYTES + STORE_WRITER_BYTES];
+    struct writer info = { bytes, 0, sizeof(bytes) };
+    TRY(write_span(&info, ticket));
+    TRY(write_span(&info, (struct span){ run->view.newest, KEYS_HASH_BYTES }));
+    TRY(write_span(&info, (struct span){ run->view.incarnation, STORE_WRITER_BYTES }));
+    const struct hkdf in = { SPAN_LIT("nova-kms:approval:challenge:1"),
+                             { key->ptr, key->len },
+                             writer_span(&info) };
+    return hkdf(&in, nonce, APPROVAL_CLAIM_NONCE_BYTES);
+}
+
+static RC seal_challenge(const struct run *run, struct span ticket, ProtobufCBinaryData *out) {
+    const struct admission_cfg *cfg = &run->admission->cfg;
+    struct approval_claim claim = { .chain_id = cfg->shared->chain_id,
+                                    .kms_registry = cfg->shared->kms_registry,
+                                    .until_unix_s = run->decision.until_unix_s };
+    memcpy(claim.secret_hash, run->view.root, sizeof(claim.secret_hash));
+    memcpy(claim.measurement, run->decision.measurement, sizeof(claim.measurement));
+    /* The arena is wiped when the call ends. */
+    uint8_t *plain = arena_take(run->call->arena, PLAIN_BYTES);
+    out->data = arena_take(run->call->arena, CHALLENGE_BYTES);
+    ENSURE(plain != NULL && out->data != NULL, NOMEM);
+    size_t len = approval_claim_write(&claim, (char *)plain).len;
+    TRY(make_nonce(run, ticket, plain + len));
+    return age_seal(&cfg->custodians->at[run->number - 1].recipient,
+                    (struct span){ plain, len + APPROVAL_CLAIM_NONCE_BYTES }, out->data, &out->len);
+}
+
+static RC challenge_out(struct run *run, Novakms__V1__GetApprovalChallengeResponse *out) {
+    uint8_t bytes[TICKET_BYTES];
+    struct writer ticket = { bytes, 0, sizeof(bytes) };
+    TRY(random_bytes(run->decision.id, sizeof(run->decision.id)));
+    run->decision.era = run->ledger.rules.era;
+    approval_withdrawals(&run->ledger.rules, &run->decision, run->decision.withdrawals);
+    TRY(write_ticket(run, run->view.mono_ms, &ticket));
+    TRY(bytes_out(run->call->arena, bytes, sizeof(bytes), &out->ticket));
+    return seal_challenge(run, writer_span(&ticket), &out->challenge);
+}
+
+static enum service_outcome run_challenge(struct service_worker *worker, struct service_call *call,
+                                          const void *request, void *out) {
+    (void)worker;
+    const Novakms__V1__GetApprovalChallengeRequest *in = request;
+    AUTO(run_close) struct run run = { .admission = call->state, .call = call };
+    if (!decision_in(&run, in->decision) || !check_until(&run)) {
+        return SERVICE_FAILED;
+    }
+    enum service_outcome outcome = read_latest(&run);
+    if (outcome != SERVICE_ANSWERED) {
+        return outcome;
+    }
+    struct rc rc = challenge_out(&run, out);
+    return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
+}
+
+/* ---- Decisions ---- */
+
+/* Completes run->decision from the ticket. Fails unless the nonce belongs to exactly that decision. */
+static RC check_response(struct run *run, const Novakms__V1__SubmitApprovalRequest *in) {
+    struct reader r = { in->ticket.data, in->ticket.len };
+    struct approval_decision issued = { 0 };
+    uint64_t issued_at_ms = 0;
+    uint8_t bytes[TICKET_BYTES];
+    struct writer ticket = { bytes, 0, sizeof(bytes) };
+    uint8_t nonce[APPROVAL_CLAIM_NONCE_BYTES];
+    ENSURE(in->ticket.len == TICKET_BYTES && in->nonce.len == sizeof(nonce), BAD_AUTH);
+    TRY(read_u64(&r, &issued_at_ms));
+    TRY(approval_decision_read(&r, &issued));
+    ENSURE(issued_at_ms <= run->view.mono_ms && run->view.mono_ms - issued_at_ms <= CHALLENGE_MS,
+           BAD_AUTH);
+    memcpy(run->decision.id, issued.id, sizeof(issued.id));
+    memcpy(run->decision.withdrawals, issued.withdrawals, sizeof(issued.withdrawals));
+    run->decision.era = issued.era;
+    TRY(write_ticket(run, issued_at_ms, &ticket));
+    TRY(make_nonce(run, writer_span(&ticket), nonce));
+    bool is_met = secret_equal(nonce, in->nonce.data, sizeof(nonce));
+    secret_wipe(nonce, sizeof(nonce));
+    return is_met ? OK : ERR(BAD_AUTH);
+}
+
+static void log_decision(const struct run *run) {
+    char measurement[HEX_TEXT_BYTES(APPROVAL_MEASUREMENT_BYTES)];
+    const struct approval_decision *d = &run->decision;
+    hex_encode((struct span){ d->measurement, sizeof(d->measurement) }, measurement);
+    LOG(INFO, "approval.decision", "custodian=%" PRIu32 " measurement=0x%s until=%" PRIu64,
+        run->number, measurement, d->until_unix_s);
+    audit_note(run->admission->cfg.shared->audit,
+               d->until_unix_s != 0 ? AUDIT_APPROVAL_GIVEN : AUDIT_APPROVAL_WITHDRAWN, NULL,
+               "custodian=%" PRIu32 " measurement=0x%s until=%" PRIu64, run->number, measurement,
+               d->until_unix_s);
+}
+
+static enum service_outcome store_decision(struct run *run,
+                                           const Novakms__V1__SubmitApprovalRequest *in) {
+    struct service_call *call = run->call;
+    struct store_stamp stamp = STORE_STAMP_NONE;
+    if (read_ledger(run) != SERVICE_ANSWERED) {
+        return SERVICE_FAILED;
+    }
+    if (check_response(run, in).err != E_OK) {
+        status_set(&call->why, STATUS_PERMISSION_DENIED,
+                   "nonce: does not match a current challenge of this node for this decision");
+        return SERVICE_FAILED;
+    }
+    if (!approval_may_add(&run->ledger.rules, &run->decision, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    struct rc rc = admission_decision_write(run->admission, &run->view, &run->decision, &stamp);
+    if (rc.err != E_OK) {
+        return fail(run, rc);
+    }
+    log_decision(run);
+    call->written =
+        (struct service_written){ .count = 1,
+                                  .stamp = stamp,
+                                  .durability = NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM,
+                                  .at_ms = run->view.mono_ms };
+    return SERVICE_ANSWERED;
+}
+
+static enum service_outcome await_majority(const struct service_shared *shared,
+                                           struct service_call *call) {
+    const struct store *store = service_kv_lock(shared->kv);
+    bool is_durable =
+        service_is_durable(shared->replica, store, &call->written, &call->written.ack_count);
+    service_kv_unlock(shared->kv, false);
+    if (is_durable) {
+        return SERVICE_ANSWERED;
+    }
+    if (call->is_over) {
+        status_set(&call->why, STATUS_UNKNOWN,
+                   "a majority of the voters did not confirm the decision in time; repeat it");
+        return SERVICE_FAILED;
+    }
+    call->awaits_acks = true;
+    return SERVICE_WAITS;
+}
+
+static enum service_outcome run_submit(struct service_worker *worker, struct service_call *call,
+                                       const void *request, void *response) {
+    const Novakms__V1__SubmitApprovalRequest *in = request;
+    Novakms__V1__SubmitApprovalResponse *out = response;
+    AUTO(run_close) struct run run = { .admission = call->state, .call = call };
+    struct approval_tally tally;
+    if (!decision_in(&run, in->decision) ||
+        (call->written.count == 0 && store_decision(&run, in) != SERVICE_ANSWERED)) {
+        return SERVICE_FAILED;
+    }
+    enum service_outcome outcome = await_majority(worker->shared, call);
+    outcome = outcome == SERVICE_ANSWERED ? read_ledger(&run) : outcome;
+    if (outcome != SERVICE_ANSWERED) {
+        return outcome;
+    }
+    approval_count(&run.ledger.rules, run.decision.measurement, &tally);
+    struct rc rc = approval_out(&run, &tally, &out->approval);
+    return rc.err == E_OK ? SERVICE_ANSWERED : fail(&run, rc);
+}
+
+/* ---- The generated service ---- */
+
+static bool take_token(struct admission *a, uint64_t now_ms) {
+    (void)pthread_mutex_lock(&a->mutex);
+    if (a->bucket.at_ms == 0) {
+        auth_bucket_fill(&a->bucket, call_rate, now_ms);
+    }
+    auth_bucket_refill(&a->bucket, call_rate, now_ms);
+    bool has_token = auth_bucket_take(&a->bucket);
+    (void)pthread_mutex_unlock(&a->mutex);
+    return has_token;
+}
+
+static void serve(Novakms__V1__ApprovalService_Service *generated,
+                  const struct service_method *method, const void *in, ProtobufCClosure closure,
+                  void *closure_data) {
+    const struct approval_service *service = (struct approval_service *)generated;
+    const struct service_request request = { .call = rpc_call_from(closure_data),
+                                             .method = method,
+                                             .in = in,
+                                             .closure = closure,
+                                             .app_id = AUTH_APP_ID_CLUSTER,
+                                             .state = service->admission,
+                                             .is_unauthenticated = true };
+    struct status why;
+    if (service->admission == NULL) {
+        status_set(&why, STATUS_FAILED_PRECONDITION,
+                   "this node does not require approval: its custodians' file has no line "
+                   "\"approval on\", or it is a development node");
+    } else if (!take_token(service->admission, uv_now(rpc_call_loop(request.call)))) {
+        status_set(&why, STATUS_RESOURCE_EXHAUSTED,
+                   "too many approval requests at once; try again");
+    } else {
+        service_kms_run(service->kms, &request);
+        return;
+    }
+    rpc_call_fail(request.call, &why, NULL);
+}
+
+static void list_approvals(Novakms__V1__ApprovalService_Service *service,
+                           const Novakms__V1__ListApprovalsRequest *in,
+                           Novakms__V1__ListApprovalsResponse_Closure closure, void *closure_data) {
+    static const struct service_method method = { "list_approvals",
+                                                  &novakms__v1__list_approvals_response__descriptor,
+                                                  run_list };
+    serve(service, &method, in, (ProtobufCClosure)closure, closure_data);
+}
+
+static void get_challenge(Novakms__V1__ApprovalService_Service *service,
+                          const Novakms__V1__GetApprovalChallengeRequest *in,
+                          Novakms__V1__GetApprovalChallengeResponse_Closure closure,
+                          void *closure_data) {
+    static const struct service_method method = {
+        "get_approval_challenge", &novakms__v1__get_approval_challenge_response__descriptor,
+        run_challenge
+    };
+    serve(service, &method, in, (ProtobufCClosure)closure, closure_data);
+}
+
+static void submit(Novakms__V1__ApprovalService_Service *service,
+                   const Novakms__V1__SubmitApprovalRequest *in,
+                   Novakms__V1__SubmitApprovalResponse_Closure closure, void *closure_data) {
+    static const struct service_method method = {
+        "submit_approval", &novakms__v1__submit_approval_response__descriptor, run_submit
+    };
+    serve(service, &method, in, (ProtobufCClosure)closure, closure_data);
+}
+
+void approval_service_init(struct approval_service *service, struct admission *admission,
+                           struct service_kms *kms) {
+    *service = (struct approval_service){
+        .service = { .base = NOVAKMS__V1__APPROVAL_SERVICE__BASE_INIT,
+                     .list_approvals = list_approvals,
+                     .get_approval_challenge = get_challenge,
+                     .submit_approval = submit },
+        .admission = admission,
+        .kms = kms,
+    };
+}

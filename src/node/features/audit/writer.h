@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Appends the queued audit events (state/audit_queue.h) to this node's hash chains in the store, and keeps the log of
+ * the whole cluster within its budget. A node has one chain for each stream and incarnation. The last segment of
+ * a chain is rewritten as it grows, so a quiet stream costs one record an hour.
+ *
+ * Segments expire by their TTL, which needs no tombstones. Only a stream over its budget has its oldest
+ * segments deleted, whichever node wrote them.
+ *
+ * Any thread; the caller must not hold the store's lock. */
+#pragma once
+
+#include <pthread.h>
+
+#include "dispatch/call.h"
+#include "state/status.h"
+
+/* How long a segment is kept after its last event. */
+#define AUDIT_CHANGES_TTL_MS (UINT64_C(400) * 86400000)
+#define AUDIT_TTL_MS (UINT64_C(31) * 86400000)
+/* A stream may use this part of the budget. */
+#define AUDIT_STREAM_PART 4u
+
+struct audit_writer_cfg {
+    const struct service_shared *shared; /* Borrowed, like status. shared->audit is not NULL. */
+    struct service_status *status;
+    uint64_t bytes_max; /* The budget of all streams together. */
+};
+
+/* Embedded. */
+struct audit_writer {
+    struct audit_writer_cfg cfg;
+    pthread_mutex_t mutex; /* Guards the rest, and the tails of the chains. */
+    uint8_t incarnation[STORE_WRITER_BYTES];
+    uint64_t epoch;  /* Counts the incarnations. */
+    bool has_grown;  /* It has written since the last trim. */
+    bool is_stopped; /* The store's listeners are gone. */
+};
+
+/* Copies cfg. */
+void audit_writer_init(struct audit_writer *writer, const struct audit_writer_cfg *cfg);
+/* Call it when no other thread uses the writer. Accepts a zeroed writer. */
+void audit_writer_close(struct audit_writer *writer);
+
+/* Writes the events that are queued for the cluster, and unless is_cluster_only for the applications. Events
+ * stay queued while the node does not have the cluster's data. */
+void audit_writer_write(struct audit_writer *writer, bool is_cluster_only);
+/* Deletes the oldest segments of streams that are over their budget. If all together are still over the budget,
+ * the largest streams of instances shrink; those of owners only if they exceed it without the instances. Records
+ * each gap first (gaps.h). Walks the log only if this node has written since the last call,
+ * and the log is large enough to need it. */
+void audit_writer_trim(struct audit_writer *writer);
+/* As audit_gaps_note_majority. Returns false if the node cannot write now. */
+bool audit_writer_note_majority(struct audit_writer *writer, uint64_t loss_number);
+/* Writes everything once more, after all other threads have stopped. */
+void audit_writer_finish(struct audit_writer *writer);

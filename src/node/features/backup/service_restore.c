@@ -1,0 +1,380 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ShowBackup and RestoreBackup. A node runs one restore at a time (features/backup/restore.h). Its state outlives the
+ * calls, so an interrupted client continues where it was. */
+#include <inttypes.h>
+
+#include "base/auth_rules.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "dispatch/checks.h"
+#include "features/backup/internal.h"
+#include "features/backup/restore.h"
+
+#define KEY_COUNT_MAX 256u
+/* A client repeats a part if the response was lost. One that keeps doing so lacks the part that is next. */
+#define REPEAT_COUNT_MAX 3u
+
+_Static_assert(BACKUP_HOLD_BYTES == REPLICA_HOLD_BYTES, "a restore text names the hold");
+
+/* The parsed request of one call. */
+struct request {
+    const Novakms__V1__RestoreBackupRequest *in;
+    struct backup_head end;
+    struct backup_wanted wanted;
+    struct backup_claim claim;
+    uint64_t salvage_count;
+    bool is_held;
+    uint8_t hold[REPLICA_HOLD_BYTES]; /* The current one. */
+};
+
+static bool read_hold(const struct backup_call *c, uint8_t hold[static REPLICA_HOLD_BYTES]) {
+    const struct service_shared *shared = c->service->cfg.shared;
+    (void)service_kv_lock(shared->kv);
+    bool is_held = replica_is_held(shared->replica, hold);
+    service_kv_unlock(shared->kv, false);
+    return is_held;
+}
+
+static RC open_end(struct backup_call *c, ProtobufCBinaryData ciphertext, bool is_salvage,
+                   struct backup_head *end) {
+    TRY(backup_call_open_head(c, service_span(ciphertext), end));
+    return end->is_end || is_salvage ? OK : FAIL(&c->why, INVALID, "the backup is incomplete");
+}
+
+/* ---- ShowBackup ---- */
+
+/* Anyone who has the file may learn its date and counts: the owner must see them before signing. */
+static RC show(struct backup_call *c, const Novakms__V1__ShowBackupRequest *in,
+               struct backup_head *end) {
+    TRY(backup_call_read_header(c, in->header));
+    TRY(open_end(c, in->end, in->salvage != 0, end));
+    if (in->pass == NULL) {
+        return OK;
+    }
+    struct backup_claim claim = { .right = BACKUP_RESTORE_1, .terms.app_id = in->app_id };
+    memcpy(claim.terms.id, c->header.id, sizeof(claim.terms.id));
+    TRY(backup_call_check_restore(c, in->pass, &claim));
+    rpc_call_trust(c->call);
+    return OK;
+}
+
+void backup_show(Novakms__V1__BackupService_Service *service,
+                 const Novakms__V1__ShowBackupRequest *in,
+                 Novakms__V1__ShowBackupResponse_Closure closure, void *closure_data) {
+    struct backup_call c = backup_call_begin(service, closure_data);
+    struct backup_head end = { 0 };
+    struct rc rc = show(&c, in, &end);
+    xaes_key_close(&c.key);
+    if (rc.err != E_OK) {
+        backup_call_fail(&c, rc);
+        return;
+    }
+    Novakms__V1__ShowBackupResponse out = NOVAKMS__V1__SHOW_BACKUP_RESPONSE__INIT;
+    Novakms__V1__BackupSummary summary;
+    uint8_t hold[REPLICA_HOLD_BYTES];
+    backup_summary_fill(&c, &end, &summary);
+    out.summary = &summary;
+    out.files_apart_ms_max = service_kv_cfg(c.service->cfg.shared->kv)->tombstone_retention_ms;
+    out.is_truncated = !end.is_end;
+    out.is_data_held = read_hold(&c, hold);
+    out.hold_id = (ProtobufCBinaryData){ out.is_data_held ? sizeof(hold) : 0, hold };
+    closure(&out, closure_data);
+}
+
+/* ---- The request ---- */
+
+static RC read_wanted(struct backup_call *c, const Novakms__V1__RestoreBackupRequest *in,
+                      struct backup_wanted *wanted) {
+    if (in->n_keys > KEY_COUNT_MAX) {
+        return FAIL(&c->why, INVALID, "keys: at most %u may be named", KEY_COUNT_MAX);
+    }
+    if (in->app_id == 0 && (in->n_keys > 0 || in->prefix.len > 0)) {
+        return FAIL(&c->why, INVALID, "app_id: is needed to select keys");
+    }
+    if (in->app_id != 0 && auth_app_is_reserved(in->app_id)) {
+        return FAIL(&c->why, INVALID, "app_id: is reserved");
+    }
+    struct span *keys = arena_take(rpc_call_arena(c->call), in->n_keys * sizeof(*keys));
+    ENSURE(keys != NULL, NOMEM);
+    for (size_t i = 0; i < in->n_keys; i++) {
+        keys[i] = service_span(in->keys[i]);
+    }
+    *wanted = (struct backup_wanted){ .is_all = in->app_id == 0,
+                                      .app_id = in->app_id,
+                                      .keys = keys,
+                                      .key_count = in->n_keys,
+                                      .prefix = service_span(in->prefix) };
+    return OK;
+}
+
+static RC read_claim(struct backup_call *c, struct request *r) {
+    const Novakms__V1__RestoreTerms *given = r->in->terms;
+    struct backup_terms *terms = &r->claim.terms;
+    r->claim.right = given == NULL ? BACKUP_RESTORE_1 : BACKUP_RESTORE;
+    terms->taken_unix_s = r->end.unix_ms / 1000;
+    terms->app_count = r->end.app_count;
+    terms->record_count = r->end.record_count;
+    TRY(backup_terms_set_file(terms, &c->header, service_span(r->in->end)));
+    if (backup_terms_select(terms, &r->wanted).err != E_OK) {
+        return FAIL(&c->why, INVALID, "keys: a key or the prefix has more than %d bytes",
+                    STORE_KEY_BYTES_MAX);
+    }
+    if (given == NULL) {
+        memcpy(terms->hold, r->hold, sizeof(terms->hold));
+        return OK;
+    }
+    if (given->selection != NULL) {
+        terms->key_count = given->selection->keys;
+        terms->has_prefix = given->selection->has_prefix != 0;
+        TRY(span_copy(service_span(given->selection->hash), terms->selection,
+                      sizeof(terms->selection)));
+    }
+    terms->nonce = given->nonce;
+    terms->has_more = r->wanted.is_all && given->has_more != 0;
+    terms->earlier_count = r->wanted.is_all ? given->earlier_files : 0;
+    terms->is_salvage = r->salvage_count > 0;
+    if (r->wanted.is_all && given->hold_id.len != sizeof(terms->hold)) {
+        return FAIL(&c->why, INVALID, "hold_id: has %zu bytes; it must have %d", given->hold_id.len,
+                    BACKUP_HOLD_BYTES);
+    }
+    return r->wanted.is_all
+               ? span_copy(service_span(given->hold_id), terms->hold, sizeof(terms->hold))
+               : OK;
+}
+
+static RC read_request(struct backup_call *c, struct request *r) {
+    const Novakms__V1__RestoreBackupRequest *in = r->in;
+    if (in->restore_id.len != RESTORE_ID_BYTES) {
+        return FAIL(&c->why, INVALID, "restore_id: has %zu bytes; it must have %d",
+                    in->restore_id.len, RESTORE_ID_BYTES);
+    }
+    r->salvage_count = in->terms == NULL ? 0 : in->terms->salvage_parts;
+    TRY(backup_call_read_header(c, in->header));
+    TRY(open_end(c, in->end, r->salvage_count > 0, &r->end));
+    TRY(read_wanted(c, in, &r->wanted));
+    r->is_held = read_hold(c, r->hold);
+    TRY(read_claim(c, r));
+    return backup_call_check_restore(c, in->pass, &r->claim);
+}
+
+#define SAME_BYTES(a, b) \
+    span_equal((struct span){ (a), sizeof(a) }, (struct span){ (b), sizeof(b) })
+
+/* A full restore needs a cluster that awaits one, and a selective restore needs a cluster that
+ * serves data. A takeover supplies its own data. */
+static RC check_state(struct backup_call *c, const struct request *r) {
+    const char *reason = NULL;
+    if (r->is_held && service_explain_hold(c->service->cfg.shared, &c->why)) {
+        c->why.code = STATUS_FAILED_PRECONDITION;
+        return ERR(DENIED);
+    }
+    if (r->is_held && !r->wanted.is_all) {
+        reason = "the cluster is awaiting a full restore: leave out the app and its keys";
+    } else if (!r->is_held && r->wanted.is_all) {
+        reason = "the cluster serves data: only a selective restore of one app is possible";
+    } else if (r->is_held && !SAME_BYTES(r->hold, r->claim.terms.hold)) {
+        reason = "signature: is for another loss of data; sign the current text";
+    }
+    if (reason != NULL) {
+        status_set(&c->why, STATUS_FAILED_PRECONDITION, "%s", reason);
+    }
+    return reason == NULL ? OK : ERR(DENIED);
+}
+
+/* ---- The job ---- */
+
+static bool is_same_work(const struct restore_job *job, const struct request *r) {
+    const struct backup_terms *a = &job->claim.terms;
+    const struct backup_terms *b = &r->claim.terms;
+    return SAME_BYTES(a->file, b->file) && a->app_id == b->app_id &&
+           SAME_BYTES(a->selection, b->selection) && job->salvage_count == r->salvage_count;
+}
+
+static bool is_same_signature(const struct restore_job *job, const struct request *r) {
+    char a[BACKUP_CLAIM_BYTES];
+    char b[BACKUP_CLAIM_BYTES];
+    return strcmp(backup_claim_text(&job->claim, a), backup_claim_text(&r->claim, b)) == 0;
+}
+
+static bool is_same_client(const struct restore_job *job, const struct request *r) {
+    return span_equal((struct span){ job->id, sizeof(job->id) }, service_span(r->in->restore_id));
+}
+
+/* Staged parts do not depend on the signature, so another one may continue with them. */
+static bool can_continue(const struct restore_job *job, const struct request *r) {
+    return job != NULL && job->restorer != NULL && is_same_work(job, r) &&
+           (backup_restorer_left(job->restorer) > 0 || is_same_signature(job, r)) &&
+           restore_job_is_kept(job);
+}
+
+static RC start(struct backup_call *c, const struct request *r) {
+    struct backup_service *s = c->service;
+    const struct backup_restorer_cfg cfg = { .limits = service_kv_cfg(s->cfg.shared->kv),
+                                             .header = &c->header,
+                                             .end = &r->end,
+                                             .salvage_count = r->salvage_count };
+    restore_job_close(&s->restore);
+    TRY(restore_job_init(&s->restore, &s->cfg, c->root, &cfg));
+    LOG(WARN, "backup.restore", "begins records=%" PRIu64 " of_unix_ms=%" PRIu64 " app=%" PRIu64,
+        r->end.record_count, r->end.unix_ms, r->wanted.app_id);
+    if (r->claim.right == BACKUP_RESTORE_1) {
+        LOG(WARN, "backup.restore",
+            "reason=\"the signature is of the deprecated version 1, which names neither the "
+            "backup's date nor the keys; upgrade novakmsctl\"");
+    }
+    return OK;
+}
+
+static RC find_job(struct backup_call *c, const struct request *r) {
+    struct backup_service *s = c->service;
+    bool continues = can_continue(s->restore, r);
+    if (!continues || backup_restorer_left(s->restore->restorer) > 0) {
+        TRY(restore_check_unused(s->cfg.shared, &r->claim, c->now_unix_ms, &c->why));
+    }
+    TRY(continues ? OK : start(c, r));
+    ASSERT(s->restore != NULL);
+    s->restore->claim = r->claim;
+    s->restore->called_at_ms = clock_mono_ms();
+    return span_copy(service_span(r->in->restore_id), s->restore->id, sizeof(s->restore->id));
+}
+
+static RC stage(struct backup_call *c, const struct request *r, const struct backup_step *step) {
+    struct restore_job *job = c->service->restore;
+    const struct backup_chunk chunk = { service_span(r->in->head), service_span(r->in->body) };
+    uint64_t left = backup_restorer_left(job->restorer);
+    struct backup_opened opened;
+    if (chunk.head.len == 0 || left == 0) {
+        return OK;
+    }
+    struct rc rc = backup_open(&c->key, &c->header, &chunk, rpc_call_arena(c->call), &opened);
+    TRY(err_class(rc.err) == ERR_PEER ? OK : rc);
+    if (r->salvage_count > 0) {
+        const struct backup_opened *intact = rc.err == E_OK ? &opened : NULL;
+        return r->in->part == left - 1 ? backup_restorer_stage(job->restorer, intact, step, &c->why)
+                                       : OK;
+    }
+    if (rc.err != E_OK) {
+        return FAIL(&c->why, MALFORMED, "the backup is damaged: chunk %" PRIu64 " does not decrypt",
+                    left - 1);
+    }
+    job->repeat_count = opened.head.number >= left ? job->repeat_count + 1 : 0;
+    return job->repeat_count > 0 && job->repeat_count <= REPEAT_COUNT_MAX
+               ? OK
+               : backup_restorer_stage(job->restorer, &opened, step, &c->why);
+}
+
+static RC work(struct backup_call *c, const struct request *r, struct status *waits_for) {
+    struct restore_job *job = c->service->restore;
+    const struct backup_step step = { &r->wanted, c->now_unix_ms };
+    TRY(stage(c, r, &step));
+    if (backup_restorer_left(job->restorer) > 0) {
+        return OK;
+    }
+    struct rc rc = restore_job_advance(job, &step, &c->why);
+    if (rc.err == E_AGAIN) {
+        *waits_for = c->why;
+        return OK;
+    }
+    return rc;
+}
+
+/* The caller holds the service's mutex. */
+static RC go_on(struct backup_call *c, const struct request *r, struct status *waits_for) {
+    struct backup_service *s = c->service;
+    const struct restore_job *last = s->restore;
+    if (last != NULL && last->restorer == NULL && is_same_client(last, r) &&
+        is_same_work(last, r)) {
+        return OK; /* The last response was lost. */
+    }
+    TRY(check_state(c, r));
+    TRY(find_job(c, r));
+    struct rc rc = work(c, r, waits_for);
+    if (rc.err != E_OK && rc.err != E_UNAVAILABLE) {
+        status_complete(&c->why, rc);
+        LOG(WARN, "backup.restore", "failed code=%s", status_name(c->why.code));
+        restore_job_close(&s->restore);
+    }
+    return rc;
+}
+
+static RC list_renamed(const struct restore_job *job, struct arena *arena,
+                       Novakms__V1__RestoreBackupResponse *out) {
+    out->renamed_records = arena_take(arena, job->renamed_count * sizeof(*out->renamed_records));
+    ENSURE(out->renamed_records != NULL, NOMEM);
+    for (size_t i = 0; i < job->renamed_count; i++) {
+        const struct restore_renamed *renamed = &job->renamed[i];
+        Novakms__V1__RenamedRecord *record = arena_take(arena, sizeof(*record) + renamed->key_len);
+        ENSURE(record != NULL, NOMEM);
+        novakms__v1__renamed_record__init(record);
+        record->app_id = renamed->app_id;
+        record->key = (ProtobufCBinaryData){ renamed->key_len, (uint8_t *)(record + 1) };
+        memcpy(record->key.data, renamed->key, renamed->key_len);
+        out->renamed_records[out->n_renamed_records++] = record;
+    }
+    return OK;
+}
+
+static RC report(const struct restore_job *job, struct arena *arena,
+                 Novakms__V1__RestoreBackupResponse *out) {
+    if (job->restorer != NULL) {
+        out->left = backup_restorer_left(job->restorer);
+        out->records = backup_restorer_tally(job->restorer)->restored_count;
+        return OK;
+    }
+    out->is_done = true;
+    out->records = job->tally.restored_count;
+    out->expired = job->tally.expired_count;
+    out->newer = job->tally.newer_count;
+    out->renamed = job->tally.renamed_count;
+    out->missing = job->tally.missing_count;
+    out->missing_chunks = job->tally.missing_chunk_count;
+    return list_renamed(job, arena, out);
+}
+
+static RC restore(struct backup_call *c, struct request *r, Novakms__V1__RestoreBackupResponse *out,
+                  struct status *waits_for) {
+    TRY(read_request(c, r));
+    if (r->in->terms != NULL && r->in->terms->selection != NULL) {
+        return OK;
+    }
+    if (pthread_mutex_trylock(&c->service->mutex) != 0) {
+        return FAIL(&c->why, UNAVAILABLE, "another part is being restored; try again");
+    }
+    struct rc rc = go_on(c, r, waits_for);
+    rc = rc.err == E_OK ? report(c->service->restore, rpc_call_arena(c->call), out) : rc;
+    (void)pthread_mutex_unlock(&c->service->mutex);
+    return rc;
+}
+
+void backup_restore(Novakms__V1__BackupService_Service *service,
+                    const Novakms__V1__RestoreBackupRequest *in,
+                    Novakms__V1__RestoreBackupResponse_Closure closure, void *closure_data) {
+    struct backup_call c = backup_call_begin(service, closure_data);
+    Novakms__V1__RestoreBackupResponse out = NOVAKMS__V1__RESTORE_BACKUP_RESPONSE__INIT;
+    struct request request = { .in = in };
+    struct status waits_for = { 0 };
+    struct rc rc = restore(&c, &request, &out, &waits_for);
+    xaes_key_close(&c.key);
+    if (rc.err != E_OK) {
+        backup_call_fail(&c, rc);
+        return;
+    }
+    out.waits_for = waits_for.text;
+    rpc_call_trust(c.call);
+    closure(&out, closure_data);
+}
+
+void backup_service_expire(struct backup_service *service, uint64_t now_ms) {
+    if (pthread_mutex_trylock(&service->mutex) != 0) {
+        return;
+    }
+    const struct restore_job *job = service->restore;
+    if (job != NULL && now_ms > job->called_at_ms + BACKUP_RESTORE_IDLE_MS) {
+        if (job->restorer != NULL) {
+            LOG(WARN, "backup.restore", "abandoned records=%" PRIu64,
+                backup_restorer_tally(job->restorer)->restored_count);
+        }
+        restore_job_close(&service->restore);
+    }
+    (void)pthread_mutex_unlock(&service->mutex);
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The methods of BackupService that need the permission to take backups. Private to the module. */
+#pragma once
+
+#include "features/backup/internal.h"
+#include "features/backup/records.h"
+
+/* Reads the head that a request names as the last one so far; an empty one means the start of the file.
+ * MALFORMED. */
+RC backup_call_position(struct backup_call *c, ProtobufCBinaryData ciphertext,
+                        struct backup_position *out);
+/* Returns access to the cluster's own records. Borrows from c. */
+static inline struct service_own backup_call_own(const struct backup_call *c) {
+    return (struct service_own){ c->service->cfg.shared, c->root, c->now_unix_ms };
+}
+
+/* ReadBackup, CheckBackup and ConfirmBackup. */
+void backup_read(Novakms__V1__BackupService_Service *service,
+                 const Novakms__V1__ReadBackupRequest *in,
+                 Novakms__V1__ReadBackupResponse_Closure closure, void *closure_data);
+void backup_check(Novakms__V1__BackupService_Service *service,
+                  const Novakms__V1__CheckBackupRequest *in,
+                  Novakms__V1__CheckBackupResponse_Closure closure, void *closure_data);
+void backup_confirm(Novakms__V1__BackupService_Service *service,
+                    const Novakms__V1__ConfirmBackupRequest *in,
+                    Novakms__V1__ConfirmBackupResponse_Closure closure, void *closure_data);

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The Derive, BatchDerive, WhoAmI and GetUsage methods of KmsService, and helpers that all its
+ * methods share. */
+#include "base/auth_rules.h"
+#include "dispatch/audit_calls.h"
+#include "dispatch/call.h"
+#include "dispatch/checks.h"
+#include "dispatch/values.h"
+
+enum service_outcome service_fail_internal(struct service_call *call, struct rc rc) {
+    if (rc.err == E_DENIED) {
+        status_set(&call->why, STATUS_PERMISSION_DENIED, "the app's id is reserved");
+    } else if (rc.err == E_NOMEM) {
+        status_set(&call->why, STATUS_UNAVAILABLE,
+                   "the node is out of memory for this call; try again");
+    } else {
+        status_set(&call->why, STATUS_INTERNAL, "the node failed: %s", err_text(rc.err));
+    }
+    return SERVICE_FAILED;
+}
+
+enum service_outcome service_fail_not_found(struct service_call *call,
+                                            const struct store_stamp *stamp) {
+    status_set(&call->why, STATUS_NOT_FOUND, "key: holds no value");
+    call->stamp = *stamp;
+    return SERVICE_FAILED;
+}
+
+static bool may_use_keys(const struct service_worker *worker, const struct service_call *call) {
+    return !auth_app_is_reserved(call->caller->app_id) || worker->is_for_node;
+}
+
+RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
+                       const struct keys_app **out) {
+    ENSURE(may_use_keys(worker, call), DENIED);
+    return keys_apps_get(worker->keys, call->caller->app_id, out);
+}
+
+enum service_outcome service_take_turn(const struct service_worker *worker,
+                                       struct service_call *call) {
+    call->awaits_turn = worker->turns != NULL && !service_turns_begin(worker->turns);
+    return call->awaits_turn ? SERVICE_WAITS : SERVICE_ANSWERED;
+}
+
+static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
+    return in->length == 0 ? SERVICE_KEY_LENGTH_DEFAULT : in->length;
+}
+
+/* Derives *key into the arena. */
+static RC derive_key(struct service_worker *worker, struct service_call *call,
+                     const Novakms__V1__DeriveRequest *in, ProtobufCBinaryData *key) {
+    const struct kdf_app *app = NULL;
+    ENSURE(may_use_keys(worker, call), DENIED);
+    TRY(keys_apps_derive(worker->keys, call->caller->app_id, in->generation, &app));
+    size_t len = key_bytes(in);
+    uint8_t *bytes = arena_take(call->arena, len);
+    ENSURE(bytes != NULL, NOMEM);
+    const struct kdf_input input = { service_span(in->path), service_span(in->context) };
+    enum kdf_variant variant = in->kdf == NOVAKMS__V1__KDF__KDF_NOVA_V2 ? KDF_NOVA_V2 : KDF_NOVA_V1;
+    TRY(kdf_derive(app, variant, &input, bytes, len));
+    service_audit_use(worker, call, AUDIT_PATH_DERIVED, input.path, in->generation);
+    *key = (ProtobufCBinaryData){ len, bytes };
+    return OK;
+}
+
+enum service_outcome service_derive(struct service_worker *worker, struct service_call *call,
+                                    const Novakms__V1__DeriveRequest *in,
+                                    Novakms__V1__DeriveResponse *out) {
+    if (!service_check_derive(worker, in, &call->why) ||
+        !service_check_in_use(worker, in->generation, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    out->generation = in->generation;
+    out->newest_generation = keys_apps_newest(worker->keys);
+    struct rc rc = derive_key(worker, call, in, &out->key);
+    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
+}
+
+RC service_item_status(struct arena *arena, const struct status *status,
+                       Novakms__V1__ItemStatus **out) {
+    Novakms__V1__ItemStatus *item = arena_take(arena, sizeof(*item));
+    ENSURE(item != NULL, NOMEM);
+    novakms__v1__item_status__init(item);
+    item->code = status->code;
+    if (status->code != STATUS_OK) {
+        size_t len = strlen(status->text) + 1;
+        item->message = arena_take(arena, len);
+        ENSURE(item->message != NULL, NOMEM);
+        memcpy(item->message, status->text, len);
+    }
+    *out = item;
+    return OK;
+}
+
+/* Bounds the time that one batch occupies the worker. */
+static bool check_batch_bytes(size_t bytes, struct status *why) {
+    if (bytes <= SERVICE_BATCH_KEY_BYTES_MAX) {
+        return true;
+    }
+    status_set(why, STATUS_RESOURCE_EXHAUSTED,
+               "length: the keys of a batch have at most %u bytes together; derive this one in "
+               "another call",
+               SERVICE_BATCH_KEY_BYTES_MAX);
+    return false;
+}
+
+/* Adds the key's length to *bytes. */
+static RC derive_item(struct service_worker *worker, struct service_call *call,
+                      const Novakms__V1__DeriveRequest *in, size_t *bytes,
+                      Novakms__V1__BatchDeriveItem *item) {
+    struct status status = { .code = STATUS_OK };
+    if (service_check_derive(worker, in, &status) &&
+        check_batch_bytes(*bytes + key_bytes(in), &status)) {
+        *bytes += key_bytes(in);
+        TRY(derive_key(worker, call, in, &item->key));
+        item->generation = in->generation;
+    }
+    return service_item_status(call->arena, &status, &item->status);
+}
+
+static RC derive_items(struct service_worker *worker, struct service_call *call,
+                       const Novakms__V1__BatchDeriveRequest *in,
+                       Novakms__V1__BatchDeriveResponse *out) {
+    Novakms__V1__BatchDeriveItem *items = arena_take(call->arena, in->n_items * sizeof(*items));
+    ENSURE(items != NULL, NOMEM);
+    out->items = arena_take(call->arena, in->n_items * sizeof(Novakms__V1__BatchDeriveItem *));
+    ENSURE(out->items != NULL, NOMEM);
+    size_t bytes = 0;
+    for (size_t i = 0; i < in->n_items; i++) {
+        novakms__v1__batch_derive_item__init(&items[i]);
+        TRY(derive_item(worker, call, in->items[i], &bytes, &items[i]));
+        out->items[i] = &items[i];
+    }
+    out->n_items = in->n_items;
+    return OK;
+}
+
+enum service_outcome service_batch_derive(struct service_worker *worker, struct service_call *call,
+                                          const Novakms__V1__BatchDeriveRequest *in,
+                                          Novakms__V1__BatchDeriveResponse *out) {
+    if (!service_check_batch("items", in->n_items, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    /* Clients try another node only if the whole call fails. */
+    for (size_t i = 0; i < in->n_items; i++) {
+        const uint32_t generation = in->items[i]->generation;
+        if (generation <= GENERATION_MAX && !service_check_in_use(worker, generation, &call->why)) {
+            return SERVICE_FAILED;
+        }
+    }
+    out->newest_generation = keys_apps_newest(worker->keys);
+    struct rc rc = derive_items(worker, call, in, out);
+    return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
+}
+
+enum service_outcome service_who_am_i(struct service_worker *worker, struct service_call *call,
+                                      const Novakms__V1__WhoAmIRequest *in,
+                                      Novakms__V1__WhoAmIResponse *out) {
+    (void)worker;
+    (void)in;
+    const struct service_caller *caller = call->caller;
+    uint8_t *wallet = arena_take(call->arena, WALLET_BYTES);
+    if (wallet == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    memcpy(wallet, caller->wallet.bytes, WALLET_BYTES);
+    out->wallet = (ProtobufCBinaryData){ WALLET_BYTES, wallet };
+    out->app_id = caller->app_id;
+    out->version_id = caller->version_id;
+    out->instance_id = caller->instance_id;
+    out->is_kms_member = caller->is_kms_member;
+    return SERVICE_ANSWERED;
+}
+
+enum service_outcome service_get_usage(struct service_worker *worker, struct service_call *call,
+                                       const Novakms__V1__GetUsageRequest *in,
+                                       Novakms__V1__GetUsageResponse *out) {
+    (void)in;
+    if (!service_check_call(worker, call, NULL, NULL)) {
+        return SERVICE_FAILED;
+    }
+    const struct service_shared *shared = worker->shared;
+    const struct store_cfg *limits = service_kv_cfg(shared->kv);
+    const struct store_usage usage =
+        store_app_usage(service_kv_lock(shared->kv), call->caller->app_id);
+    service_kv_unlock(shared->kv, false);
+    out->used_bytes = usage.charged_bytes;
+    out->quota_bytes = limits->app_bytes_max;
+    out->keys_and_secrets_bytes = usage.internal_bytes;
+    out->value_count = usage.key_count;
+    out->tombstone_count = usage.tombstone_count;
+    out->max_tombstones = limits->tombstone_count_max;
+    out->tombstone_retention_ms = limits->tombstone_retention_ms;
+    out->max_value_bytes = shared->value_bytes_max;
+    out->rate_limit_per_minute = shared->rate_limit_per_minute;
+    return SERVICE_ANSWERED;
+}

@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a named key's record, and applies its rules to a version (key_use.h). */
+#include "features/named_keys/key_use.h"
+
+#include <inttypes.h>
+
+#include "base/hex.h"
+#include "dispatch/audit_calls.h"
+#include "dispatch/checks.h"
+#include "features/backup/records.h"
+
+bool key_use_may_have_lost(const struct service_shared *shared, uint64_t now_unix_ms) {
+    (void)service_kv_lock(shared->kv);
+    const bool has_lost_majority = replica_has_lost_majority(shared->replica);
+    service_kv_unlock(shared->kv, false);
+    return has_lost_majority || service_history_has_loss(shared, now_unix_ms);
+}
+
+/* Moves a final /TYPE from the selector to use->type. A lost key's name may since have gone to another type. */
+static bool take_type(struct key_use *use, struct span *selector) {
+    const uint8_t *slash = memchr(selector->ptr, '/', selector->len);
+    if (slash == NULL) {
+        return true;
+    }
+    const struct span name = { slash + 1, selector->len - (size_t)(slash - selector->ptr) - 1 };
+    selector->len -= name.len + 1;
+    if (named_key_type_parse(name, &use->type).err != E_OK) {
+        status_set(&use->call->why, STATUS_INVALID_ARGUMENT,
+                   "name: the type after @ and / must be " NAMED_KEY_TYPE_NAMES);
+        return false;
+    }
+    return true;
+}
+
+enum service_outcome key_use_take_selector(struct key_use *use) {
+    const uint8_t *at = use->name.len == 0 ? NULL : memchr(use->name.ptr, '@', use->name.len);
+    if (at == NULL) {
+        return SERVICE_ANSWERED;
+    }
+    const size_t name_len = (size_t)(at - use->name.ptr);
+    struct span selector = { at + 1, use->name.len - name_len - 1 };
+    uint64_t generation = 0;
+    if (!take_type(use, &selector)) {
+        return SERVICE_FAILED;
+    }
+    if (selector.len > 2 && selector.ptr[1] == 'x' && hex_check_prefixed(&selector)) {
+        use->public_key_hex = selector;
+    } else if (bytes_parse_decimal(selector, GENERATION_MAX, &generation).err != E_OK) {
+        status_set(
+            &use->call->why, STATUS_INVALID_ARGUMENT,
+            "name: @ must be followed by a generation from 0 to 128, or by 0x and a public key");
+        return SERVICE_FAILED;
+    }
+    use->name.len = name_len;
+    use->has_selector = true;
+    use->generation = (uint32_t)generation;
+    return SERVICE_ANSWERED;
+}
+
+bool key_use_parse(struct span bytes, struct key_record *out, struct status *why) {
+    struct rc rc = key_record_read(bytes, out);
+    if (rc.err == E_FUTURE) {
+        status_set(why, STATUS_UNAVAILABLE,
+                   "name: the key's record is of a later release; use an upgraded node");
+    } else if (rc.err != E_OK) {
+        status_set(why, STATUS_DATA_LOSS, "name: the key's record is damaged");
+    }
+    return rc.err == E_OK;
+}
+
+enum service_outcome key_use_find(struct key_use *use, bool is_fresh) {
+    const struct service_record_id id = { SERVICE_RECORD_KEY, use->name };
+    struct service_value value = { 0 };
+    if (!service_check_name("name", use->name, &use->call->why)) {
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(service_record_read(use->worker, use->call, &id, is_fresh, &value));
+    use->is_found = value.is_found;
+    return !value.is_found || key_use_parse(value.plain, &use->record, &use->call->why)
+               ? SERVICE_ANSWERED
+               : SERVICE_FAILED;
+}
+
+void key_use_explain_missing(struct status *why) {
+    status_set(why, STATUS_NOT_FOUND, "name: the app has no such key; create it first");
+}
+
+enum service_outcome key_use_read(struct key_use *use, bool is_fresh) {
+    SERVICE_TRY(key_use_find(use, is_fresh));
+    if (!use->is_found) {
+        key_use_explain_missing(&use->call->why);
+        return SERVICE_FAILED;
+    }
+    use->is_retyped = use->type != NAMED_KEY_SIGNER && use->type != use->record.type;
+    use->record.type = use->is_retyped ? use->type : use->record.type;
+    return SERVICE_ANSWERED;
+}
+
+enum service_outcome key_use_refresh(struct key_use *use, uint32_t lowest, uint32_t highest) {
+    const struct key_record *record = &use->record;
+    bool is_usable = !key_record_is_all_disabled(record) && highest <= record->newest_version &&
+                     (lowest == 0 || lowest >= record->lowest_enabled_version);
+    return is_usable ? SERVICE_ANSWERED : key_use_read(use, true);
+}
+
+enum service_outcome key_use_fail_type(const struct key_use *use, const char *what) {
+    status_set(&use->call->why, STATUS_FAILED_PRECONDITION, "name: a key of type %s cannot %s",
+               named_key_type_name(use->record.type), what);
+    return SERVICE_FAILED;
+}
+
+bool key_use_check_exists(const struct key_record *record, uint32_t version, struct status *why) {
+    if (version <= record->newest_version) {
+        return true;
+    }
+    status_set(why, STATUS_NOT_FOUND, "version: is %" PRIu32 "; the key's newest is %" PRIu32,
+               version, record->newest_version);
+    return false;
+}
+
+bool key_use_check_enabled(const struct key_record *record, uint32_t version, struct status *why) {
+    if (key_record_is_all_disabled(record)) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "all versions of the key are disabled; only the app's owner can enable them");
+    } else if (version < record->lowest_enabled_version) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "version %" PRIu32 " of the key is disabled; only the app's owner can enable it",
+                   version);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+struct named_key_id key_use_id(const struct key_use *use, uint32_t version) {
+    const uint32_t generation =
+        use->has_selector ? use->generation : key_record_generation(&use->record, version);
+    return (struct named_key_id){ .app_id = use->call->caller->app_id,
+                                  .name = use->name,
+                                  .type = use->record.type,
+                                  .generation = generation,
+                                  .version = version };
+}
+
+enum service_outcome key_use_search(const struct key_use *use, struct span public_key,
+                                    uint32_t lowest, struct named_key_id *id, bool *is_found) {
+    for (*is_found = false;; id->generation--) {
+        if (keys_apps_has_generation(use->worker->keys, id->generation)) {
+            struct keys_named_key *key = NULL;
+            SERVICE_TRY(service_take_turn(use->worker, use->call));
+            struct rc rc = keys_named_get(use->worker->named, id, &key);
+            if (rc.err != E_OK) {
+                return service_fail_internal(use->call, rc);
+            }
+            *is_found = span_equal(named_key_public(&key->key), public_key);
+        }
+        if (*is_found || id->generation <= lowest) {
+            return SERVICE_ANSWERED;
+        }
+    }
+}
+
+/* What a call keeps of its search for a selector's public key. In its arena. */
+struct search {
+    struct named_key_id id;
+    bool is_found;
+};
+
+enum service_outcome key_use_resolve(struct key_use *use, uint32_t version) {
+    struct service_call *call = use->call;
+    uint8_t bytes[NAMED_KEY_PUBLIC_BYTES_MAX] = { 0 };
+    const struct span public_key = { bytes, named_key_public_len(use->record.type) };
+    if (use->has_selector && (version == 0 || version > KEY_RECORD_VERSION_MAX)) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "version: is required for a name with @; it must be 1 to %u",
+                   KEY_RECORD_VERSION_MAX);
+        return SERVICE_FAILED;
+    }
+    if (use->public_key_hex.len == 0) {
+        return SERVICE_ANSWERED;
+    }
+    if (hex_decode(use->public_key_hex, bytes, public_key.len).err != E_OK) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "name: the public key after @ has %zu bytes; one of type %s has %zu",
+                   use->public_key_hex.len / 2, named_key_type_name(use->record.type),
+                   public_key.len);
+        return SERVICE_FAILED;
+    }
+    struct search *search = call->written.kept;
+    if (search == NULL) {
+        search = arena_take(call->arena, sizeof(*search));
+        if (search == NULL) {
+            return service_fail_internal(call, ERR(NOMEM));
+        }
+        use->generation = keys_apps_newest(use->worker->keys);
+        *search = (struct search){ .id = key_use_id(use, version) };
+        call->written.kept = search;
+    }
+    if (!search->is_found) {
+        SERVICE_TRY(key_use_search(use, public_key, 0, &search->id, &search->is_found));
+    }
+    if (!search->is_found) {
+        status_set(&call->why, STATUS_NOT_FOUND,
+                   "name: version %" PRIu32
+                   " has that public key in no generation that this node uses",
+                   version);
+        return SERVICE_FAILED;
+    }
+    use->generation = search->id.generation;
+    return SERVICE_ANSWERED;
+}
+
+/* A selector reaches versions that the record lacks, but not the keys that later rotations will add: a compromised
+ * instance could sign with them in advance. A caller who knows a public key shows that it has existed. */
+static bool check_reachable(const struct key_use *use, uint32_t version, struct status *why) {
+    if (!use->has_selector) {
+        return key_use_check_exists(&use->record, version, why);
+    }
+    const bool is_used = version <= use->record.newest_version;
+    if (use->public_key_hex.len > 0 ||
+        (is_used && !use->is_retyped &&
+         use->generation == key_record_generation(&use->record, version))) {
+        return true;
+    }
+    /* A development node does not notice its losses. */
+    const struct service_shared *shared = use->worker->shared;
+    if (shared->is_on_chain && !key_use_may_have_lost(shared, use->call->now_unix_ms)) {
+        status_set(why, STATUS_NOT_FOUND,
+                   "name: the key's record has no such version %" PRIu32
+                   ", and the cluster knows of no loss of data. If the key has existed, put its "
+                   "public key after the @",
+                   version);
+        return false;
+    }
+    if (is_used || use->is_retyped || use->generation < keys_apps_newest(use->worker->keys)) {
+        return true;
+    }
+    status_set(
+        why, STATUS_NOT_FOUND,
+        "version: is %" PRIu32 "; the key's newest is %" PRIu32
+        ". If the version was lost, put its public key after the @, or rotate the key up to it",
+        version, use->record.newest_version);
+    return false;
+}
+
+enum service_outcome key_use_select(struct key_use *use, uint32_t version,
+                                    struct named_key_id *id) {
+    struct status *why = &use->call->why;
+    SERVICE_TRY(key_use_refresh(use, version, version));
+    *id = key_use_id(use, version == 0 ? use->record.newest_version : version);
+    return check_reachable(use, id->version, why) &&
+                   key_use_check_enabled(&use->record, id->version, why)
+               ? SERVICE_ANSWERED
+               : SERVICE_FAILED;
+}
+
+enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
+                                    struct keys_named_key **out) {
+    /* Checked first, because the node may begin to use the generation at any moment. */
+    if (!service_check_in_use(use->worker, id->generation, &use->call->why)) {
+        return SERVICE_FAILED;
+    }
+    struct rc rc = keys_named_get(use->worker->named, id, out);
+    if (rc.err != E_OK) {
+        return service_fail_internal(use->call, rc);
+    }
+    service_audit_key(use, id);
+    return SERVICE_ANSWERED;
+}
+
+bool key_use_check_length(const char *field, size_t len, size_t bytes_max, struct status *why) {
+    if (len <= bytes_max) {
+        return true;
+    }
+    status_set(why, STATUS_INVALID_ARGUMENT, "%s: has %zu bytes; it must have at most %zu", field,
+               len, bytes_max);
+    return false;
+}

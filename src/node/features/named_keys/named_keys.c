@@ -1,0 +1,478 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The methods that manage named keys: create, describe, list, rotate, disable and enable. */
+#include "features/named_keys/named_keys.h"
+
+#include <inttypes.h>
+
+#include "dispatch/checks.h"
+#include "features/named_keys/key_use.h"
+
+/* *out borrows name. */
+static enum service_outcome describe(struct service_call *call, const char *name,
+                                     const struct key_record *record, Novakms__V1__KeyInfo **out) {
+    Novakms__V1__KeyInfo *info = arena_take(call->arena, sizeof(*info));
+    if (info == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    novakms__v1__key_info__init(info);
+    info->name = (char *)(uintptr_t)name; /* A response is only read. */
+    info->type = (Novakms__V1__KeyType)record->type;
+    info->is_public = record->is_public;
+    info->newest_version = record->newest_version;
+    info->lowest_enabled_version = record->lowest_enabled_version;
+    info->generation = key_record_newest_generation(record);
+    info->created_unix_ms = record->created_unix_ms;
+    info->changed_unix_ms = record->changed_unix_ms;
+    *out = info;
+    return SERVICE_ANSWERED;
+}
+
+static enum service_outcome describe_stored(struct service_call *call, const char *name,
+                                            struct span bytes, Novakms__V1__KeyInfo **out) {
+    struct key_record record = { 0 };
+    return key_use_parse(bytes, &record, &call->why) ? describe(call, name, &record, out)
+                                                     : SERVICE_FAILED;
+}
+
+static enum service_record_action put(struct service_call *call, const struct key_record *record,
+                                      struct span *next) {
+    struct writer w = { arena_take(call->arena, KEY_RECORD_BYTES_MAX), 0, KEY_RECORD_BYTES_MAX };
+    struct rc rc = w.ptr == NULL ? ERR(NOMEM) : key_record_write(record, &w);
+    if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        return SERVICE_RECORD_REFUSE;
+    }
+    *next = writer_span(&w);
+    return SERVICE_RECORD_PUT;
+}
+
+/* ---- Creating ---- */
+
+/* What a CreateKey keeps while it waits. In its arena. */
+struct creation {
+    const Novakms__V1__CreateKeyRequest *in;
+    struct named_key_id id; /* Of version 1. During a search: the next one to try. */
+};
+
+static bool names_generation(const Novakms__V1__CreateKeyRequest *in) {
+    return in->optional_generation_case ==
+           NOVAKMS__V1__CREATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+}
+
+static bool check_create(const Novakms__V1__CreateKeyRequest *in, struct status *why) {
+    if (!named_key_is_type(in->type)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "type: is %d; it must be " NAMED_KEY_TYPE_NAMES,
+                   (int)in->type);
+        return false;
+    }
+    enum named_key_type type = (enum named_key_type)in->type;
+    size_t public_len = named_key_public_len(type);
+    size_t expected_len = in->expected_public_key.len;
+    if (public_len == 0 && (in->is_public || expected_len > 0)) {
+        status_set(why, STATUS_INVALID_ARGUMENT, "%s: a key of type %s has no public key",
+                   in->is_public ? "is_public" : "expected_public_key", named_key_type_name(type));
+        return false;
+    }
+    if (expected_len > 0 && expected_len != public_len) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "expected_public_key: has %zu bytes; a public key of type %s has %zu",
+                   expected_len, named_key_type_name(type), public_len);
+        return false;
+    }
+    return !names_generation(in) || service_check_generation(in->generation, why);
+}
+
+static struct key_record new_record(const struct creation *creation, uint64_t now_unix_ms) {
+    const Novakms__V1__CreateKeyRequest *in = creation->in;
+    return (struct key_record){ .type = (enum named_key_type)in->type,
+                                .is_public = in->is_public != 0,
+                                .newest_version = 1,
+                                .lowest_enabled_version = 1,
+                                .created_unix_ms = now_unix_ms,
+                                .changed_unix_ms = now_unix_ms,
+                                .run_count = 1,
+                                .runs = { { .first_version = 1,
+                                            .generation = creation->id.generation } } };
+}
+
+static enum service_record_action create_cb(const void *ctx, struct service_call *call,
+                                            const struct service_value *latest, struct span *next) {
+    const struct key_record record = new_record(ctx, call->now_unix_ms);
+    return latest->is_found ? SERVICE_RECORD_KEEP : put(call, &record, next);
+}
+
+static struct named_key_id first_version(const struct key_use *use,
+                                         const Novakms__V1__CreateKeyRequest *in,
+                                         uint32_t generation) {
+    return (struct named_key_id){ .app_id = use->call->caller->app_id,
+                                  .name = use->name,
+                                  .type = (enum named_key_type)in->type,
+                                  .generation = generation,
+                                  .version = 1 };
+}
+
+/* As key_use_search, but fails unless it finds the expected public key. */
+static enum service_outcome find_expected(const struct key_use *use,
+                                          const Novakms__V1__CreateKeyRequest *in, uint32_t lowest,
+                                          struct named_key_id *id) {
+    bool is_found = false;
+    SERVICE_TRY(key_use_search(use, service_span(in->expected_public_key), lowest, id, &is_found));
+    if (is_found) {
+        return SERVICE_ANSWERED;
+    }
+    status_set(&use->call->why, STATUS_FAILED_PRECONDITION,
+               "expected_public_key: version 1 has another public key; check the cluster, the "
+               "app id, the name, the type and the generation");
+    return SERVICE_FAILED;
+}
+
+static enum service_outcome check_expected(const struct key_use *use,
+                                           const Novakms__V1__CreateKeyRequest *in,
+                                           uint32_t generation) {
+    struct named_key_id id = first_version(use, in, generation);
+    if (in->expected_public_key.len == 0) {
+        return SERVICE_ANSWERED;
+    }
+    return service_check_in_use(use->worker, generation, &use->call->why)
+               ? find_expected(use, in, generation, &id)
+               : SERVICE_FAILED;
+}
+
+/* Checks that the stored use->record describes the key that the request asks for. */
+static enum service_outcome check_same(const struct key_use *use,
+                                       const Novakms__V1__CreateKeyRequest *in) {
+    const struct key_record *record = &use->record;
+    const uint32_t generation = key_record_generation(record, 1);
+    if (record->type != (enum named_key_type)in->type ||
+        record->is_public != (in->is_public != 0)) {
+        status_set(&use->call->why, STATUS_ALREADY_EXISTS,
+                   "name: the key exists, has the type %s and is %s; choose another name",
+                   named_key_type_name(record->type), record->is_public ? "public" : "not public");
+        return SERVICE_FAILED;
+    }
+    if (names_generation(in) && in->generation != generation) {
+        status_set(&use->call->why, STATUS_ALREADY_EXISTS,
+                   "generation: is %" PRIu32 ", but the key exists, and its version 1 has "
+                   "generation %" PRIu32,
+                   in->generation, generation);
+        return SERVICE_FAILED;
+    }
+    return check_expected(use, in, generation);
+}
+
+/* Returns true if a new version may have existed as another key. A lost version had this generation or any later
+ * one. The record's times prove nothing: it may have been created again, or rotated only part of the way, since
+ * the loss. */
+static bool may_reuse_number(const struct service_worker *worker, uint64_t now_unix_ms,
+                             uint32_t generation) {
+    return key_use_may_have_lost(worker->shared, now_unix_ms) &&
+           keys_apps_has_later(worker->keys, generation);
+}
+
+/* Settles the generation of a key that has no record. */
+static enum service_outcome choose_generation(const struct key_use *use,
+                                              struct creation *creation) {
+    const Novakms__V1__CreateKeyRequest *in = creation->in;
+    struct service_call *call = use->call;
+    if (names_generation(in)) {
+        creation->id.generation = in->generation;
+        return service_check_in_use(use->worker, in->generation, &call->why)
+                   ? check_expected(use, in, in->generation)
+                   : SERVICE_FAILED;
+    }
+    if (in->expected_public_key.len > 0) {
+        return find_expected(use, in, 0, &creation->id);
+    }
+    /* The key may have existed in an older generation, and the newest would give another wallet. */
+    if (may_reuse_number(use->worker, call->now_unix_ms, 0)) {
+        status_set(&call->why, STATUS_FAILED_PRECONDITION,
+                   "generation: is required, because the cluster has rotated and has lost data. If "
+                   "the key existed, pass its first generation or expected_public_key. For a new "
+                   "key, pass the newest generation, %" PRIu32,
+                   creation->id.generation);
+        return SERVICE_FAILED;
+    }
+    return SERVICE_ANSWERED;
+}
+
+/* Returns NULL without memory. */
+static struct creation *creation_of(const struct key_use *use,
+                                    const Novakms__V1__CreateKeyRequest *in) {
+    struct creation *creation = use->call->written.kept;
+    if (creation == NULL && (creation = arena_take(use->call->arena, sizeof(*creation))) != NULL) {
+        *creation =
+            (struct creation){ in, first_version(use, in, keys_apps_newest(use->worker->keys)) };
+        use->call->written.kept = creation;
+    }
+    return creation;
+}
+
+enum service_outcome service_create_key(struct service_worker *worker, struct service_call *call,
+                                        const Novakms__V1__CreateKeyRequest *in,
+                                        Novakms__V1__CreateKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    if (!check_create(in, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    struct creation *creation = creation_of(&use, in);
+    if (creation == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    /* Applications call this at every start, so an existing key needs no conditional write. */
+    if (call->agreements == NULL) {
+        SERVICE_TRY(key_use_find(&use, true));
+        SERVICE_TRY(use.is_found ? check_same(&use, in) : choose_generation(&use, creation));
+    }
+    if (!use.is_found) {
+        const struct service_record_change change = { .id = { SERVICE_RECORD_KEY, use.name },
+                                                      .decide = create_cb,
+                                                      .ctx = creation };
+        struct service_record_changed changed = { 0 };
+        SERVICE_TRY(service_record_change(worker, call, &change, &changed));
+        if (!key_use_parse(changed.plain, &use.record, &call->why)) {
+            return SERVICE_FAILED;
+        }
+        SERVICE_TRY(changed.existed ? check_same(&use, in) : SERVICE_ANSWERED);
+        out->created = !changed.existed;
+    }
+    return describe(call, in->name, &use.record, &out->key);
+}
+
+/* ---- Reading ---- */
+
+enum service_outcome service_describe_key(struct service_worker *worker, struct service_call *call,
+                                          const Novakms__V1__DescribeKeyRequest *in,
+                                          Novakms__V1__DescribeKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    SERVICE_TRY(key_use_read(&use, true));
+    return describe(call, in->name, &use.record, &out->key);
+}
+
+enum service_outcome service_list_keys(struct service_worker *worker, struct service_call *call,
+                                       const Novakms__V1__ListKeysRequest *in,
+                                       Novakms__V1__ListKeysResponse *out) {
+    const struct service_record_id after = { SERVICE_RECORD_KEY, span_str(in->after) };
+    struct service_record_page page = { 0 };
+    SERVICE_TRY(service_record_list(worker, call, &after, in->limit, &page));
+    out->keys = arena_take(call->arena, page.count * sizeof(Novakms__V1__KeyInfo *));
+    if (out->keys == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    for (size_t i = 0; i < page.count; i++) {
+        const struct service_record *record = &page.records[i];
+        SERVICE_TRY(describe_stored(call, record->name, record->plain, &out->keys[i]));
+    }
+    out->n_keys = page.count;
+    out->has_more = page.has_more;
+    return SERVICE_ANSWERED;
+}
+
+/* ---- Changing versions ---- */
+
+/* A change of an existing key. */
+struct edit {
+    const char *name;
+    uint32_t version;
+    uint64_t issued_unix_ms; /* The time of the call, or of the owner's signature. */
+    /* Changes *record and returns PUT, or returns KEEP, or sets *why and returns REFUSE. */
+    enum service_record_action (*apply)(const struct edit *edit, struct key_record *record,
+                                        struct status *why);
+    /* Of a rotation: the request's generation if is_named, otherwise this node's newest. */
+    uint32_t generation;
+    bool is_named;
+    bool confirms_reuse;
+    bool is_by_owner;
+    const struct service_worker *worker;
+};
+
+static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+static enum service_record_action edit_cb(const void *ctx, struct service_call *call,
+                                          const struct service_value *latest, struct span *next) {
+    const struct edit *edit = ctx;
+    struct key_record record = { 0 };
+    if (!latest->is_found) {
+        key_use_explain_missing(&call->why);
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (!key_use_parse(latest->plain, &record, &call->why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    const struct key_record before = record;
+    enum service_record_action action = edit->apply(edit, &record, &call->why);
+    if (record.newest_version != before.newest_version ||
+        record.lowest_enabled_version != before.lowest_enabled_version) {
+        record.changed_unix_ms = later(call->now_unix_ms, record.changed_unix_ms + 1);
+    }
+    return action == SERVICE_RECORD_PUT ? put(call, &record, next) : action;
+}
+
+static enum service_outcome edit_key(struct service_worker *worker, struct service_call *call,
+                                     const struct edit *edit, Novakms__V1__KeyInfo **out) {
+    /* A full quota must not keep a key in a leaked generation. A record grows by one run for each. */
+    const struct service_record_change change = {
+        .id = { SERVICE_RECORD_KEY, span_str(edit->name) },
+        .decide = edit_cb,
+        .ctx = edit,
+        .ignores_quota = true,
+        .has_priority = edit->is_by_owner,
+        .detail = edit->confirms_reuse ? SPAN_LIT("confirm_reuse=yes") : SPAN_EMPTY,
+    };
+    struct service_record_changed changed = { 0 };
+    if (!service_check_name("name", change.id.name, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(service_record_change(worker, call, &change, &changed));
+    return describe_stored(call, edit->name, changed.plain, out);
+}
+
+static enum service_record_action rotate(const struct edit *edit, struct key_record *record,
+                                         struct status *why) {
+    if (edit->version != 0 && edit->version != record->newest_version) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "from_version: is %" PRIu32 "; the key's newest version is %" PRIu32,
+                   edit->version, record->newest_version);
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (record->newest_version == KEY_RECORD_VERSION_MAX) {
+        status_set(
+            why, STATUS_FAILED_PRECONDITION,
+            "name: the key has %u versions, the most that a key can have; create another key",
+            KEY_RECORD_VERSION_MAX);
+        return SERVICE_RECORD_REFUSE;
+    }
+    const uint32_t previous = key_record_newest_generation(record);
+    if (edit->is_named && edit->generation < previous) {
+        status_set(why, STATUS_FAILED_PRECONDITION,
+                   "generation: is %" PRIu32 ", but the key's newest version already has "
+                   "generation %" PRIu32,
+                   edit->generation, previous);
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (!edit->confirms_reuse && may_reuse_number(edit->worker, edit->issued_unix_ms, previous)) {
+        /* Not FAILED_PRECONDITION, which callers take to mean that another instance has rotated. */
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "confirm_reuse: is required, because the cluster may have lost data, and "
+                   "version %" PRIu32 " may have existed as another key. Check your records. Then "
+                   "pass confirm_reuse (--confirm-reuse), from_version %" PRIu32
+                   ", and the generation that the version had, or %" PRIu32 " if it is new",
+                   record->newest_version + 1, record->newest_version,
+                   keys_apps_newest(edit->worker->keys));
+        return SERVICE_RECORD_REFUSE;
+    }
+    /* This node may not use the previous version's generation yet. */
+    key_record_add_version(record, edit->generation > previous ? edit->generation : previous);
+    return SERVICE_RECORD_PUT;
+}
+
+enum service_outcome service_rotate_key(struct service_worker *worker, struct service_call *call,
+                                        const Novakms__V1__RotateKeyRequest *in,
+                                        Novakms__V1__RotateKeyResponse *out) {
+    const bool is_named = in->optional_generation_case ==
+                          NOVAKMS__V1__ROTATE_KEY_REQUEST__OPTIONAL_GENERATION_GENERATION;
+    const struct edit edit = {
+        .name = in->name,
+        .version = in->from_version,
+        .issued_unix_ms = call->now_unix_ms,
+        .apply = rotate,
+        .generation = is_named ? in->generation : keys_apps_newest(worker->keys),
+        .is_named = is_named,
+        .confirms_reuse = in->confirm_reuse != 0,
+        .worker = worker,
+    };
+    if (edit.confirms_reuse && (!is_named || in->from_version == 0)) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "confirm_reuse: needs from_version and generation");
+        return SERVICE_FAILED;
+    }
+    if (!service_check_generation(edit.generation, &call->why) ||
+        !service_check_in_use(worker, edit.generation, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    return edit_key(worker, call, &edit, &out->key);
+}
+
+static enum service_outcome fail_no_version(struct service_call *call) {
+    status_set(&call->why, STATUS_INVALID_ARGUMENT, "version: is required; it must be 1 or more");
+    return SERVICE_FAILED;
+}
+
+/* A request records its time even if it changes no version, so that an older request of the
+ * opposite kind cannot take effect afterwards. */
+static enum service_record_action note_issued(const struct edit *edit, bool changes_versions,
+                                              uint64_t *last_unix_ms) {
+    const bool is_repeated = !changes_versions && edit->issued_unix_ms <= *last_unix_ms;
+    *last_unix_ms = later(*last_unix_ms, edit->issued_unix_ms);
+    return is_repeated ? SERVICE_RECORD_KEEP : SERVICE_RECORD_PUT;
+}
+
+static enum service_record_action disable(const struct edit *edit, struct key_record *record,
+                                          struct status *why) {
+    if (!key_use_check_exists(record, edit->version, why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    const bool changes_versions = edit->version >= record->lowest_enabled_version;
+    if (changes_versions) {
+        record->lowest_enabled_version = edit->version + 1;
+        /* It follows the last enable, even if that signer's clock was ahead. */
+        record->disabled_unix_ms = later(record->enabled_unix_ms, record->disabled_unix_ms);
+    }
+    return note_issued(edit, changes_versions, &record->disabled_unix_ms);
+}
+
+enum service_outcome service_disable_key(struct service_worker *worker, struct service_call *call,
+                                         const Novakms__V1__DisableKeyRequest *in,
+                                         Novakms__V1__DisableKeyResponse *out) {
+    const struct edit edit = { .name = in->name,
+                               .version = in->version,
+                               .issued_unix_ms = call->now_unix_ms,
+                               .apply = disable };
+    return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, &out->key);
+}
+
+static enum service_record_action refuse_outdated(const char *change, struct status *why) {
+    status_set(why, STATUS_FAILED_PRECONDITION,
+               "the key was %s after this request was issued; sign a new request", change);
+    return SERVICE_RECORD_REFUSE;
+}
+
+static enum service_record_action owner_disable(const struct edit *edit, struct key_record *record,
+                                                struct status *why) {
+    const bool changes_versions = edit->version >= record->lowest_enabled_version;
+    if (!key_use_check_exists(record, edit->version, why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (changes_versions && edit->issued_unix_ms <= record->enabled_unix_ms) {
+        return refuse_outdated("enabled", why);
+    }
+    record->lowest_enabled_version =
+        changes_versions ? edit->version + 1 : record->lowest_enabled_version;
+    return note_issued(edit, changes_versions, &record->disabled_unix_ms);
+}
+
+static enum service_record_action owner_enable(const struct edit *edit, struct key_record *record,
+                                               struct status *why) {
+    const bool changes_versions = edit->version < record->lowest_enabled_version;
+    if (!key_use_check_exists(record, edit->version, why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (changes_versions && edit->issued_unix_ms <= record->disabled_unix_ms) {
+        return refuse_outdated("disabled", why);
+    }
+    record->lowest_enabled_version =
+        changes_versions ? edit->version : record->lowest_enabled_version;
+    return note_issued(edit, changes_versions, &record->enabled_unix_ms);
+}
+
+enum service_outcome service_switch_key(struct service_worker *worker, struct service_call *call,
+                                        const struct service_key_switch *in,
+                                        Novakms__V1__KeyInfo **out) {
+    const struct edit edit = { .name = in->name,
+                               .version = in->version,
+                               .issued_unix_ms = in->issued_unix_ms,
+                               .is_by_owner = true,
+                               .apply = in->is_enable ? owner_enable : owner_disable };
+    return in->version == 0 ? fail_no_version(call) : edit_key(worker, call, &edit, out);
+}

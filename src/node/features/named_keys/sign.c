@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The methods that sign with named keys, and that return public keys with the cluster's statement. */
+#include "base/text.h"
+#include "dispatch/checks.h"
+#include "features/named_keys/key_use.h"
+#include "formats/public_key.h"
+
+#define MESSAGE_BYTES_MAX ((size_t)64 * 1024)
+
+/* Hashing a digest that is only encoded would sign the wrong digest. */
+static const char *digest_advice(struct span input) {
+    uint8_t digest[NAMED_KEY_DIGEST_BYTES];
+    struct writer hex = { digest, 0, sizeof(digest) };
+    struct writer base64 = hex;
+    const char *why = "";
+    input.len = input.len < 4 * sizeof(digest) ? input.len : 4 * sizeof(digest);
+    struct span words = input; /* sha256sum prints a file's name after the digest. */
+    struct span word = SPAN_EMPTY;
+    if (text_next(&words, &word) && text_read_hex(word, &hex, &why).err == E_OK &&
+        hex.len == sizeof(digest)) {
+        return "and looks like one in hex: decode it (novakmsctl: --input-format hex)";
+    }
+    if (text_read_base64(input, &base64, &why).err == E_OK && base64.len == sizeof(digest)) {
+        return "and looks like one in base64: decode it (novakmsctl: --input-format base64)";
+    }
+    return "so hash the message first";
+}
+
+static enum service_outcome check_sign(const struct key_use *use,
+                                       const Novakms__V1__SignRequest *in) {
+    enum named_key_type type = use->record.type;
+    struct status *why = &use->call->why;
+    bool is_digest = in->is_digest || type == NAMED_KEY_SECP256K1;
+    if (type == NAMED_KEY_XAES_256_GCM || type == NAMED_KEY_AGE) {
+        return key_use_fail_type(use, "sign");
+    }
+    if (is_digest && type == NAMED_KEY_ED25519) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "is_digest: a key of type ed25519 signs the message itself");
+        return SERVICE_FAILED;
+    }
+    if (is_digest && in->input.len != NAMED_KEY_DIGEST_BYTES) {
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "input: has %zu bytes; it must be a digest of %u bytes, %s", in->input.len,
+                   NAMED_KEY_DIGEST_BYTES,
+                   digest_advice((struct span){ in->input.data, in->input.len }));
+        return SERVICE_FAILED;
+    }
+    return key_use_check_length("input", in->input.len, MESSAGE_BYTES_MAX, why) ? SERVICE_ANSWERED
+                                                                                : SERVICE_FAILED;
+}
+
+enum service_outcome service_sign(struct service_worker *worker, struct service_call *call,
+                                  const Novakms__V1__SignRequest *in,
+                                  Novakms__V1__SignResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    struct named_key_id id = { 0 };
+    struct keys_named_key *key = NULL;
+    SERVICE_TRY(key_use_take_selector(&use));
+    if (use.has_selector) {
+        SERVICE_TRY(key_use_read(&use, false));
+        SERVICE_TRY(check_sign(&use, in));
+        SERVICE_TRY(key_use_resolve(&use, in->version));
+    }
+    /* The turn comes first: under load most calls are queued, and would read the record twice. */
+    SERVICE_TRY(service_take_turn(worker, call));
+    SERVICE_TRY(key_use_read(&use, false));
+    SERVICE_TRY(check_sign(&use, in));
+    SERVICE_TRY(key_use_select(&use, in->version, &id));
+    SERVICE_TRY(key_use_derive(&use, &id, &key));
+    const struct span public_key = named_key_public(&key->key);
+    uint8_t *bytes = arena_take(call->arena, NAMED_KEY_SIGNATURE_BYTES_MAX + public_key.len);
+    struct rc rc = bytes == NULL ? ERR(NOMEM)
+                                 : named_key_sign(&key->key, service_span(in->input),
+                                                  in->is_digest != 0, bytes, &out->signature.len);
+    if (bytes == NULL || rc.err != E_OK) {
+        return service_fail_internal(call, rc);
+    }
+    out->signature.data = bytes;
+    out->public_key =
+        (ProtobufCBinaryData){ public_key.len, bytes + NAMED_KEY_SIGNATURE_BYTES_MAX };
+    memcpy(out->public_key.data, public_key.ptr, public_key.len);
+    out->version = id.version;
+    out->type = (Novakms__V1__KeyType)id.type;
+    return SERVICE_ANSWERED;
+}
+
+/* ---- Public keys ---- */
+
+/* What a GetPublicKeyResponse borrows. */
+struct published {
+    struct public_key_statement statement;
+    struct public_key_texts texts;
+};
+
+/* A statement is deterministic, so its signature is cached with the key. */
+static RC make_statement(const struct service_worker *worker, const struct named_key_id *id,
+                         struct keys_named_key *key, struct published *out) {
+    struct public_key_statement *statement = &out->statement;
+    *statement = (struct public_key_statement){ .chain_id = worker->shared->chain_id,
+                                                .kms_registry = worker->shared->kms_registry };
+    TRY(public_key_statement_set(statement, id, named_key_public(&key->key)));
+    if (!key->has_statement) {
+        const struct named_key *signer = NULL;
+        TRY(keys_named_signer(worker->named, id->generation, &signer));
+        TRY(public_key_sign(statement, signer));
+        key->statement = statement->signature;
+        key->has_statement = true;
+    }
+    statement->signature = key->statement;
+    return public_key_format(id->type, public_key_of(statement), &out->texts);
+}
+
+static enum service_outcome publish(struct key_use *use, uint32_t version,
+                                    Novakms__V1__GetPublicKeyResponse *out) {
+    struct named_key_id id = { 0 };
+    struct keys_named_key *key = NULL;
+    if (named_key_public_len(use->record.type) == 0) {
+        return key_use_fail_type(use, "have a public key");
+    }
+    SERVICE_TRY(key_use_resolve(use, version));
+    SERVICE_TRY(key_use_select(use, version, &id));
+    SERVICE_TRY(service_take_turn(use->worker, use->call));
+    SERVICE_TRY(key_use_derive(use, &id, &key));
+    struct published *made = arena_take(use->call->arena, sizeof(*made));
+    struct rc rc = made == NULL ? ERR(NOMEM) : make_statement(use->worker, &id, key, made);
+    if (made == NULL || rc.err != E_OK) {
+        return service_fail_internal(use->call, rc);
+    }
+    struct public_key_statement *statement = &made->statement;
+    out->chain_id = statement->chain_id;
+    out->kms_registry = service_bytes(wallet_span(&statement->kms_registry));
+    out->generation = id.generation;
+    out->app_id = id.app_id;
+    out->name = statement->name;
+    out->type = (Novakms__V1__KeyType)id.type;
+    out->version = id.version;
+    out->public_key = service_bytes(public_key_of(statement));
+    out->signature = (ProtobufCBinaryData){ ETH_SIGNATURE_BYTES, statement->signature.bytes };
+    out->pem = made->texts.pem;
+    out->jwk = made->texts.jwk;
+    out->address = made->texts.address;
+    return SERVICE_ANSWERED;
+}
+
+enum service_outcome service_get_public_key(struct service_worker *worker,
+                                            struct service_call *call,
+                                            const Novakms__V1__GetPublicKeyRequest *in,
+                                            Novakms__V1__GetPublicKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    SERVICE_TRY(key_use_take_selector(&use));
+    SERVICE_TRY(key_use_read(&use, false));
+    return publish(&use, in->version, out);
+}
+
+enum service_outcome service_get_published_key(struct service_worker *worker,
+                                               struct service_call *call,
+                                               const Novakms__V1__GetPublishedKeyRequest *in,
+                                               Novakms__V1__GetPublicKeyResponse *out) {
+    struct key_use use = { .worker = worker, .call = call, .name = span_str(in->name) };
+    if (in->app_id == 0 || !record_has_internal(in->app_id)) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT, "app_id: must be 1 to 2^61 - 1");
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(key_use_find(&use, false));
+    if (use.is_found && use.record.is_public) {
+        return publish(&use, in->version, out);
+    }
+    /* A private key waits for the same confirmation as a missing one, and has the same errors. */
+    SERVICE_TRY(key_use_find(&use, true));
+    if (use.is_found && use.record.is_public) {
+        return publish(&use, in->version, out);
+    }
+    status_set(&call->why, STATUS_NOT_FOUND, "name: the app has no public key of that name");
+    return SERVICE_FAILED;
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Records which custodians have fetched their shares. The marks are ordinary encrypted records in
+ * the replicated store, so every node has them. They belong to one secret and to one list of
+ * custodians, because another list has other shares. A list has one record per custodian and generation
+ * number, so abandoned rotations add none. Any thread. */
+#pragma once
+
+#include "dispatch/call.h"
+#include "keys/custodians.h"
+
+struct marks {
+    const struct service_shared *shared;
+    const struct custodians *custodians;
+    uint64_t now_unix_ms;
+    const uint8_t *root; /* The hash of generation 0, which encrypts the records. */
+    uint32_t generation;
+    const uint8_t *hash; /* Of that generation's secret. */
+};
+
+/* Returns a mask in which bit i is set if custodian i + 1 has fetched their share. */
+uint32_t marks_read(const struct marks *marks);
+/* Marks custodian `number` (from 1). This replaces their mark of another secret with the same generation
+ * number. Returns the errors of service_own_put. */
+RC marks_set(const struct marks *marks, uint32_t number);

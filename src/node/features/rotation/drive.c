@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rotator's thread: it schedules and performs the reads of the chain, the polls of the members, and the
+ * owner's request for a new generation. It holds the mutex, except while it waits for the network. */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/threads.h"
+#include "features/rotation/internal.h"
+#include "state/stranded.h"
+
+/* Between looks at the state, which recovery changes too. An incomplete node polls at each look. */
+#define LOOK_MS 500u
+#define POLL_IDLE_MS 2000u
+/* The shortest pause between two reads that nobody waits for. */
+#define READ_MS_MIN 1000u
+/* Any client can make the node watch the versions, so those reads rest longer. */
+#define WATCH_MS 30000u
+#define WATCH_REST_FACTOR 4u
+
+static uint64_t max_of(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+/* ---- The contract ---- */
+
+/* Passes the confirmed entries to a root's state. From the first entry that descends from the root, members
+ * need the contract. Returns false if the state cannot be created. */
+static bool apply(const struct rotator *self, const uint8_t *root,
+                  const struct generation_list *confirmed) {
+    const struct service_shared *shared = self->cfg.shared;
+    if (span_is_zero((struct span){ root, KEYS_HASH_BYTES })) {
+        return true;
+    }
+    struct rotation *r = keys_rotation_lock(shared->keys, root);
+    if (r == NULL) {
+        return false;
+    }
+    for (size_t i = 0; confirmed != NULL && i < confirmed->count; i++) {
+        if (generation_hash_equal(confirmed->at[i].parent_hash, root)) {
+            atomic_store(shared->requires_generations, true);
+        }
+    }
+    if (confirmed != NULL) {
+        rotation_note_chain(r, confirmed);
+        r->served_count = service_is_stranded(shared->readiness) ? r->served_count : r->chain.count;
+    }
+    keys_rotation_unlock(shared->keys, r);
+    return true;
+}
+
+static RC read_contract(struct rotator *self, const uint8_t *root, const uint8_t *awaited,
+                        struct status *why) {
+    if (!apply(self, root, NULL) ||
+        !apply(self, awaited, NULL)) { /* States must predate the read. */
+        return FAIL(why, NOMEM, "this node has no space for another master secret; restart it");
+    }
+    TRY(chain_read_generations(self->chain, &self->seen, why));
+    self->confirmed = self->seen.latest;
+    self->confirmed.count = self->seen.confirmed_count;
+    (void)apply(self, root, &self->confirmed);
+    (void)apply(self, awaited, &self->confirmed);
+    return OK;
+}
+
+static void locked_read(struct rotator *self) {
+    uint8_t root[KEYS_HASH_BYTES];
+    uint8_t awaited[KEYS_HASH_BYTES];
+    struct status why = { 0 };
+    const uint64_t asked_count = self->asked_count;
+    memcpy(root, self->root, sizeof(root));
+    memcpy(awaited, self->awaited, sizeof(awaited));
+    (void)pthread_mutex_unlock(&self->mutex);
+    const struct rc rc = read_contract(self, root, awaited, &why);
+    self->read_at_ms = clock_mono_ms();
+    self->rest_ms = chain_take_rest_ms(self->chain);
+    (void)pthread_mutex_lock(&self->mutex);
+    if (rc.err != E_OK) {
+        char contract[WALLET_TEXT_BYTES];
+        status_complete(&why, rc);
+        status_lead(&why, "KMSGenerations %s cannot be read: ",
+                    wallet_format(&self->cfg.shared->kms_generations, contract));
+    }
+    if (rc.err != E_OK && !self->is_stopping) {
+        LOG_LIMITED(WARN, "rotation.contract", "reason=\"%s\"", why.text);
+    }
+    self->failure = why;
+    self->is_awaited_read =
+        self->is_awaited_read || (rc.err == E_OK && generation_hash_equal(awaited, self->awaited));
+    self->answered_count = asked_count;
+    self->has_news = true;
+    (void)pthread_cond_broadcast(&self->changed);
+}
+
+/* What the state is waiting for. */
+struct needs {
+    bool has_root;
+    bool is_incomplete;
+    bool has_provisional;
+    bool is_rotating;
+    bool awaits_append;
+};
+
+static struct needs locked_needs(struct rotator *self) {
+    struct needs needs = { 0 };
+    const struct rotation *r = rotator_locked_open(self);
+    if (r == NULL) {
+        return needs;
+    }
+    needs.has_root = true;
+    needs.is_incomplete = !r->own.is_complete;
+    needs.is_rotating = rotation_pending(r) != NULL;
+    for (size_t i = 0; i < r->own.held_count; i++) {
+        const struct rotation_held *held = &r->own.held[i];
+        needs.has_provisional = needs.has_provisional || held->is_provisional;
+        needs.awaits_append = needs.awaits_append || (held->is_ready && !held->is_abandoned &&
+                                                      !rotation_is_on_chain(r, &held->entry));
+    }
+    keys_rotation_unlock(self->cfg.shared->keys, r);
+    return needs;
+}
+
+/* Returns the pause after the last read. A multisig may take days to append, so that wait is gentle. */
+static uint64_t locked_read_pause_ms(const struct rotator *self, const struct needs *needs) {
+    bool is_urgent = needs->has_provisional || self->seen.confirmed_count < self->seen.latest.count;
+    for (const struct rotator_member *m = self->members; m != NULL; m = m->next) {
+        is_urgent = is_urgent || (m->is_trusted && m->entry_count != self->confirmed.count);
+    }
+    if (is_urgent) {
+        return max_of(READ_MS_MIN, self->rest_ms);
+    }
+    const bool is_busy =
+        needs->awaits_append || needs->is_incomplete || self->failure.text[0] != '\0';
+    return max_of(is_busy ? READ_MS_MIN : self->network.tick_ms, 2 * self->rest_ms);
+}
+
+/* ---- Versions ---- */
+
+static void find_obstacle(const struct rotator *self, uint64_t own_id, struct status *out) {
+    const struct chain_versions *versions = &self->versions;
+    *out = (struct status){ 0 };
+    for (size_t i = 0; own_id != 0 && i < self->listed.count; i++) {
+        const struct auth_instance *member = &self->listed.at[i];
+        if (member->version_id != own_id) {
+            status_set(out, STATUS_FAILED_PRECONDITION,
+                       "all members must run one version, but instance %" PRIu64
+                       " runs version %" PRIu64 " and this node runs %" PRIu64
+                       "; finish the upgrade, and revoke the other version",
+                       member->id, member->version_id, own_id);
+            return;
+        }
+    }
+    if (own_id == 0 || self->versions_failure.text[0] != '\0') {
+        status_set(out, STATUS_UNAVAILABLE, "the versions of the KMS app are not known: %s",
+                   own_id == 0 ? "this node is not in its list of members"
+                               : self->versions_failure.text);
+        return;
+    }
+    for (size_t i = 0; i < versions->count; i++) {
+        if (versions->at[i].id != own_id) {
+            status_set(out, STATUS_FAILED_PRECONDITION,
+                       "version %" PRIu64
+                       " of the KMS app is not REVOKED, so it could obtain the new "
+                       "secret; the app's owner must revoke every version except %" PRIu64,
+                       versions->at[i].id, own_id);
+            return;
+        }
+    }
+    if (versions->count == 0 || !versions->at[0].is_enrolled) {
+        status_set(out, STATUS_FAILED_PRECONDITION,
+                   "the members' version %" PRIu64
+                   " is not ENROLLED, so they cannot receive a secret; upgrade them first",
+                   own_id);
+    }
+}
+
+static void locked_list_members(struct rotator *self) {
+    struct service_snapshot now;
+    struct status why;
+    if (registry_service_members(self->network.registry, &self->listed, &why).err != E_OK) {
+        self->listed.count = 0;
+    }
+    service_status_read(self->cfg.status, clock_mono_ms(), &now);
+    self->version_id = 0;
+    for (size_t i = 0; i < self->listed.count; i++) {
+        if (wallet_equal(&self->listed.at[i].wallet, &now.wallet)) {
+            self->version_id = self->listed.at[i].version_id;
+        }
+    }
+    if (self->versions_at_ms != 0) {
+        find_obstacle(self, self->version_id, &self->obstacle);
+    }
+}
+
+static void locked_read_versions(struct rotator *self) {
+    (void)pthread_mutex_unlock(&self->mutex);
+    const struct rc rc = chain_read_versions(self->chain, &self->versions, &self->versions_failure);
+    status_complete(&self->versions_failure, rc);
+    self->versions_at_ms = clock_mono_ms();
+    self->versions_rest_ms = chain_take_rest_ms(self->chain);
+    (void)pthread_mutex_lock(&self->mutex);
+    locked_list_members(self);
+}
+
+static bool locked_are_versions_due(const struct rotator *self) {
+    const uint64_t now_ms = clock_mono_ms();
+    const bool is_watched = self->watched_at_ms != 0 && now_ms - self->watched_at_ms < WATCH_MS;
+    return self->versions_at_ms == 0 ||
+           now_ms - self->versions_at_ms >= max_of(is_watched ? READ_MS_MIN : self->network.tick_ms,
+                                                   WATCH_REST_FACTOR * self->versions_rest_ms);
+}
+
+/* ---- Rotating ---- */
+
+static RC draw_secret(struct rotator *self, struct secret *out, struct status *why) {
+    TRY(odyn_lease_open(&self->odyn, why));
+    const struct rc rc = odyn_random(self->odyn.client, out, why);
+    odyn_lease_end(&self->odyn);
+    return rc;
+}
+
+/* Reads the chain again first, because the owner acts on the result. */
+static RC locked_prepare(struct rotator *self, const struct rotator_order *order,
+                         struct status *why) {
+    AUTO(secret_close) struct secret secret = { 0 };
+    locked_read(self);
+    locked_read_versions(self);
+    ENSURE(rotator_locked_may_rotate(self, why), INVALID);
+    if (self->seen.confirmed_count < self->seen.latest.count) {
+        return FAIL(why, UNAVAILABLE, "entry %zu on chain is not confirmed yet; call again",
+                    self->seen.latest.count);
+    }
+    (void)pthread_mutex_unlock(&self->mutex);
+    const struct rc rc = draw_secret(self, &secret, why);
+    (void)pthread_mutex_lock(&self->mutex);
+    if (rc.err != E_OK) {
+        LOG_LIMITED(WARN, "rotation.random", "reason=\"%s\"",
+                    why->text[0] == '\0' ? err_text(rc.err) : why->text);
+        return FAIL(why, UNAVAILABLE, "this node's Odyn did not supply random bytes");
+    }
+    ASSERT(secret.len == GENERATION_SECRET_BYTES);
+    ENSURE(self->order.number == order->number, AGAIN); /* The root has changed. */
+    return rotator_locked_prepare(self, order, secret.ptr, why);
+}
+
+static void locked_take_order(struct rotator *self) {
+    const struct rotator_order order = self->order;
+    struct status why = { 0 };
+    const struct rc rc = locked_prepare(self, &order, &why);
+    if (rc.err == E_OK) {
+        self->order = (struct rotator_order){ 0 };
+    } else if (self->order.number == order.number) {
+        status_complete(&why, rc);
+        self->order.failure = why;
+        self->order.failed_at_ms = clock_mono_ms();
+    }
+}
+
+static void locked_note_progress(struct rotator *self) {
+    struct rotator_pending pending;
+    rotator_locked_pending(self, &pending);
+    const struct generation_entry *entry = &pending.held.entry;
+    struct rotation *r = entry->number == 0 ? NULL : rotator_locked_open(self);
+    if (r == NULL) {
+        return;
+    }
+    rotation_note_progress(r, entry->hash, &pending.progress);
+    const struct rotation_held *held = rotation_report_holds(&r->own, entry->hash);
+    const bool is_ready = held != NULL && held->is_ready;
+    keys_rotation_unlock(self->cfg.shared->keys, r);
+    if (is_ready && !generation_hash_equal(self->logged.ready, entry->hash)) {
+        memcpy(self->logged.ready, entry->hash, sizeof(self->logged.ready));
+        LOG(INFO, "rotation.ready", "generation=%" PRIu32, entry->number);
+    }
+}
+
+/* ---- The loop ---- */
+
+static void locked_follow_members(struct rotator *self, const struct needs *needs) {
+    const bool is_busy = needs->is_incomplete || needs->is_rotating;
+    if (clock_mono_ms() - self->polled_at_ms >= (is_busy ? LOOK_MS : POLL_IDLE_MS)) {
+        self->polled_at_ms = clock_mono_ms();
+        self->has_news = true;
+        locked_list_members(self);
+        rotator_locked_forget(self, false);
+        (void)pthread_mutex_unlock(&self->mutex);
+        cluster_poll_generations(self->network.cluster);
+        (void)pthread_mutex_lock(&self->mutex);
+    }
+    if (self->has_news) {
+        self->has_news = false;
+        rotator_locked_hear(self);
+        rotator_locked_fetch(self);
+    }
+    locked_note_progress(self);
+    rotator_locked_publish(self);
+}
+
+static void locked_step(struct rotator *self) {
+    const struct needs needs = locked_needs(self);
+    if (self->asked_count > self->answered_count ||
+        (self->has_awaited &&
+         clock_mono_ms() - self->read_at_ms >= locked_read_pause_ms(self, &needs))) {
+        locked_read(self);
+    }
+    if (!needs.has_root) {
+        self->has_news = false;
+        return;
+    }
+    locked_follow_members(self, &needs);
+    if (self->order.number != 0 && self->order.failed_at_ms == 0) {
+        locked_take_order(self);
+    } else if (!needs.is_incomplete && locked_are_versions_due(self)) {
+        locked_read_versions(self);
+    }
+}
+
+void *rotator_main(void *arg) {
+    struct rotator *self = arg;
+    (void)pthread_mutex_lock(&self->mutex);
+    while (!self->is_stopping) {
+        locked_step(self);
+        if (!self->is_stopping && !self->has_news && self->asked_count == self->answered_count) {
+            threads_wait_until(&self->changed, &self->mutex, clock_mono_ms() + LOOK_MS);
+        }
+    }
+    (void)pthread_mutex_unlock(&self->mutex);
+    return NULL;
+}

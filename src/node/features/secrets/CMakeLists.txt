@@ -1,0 +1,3 @@
+nova_module(feature_secrets
+  SOURCES secrets.c
+  MODULES dispatch)

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores, reads and lists the secrets of an application (secrets.h). Each is one internal record:
+ *
+ *   u8(1) || u8(is deleted) || u64(issued_unix_ms) || u64(set_unix_ms) || set_by || owner || value
+ *
+ * The time of issue orders all changes of a secret. A deleted secret therefore keeps its record, without
+ * the value, until every text that was issued before the delete has expired. */
+#include "features/secrets/secrets.h"
+
+#include "base/secret.h"
+#include "dispatch/audit_calls.h"
+#include "dispatch/checks.h"
+#include "dispatch/records.h"
+#include "formats/permission.h"
+
+#define FORMAT 1u
+#define HEADER_BYTES (2 + 2 * 8 + 2 * WALLET_BYTES)
+/* The extra hour covers the differences between clocks. */
+#define DELETED_TTL_MS (((uint64_t)PASS_S_MAX + 3600) * 1000)
+
+/* The spans borrow from the record. */
+struct stored {
+    bool is_deleted;
+    uint64_t issued_unix_ms;
+    uint64_t set_unix_ms;
+    struct span set_by;
+    struct span owner;
+    struct span value;
+};
+
+/* ---- The record ---- */
+
+static RC parse(struct span plain, struct stored *out) {
+    struct reader r = { plain.ptr, plain.len };
+    uint8_t format = 0;
+    uint8_t is_deleted = 0;
+    TRY(read_u8(&r, &format));
+    ENSURE(format == FORMAT, MALFORMED);
+    TRY(read_u8(&r, &is_deleted));
+    out->is_deleted = is_deleted != 0;
+    TRY(read_u64(&r, &out->issued_unix_ms));
+    TRY(read_u64(&r, &out->set_unix_ms));
+    TRY(read_span(&r, WALLET_BYTES, &out->set_by));
+    TRY(read_span(&r, WALLET_BYTES, &out->owner));
+    return read_span(&r, r.len, &out->value);
+}
+
+static bool decode(struct span plain, struct stored *out, struct status *why) {
+    if (parse(plain, out).err != E_OK) {
+        status_set(why, STATUS_DATA_LOSS,
+                   "name: the secret's record is damaged, or was written by a later release");
+        return false;
+    }
+    return true;
+}
+
+static RC encode(const struct service_secret_change *change, struct service_call *call,
+                 struct span *out) {
+    const size_t bytes = HEADER_BYTES + change->value.len;
+    struct writer w = { arena_take(call->arena, bytes), 0, bytes };
+    ENSURE(w.ptr != NULL, NOMEM);
+    TRY(write_u8(&w, FORMAT));
+    TRY(write_u8(&w, change->is_delete ? 1 : 0));
+    TRY(write_u64(&w, change->issued_unix_ms));
+    TRY(write_u64(&w, call->now_unix_ms));
+    TRY(write_span(&w, wallet_span(&change->set_by)));
+    TRY(write_span(&w, wallet_span(&change->owner)));
+    TRY(write_span(&w, change->value));
+    *out = writer_span(&w);
+    return OK;
+}
+
+static enum service_outcome describe(struct service_call *call, struct span name,
+                                     const struct stored *stored, Novakms__V1__SecretInfo **out) {
+    Novakms__V1__SecretInfo *info = arena_take(call->arena, sizeof(*info) + name.len + 1);
+    if (info == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    novakms__v1__secret_info__init(info);
+    info->name = (char *)(info + 1);
+    memcpy(info->name, name.ptr, name.len);
+    info->name[name.len] = '\0';
+    info->value_bytes = stored->value.len;
+    info->set_by = service_bytes(stored->set_by);
+    info->owner = service_bytes(stored->owner);
+    info->set_unix_ms = stored->set_unix_ms;
+    *out = info;
+    return SERVICE_ANSWERED;
+}
+
+/* ---- Writing ---- */
+
+/* Returns true if the record already has the effect of a change that is not newer. */
+static bool is_done(const struct service_secret_change *change, const struct stored *stored) {
+    if (change->is_delete || stored->is_deleted) {
+        return change->is_delete && stored->is_deleted;
+    }
+    return change->issued_unix_ms == stored->issued_unix_ms &&
+           change->value.len == stored->value.len &&
+           secret_equal(change->value.ptr, stored->value.ptr, stored->value.len);
+}
+
+static enum service_record_action decide(const void *ctx, struct service_call *call,
+                                         const struct service_value *latest, struct span *next) {
+    const struct service_secret_change *change = ctx;
+    struct stored stored = { 0 };
+    if (latest->is_found && !decode(latest->plain, &stored, &call->why)) {
+        return SERVICE_RECORD_REFUSE;
+    }
+    if (latest->is_found && change->issued_unix_ms <= stored.issued_unix_ms) {
+        if (is_done(change, &stored)) {
+            return SERVICE_RECORD_KEEP;
+        }
+        status_set(
+            &call->why, STATUS_FAILED_PRECONDITION,
+            "%.*s was %s by a request that was issued later; sign a new request to change it",
+            (int)change->name.len, (const char *)change->name.ptr,
+            stored.is_deleted ? "deleted" : "set");
+        return SERVICE_RECORD_REFUSE;
+    }
+    struct rc rc = encode(change, call, next);
+    if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        return SERVICE_RECORD_REFUSE;
+    }
+    return SERVICE_RECORD_PUT;
+}
+
+enum service_outcome service_secret_change(struct service_worker *worker, struct service_call *call,
+                                           const struct service_secret_change *change,
+                                           Novakms__V1__SecretInfo **info, bool *existed) {
+    const struct service_record_change write = { .id = { SERVICE_RECORD_SECRET, change->name },
+                                                 .ttl_ms = change->is_delete ? DELETED_TTL_MS : 0,
+                                                 .decide = decide,
+                                                 .ctx = change };
+    struct service_record_changed changed = { 0 };
+    struct stored stored = { 0 };
+    if (HEADER_BYTES + change->value.len > worker->shared->value_bytes_max) {
+        status_set(&call->why, STATUS_INVALID_ARGUMENT,
+                   "value: with a header of %d bytes, it exceeds this node's MAX_VALUE_SIZE",
+                   HEADER_BYTES);
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(service_record_change(worker, call, &write, &changed));
+    *existed = changed.is_written && changed.existed;
+    if (change->is_delete) {
+        return SERVICE_ANSWERED;
+    }
+    return decode(changed.plain, &stored, &call->why) ? describe(call, change->name, &stored, info)
+                                                      : SERVICE_FAILED;
+}
+
+/* ---- Reading ---- */
+
+enum service_outcome service_get_secret(struct service_worker *worker, struct service_call *call,
+                                        const Novakms__V1__GetSecretRequest *in,
+                                        Novakms__V1__GetSecretResponse *out) {
+    const struct service_record_id id = { SERVICE_RECORD_SECRET, span_str(in->name) };
+    struct service_value value = { 0 };
+    struct stored stored = { .is_deleted = true };
+    if (!service_check_name("name", id.name, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    SERVICE_TRY(service_record_read(worker, call, &id, true, &value));
+    if (value.is_found && !decode(value.plain, &stored, &call->why)) {
+        return SERVICE_FAILED;
+    }
+    if (stored.is_deleted) {
+        status_set(&call->why, STATUS_NOT_FOUND, "name: the app's owner has not set a secret %s",
+                   in->name);
+        return SERVICE_FAILED;
+    }
+    service_audit_use(worker, call, AUDIT_SECRET_READ, id.name, 0);
+    out->value = service_bytes(stored.value);
+    return describe(call, id.name, &stored, &out->secret);
+}
+
+enum service_outcome service_list_secrets(struct service_worker *worker, struct service_call *call,
+                                          const Novakms__V1__ListSecretsRequest *in,
+                                          Novakms__V1__ListSecretsResponse *out) {
+    const struct service_record_id after = { SERVICE_RECORD_SECRET, span_str(in->after) };
+    struct service_record_page page = { 0 }; /* It has no deleted secrets, because they expire. */
+    SERVICE_TRY(service_record_list(worker, call, &after, in->limit, &page));
+    out->secrets = arena_take(call->arena, (page.count + 1) * sizeof(Novakms__V1__SecretInfo *));
+    if (out->secrets == NULL) {
+        return service_fail_internal(call, ERR(NOMEM));
+    }
+    for (size_t i = 0; i < page.count; i++) {
+        struct stored stored = { 0 };
+        if (!decode(page.records[i].plain, &stored, &call->why)) {
+            return SERVICE_FAILED;
+        }
+        SERVICE_TRY(describe(call, span_str(page.records[i].name), &stored, &out->secrets[i]));
+    }
+    out->n_secrets = page.count;
+    out->has_more = page.has_more;
+    return SERVICE_ANSWERED;
+}

@@ -1,9 +1,0 @@
-/* SPDX-License-Identifier: Apache-2.0 */
-/* The metrics of the audit log. Any thread. */
-#pragma once
-
-#include "http/text.h"
-#include "service/shared.h"
-
-/* Appends them. If the body is full, sets its `failed` flag. */
-void http_write_audit(const struct service_shared *shared, struct http_text *body);

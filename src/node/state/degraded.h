@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node is degraded if it serves, but some calls fail or are about to. The page, /status, GetStatus, the
+ * metrics and the log all report what service_degraded_read decides. /health does not, because a load balancer
+ * must keep sending the calls that still work. Any thread. */
+#pragma once
+
+#include "state/shared.h"
+#include "state/status.h"
+
+enum degraded_cause { DEGRADED_MAJORITY_LOST, DEGRADED_CHAIN_STALE, DEGRADED_CAUSE_COUNT };
+
+/* The fields of Degradation in node.proto, in printable ASCII. Only `cause` is set unless it applies. */
+struct service_degradation {
+    bool applies;
+    char cause[16];
+    char detail[STATUS_TEXT_BYTES + 64];
+    char fails[256];
+    char action[896];
+};
+
+struct service_degraded {
+    bool is_any;
+    struct service_degradation at[DEGRADED_CAUSE_COUNT];
+};
+
+/* Fills *out. now_ms is monotonic. The caller must not hold the store's lock. */
+void service_degraded_read(const struct service_shared *shared, struct service_status *status,
+                           uint64_t now_ms, struct service_degraded *out);
+
+/* The shell command that stops instances on chain. Its arguments are the ids, each after a space, and the
+ * registry's address. */
+#define SERVICE_STOP_FORMAT \
+    "for id in%s; do cast send %s 'updateInstanceStatus(uint256,uint8)' $id 1; done"

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The node's readiness checks, and the reason why it is not serving (readiness.h). */
+#include "state/readiness.h"
+
+#include <string.h>
+
+#include "base/bytes.h"
+
+void service_readiness_init(struct service_readiness *readiness) {
+    memset(readiness->reasons, 0, sizeof(readiness->reasons));
+    ASSERT(pthread_mutex_init(&readiness->mutex, NULL) == 0);
+    atomic_init(&readiness->closed, 1U << READINESS_CHECK_STARTING);
+    atomic_init(&readiness->standing, 0);
+    atomic_init(&readiness->is_handing_over, false);
+    text_copy("the node is starting", readiness->reasons[READINESS_CHECK_STARTING],
+              STATUS_TEXT_BYTES);
+}
+
+void service_readiness_close(struct service_readiness *readiness) {
+    (void)pthread_mutex_destroy(&readiness->mutex);
+}
+
+/* Returns the reason of the first failing check, or "". The caller holds the lock. */
+static const char *first_reason(const struct service_readiness *readiness) {
+    unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_relaxed);
+    for (unsigned check = 0; check < READINESS_CHECK_COUNT; check++) {
+        if ((closed & (1U << check)) != 0) {
+            return readiness->reasons[check];
+        }
+    }
+    return "";
+}
+
+bool service_readiness_set(struct service_readiness *readiness, enum readiness_check check,
+                           const char *reason) {
+    char before[STATUS_TEXT_BYTES];
+    (void)pthread_mutex_lock(&readiness->mutex);
+    text_copy(first_reason(readiness), before, sizeof(before));
+    if (reason == NULL) {
+        atomic_fetch_and(&readiness->closed, ~(1U << check));
+    } else {
+        text_copy(reason, readiness->reasons[check], STATUS_TEXT_BYTES);
+        atomic_fetch_or(&readiness->closed, 1U << check);
+    }
+    bool changed = strcmp(before, first_reason(readiness)) != 0;
+    (void)pthread_mutex_unlock(&readiness->mutex);
+    return changed;
+}
+
+bool service_readiness_reason(struct service_readiness *readiness, struct status *why) {
+    (void)pthread_mutex_lock(&readiness->mutex);
+    text_copy(first_reason(readiness), why->text, sizeof(why->text));
+    (void)pthread_mutex_unlock(&readiness->mutex);
+    bool is_open = why->text[0] == '\0';
+    why->code = is_open ? STATUS_OK : STATUS_UNAVAILABLE;
+    return is_open;
+}
+
+bool service_readiness_is_closed(const struct service_readiness *readiness,
+                                 enum readiness_check check) {
+    return (atomic_load_explicit(&readiness->closed, memory_order_relaxed) & (1U << check)) != 0;
+}
+
+const char *readiness_check_name(enum readiness_check check) {
+    static const char *const names[] = {
+#define CHECK_NAME(name, text) text,
+        READINESS_CHECK_MAP(CHECK_NAME)
+#undef CHECK_NAME
+    };
+    ASSERT(check < READINESS_CHECK_COUNT);
+    return names[check];
+}
+
+bool service_readiness_admits(const struct service_readiness *readiness) {
+    return service_readiness_allows(readiness) &&
+           !atomic_load_explicit(&readiness->is_handing_over, memory_order_acquire);
+}
+
+void service_readiness_hand_over(struct service_readiness *readiness) {
+    atomic_store(&readiness->is_handing_over, true);
+}
+
+bool service_readiness_allows(const struct service_readiness *readiness) {
+    unsigned closed = atomic_load_explicit(&readiness->closed, memory_order_acquire);
+    return (closed & ~(1U << READINESS_CHECK_STOPPING)) == 0;
+}

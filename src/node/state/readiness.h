@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tracks whether the node is ready to serve, and if not, why. The log, /health, /status, GetStatus
+ * and refused calls all use the same message. Readiness consists of several checks; the first
+ * failing one in the order below supplies the reason. Any thread. */
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "base/status.h"
+
+/* The readiness checks. The names are the labels of a metric. STOPPING lets calls in flight
+ * continue; any other failing check stops all calls. BOOTSTRAP: a node on chain is a member and has
+ * the master secret. REPLICA: the node has the other members' data, and is not far behind.
+ * GENERATIONS: it has every generation of the master secret. */
+#define READINESS_CHECK_MAP(X)    \
+    X(STOPPING, "stopping")       \
+    X(STARTING, "starting")       \
+    X(CLOCK, "clock")             \
+    X(BOOTSTRAP, "bootstrap")     \
+    X(REPLICA, "replica")         \
+    X(GENERATIONS, "generations") \
+    X(IDENTITY, "identity")       \
+    X(REGISTRY, "registry")       \
+    X(MEMORY, "memory")
+#define READINESS_CHECK_ENUM(name, text) READINESS_CHECK_##name,
+enum readiness_check { READINESS_CHECK_MAP(READINESS_CHECK_ENUM) READINESS_CHECK_COUNT };
+#undef READINESS_CHECK_ENUM
+
+/* Embedded. The lock is taken only to change a check or to read the reason. */
+struct service_readiness {
+    pthread_mutex_t mutex;
+    atomic_uint closed; /* Bit n is set if check n fails. */
+    atomic_bool is_handing_over;
+    atomic_uint standing; /* The STANDING_ bits of state/stranded.h. */
+    char reasons[READINESS_CHECK_COUNT][STATUS_TEXT_BYTES];
+};
+
+/* Initially the STARTING check fails. */
+void service_readiness_init(struct service_readiness *readiness);
+/* Call it when no other thread uses the object. */
+void service_readiness_close(struct service_readiness *readiness);
+
+/* Marks a check as failing with a reason (copied), or as passing with NULL. Returns true if that
+ * changed the result of service_readiness_reason; the caller then logs it. */
+bool service_readiness_set(struct service_readiness *readiness, enum readiness_check check,
+                           const char *reason);
+/* Returns true if all checks pass. Sets *why to OK, or to UNAVAILABLE with the reason. */
+bool service_readiness_reason(struct service_readiness *readiness, struct status *why);
+/* Returns true if that check fails. */
+bool service_readiness_is_closed(const struct service_readiness *readiness,
+                                 enum readiness_check check);
+/* Returns the check's label, for example "clock". */
+const char *readiness_check_name(enum readiness_check check);
+/* Refuses new client calls but keeps the connections, so that the other members can pull what only
+ * this node has. */
+void service_readiness_hand_over(struct service_readiness *readiness);
+/* Returns true if new calls may start. */
+bool service_readiness_admits(const struct service_readiness *readiness);
+/* Returns true if calls may run: all checks except STOPPING pass. One atomic read. */
+bool service_readiness_allows(const struct service_readiness *readiness);

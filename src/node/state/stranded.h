@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node is stranded if it has the master secret and the data, but cannot read the chain or is no longer a
+ * member. It can neither serve nor hand them over, and may hold the only copy. So it still exports them in
+ * encrypted form (docs/reference/security.md). Any thread. */
+#pragma once
+
+#include "state/readiness.h"
+#include "state/shared.h"
+
+/* The bits of service_readiness.standing. A development node has none. */
+#define STANDING_BLIND 1U    /* The node has no fresh read of the chain. */
+#define STANDING_EXCLUDED 2U /* Its last read did not show it as a member. */
+#define STANDING_HAS_DATA 4U /* As bootstrap_has_data. Cleared before the secret changes. */
+
+/* Returns true if any of those bits is set. */
+bool service_has_standing(const struct service_readiness *readiness, unsigned bits);
+bool service_is_stranded(const struct service_readiness *readiness);
+/* Checks that a stranded node knows of no newer generation than its own, which may have leaked. `root` is
+ * the hash of generation 0. UNAVAILABLE with *why. The caller must not hold keys_rotation_lock. */
+RC service_stranded_check(const struct service_shared *shared,
+                          const uint8_t root[static KEYS_HASH_BYTES], struct status *why);
