@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns the calls of applications and their owners into audit events. Private to this module. The functions run
+/* Turns the calls of applications and their owners into audit events. The functions run
  * on the call's worker. */
 #pragma once
 
@@ -38,16 +38,6 @@ static inline void service_audit_use(const struct service_worker *worker,
     service_audit_count(worker, &event);
 }
 
-struct key_use; /* features/named_keys/key_use.h */
-/* Counts a use of a key's version, with the selector that chose its generation. */
-void service_audit_key(const struct key_use *use, const struct named_key_id *id);
 /* Counts a failed call or item of a batch, with the reason and the key or secret that the request names. */
 void service_audit_failure(const struct service_worker *worker, const struct service_call *call,
                            const ProtobufCMessage *request, const struct status *why);
-
-/* Describes the change from a key's or secret's latest value to `next`. *out borrows the change's name. Returns
- * false if the change is not an event, because it leaves all versions of a key as they are. */
-bool service_audit_change(const struct service_call *call,
-                          const struct service_record_change *change,
-                          const struct service_value *latest, struct span next,
-                          struct audit_event *out);

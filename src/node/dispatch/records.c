@@ -429,7 +429,10 @@ decide(struct service_call *call, const struct service_record_change *change, st
         .version = is_found ? at->latest.version : STORE_STAMP_NONE,
         .ignores_quota = change->ignores_quota,
     };
-    at->has_event = is_put && service_audit_change(call, change, &at->latest, next, &at->event);
+    at->event = service_audit_event(call, AUDIT_CALL_FAILED); /* describe sets the kind. */
+    at->event.name = change->id.name;
+    at->event.detail = change->detail;
+    at->has_event = is_put && change->describe(change, &at->latest, next, &at->event);
     at->phase = is_put || (action == SERVICE_RECORD_DELETE && is_found) ? PHASE_WRITE : PHASE_DONE;
     return SERVICE_ANSWERED;
 }

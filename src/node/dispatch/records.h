@@ -10,6 +10,7 @@
 #pragma once
 
 #include "dispatch/values.h"
+#include "state/audit.h"
 
 /* The first byte of a record's key in the store. The name follows. */
 enum service_record_kind { SERVICE_RECORD_KEY = 'k', SERVICE_RECORD_SECRET = 's' };
@@ -56,6 +57,9 @@ struct service_record_change {
     /* Decides from the latest value, which may be missing. Runs again if another write came first. */
     enum service_record_action (*decide)(const void *ctx, struct service_call *call,
                                          const struct service_value *latest, struct span *next);
+    /* Sets the kind and the number of the audit event for a PUT. Returns false if the change is no event. */
+    bool (*describe)(const struct service_record_change *change, const struct service_value *latest,
+                     struct span next, struct audit_event *event);
     const void *ctx;
     uint64_t ttl_ms; /* For PUT. 0: the record does not expire. */
     /* For a PUT that must succeed even if the quota is full. The caller bounds the record's growth. */

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the source files of KmsService's methods share. Private to this module. */
+/* The steps from which methods are built: reading and writing an application's values, waiting for the
+ * members, and failing. They run on the call's worker. */
 #pragma once
 
 #include "dispatch/agreement.h"
 #include "dispatch/call.h"
+#include "features/kv/kv.h"
 
 /* Returns the outcome from the calling function unless it is ANSWERED. */
 #define SERVICE_TRY(expr)                       \
@@ -22,6 +24,8 @@ enum service_outcome service_fail_internal(struct service_call *call, struct rc 
 /* Sets *why to the reason why data calls are refused. Returns true if the reason is a takeover of
  * the Python and Rust nodes. */
 bool service_explain_hold(const struct service_shared *shared, struct status *why);
+/* Returns false if the caller's app id is reserved for the node. */
+bool service_may_use_keys(const struct service_worker *worker, const struct service_call *call);
 /* Returns the calling app's keys, borrowed until the next call. DENIED for a reserved app id;
  * CRYPTO. */
 RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
@@ -70,6 +74,8 @@ enum service_outcome service_seek_proof(struct service_worker *worker, struct se
 enum service_outcome service_take_turn(const struct service_worker *worker,
                                        struct service_call *call);
 
+/* Notes the incarnation of a plain write, so that a later reset of the store is detected. */
+void service_note_incarnation(struct service_written *written, const struct store_stamp *stamp);
 /* Notes a write that was made for the call. */
 void service_note_written(struct service_call *call, const struct store_stamp *stamp);
 /* Checks the durability of the call's writes. Returns ANSWERED if it is met, WAITS, or FAILED once
@@ -122,48 +128,3 @@ bool service_is_mixed_release(const struct service_worker *worker, const struct 
 enum service_outcome service_agree(struct service_worker *worker, struct service_call *call,
                                    const struct consensus_call *what, struct service_value *out,
                                    bool *is_written);
-
-/* ---- features/kv/conditional.c ---- */
-
-/* Puts if the key holds no value (put->only_new), else if it has `version` (not NULL), else in any case.
- * Fails with ALREADY_EXISTS or FAILED_PRECONDITION. The caller must still call service_settle. */
-enum service_outcome service_put_agreed(struct service_worker *worker, struct service_call *call,
-                                        const struct service_put *put,
-                                        const struct store_stamp *version,
-                                        struct service_value *out);
-/* Deletes if the key has `version`, or in any case with NULL. Otherwise as service_put_agreed. */
-enum service_outcome service_delete_agreed(struct service_worker *worker, struct service_call *call,
-                                           struct span key, const struct store_stamp *version,
-                                           struct service_value *out);
-/* Returns true if the value is what the put would store, for or_same. */
-bool service_is_same_value(const struct service_put *put, const struct service_value *value);
-
-/* ---- features/kv/create.c ---- */
-
-/* A put with only_new, or a put of a wallet key. The caller must still call service_settle. */
-enum service_outcome service_create(struct service_worker *worker, struct service_call *call,
-                                    const struct service_put *put, struct store_stamp *stamp);
-/* Returns ANSWERED once the key holds a value here, or it is proven that it holds none. */
-enum service_outcome service_settle_absence(struct service_worker *worker,
-                                            struct service_call *call, struct span key);
-
-/* ---- features/kv/wallet.c ---- */
-
-static inline bool service_is_wallet(struct span key) {
-    return span_has_prefix(key, SPAN_LIT(RECORD_WALLET_PREFIX));
-}
-/* How current a read must be. */
-enum service_freshness {
-    SERVICE_READ_LOCAL,
-    SERVICE_READ_SURE_ABSENCE, /* A value is read locally, but an absence needs a majority. */
-    SERVICE_READ_LATEST,
-};
-/* Reads any key with SURE_ABSENCE or LATEST. A wallet's address follows from its private key, if the key
- * is stored. A missing value is no failure. */
-enum service_outcome service_read(struct service_worker *worker, struct service_call *call,
-                                  struct span key, enum service_freshness freshness,
-                                  struct service_value *out);
-/* Makes a put of a wallet key create-only, and fails if it is an address that does not belong to the
- * stored private key. Leaves other puts as they are. */
-enum service_outcome service_guard_wallet(struct service_worker *worker, struct service_call *call,
-                                          struct service_put *put);

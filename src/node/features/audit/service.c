@@ -6,8 +6,8 @@
 #include "crypto/generation.h"
 #include "dispatch/audit_calls.h"
 #include "dispatch/checks.h"
-#include "features/audit/gaps.h"
 #include "features/audit/records.h"
+#include "state/audit_gaps.h"
 #include "state/moment.h"
 
 /* These bound the time for which a page occupies the worker: a few milliseconds. */

@@ -3,8 +3,8 @@
 #include "features/audit/writer.h"
 
 #include "base/log.h"
-#include "features/audit/gaps.h"
 #include "features/audit/records.h"
+#include "state/audit_gaps.h"
 #include "state/audit_queue.h"
 #include "state/moment.h"
 

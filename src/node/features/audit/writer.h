@@ -12,13 +12,8 @@
 #include <pthread.h>
 
 #include "dispatch/call.h"
+#include "state/audit_gaps.h"
 #include "state/status.h"
-
-/* How long a segment is kept after its last event. */
-#define AUDIT_CHANGES_TTL_MS (UINT64_C(400) * 86400000)
-#define AUDIT_TTL_MS (UINT64_C(31) * 86400000)
-/* A stream may use this part of the budget. */
-#define AUDIT_STREAM_PART 4u
 
 struct audit_writer_cfg {
     const struct service_shared *shared; /* Borrowed, like status. shared->audit is not NULL. */

@@ -17,9 +17,10 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "crypto/sha256.h"
-#include "features/audit/gaps.h"
 #include "features/backup/steps.h"
+#include "features/kv/kv.h"
 #include "state/audit.h"
+#include "state/audit_gaps.h"
 #include "state/own_records.h"
 
 /* Sections and wallets that one call handles. Its worker serves no other call meanwhile. */

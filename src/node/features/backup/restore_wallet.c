@@ -7,6 +7,7 @@
 #include "base/secret.h"
 #include "dispatch/checks.h"
 #include "features/backup/restore.h"
+#include "features/kv/kv.h"
 #include "keys/wallets.h"
 
 enum holding { HOLDS_NOTHING, HOLDS_SAME, HOLDS_OTHER };

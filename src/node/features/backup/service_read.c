@@ -22,6 +22,7 @@
 #include "features/backup/taking.h"
 #include "keys/generations.h"
 #include "state/audit.h"
+#include "state/history.h"
 
 #define PROOF_WAIT_MS_MAX 5000u
 /* Requests that follow are not verified again for this long: that would be half of their cost. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The BatchGet and BatchPut methods of KmsService. Each item succeeds or fails on its own. */
 #include "dispatch/checks.h"
-#include "dispatch/values.h"
+#include "features/kv/kv.h"
 
 /* The worst-case size of a BatchGet item in the packed response, without its value: tag, length,
  * stamp, expiry, status code and field headers, and an error message. */

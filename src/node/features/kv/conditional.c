@@ -2,7 +2,7 @@
 /* The linearizable methods of KmsService: PutIf, DeleteIf and GetLatest. */
 #include "base/secret.h"
 #include "dispatch/checks.h"
-#include "dispatch/values.h"
+#include "features/kv/kv.h"
 
 bool service_is_same_value(const struct service_put *put, const struct service_value *value) {
     return value->is_found && (value->expires_unix_ms == 0) == (put->ttl_ms == 0) &&

@@ -3,7 +3,7 @@
  * them. Then it works as in that release: the node proves the key's absence and makes a plain write, so
  * two nodes may both succeed. */
 #include "dispatch/checks.h"
-#include "dispatch/values.h"
+#include "features/kv/kv.h"
 
 enum service_outcome service_settle_absence(struct service_worker *worker,
                                             struct service_call *call, struct span key) {

@@ -1,46 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The Derive, BatchDerive, WhoAmI and GetUsage methods of KmsService, and helpers that all its
- * methods share. */
-#include "base/auth_rules.h"
+/* The Derive, BatchDerive, WhoAmI and GetUsage methods of KmsService. */
 #include "dispatch/audit_calls.h"
 #include "dispatch/call.h"
 #include "dispatch/checks.h"
 #include "dispatch/values.h"
-
-enum service_outcome service_fail_internal(struct service_call *call, struct rc rc) {
-    if (rc.err == E_DENIED) {
-        status_set(&call->why, STATUS_PERMISSION_DENIED, "the app's id is reserved");
-    } else if (rc.err == E_NOMEM) {
-        status_set(&call->why, STATUS_UNAVAILABLE,
-                   "the node is out of memory for this call; try again");
-    } else {
-        status_set(&call->why, STATUS_INTERNAL, "the node failed: %s", err_text(rc.err));
-    }
-    return SERVICE_FAILED;
-}
-
-enum service_outcome service_fail_not_found(struct service_call *call,
-                                            const struct store_stamp *stamp) {
-    status_set(&call->why, STATUS_NOT_FOUND, "key: holds no value");
-    call->stamp = *stamp;
-    return SERVICE_FAILED;
-}
-
-static bool may_use_keys(const struct service_worker *worker, const struct service_call *call) {
-    return !auth_app_is_reserved(call->caller->app_id) || worker->is_for_node;
-}
-
-RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
-                       const struct keys_app **out) {
-    ENSURE(may_use_keys(worker, call), DENIED);
-    return keys_apps_get(worker->keys, call->caller->app_id, out);
-}
-
-enum service_outcome service_take_turn(const struct service_worker *worker,
-                                       struct service_call *call) {
-    call->awaits_turn = worker->turns != NULL && !service_turns_begin(worker->turns);
-    return call->awaits_turn ? SERVICE_WAITS : SERVICE_ANSWERED;
-}
 
 static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
     return in->length == 0 ? SERVICE_KEY_LENGTH_DEFAULT : in->length;
@@ -50,7 +13,7 @@ static size_t key_bytes(const Novakms__V1__DeriveRequest *in) {
 static RC derive_key(struct service_worker *worker, struct service_call *call,
                      const Novakms__V1__DeriveRequest *in, ProtobufCBinaryData *key) {
     const struct kdf_app *app = NULL;
-    ENSURE(may_use_keys(worker, call), DENIED);
+    ENSURE(service_may_use_keys(worker, call), DENIED);
     TRY(keys_apps_derive(worker->keys, call->caller->app_id, in->generation, &app));
     size_t len = key_bytes(in);
     uint8_t *bytes = arena_take(call->arena, len);
@@ -74,22 +37,6 @@ enum service_outcome service_derive(struct service_worker *worker, struct servic
     out->newest_generation = keys_apps_newest(worker->keys);
     struct rc rc = derive_key(worker, call, in, &out->key);
     return rc.err == E_OK ? SERVICE_ANSWERED : service_fail_internal(call, rc);
-}
-
-RC service_item_status(struct arena *arena, const struct status *status,
-                       Novakms__V1__ItemStatus **out) {
-    Novakms__V1__ItemStatus *item = arena_take(arena, sizeof(*item));
-    ENSURE(item != NULL, NOMEM);
-    novakms__v1__item_status__init(item);
-    item->code = status->code;
-    if (status->code != STATUS_OK) {
-        size_t len = strlen(status->text) + 1;
-        item->message = arena_take(arena, len);
-        ENSURE(item->message != NULL, NOMEM);
-        memcpy(item->message, status->text, len);
-    }
-    *out = item;
-    return OK;
 }
 
 /* Bounds the time that one batch occupies the worker. */

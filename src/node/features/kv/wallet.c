@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "crypto/eth.h"
 #include "dispatch/checks.h"
-#include "dispatch/values.h"
+#include "features/kv/kv.h"
 
 #define ADDRESS_SUFFIX "/address"
 #define KEY_SUFFIX "/private_key"

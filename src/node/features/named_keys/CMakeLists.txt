@@ -1,3 +1,3 @@
 nova_module(feature_named_keys
   SOURCES cipher.c key_record.c key_use.c named_keys.c sign.c
-  MODULES feature_backup dispatch)
+  MODULES dispatch)

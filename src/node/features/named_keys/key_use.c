@@ -3,11 +3,12 @@
 #include "features/named_keys/key_use.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/hex.h"
 #include "dispatch/audit_calls.h"
 #include "dispatch/checks.h"
-#include "features/backup/records.h"
+#include "state/history.h"
 
 bool key_use_may_have_lost(const struct service_shared *shared, uint64_t now_unix_ms) {
     (void)service_kv_lock(shared->kv);
@@ -254,6 +255,25 @@ enum service_outcome key_use_select(struct key_use *use, uint32_t version,
                : SERVICE_FAILED;
 }
 
+/* Counts a use of a key's version, with the selector that chose its generation. */
+static void audit_key(const struct key_use *use, const struct named_key_id *id) {
+    /* A rewrap encrypts with the record's generation, whatever the selector. */
+    if (!use->has_selector || id->generation != use->generation) {
+        service_audit_use(use->worker, use->call, AUDIT_KEY_USED, id->name, id->version);
+    } else if (use->worker->counter != NULL && !use->call->is_unauthenticated) {
+        struct audit_event event = service_audit_event(use->call, AUDIT_KEY_USED);
+        char detail[80];
+        (void)snprintf(detail, sizeof(detail), "selector=%s generation=%" PRIu32 "%s%.16s",
+                       use->public_key_hex.len > 0 ? "public_key" : "generation", id->generation,
+                       use->is_retyped ? " type=" : "",
+                       use->is_retyped ? named_key_type_name(use->type) : "");
+        event.name = id->name;
+        event.number = id->version;
+        event.detail = span_str(detail);
+        service_audit_count(use->worker, &event);
+    }
+}
+
 enum service_outcome key_use_derive(const struct key_use *use, const struct named_key_id *id,
                                     struct keys_named_key **out) {
     /* Checked first, because the node may begin to use the generation at any moment. */
@@ -264,7 +284,7 @@ enum service_outcome key_use_derive(const struct key_use *use, const struct name
     if (rc.err != E_OK) {
         return service_fail_internal(use->call, rc);
     }
-    service_audit_key(use, id);
+    audit_key(use, id);
     return SERVICE_ANSWERED;
 }
 

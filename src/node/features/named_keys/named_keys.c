@@ -95,6 +95,31 @@ static struct key_record new_record(const struct creation *creation, uint64_t no
                                             .generation = creation->id.generation } } };
 }
 
+/* A change that leaves all versions as they are is no event. */
+static bool describe_cb(const struct service_record_change *change,
+                        const struct service_value *latest, struct span next,
+                        struct audit_event *out) {
+    (void)change;
+    struct key_record before = { 0 };
+    struct key_record after = { 0 };
+    if ((latest->is_found && key_record_read(latest->plain, &before).err != E_OK) ||
+        key_record_read(next, &after).err != E_OK) {
+        return false;
+    }
+    if (after.newest_version != before.newest_version) {
+        out->kind = latest->is_found ? AUDIT_KEY_ROTATED : AUDIT_KEY_CREATED;
+        out->number = after.newest_version;
+    } else if (after.lowest_enabled_version > before.lowest_enabled_version) {
+        out->kind = AUDIT_KEY_DISABLED;
+        out->number = after.lowest_enabled_version - 1;
+    } else {
+        out->kind = AUDIT_KEY_ENABLED;
+        out->number = after.lowest_enabled_version;
+        return after.lowest_enabled_version < before.lowest_enabled_version;
+    }
+    return true;
+}
+
 static enum service_record_action create_cb(const void *ctx, struct service_call *call,
                                             const struct service_value *latest, struct span *next) {
     const struct key_record record = new_record(ctx, call->now_unix_ms);
@@ -225,6 +250,7 @@ enum service_outcome service_create_key(struct service_worker *worker, struct se
     }
     if (!use.is_found) {
         const struct service_record_change change = { .id = { SERVICE_RECORD_KEY, use.name },
+                                                      .describe = describe_cb,
                                                       .decide = create_cb,
                                                       .ctx = creation };
         struct service_record_changed changed = { 0 };
@@ -314,6 +340,7 @@ static enum service_outcome edit_key(struct service_worker *worker, struct servi
     /* A full quota must not keep a key in a leaked generation. A record grows by one run for each. */
     const struct service_record_change change = {
         .id = { SERVICE_RECORD_KEY, span_str(edit->name) },
+        .describe = describe_cb,
         .decide = edit_cb,
         .ctx = edit,
         .ignores_quota = true,

@@ -5,11 +5,11 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "features/backup/records.h"
 #include "features/recovery/internal.h"
 #include "features/recovery/resume.h"
 #include "keys/generations.h"
 #include "state/audit.h"
+#include "state/history.h"
 #include "state/moment.h"
 
 /* ---- Validating a share ---- */

@@ -126,11 +126,22 @@ static enum service_record_action decide(const void *ctx, struct service_call *c
     return SERVICE_RECORD_PUT;
 }
 
+/* A deleted secret is remembered by a record that expires. */
+static bool describe_cb(const struct service_record_change *change,
+                        const struct service_value *latest, struct span next,
+                        struct audit_event *out) {
+    (void)latest;
+    (void)next;
+    out->kind = change->ttl_ms == 0 ? AUDIT_SECRET_SET : AUDIT_SECRET_DELETED;
+    return true;
+}
+
 enum service_outcome service_secret_change(struct service_worker *worker, struct service_call *call,
                                            const struct service_secret_change *change,
                                            Novakms__V1__SecretInfo **info, bool *existed) {
     const struct service_record_change write = { .id = { SERVICE_RECORD_SECRET, change->name },
                                                  .ttl_ms = change->is_delete ? DELETED_TTL_MS : 0,
+                                                 .describe = describe_cb,
                                                  .decide = decide,
                                                  .ctx = change };
     struct service_record_changed changed = { 0 };

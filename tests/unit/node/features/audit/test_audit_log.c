@@ -4,12 +4,12 @@
 
 #include "base/clock.h"
 #include "dispatch/audit_calls.h"
-#include "features/audit/gaps.h"
 #include "features/audit/records.h"
 #include "features/audit/service.h"
 #include "features/audit/writer.h"
 #include "formats/audit_verify.h"
 #include "service_fixture.h"
+#include "state/audit_gaps.h"
 #include "state/audit_queue.h"
 
 #define KIB UINT64_C(1024)

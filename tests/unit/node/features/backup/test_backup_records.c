@@ -3,6 +3,7 @@
 #include "base/auth_rules.h"
 #include "features/backup/records.h"
 #include "service_fixture.h"
+#include "state/history.h"
 
 struct history {
     uint8_t id[BACKUP_HISTORY_BYTES];

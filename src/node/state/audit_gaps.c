@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes and lists the records of gaps in the audit log (gaps.h). */
-#include "features/audit/gaps.h"
+/* Writes and lists the records of gaps in the audit log (audit_gaps.h). */
+#include "state/audit_gaps.h"
 
-#include "features/audit/writer.h"
-#include "features/backup/records.h"
 #include "replica/voters.h"
+#include "state/history.h"
 #include "store/audit.h"
 
 /* A key is 8 bytes 0xff, the scope, the lane, the cause and the id. It sorts after all segments and has another

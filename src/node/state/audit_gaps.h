@@ -7,6 +7,11 @@
 #include "formats/audit_log.h"
 #include "state/own_records.h"
 
+/* How long a segment is kept after its last event. */
+#define AUDIT_CHANGES_TTL_MS (UINT64_C(400) * 86400000)
+#define AUDIT_TTL_MS (UINT64_C(31) * 86400000)
+/* A stream may use this part of the budget. */
+#define AUDIT_STREAM_PART 4u
 /* The most entries that audit_gaps_list writes. */
 #define AUDIT_GAP_COUNT_MAX 512u
 

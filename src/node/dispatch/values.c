@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes an application's values on behalf of a call (values.h). */
+#include "dispatch/values.h"
+
+#include <inttypes.h>
+
+#include "base/auth_rules.h"
+#include "dispatch/checks.h"
+
+enum service_outcome service_fail_internal(struct service_call *call, struct rc rc) {
+    if (rc.err == E_DENIED) {
+        status_set(&call->why, STATUS_PERMISSION_DENIED, "the app's id is reserved");
+    } else if (rc.err == E_NOMEM) {
+        status_set(&call->why, STATUS_UNAVAILABLE,
+                   "the node is out of memory for this call; try again");
+    } else {
+        status_set(&call->why, STATUS_INTERNAL, "the node failed: %s", err_text(rc.err));
+    }
+    return SERVICE_FAILED;
+}
+
+enum service_outcome service_fail_not_found(struct service_call *call,
+                                            const struct store_stamp *stamp) {
+    status_set(&call->why, STATUS_NOT_FOUND, "key: holds no value");
+    call->stamp = *stamp;
+    return SERVICE_FAILED;
+}
+
+bool service_may_use_keys(const struct service_worker *worker, const struct service_call *call) {
+    return !auth_app_is_reserved(call->caller->app_id) || worker->is_for_node;
+}
+
+RC service_app_keys_of(struct service_worker *worker, const struct service_call *call,
+                       const struct keys_app **out) {
+    ENSURE(service_may_use_keys(worker, call), DENIED);
+    return keys_apps_get(worker->keys, call->caller->app_id, out);
+}
+
+enum service_outcome service_take_turn(const struct service_worker *worker,
+                                       struct service_call *call) {
+    call->awaits_turn = worker->turns != NULL && !service_turns_begin(worker->turns);
+    return call->awaits_turn ? SERVICE_WAITS : SERVICE_ANSWERED;
+}
+
+RC service_item_status(struct arena *arena, const struct status *status,
+                       Novakms__V1__ItemStatus **out) {
+    Novakms__V1__ItemStatus *item = arena_take(arena, sizeof(*item));
+    ENSURE(item != NULL, NOMEM);
+    novakms__v1__item_status__init(item);
+    item->code = status->code;
+    if (status->code != STATUS_OK) {
+        size_t len = strlen(status->text) + 1;
+        item->message = arena_take(arena, len);
+        ENSURE(item->message != NULL, NOMEM);
+        memcpy(item->message, status->text, len);
+    }
+    *out = item;
+    return OK;
+}
+
+RC service_stamp_out(struct arena *arena, const struct store_stamp *stamp,
+                     Novakms__V1__Stamp **out) {
+    *out = NULL;
+    if (store_stamp_is_none(stamp)) {
+        return OK;
+    }
+    struct {
+        Novakms__V1__Stamp message;
+        uint8_t writer[STORE_WRITER_BYTES];
+    } *made = arena_take(arena, sizeof(*made));
+    ENSURE(made != NULL, NOMEM);
+    novakms__v1__stamp__init(&made->message);
+    memcpy(made->writer, stamp->writer, STORE_WRITER_BYTES);
+    made->message.hlc = stamp->hlc;
+    made->message.writer = (ProtobufCBinaryData){ STORE_WRITER_BYTES, made->writer };
+    *out = &made->message;
+    return OK;
+}
+
+void service_explain_refusal(const struct service_worker *worker, const struct service_call *call,
+                             enum store_refusal refusal, struct status *why) {
+    const struct store_cfg *cfg = service_kv_cfg(worker->shared->kv);
+    switch (refusal) {
+    case STORE_REFUSED_APP_BYTES:
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "the app's storage is full: MAX_APP_STORAGE is %" PRIu64
+                   " bytes, keys, values and bookkeeping together",
+                   cfg->app_bytes_max);
+        break;
+    case STORE_REFUSED_TOTAL_BYTES:
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "the node's storage is full: MAX_STORE_BYTES is %" PRIu64 " bytes",
+                   cfg->total_bytes_max);
+        break;
+    case STORE_REFUSED_TOMBSTONES:
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "too many deletes await garbage collection: MAX_TOMBSTONES_PER_APP is %" PRIu64,
+                   cfg->tombstone_count_max);
+        break;
+    case STORE_REFUSED_NAMESPACES:
+        status_set(why, STATUS_RESOURCE_EXHAUSTED,
+                   "the node holds data of too many apps: the limit is %" PRIu32,
+                   cfg->namespace_count_max);
+        break;
+    case STORE_REFUSED_SEEN:
+        status_set(why, STATUS_INVALID_ARGUMENT,
+                   "%s: is dated more than %" PRIu64
+                   " ms (MAX_CLOCK_SKEW_MS) ahead of this node's clock",
+                   service_shown_max(&call->shown) == &call->shown.wrote ? "wrote" : "seen",
+                   cfg->clock_skew_ms);
+        break;
+    case STORE_REFUSED_CLOCK:
+        status_set(why, STATUS_UNAVAILABLE,
+                   "this node's clock is more than %" PRIu64
+                   " ms (MAX_CLOCK_SKEW_MS) behind its own latest write",
+                   cfg->clock_skew_ms);
+        break;
+    case STORE_REFUSED_EXISTS:
+        status_set(why, STATUS_ALREADY_EXISTS, "key: holds a value");
+        break;
+    case STORE_REFUSED_MEMORY:
+        status_set(why, STATUS_UNAVAILABLE, "the node is out of memory; try again");
+        break;
+    case STORE_REFUSED_KEY:
+    case STORE_REFUSED_SEALED:
+    case STORE_REFUSED_TTL:
+        status_set(why, STATUS_INVALID_ARGUMENT, "the store refused the write: %s",
+                   store_refusal_name(refusal));
+        break;
+    case STORE_REFUSED_NONE:
+    case STORE_REFUSED_SKEW:
+    case STORE_REFUSED_MALFORMED:
+    case STORE_REFUSED_HARD_BYTES:
+    case STORE_REFUSED_WRITERS:
+    case STORE_REFUSAL_COUNT:
+        status_set(why, STATUS_INTERNAL, "the store failed: %s", store_refusal_name(refusal));
+        break;
+    }
+}
+
+RC service_seal_value(struct service_worker *worker, struct service_call *call, struct span key,
+                      struct span value, struct span *out) {
+    const struct keys_app *keys = NULL;
+    TRY(service_app_keys_of(worker, call, &keys));
+    const struct service_seal seal = { &keys->seal, call->caller->app_id, key };
+    uint8_t *ciphertext = arena_take(call->arena, SERVICE_SEAL_BYTES + value.len);
+    ENSURE(ciphertext != NULL, NOMEM);
+    TRY(random_nonce(&worker->nonces, ciphertext, XAES_NONCE_BYTES));
+    TRY(service_seal_encrypt(&seal, value, ciphertext));
+    *out = (struct span){ ciphertext, SERVICE_SEAL_BYTES + value.len };
+    return OK;
+}
+
+/* A presented timestamp that never arrived here may be forged. It may therefore move this node's
+ * clock ahead by at most half of the skew that other nodes accept. */
+struct store_stamp service_stamp_to_follow(const struct service_worker *worker,
+                                           const struct service_call *call) {
+    struct store_stamp stamp = *service_shown_max(&call->shown);
+    uint64_t ahead_ms = service_kv_cfg(worker->shared->kv)->clock_skew_ms / 2;
+    uint64_t hlc_max = (call->now_unix_ms + ahead_ms) << STORE_HLC_LOGICAL_BITS;
+    if (call->may_miss && stamp.hlc > hlc_max) {
+        stamp.hlc = hlc_max;
+    }
+    /* The writes of a batch may come from both of this node's writers. */
+    return stamp.hlc < call->written.stamp.hlc ? call->written.stamp : stamp;
+}
+
+/* Incarnations are never reused, so an equal one proves that the store was not reset in between. */
+void service_note_incarnation(struct service_written *written, const struct store_stamp *stamp) {
+    bool is_same = span_equal((struct span){ stamp->writer, sizeof(stamp->writer) },
+                              (struct span){ written->incarnation, sizeof(written->incarnation) });
+    written->is_torn = written->is_torn || !is_same;
+}
+
+bool service_put_one(struct service_worker *worker, struct service_call *call,
+                     const struct service_put *put, struct store_stamp *stamp, struct status *why) {
+    struct store_write write = {
+        .app_id = call->caller->app_id,
+        .key = put->key,
+        .ttl_ms = put->ttl_ms,
+        .now_unix_ms = call->now_unix_ms,
+        .seen = service_stamp_to_follow(worker, call),
+        .only_new = put->only_new,
+        .was_here = call->caller->app_id == AUTH_APP_ID_CLUSTER,
+    };
+    struct rc rc = service_seal_value(worker, call, put->key, put->value, &write.ciphertext);
+    if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        *why = call->why;
+        return false;
+    }
+    struct store_written written = { 0 };
+    rc = service_kv_put(worker->shared->kv, &write, &written);
+    if (rc.err != E_OK) {
+        service_explain_refusal(worker, call, written.refusal, why);
+        return false;
+    }
+    service_note_incarnation(&call->written, &written.stamp);
+    *stamp = written.stamp;
+    return true;
+}
+
+bool service_explain_hold(const struct service_shared *shared, struct status *why) {
+    uint8_t hold[REPLICA_HOLD_BYTES] = { 0 };
+    (void)service_kv_lock(shared->kv);
+    (void)replica_is_held(shared->replica, hold);
+    service_kv_unlock(shared->kv, false);
+    bool is_takeover = replica_hold_is_takeover(hold);
+    const char *reason = "the cluster's data was lost: restore a backup, or resume without one";
+    if (is_takeover) {
+        reason = "the data of the Python and Rust nodes is still being taken over: they serve it";
+    } else if (replica_hold_is_snapshot(hold)) {
+        reason =
+            "this node has not received a member's complete data: use another node, or restore "
+            "a backup if none has the data";
+    }
+    status_set(why, STATUS_UNAVAILABLE, "%s", reason);
+    return is_takeover;
+}
+
+bool service_check_call(const struct service_worker *worker, struct service_call *call,
+                        const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
+    if (auth_app_is_reserved(call->caller->app_id)) {
+        (void)service_fail_internal(call, ERR(DENIED));
+        return false;
+    }
+    if (worker->shared->is_data_held != NULL && atomic_load(worker->shared->is_data_held)) {
+        (void)service_explain_hold(worker->shared, &call->why);
+        return false;
+    }
+    return service_check_shown(worker, call, seen, wrote);
+}
+
+bool service_check_shown(const struct service_worker *worker, struct service_call *call,
+                         const Novakms__V1__Stamp *seen, const Novakms__V1__Stamp *wrote) {
+    const struct service_stamp_cfg cfg = {
+        .now_unix_ms = call->now_unix_ms,
+        .skew_max_ms = service_kv_cfg(worker->shared->kv)->clock_skew_ms,
+    };
+    return service_check_stamp("seen", seen, &cfg, &call->shown.seen, &call->why) &&
+           service_check_stamp("wrote", wrote, &cfg, &call->shown.wrote, &call->why);
+}
+
+bool service_has_caught_up(const struct service_worker *worker, struct service_call *call) {
+    /* An incarnation's version vector only grows, so the result holds after the lock is
+     * released. */
+    service_kv_writer(worker->shared->kv, call->written.incarnation);
+    return call->may_miss || service_kv_covers(worker->shared->kv, &call->shown);
+}
+
+enum service_outcome service_settle(struct service_worker *worker, struct service_call *call) {
+    struct service_written *written = &call->written;
+    const struct service_shared *shared = worker->shared;
+    if (written->is_torn) {
+        call->may_miss = true;
+        status_set(&call->why, STATUS_UNKNOWN,
+                   "the node had to discard its data during the call; write it again");
+        return SERVICE_FAILED;
+    }
+    if (written->count == 0 || written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_LOCAL) {
+        return SERVICE_ANSWERED;
+    }
+    const struct store *store = service_kv_lock(shared->kv);
+    bool is_met = service_is_durable(shared->replica, store, written, &written->ack_count);
+    service_kv_unlock(shared->kv, false);
+    if (is_met) {
+        return SERVICE_ANSWERED;
+    }
+    if (!call->is_over) {
+        call->awaits_acks = true;
+        return SERVICE_WAITS;
+    }
+    status_set(&call->why, STATUS_DEADLINE_EXCEEDED,
+               "durability: stored here and on %" PRIu32 " peers; that is not enough for %s",
+               written->ack_count,
+               written->durability == NOVAKMS__V1__DURABILITY__DURABILITY_QUORUM ? "QUORUM"
+                                                                                 : "ONE_PEER");
+    call->stamp = written->stamp;
+    return SERVICE_FAILED;
+}
+
+void service_note_written(struct service_call *call, const struct store_stamp *stamp) {
+    call->written.count++;
+    if (store_stamp_compare(stamp, &call->written.stamp) > 0) {
+        call->written.stamp = *stamp;
+    }
+}
+
+/* Decrypts in place. */
+static RC open_value(struct service_worker *worker, struct service_call *call, struct span key,
+                     const struct service_kv_value *value) {
+    const struct keys_app *keys = NULL;
+    TRY(service_app_keys_of(worker, call, &keys));
+    const struct service_seal seal = { &keys->seal, call->caller->app_id, key };
+    ENSURE(value->ciphertext_len >= SERVICE_SEAL_BYTES, TRUNCATED);
+    const struct span stored = { value->ciphertext, value->ciphertext_len };
+    return service_seal_decrypt(&seal, stored, value->ciphertext + XAES_NONCE_BYTES);
+}
+
+bool service_open_value(struct service_worker *worker, struct service_call *call, struct span key,
+                        const struct service_kv_value *value, struct status *why) {
+    struct rc rc = open_value(worker, call, key, value);
+    if (rc.err == E_BAD_AUTH || rc.err == E_TRUNCATED) {
+        status_set(why, STATUS_DATA_LOSS, "key: its stored value does not decrypt");
+    } else if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        *why = call->why;
+    }
+    return rc.err == E_OK;
+}
+
+RC service_get_one(struct service_worker *worker, struct service_call *call,
+                   const struct service_kv_query *query, struct service_kv_value *value,
+                   struct status *why) {
+    struct rc rc = service_kv_get(worker->shared->kv, query, call->arena, value);
+    if (rc.err == E_AGAIN || rc.err == E_QUOTA) {
+        return rc;
+    }
+    if (rc.err == E_NOT_FOUND) {
+        status_set(why, STATUS_NOT_FOUND, "key: holds no value");
+        return rc;
+    }
+    if (rc.err != E_OK) {
+        (void)service_fail_internal(call, rc);
+        *why = call->why;
+        return ERR(DENIED);
+    }
+    return service_open_value(worker, call, query->key, value, why) ? OK : ERR(DENIED);
+}
