@@ -17,9 +17,9 @@ else()
   list(APPEND build_sources legacy_takeover_none.c)
 endif()
 nova_module(app
-  SOURCES approvals.c args.c attestation.c audit.c data.c node.c on_chain.c owners.c privileges.c signals.c tls.c
-    rotation.c watch.c condition.c ${build_sources}
-  MODULES ${build_modules} ${legacy_modules} pages startup feature_secrets feature_named_keys platform
+  SOURCES args.c data.c features.c node.c on_chain.c owners.c privileges.c signals.c tls.c
+    watch.c condition.c ${build_sources}
+  MODULES ${build_modules} ${legacy_modules} pages startup feature_audit feature_secrets feature_named_keys platform
   LIBRARIES Uv::Uv Threads::Threads)
 
 nova_program(nova-kms SOURCES main.c OLD_FOLDER src)

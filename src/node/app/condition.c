@@ -22,7 +22,7 @@ static uint64_t stale_age_ms(uint64_t period_ms, uint64_t ttl_ms) {
 
 /* The registry's thread reads the members and the callers; the driver reads the node's entry and the hash. */
 static void publish_chain_view(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     const uint64_t ttl_ms = config->registry_cache_ttl_s * 1000;
     const uint64_t list_ttl_ms = lesser(ttl_ms, config->peer_cache_ttl_s * 1000);
     const uint64_t tick_ms = lesser(config->tick_s * 1000, ttl_ms / 2);
@@ -37,10 +37,10 @@ static void publish_chain_view(struct node *node) {
     view.expires_at_ms = lesser(node->members_at_ms, facts_at_ms) + ttl_ms;
     if (node->registry_failed_at_ms > node->members_at_ms) {
         struct registry_service_stats stats = { 0 };
-        registry_service_stats(node->registry, &stats);
+        registry_service_stats(node->env.registry, &stats);
         view.failure = stats.failure;
     }
-    service_status_set_chain(node->status, &view);
+    service_status_set_chain(node->env.status, &view);
 }
 
 /* Silence proves nothing to a node that contacts nobody, or whose own network may be at fault. The old nodes
@@ -49,8 +49,8 @@ __attribute__((noinline)) static void publish_liveness(struct node *node, bool i
     struct replica_alive alive[REPLICA_MEMBER_COUNT_MAX];
     uint8_t hold[REPLICA_HOLD_BYTES];
     (void)service_kv_lock(node->kv);
-    const bool is_deaf = !node->cfg->is_on_chain || is_chain_stale ||
-                         !service_readiness_allows(&node->readiness) ||
+    const bool is_deaf = !node->env.cfg->is_on_chain || is_chain_stale ||
+                         !service_readiness_allows(&node->env.readiness) ||
                          (replica_is_held(node->replica, hold) && replica_hold_is_takeover(hold));
     if (is_deaf) {
         replica_note_deaf(node->replica, clock_mono_ms());
@@ -58,18 +58,18 @@ __attribute__((noinline)) static void publish_liveness(struct node *node, bool i
     const size_t count = replica_alive(node->replica, alive);
     service_kv_unlock(node->kv, false);
     if (is_deaf) {
-        registry_service_note_deaf(node->registry);
+        registry_service_note_deaf(node->env.registry);
     }
     for (size_t i = 0; i < count; i++) {
-        registry_service_note_alive(node->registry, &alive[i].wallet);
+        registry_service_note_alive(node->env.registry, &alive[i].wallet);
     }
-    registry_service_note_alive(node->registry, &node->wallet);
+    registry_service_note_alive(node->env.registry, &node->env.wallet);
 }
 
 void node_watch_condition(struct node *node) {
     struct service_degraded state;
     publish_chain_view(node);
-    service_degraded_read(&node->shared, node->status, clock_mono_ms(), &state);
+    service_degraded_read(&node->env.shared, node->env.status, clock_mono_ms(), &state);
     publish_liveness(node, state.at[DEGRADED_CHAIN_STALE].applies);
     for (unsigned i = 0; i < DEGRADED_CAUSE_COUNT; i++) {
         if (state.at[i].applies != ((node->degraded_mask >> i & 1U) != 0)) {

@@ -37,7 +37,7 @@
 #define PROPOSAL_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 static RC make_store(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     struct store_cfg cfg = {
         .app_bytes_max = config->app_bytes_max,
         .dead_bytes_free = config->tombstones_per_app_max * STORE_RECORD_BYTES,
@@ -72,7 +72,7 @@ static void generation_cb(void *ctx, const uint8_t *root, uint8_t *out) {
 }
 
 static RC make_replica(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     uint64_t interval_ms = config->data_sync_interval_s * 1000;
     uint64_t wait_ms = interval_ms < POLL_MS_MAX ? interval_ms : POLL_MS_MAX;
     const struct replica_cfg cfg = {
@@ -84,7 +84,7 @@ static RC make_replica(struct node *node) {
         .settle_ms = (uint32_t)(config->registry_cache_ttl_s * 1000 + wait_ms + PULL_MARGIN_MS),
         .start_wait_ms = (uint32_t)config->start_wait_s * 1000,
         .clock_skew_ms = (uint32_t)config->clock_skew_max_ms,
-        .voter_silence_ms = node->cfg->is_on_chain ? silence_ms(interval_ms) : 0,
+        .voter_silence_ms = node->env.cfg->is_on_chain ? silence_ms(interval_ms) : 0,
         .leave_ms = (uint32_t)(config->registry_refresh_s * 1500),
         .silent_keep_ms = config->tombstone_retention_ms,
         .head_lag_max = HEAD_LAG_MAX,
@@ -93,13 +93,13 @@ static RC make_replica(struct node *node) {
         .ctx = node->keys,
         .compact_after_ms = config->tombstone_retention_ms + config->clock_skew_max_ms,
         .members_age_max_ms =
-            node->cfg->is_on_chain ? (uint32_t)config->registry_cache_ttl_s * 1000 : 0,
+            node->env.cfg->is_on_chain ? (uint32_t)config->registry_cache_ttl_s * 1000 : 0,
     };
     return replica_init(&node->replica, &cfg);
 }
 
 static RC make_consensus(struct node *node) {
-    uint32_t skew_ms = (uint32_t)node->cfg->config->clock_skew_max_ms;
+    uint32_t skew_ms = (uint32_t)node->env.cfg->config->clock_skew_max_ms;
     struct consensus_cfg cfg = {
         .clock_skew_ms = skew_ms,
         .ballot_ms = skew_ms / 2 < BALLOT_MS_MAX ? skew_ms / 2 : BALLOT_MS_MAX,

@@ -4,7 +4,7 @@
 
 #include <stdatomic.h>
 
-#include "app/audit.h"
+#include "app/features.h"
 #include "app/node.h"
 #include "app/signals.h"
 #include "cluster/answer.h"
@@ -15,10 +15,15 @@
 #include "dispatch/owner_service.h"
 #include "dispatch/post.h"
 #include "dispatch/run.h"
+#include "features/approval/feature.h"
 #include "features/approval/service.h"
+#include "features/attestation/feature.h"
 #include "features/audit/service.h"
+#include "features/backup/feature.h"
 #include "features/backup/service.h"
+#include "features/recovery/feature.h"
 #include "features/recovery/service.h"
+#include "features/rotation/feature.h"
 #include "features/rotation/service.h"
 #include "http/stream.h"
 #include "odyn/lease.h"
@@ -28,13 +33,10 @@
 
 /* The services of one worker thread. */
 struct node_worker {
-    uv_loop_t *loop;
-    struct service_kms *kms;
     struct peer_service *peer;
     struct authority *authority;
     struct owner_service owner;
     struct audit_service audit;
-    atomic_uint *flush_count; /* The node's (app/audit.h). */
     struct service_node node_service;
     struct approval_service approval;
 };
@@ -42,32 +44,21 @@ struct node_worker {
 enum node_phase { NODE_STARTING, NODE_SERVING, NODE_DRAINING, NODE_STOPPED };
 
 struct node {
-    const struct node_cfg *cfg;
-    struct status *why;
+    struct feature_env env;
     struct rc rc; /* What node_run returns. */
     enum node_phase phase;
-    uint64_t started_at_ms; /* Monotonic. */
 
     struct keys_ring *keys;
     struct service_clock clock;
     atomic_bool is_step_dated; /* The clock has stepped, and the chain confirms the new time. */
-    struct service_readiness readiness;
     struct service_kv *kv;
     struct consensus *consensus;
     struct replica *replica; /* Guarded by kv's lock. */
     atomic_bool is_stopping; /* For long polls. */
     struct service_durability_stats durability_stats;
-    struct service_shared shared;
-    struct service_status *status;
-    struct recovery *recovery;
     struct recovery_service recovery_service;
-    struct rotator *rotator;
     struct rotator_service rotator_service;
-    atomic_bool requires_generations;
-    struct backup_service backup_service;
-    struct node_audit audit;
     atomic_bool is_data_held;
-    struct registry_service *registry;
     uint32_t registry_refresh_ms;
     atomic_uint_least64_t facts_at_ms; /* The older of the driver's two reads. Any thread. */
     unsigned degraded_mask;            /* As logged; bit n is enum degraded_cause n. */
@@ -78,20 +69,14 @@ struct node {
     uint64_t hard_refusal_count; /* Records refused for the hard limits, at the last check. */
     uint64_t hard_refusal_at_ms; /* When that count last grew. */
 
-    struct node_post post;
-    struct rpc_server *server;
-    bool has_running_workers;
     struct node_worker workers[RPC_WORKER_IDX_COUNT]; /* Including the plain port's. */
-    uint32_t worker_count;                            /* Initialized so far. */
     uint32_t key_count;                               /* How many apps' keys each worker caches. */
 
     struct http_node http;
-    struct http_site site;
 
     struct legacy *legacy;     /* app/legacy.h */
     struct takeover *takeover; /* NULL on a development node, and in a build without it. */
 
-    uv_loop_t loop; /* The controlling thread's. */
     bool loop_is_open;
     uv_timer_t watch_timer;
     uv_timer_t collect_timer;
@@ -109,17 +94,12 @@ struct node {
     struct status renew_why;
     uint64_t not_after_unix_s; /* Of the credential in use. */
 
-    struct wallet wallet;                /* Zero until Odyn has reported it. */
     char host[CONFIG_URL_BYTES];         /* For the certificate. */
     char renewed_host[CONFIG_URL_BYTES]; /* The renewal's copy of host. */
 
     /* On chain only. */
     struct driver *driver;
-    struct cluster *cluster;
     struct share *share;
-    struct attest_issuer *attest_issuer;
-    struct attest_members *attest_members;
-    struct admission *admission;   /* NULL unless the build requires approval. */
     struct odyn_lease signer_odyn; /* Open while a credential is being created. */
     uv_async_t named;
     pthread_mutex_t chain_mutex; /* Guards the fields below. */
@@ -128,11 +108,6 @@ struct node {
     char named_url[AUTH_URL_BYTES_MAX + 1]; /* From the registry, likewise. */
     uint32_t changing_count; /* Workers that still derive from the former master secret. */
 };
-
-/* Fails a readiness check with reason, or passes it if reason is NULL. Logs if the node's
- * overall state changes. Any thread. */
-void node_set_readiness(struct node *node, enum readiness_check check, const char *reason);
-uint64_t node_unix_ms(const struct node *node);
 
 /* Creates a credential and a TLS configuration for it. The caller owns *out. Blocks. */
 RC node_tls_make(struct node *node, struct tls_config **out, struct status *why);
@@ -146,23 +121,11 @@ void node_tls_watch(struct node *node, struct tls_config *in_use);
 
 /* Creates node->kv, node->replica and node->consensus. BAD_CONFIG, NOMEM, IO. */
 RC node_make_data(struct node *node);
-/* Creates node->rotator and its service. NOMEM. */
-RC node_make_rotator(struct node *node);
-/* Starts the rotator of a node on chain. BAD_CONFIG, NOMEM. */
-RC node_start_rotator(struct node *node);
-/* Initializes node->backup_service. On chain it calls ask_members(node) when a call waits for the members. */
-void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx));
-/* Creates node->attest_issuer and node->attest_members, after node->cluster. BAD_CONFIG, NOMEM. */
-RC node_make_attestation(struct node *node);
 /* Initializes NodeService on a worker, and returns it for the server. */
 struct rpc_service node_make_node_service(struct node *node, uint32_t worker_idx);
 /* Initializes OwnerService on a worker whose KmsService exists, and returns it for the server. */
 struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_idx);
 
-/* Creates node->admission if the node is on chain and its build requires approval. */
-RC node_make_admission(struct node *node);
-/* For registry_service_cfg.prefers_cb: unadmitted members must not push admitted ones out of a full list. */
-bool node_prefers_caller(void *ctx, const struct wallet *wallet);
 /* Initializes ApprovalService on a worker whose KmsService exists, and returns it for the server. */
 struct rpc_service node_make_approval_service(struct node *node, uint32_t worker_idx);
 

@@ -28,11 +28,11 @@ RC legacy_init(struct node *node) {
 
 /* A development node has no enclave, so its pool uses local keys. */
 static RC make_pool(struct node *node, struct odyn_pool **out, struct status *why) {
-    const struct odyn_pool_local local = { &node->legacy->key, &node->cfg->signer };
+    const struct odyn_pool_local local = { &node->legacy->key, &node->env.cfg->signer };
     const struct odyn_pool_cfg cfg = {
         .loop = node->legacy->loop,
-        .base_url = node->cfg->config->odyn_url,
-        .local = node->cfg->is_on_chain ? NULL : &local,
+        .base_url = node->env.cfg->config->odyn_url,
+        .local = node->env.cfg->is_on_chain ? NULL : &local,
     };
     return odyn_pool_init(out, &cfg, why);
 }
@@ -40,22 +40,22 @@ static RC make_pool(struct node *node, struct odyn_pool **out, struct status *wh
 RC legacy_serve(struct node *node) {
     struct legacy *legacy = node->legacy;
     legacy_takeover_hook_pages(node);
-    legacy->loop = node->workers[rpc_server_plain_worker(node->server)].loop;
-    if (!node->cfg->is_on_chain) {
+    legacy->loop = node->env.workers[rpc_server_plain_worker(node->env.server)].loop;
+    if (!node->env.cfg->is_on_chain) {
         TRY(envelope_key_init(&legacy->key));
     }
-    TRY(make_pool(node, &legacy->pool, node->why));
+    TRY(make_pool(node, &legacy->pool, node->env.why));
     const struct http_api_cfg cfg = {
         .loop = legacy->loop,
-        .server = node->server,
+        .server = node->env.server,
         .pool = legacy->pool,
-        .shared = &node->shared,
-        .readiness = &node->readiness,
-        .status = node->status,
-        .is_off = !node->cfg->config->http_api,
+        .shared = &node->env.shared,
+        .readiness = &node->env.readiness,
+        .status = node->env.status,
+        .is_off = !node->env.cfg->config->http_api,
     };
     TRY(http_api_init(&legacy->api, &cfg));
-    http_api_routes(legacy->api, &node->site);
+    http_api_routes(legacy->api, &node->env.site);
     return OK;
 }
 
@@ -74,7 +74,8 @@ static void reconnect(void *arg) {
 }
 
 void legacy_reconnect(struct node *node) {
-    (void)node_post_run(&node->post, rpc_server_plain_worker(node->server), reconnect, node);
+    (void)node_post_run(&node->env.post, rpc_server_plain_worker(node->env.server), reconnect,
+                        node);
 }
 
 static void closed_cb(void *ctx) {
@@ -88,20 +89,20 @@ static void stop_api(void *arg) {
     if (legacy->api != NULL) {
         http_api_stop(legacy->api);
     }
-    odyn_pool_close(&legacy->pool, legacy, node->has_running_workers ? closed_cb : NULL);
+    odyn_pool_close(&legacy->pool, legacy, node->env.has_running_workers ? closed_cb : NULL);
 }
 
 /* Waits until the pool has closed, because it uses the local keys on other threads. */
 void legacy_stop_serving(struct node *node) {
-    if (node->server == NULL) {
+    if (node->env.server == NULL) {
         return;
     }
-    if (!node->has_running_workers) {
+    if (!node->env.has_running_workers) {
         stop_api(node);
         return;
     }
     ASSERT(uv_sem_init(&node->legacy->closed, 0) == 0);
-    if (node_post_run(&node->post, rpc_server_plain_worker(node->server), stop_api, node)) {
+    if (node_post_run(&node->env.post, rpc_server_plain_worker(node->env.server), stop_api, node)) {
         uv_sem_wait(&node->legacy->closed);
     }
     uv_sem_destroy(&node->legacy->closed);

@@ -19,13 +19,10 @@ bool legacy_is_built(void);
 /* Likewise for the takeover. */
 bool legacy_takeover_is_built(void);
 
-/* Adds the callbacks through which KMSRegistry's owner accepts a takeover's data loss. cfg->ctx must be
- * the node. */
-void legacy_hook_recovery(struct recovery_cfg *cfg);
-/* Creates node->legacy. On chain, node->cluster must exist. NOMEM. */
+/* Creates node->legacy. On chain, node->env.cluster must exist. NOMEM. */
 RC legacy_init(struct node *node);
-/* Adds the routes to node->site and the page hooks to node->http. Call it after rpc_server_init and
- * before rpc_server_start. NOMEM, IO, or an error of the Odyn client with node->why set. */
+/* Adds the routes to node->env.site and the page hooks to node->http. Call it after rpc_server_init and
+ * before rpc_server_start. NOMEM, IO, or an error of the Odyn client with node->env.why set. */
 RC legacy_serve(struct node *node);
 /* On chain: starts the takeover's thread, and sets *peers to the queries that the driver uses to ask
  * other members. *peers is valid until legacy_close. NOMEM. */

@@ -31,7 +31,7 @@ RC legacy_serve(struct node *node) {
             .is_plain_only = true,
             .handle = refuse_cb,
         };
-        http_site_add(&node->site, &route);
+        http_site_add(&node->env.site, &route);
     }
     return OK;
 }

@@ -13,48 +13,39 @@ static struct takeover *takeover_of(const struct node *node) {
     return node->takeover;
 }
 
-static bool loss_cb(void *ctx, struct recovery_loss *out) {
-    struct takeover *takeover = takeover_of(ctx);
-    return takeover != NULL && takeover_loss(takeover, out->id, out->text, sizeof(out->text));
+static bool loss_cb(void *takeover, struct recovery_loss *out) {
+    return takeover_loss(takeover, out->id, out->text, sizeof(out->text));
 }
 
-static bool accept_loss_cb(void *ctx, struct span id) {
-    struct takeover *takeover = takeover_of(ctx);
-    return takeover != NULL && takeover_accept(takeover, id);
-}
-
-void legacy_hook_recovery(struct recovery_cfg *cfg) {
-    cfg->takeover_loss = loss_cb;
-    cfg->accept_loss = accept_loss_cb;
-}
-
-static void changed_cb(void *ctx) {
-    const struct node *node = ctx;
-    cluster_wake(node->cluster);
+static bool accept_loss_cb(void *takeover, struct span id) {
+    return takeover_accept(takeover, id);
 }
 
 RC legacy_takeover_init(struct node *node) {
-    if (!node->cfg->is_on_chain) {
+    if (!node->env.cfg->is_on_chain) {
         return OK;
     }
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     const struct takeover_cfg cfg = {
-        .shared = &node->shared,
-        .peers = cluster_peers(node->cluster),
+        .shared = &node->env.shared,
+        .peers = cluster_peers(node->env.cluster),
         .proxy = &config->proxy,
         .odyn_url = config->odyn_url,
         .patience_ms = (uint32_t)config->start_wait_s * 1000,
         .settle_ms = (uint32_t)config->takeover_settle_s * 1000,
         .requires_tee_key = config->requires_tee_key,
-        .changed = changed_cb,
-        .ctx = node,
+        .changed = node->env.ask_members,
+        .ctx = &node->env,
     };
-    return takeover_init(&node->takeover, &cfg);
+    TRY(takeover_init(&node->takeover, &cfg));
+    const struct recovery_takeover hooks = { loss_cb, accept_loss_cb, node->takeover };
+    recovery_set_takeover(recovery_of(&node->env), &hooks);
+    return OK;
 }
 
 RC legacy_start(struct node *node, const struct cluster_questions **peers) {
     *peers = takeover_questions(node->takeover);
-    return takeover_start(node->takeover, node->registry);
+    return takeover_start(node->takeover, node->env.registry);
 }
 
 void legacy_set_wallet(struct node *node, const struct wallet *wallet) {

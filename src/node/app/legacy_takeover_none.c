@@ -7,18 +7,13 @@ bool legacy_takeover_is_built(void) {
     return false;
 }
 
-void legacy_hook_recovery(struct recovery_cfg *cfg) {
-    cfg->takeover_loss = NULL;
-    cfg->accept_loss = NULL;
-}
-
 RC legacy_takeover_init(struct node *node) {
     node->takeover = NULL;
     return OK;
 }
 
 RC legacy_start(struct node *node, const struct cluster_questions **peers) {
-    *peers = cluster_peers(node->cluster);
+    *peers = cluster_peers(node->env.cluster);
     return OK;
 }
 

@@ -14,7 +14,6 @@
 #include "base/lock_limit.h"
 #include "base/log.h"
 #include "crypto/random.h"
-#include "pages/published.h"
 #include "state/moment.h"
 
 #define REGISTRY_QUEUE_COUNT_MAX 8192u
@@ -29,62 +28,47 @@
 /* A development node is the only member, so it has all data from the start. */
 static RC be_alone(struct node *node) {
     struct replica_now now;
-    const struct replica_member self = { .wallet = node->wallet,
-                                         .url = node->cfg->config->node_url };
-    (void)service_lock_now(&node->shared, &now);
-    replica_set_secret(node->replica, node->shared.secret_hash, true);
+    const struct replica_member self = { .wallet = node->env.wallet,
+                                         .url = node->env.cfg->config->node_url };
+    (void)service_lock_now(&node->env.shared, &now);
+    replica_set_secret(node->replica, node->env.shared.secret_hash, true);
     struct rc rc = replica_set_members(node->replica, &self, NULL, 0, &now);
     service_kv_unlock(node->kv, false);
     return rc;
 }
 
 static RC make_status(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     struct service_status_cfg cfg = {
-        .readiness = &node->readiness,
+        .readiness = &node->env.readiness,
         .kv = node->kv,
         .keys = node->keys,
-        .version = node->cfg->version,
+        .version = node->env.cfg->version,
         .url = config->node_url,
-        .wallet = node->wallet,
+        .wallet = node->env.wallet,
         .chain_id = config->chain_id,
         .kms_app_id = config->kms_app_id,
         .kms_registry = config->kms_registry,
         .app_registry = config->nova_app_registry,
         .kms_generations = config->kms_generations,
-        .started_at_ms = node->started_at_ms,
+        .started_at_ms = node->env.started_at_ms,
         .clock = &node->clock,
         .tls_lifetime_s = config->tls_lifetime_s,
-        .development = node->cfg->development,
+        .development = node->env.cfg->development,
         .requires_tee_key = config->requires_tee_key,
     };
-    memcpy(cfg.master_hash, node->shared.secret_hash, sizeof(cfg.master_hash));
-    return service_status_init(&node->status, &cfg);
+    memcpy(cfg.master_hash, node->env.shared.secret_hash, sizeof(cfg.master_hash));
+    return service_status_init(&node->env.status, &cfg);
 }
 
-static void heard_cb(void *ctx) {
-    const struct node *node = ctx;
-    cluster_wake(node->cluster);
-}
-
-static RC make_recovery(struct node *node) {
-    struct recovery_cfg cfg = {
-        .custodians = node->cfg->config->custodians,
-        .shared = &node->shared,
-        .status = node->status,
-        .admission = node->admission,
-        .changed = node->cfg->is_on_chain ? heard_cb : NULL,
-        .ctx = node,
-    };
-    legacy_hook_recovery(&cfg);
-    TRY(recovery_init(&node->recovery, &cfg));
-    recovery_service_init(&node->recovery_service, node->recovery);
-    return OK;
+static void ask_members_cb(void *ctx) {
+    const struct feature_env *env = ctx;
+    cluster_wake(env->cluster);
 }
 
 /* Takes ownership of *source on success. */
 static RC make_registry(struct node *node, struct registry **source) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     uint32_t refresh_ms = (uint32_t)config->registry_refresh_s * 1000;
     if ((*source)->refresh_ms < refresh_ms) {
         refresh_ms = (*source)->refresh_ms;
@@ -100,34 +84,34 @@ static RC make_registry(struct node *node, struct registry **source) {
         .reuse_ms = refresh_ms / 4,
         .failure_hold_ms = REGISTRY_FAILURE_HOLD_MS,
         .members_ttl_ms = (uint32_t)config->peer_cache_ttl_s * 1000,
-        .prefers_cb = node_prefers_caller,
-        .ctx = node,
+        .prefers_cb = admission_prefers_caller,
+        .ctx = &node->env,
     };
     TRY(random_bytes(cfg.hash_key, sizeof(cfg.hash_key)));
-    return registry_service_init(&node->registry, source, &cfg);
+    return registry_service_init(&node->env.registry, source, &cfg);
 }
 
 static RC make_parts(struct node *node, struct registry **source) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     TRY(random_mbedtls_init());
     TRY(keys_ring_init(&node->keys));
-    if (!node->cfg->is_on_chain) {
-        node->wallet = node->cfg->signer.wallet;
+    if (!node->env.cfg->is_on_chain) {
+        node->env.wallet = node->env.cfg->signer.wallet;
     }
     service_clock_init(&node->clock, config->clock_skew_max_ms, clock_mono_ms(), clock_unix_ms());
     TRY(node_make_data(node));
-    node->shared = (struct service_shared){
+    node->env.shared = (struct service_shared){
         .kv = node->kv,
         .replica = node->replica,
         .consensus = node->consensus,
         .is_stopping = &node->is_stopping,
         .is_data_held = &node->is_data_held,
-        .readiness = &node->readiness,
+        .readiness = &node->env.readiness,
         .keys = node->keys,
         .clock = &node->clock,
         .kms_app_id = config->kms_app_id,
         .chain_id = config->chain_id,
-        .is_on_chain = node->cfg->is_on_chain,
+        .is_on_chain = node->env.cfg->is_on_chain,
         .kms_registry = config->kms_registry,
         .kms_generations = config->kms_generations,
         .value_bytes_max = config->value_bytes_max,
@@ -135,17 +119,16 @@ static RC make_parts(struct node *node, struct registry **source) {
         .read_wait_ms = config->read_wait_ms,
         .durability_stats = &node->durability_stats,
     };
-    if (!node->cfg->is_on_chain) {
-        keys_ring_add(node->keys, node->cfg->master_secret->ptr, node->shared.secret_hash);
-        secret_close(node->cfg->master_secret);
+    if (!node->env.cfg->is_on_chain) {
+        keys_ring_add(node->keys, node->env.cfg->master_secret->ptr, node->env.shared.secret_hash);
+        secret_close(node->env.cfg->master_secret);
     }
     TRY(make_status(node));
-    TRY(node_audit_init(node));
-    TRY(node_make_admission(node));
-    TRY(make_recovery(node));
-    TRY(node_make_rotator(node));
-    node_make_backup_service(node, heard_cb);
-    TRY(node->cfg->is_on_chain ? node_on_chain_prepare(node) : be_alone(node));
+    node->env.ask_members = node->env.cfg->is_on_chain ? ask_members_cb : NULL;
+    TRY(features_init(&node->env));
+    recovery_service_init(&node->recovery_service, recovery_of(&node->env));
+    rotator_service_init(&node->rotator_service, rotator_of(&node->env));
+    TRY(node->env.cfg->is_on_chain ? node_on_chain_prepare(node) : be_alone(node));
     TRY(legacy_init(node));
     return make_registry(node, source);
 }
@@ -159,7 +142,7 @@ static bool share_cb(void *ctx, const struct share_question *ask) {
 
 static void pulled_cb(void *ctx) {
     const struct node *node = ctx;
-    cluster_note_pulled(node->cluster);
+    cluster_note_pulled(node->env.cluster);
 }
 
 static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct arena *arena) {
@@ -167,15 +150,15 @@ static bool is_genuine_cb(void *ctx, const struct store_remote *record, struct a
 }
 
 static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
-    bool is_on_chain = node->cfg->is_on_chain;
+    bool is_on_chain = node->env.cfg->is_on_chain;
     const struct peer_service_cfg cfg = {
-        .shared = &node->shared,
-        .worker = { loop, node_post_run, &node->post, worker_idx },
+        .shared = &node->env.shared,
+        .worker = { loop, node_post_run, &node->env.post, worker_idx },
         .limits = peer_limits_of(service_kv_cfg(node->kv), PEER_PAGE_BYTES_MAX),
         .vote_check = { service_kv_cfg(node->kv)->ciphertext_bytes_max, is_genuine_cb,
-                        node->workers[worker_idx].kms },
-        .admission = node->admission,
-        .status = node->status,
+                        node->env.workers[worker_idx].kms },
+        .admission = admission_of(&node->env),
+        .status = node->env.status,
         .page_bytes_max = PEER_PAGE_BYTES_MAX,
         .needs_tls13 = config_build_needs_tls13(),
         .share = is_on_chain ? share_cb : NULL,
@@ -189,7 +172,7 @@ static RC make_peer_service(struct node *node, uint32_t worker_idx, uv_loop_t *l
  * keys take two fifths of that. */
 static void fit_keys(struct node *node) {
     size_t left_bytes = lock_limit_left_bytes();
-    size_t share_bytes = left_bytes / 2 / ((size_t)node->cfg->config->workers + 1);
+    size_t share_bytes = left_bytes / 2 / ((size_t)node->env.cfg->config->workers + 1);
     node->key_count = keys_apps_fit(share_bytes * 3 / 5, SERVICE_KEYS_PER_WORKER);
     if (node->key_count < SERVICE_KEYS_PER_WORKER) {
         LOG(WARN, "node.memory",
@@ -200,36 +183,36 @@ static void fit_keys(struct node *node) {
 }
 
 static RC make_worker(struct node *node, uint32_t worker_idx, uv_loop_t *loop) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     struct node_worker *worker = &node->workers[worker_idx];
     const bool is_plain = worker_idx == config->workers; /* The plain port's comes last. */
     const struct service_kms_cfg kms = {
         .key_count = node->key_count,
-        .shared = &node->shared,
-        .worker = { loop, node_post_run, &node->post, worker_idx },
+        .shared = &node->env.shared,
+        .worker = { loop, node_post_run, &node->env.post, worker_idx },
         .takes_old_paths = is_plain,
-        .ask_members = node->cfg->is_on_chain ? heard_cb : NULL,
-        .ctx = node,
+        .ask_members = node->env.ask_members,
+        .ctx = &node->env,
     };
     const struct authority_cfg authority = {
         .loop = loop,
         .worker_idx = worker_idx,
-        .post = &node->post,
-        .registry = node->registry,
-        .status = node->status,
-        .audit = node->shared.audit,
+        .post = &node->env.post,
+        .registry = node->env.registry,
+        .status = node->env.status,
+        .audit = node->env.shared.audit,
         .unknown_urgency = is_plain ? REGISTRY_UNKNOWN_HTTP : REGISTRY_UNKNOWN,
-        .readiness = &node->readiness,
+        .readiness = &node->env.readiness,
         .kms_app_id = config->kms_app_id,
         .rate_limit_per_minute = (uint32_t)config->rate_limit_per_minute,
         .refresh_ms = node->registry_refresh_ms,
         .ttl_ms = (uint32_t)config->registry_cache_ttl_s * 1000,
         .conn_count_max = (uint32_t)config->connections_max,
     };
-    node->worker_count = worker_idx + 1;
-    worker->loop = loop;
-    TRY(service_kms_init(&worker->kms, &kms));
-    audit_service_init(&worker->audit, worker->kms, node->status);
+    node->env.worker_count = worker_idx + 1;
+    node->env.workers[worker_idx].loop = loop;
+    TRY(service_kms_init(&node->env.workers[worker_idx].kms, &kms));
+    audit_service_init(&worker->audit, node->env.workers[worker_idx].kms, node->env.status);
     TRY(make_peer_service(node, worker_idx, loop));
     return authority_init(&worker->authority, &authority);
 }
@@ -241,14 +224,15 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     TRY(make_worker(node, worker_idx, loop));
     const struct node_worker *worker = &node->workers[worker_idx];
     const struct rpc_service services[] = {
-        { .service = service_kms_service(worker->kms) },
+        { .service = service_kms_service(node->env.workers[worker_idx].kms) },
         node_make_node_service(node, worker_idx),
         { .service = peer_service_service(worker->peer) },
         { .service = &node->recovery_service.service.base, .is_public = true },
         { .service = &node->rotator_service.service.base, .is_public = true },
-        { .service = &node->backup_service.service.base, .is_public = true },
-        { .service = service_kms_key_service(worker->kms) },
-        { .service = service_kms_public_service(worker->kms), .is_public = true },
+        { .service = &backup_service_of(&node->env)->service.base, .is_public = true },
+        { .service = service_kms_key_service(node->env.workers[worker_idx].kms) },
+        { .service = service_kms_public_service(node->env.workers[worker_idx].kms),
+          .is_public = true },
         node_make_approval_service(node, worker_idx),
         node_make_owner_service(node, worker_idx),
         { .service = &node->workers[worker_idx].audit.service.base },
@@ -257,14 +241,14 @@ static RC worker_init_cb(void *ctx, uint32_t worker_idx, uv_loop_t *loop,
     memcpy(out->services, services, sizeof(services));
     out->service_count = sizeof(services) / sizeof(services[0]);
     out->authority = authority_ops(worker->authority);
-    out->http = http_stream(&node->site);
+    out->http = http_stream(&node->env.site);
     return OK;
 }
 
 static void auth_stats_cb(void *ctx, struct auth_view_stats *out) {
     struct node *node = ctx;
     *out = (struct auth_view_stats){ 0 };
-    for (uint32_t i = 0; i < node->worker_count; i++) {
+    for (uint32_t i = 0; i < node->env.worker_count; i++) {
         authority_stats(node->workers[i].authority, out);
     }
 }
@@ -273,9 +257,9 @@ static void secret_stats_cb(void *ctx, struct http_secret_stats *out) {
     struct node *node = ctx;
     struct share_stats given = { 0 };
     struct cluster_stats fetched = { 0 };
-    if (node->cfg->is_on_chain) {
+    if (node->env.cfg->is_on_chain) {
         share_stats(node->share, &given);
-        cluster_stats(node->cluster, &fetched);
+        cluster_stats(node->env.cluster, &fetched);
     }
     *out = (struct http_secret_stats){ .given_count = given.given_count,
                                        .refused_count = given.refused_count,
@@ -289,10 +273,10 @@ static void secret_stats_cb(void *ctx, struct http_secret_stats *out) {
 }
 
 static RC make_server(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     AUTO(tls_config_close) struct tls_config *tls = NULL;
-    if (!node->cfg->is_on_chain) {
-        TRY(node_tls_make(node, &tls, node->why));
+    if (!node->env.cfg->is_on_chain) {
+        TRY(node_tls_make(node, &tls, node->env.why));
     }
     const struct rpc_server_cfg cfg = {
         .host = config->rpc_listen.host,
@@ -306,39 +290,39 @@ static RC make_server(struct node *node) {
         .worker_init = worker_init_cb,
         .ctx = node,
     };
-    http_node_routes(&node->http, &node->site);
-    http_published_route(&node->http, &node->site);
+    http_node_routes(&node->http, &node->env.site);
     fit_keys(node);
-    TRY(rpc_server_init(&node->server, &cfg));
-    uint32_t conn_count_max = rpc_server_conn_count_max(node->server);
+    TRY(rpc_server_init(&node->env.server, &cfg));
+    uint32_t conn_count_max = rpc_server_conn_count_max(node->env.server);
     if (conn_count_max < cfg.conn_count_max) {
         LOG(WARN, "node.connections",
             "max=%" PRIu32 " NODE_CONNECTIONS_MAX=%" PRIu32
             " reason=\"the file descriptor limit is too low (ulimit -n)\"",
             conn_count_max, cfg.conn_count_max);
     }
-    node->http = (struct http_node){ .status = node->status,
-                                     .shared = &node->shared,
+    node->http = (struct http_node){ .status = node->env.status,
+                                     .shared = &node->env.shared,
                                      .secret_stats = secret_stats_cb,
-                                     .server = node->server,
-                                     .registry = node->registry,
-                                     .recovery = node->recovery,
-                                     .rotator = node->rotator,
-                                     .attest_members = node->attest_members,
-                                     .admission = node->admission,
+                                     .server = node->env.server,
+                                     .registry = node->env.registry,
+                                     .recovery = recovery_of(&node->env),
+                                     .rotator = rotator_of(&node->env),
+                                     .attest_members = attest_members_of(&node->env),
+                                     .features = node->env.features,
+                                     .feature_count = node->env.feature_count,
                                      .auth_stats = auth_stats_cb,
                                      .ctx = node,
                                      .now_ms = clock_mono_ms };
     http_recent_init(&node->http.status_page);
-    node_post_set(&node->post, node->server);
+    node_post_set(&node->env.post, node->env.server);
     TRY(legacy_serve(node));
-    TRY(rpc_server_start(node->server));
-    node->has_running_workers = true;
-    TRY(rpc_server_listen_plain(node->server, node->why));
-    if (node->cfg->is_on_chain) {
+    TRY(rpc_server_start(node->env.server));
+    node->env.has_running_workers = true;
+    TRY(rpc_server_listen_plain(node->env.server, node->env.why));
+    if (node->env.cfg->is_on_chain) {
         return OK; /* The TLS port opens once the wallet has signed the TLS key. */
     }
-    TRY(rpc_server_listen(node->server, node->why));
+    TRY(rpc_server_listen(node->env.server, node->env.why));
     node_tls_watch(node, tls);
     return OK;
 }
@@ -347,8 +331,8 @@ static RC make_server(struct node *node) {
 
 static void drained_cb(uv_async_t *async) {
     struct node *node = async->data;
-    LOG(INFO, "node.drained", "uptime_ms=%" PRIu64, clock_mono_ms() - node->started_at_ms);
-    uv_stop(&node->loop);
+    LOG(INFO, "node.drained", "uptime_ms=%" PRIu64, clock_mono_ms() - node->env.started_at_ms);
+    uv_stop(&node->env.loop);
 }
 
 /* On one of the server's threads. */
@@ -360,7 +344,7 @@ static void drain_done_cb(void *ctx) {
 static bool is_handed_over(const struct node *node) {
     struct replica_now now;
     struct status why;
-    const struct store *store = service_lock_now(&node->shared, &now);
+    const struct store *store = service_lock_now(&node->env.shared, &now);
     bool is_drained =
         !replica_in_service(node->replica, &why) || replica_is_drained(node->replica, store, &now);
     service_kv_unlock(node->kv, false);
@@ -369,15 +353,16 @@ static bool is_handed_over(const struct node *node) {
 
 /* The second phase of draining: closes all connections, including the members'. */
 static void drain_server(struct node *node) {
-    uint64_t timeout_ms = node->cfg->config->drain_timeout_s * 1000;
+    uint64_t timeout_ms = node->env.cfg->config->drain_timeout_s * 1000;
     uint64_t spent_ms = clock_mono_ms() - node->drain_at_ms;
     (void)uv_timer_stop(&node->drain_timer);
     atomic_store(&node->is_stopping, true);
-    for (uint32_t i = 0; i < node->worker_count; i++) {
+    for (uint32_t i = 0; i < node->env.worker_count; i++) {
         peer_service_wake(node->workers[i].peer);
     }
-    rpc_server_drain(node->server, (uint32_t)(timeout_ms > spent_ms ? timeout_ms - spent_ms : 0),
-                     drain_done_cb, node);
+    rpc_server_drain(node->env.server,
+                     (uint32_t)(timeout_ms > spent_ms ? timeout_ms - spent_ms : 0), drain_done_cb,
+                     node);
 }
 
 /* The first phase of draining: new client calls are refused, while the members fetch the writes
@@ -385,9 +370,9 @@ static void drain_server(struct node *node) {
 static void drain_cb(uv_timer_t *timer) {
     struct node *node = timer->data;
     uint64_t spent_ms = clock_mono_ms() - node->drain_at_ms;
-    uint64_t timeout_ms = node->cfg->config->drain_timeout_s * 1000 / 2;
+    uint64_t timeout_ms = node->env.cfg->config->drain_timeout_s * 1000 / 2;
     bool is_over = spent_ms >= (timeout_ms < HAND_OVER_MS_MAX ? timeout_ms : HAND_OVER_MS_MAX);
-    if (!is_over && !(node_audit_flush(node) && is_handed_over(node))) {
+    if (!is_over && !(features_flush(&node->env) && is_handed_over(node))) {
         return;
     }
     LOG(INFO, "node.handed_over", "complete=%d spent_ms=%" PRIu64, (int)is_handed_over(node),
@@ -413,13 +398,13 @@ static void end_cb(void *ctx, int signum, bool is_again) {
         return;
     }
     node->phase = NODE_DRAINING;
-    uint64_t timeout_ms = node->cfg->config->drain_timeout_s * 1000;
+    uint64_t timeout_ms = node->env.cfg->config->drain_timeout_s * 1000;
     LOG(INFO, "node.signal", "signal=%d name=%s draining timeout_ms=%" PRIu64, signum,
         signals_name(signum), timeout_ms);
-    node_set_readiness(node, READINESS_CHECK_STOPPING, "the node is stopping");
+    node_set_readiness(&node->env, READINESS_CHECK_STOPPING, "the node is stopping");
     node->drain_at_ms = clock_mono_ms();
     if (has_others(node)) {
-        service_readiness_hand_over(&node->readiness);
+        service_readiness_hand_over(&node->env.readiness);
         ASSERT(uv_timer_start(&node->drain_timer, drain_cb, HAND_OVER_LOOK_MS, HAND_OVER_LOOK_MS) ==
                0);
     } else {
@@ -428,41 +413,41 @@ static void end_cb(void *ctx, int signum, bool is_again) {
 }
 
 static void init_timer(struct node *node, uv_timer_t *timer) {
-    ASSERT(uv_timer_init(&node->loop, timer) == 0);
+    ASSERT(uv_timer_init(&node->env.loop, timer) == 0);
     timer->data = node;
 }
 
 static RC open_loop(struct node *node) {
-    ENSURE(uv_loop_init(&node->loop) == 0, NOMEM);
+    ENSURE(uv_loop_init(&node->env.loop) == 0, NOMEM);
     node->loop_is_open = true;
     init_timer(node, &node->watch_timer);
     init_timer(node, &node->collect_timer);
     init_timer(node, &node->renew_timer);
     init_timer(node, &node->drain_timer);
-    ENSURE(uv_async_init(&node->loop, &node->drained, drained_cb) == 0, NOMEM);
+    ENSURE(uv_async_init(&node->env.loop, &node->drained, drained_cb) == 0, NOMEM);
     node->drained.data = node;
-    return signals_watch(&node->signals, &node->loop, end_cb, node);
+    return signals_watch(&node->signals, &node->env.loop, end_cb, node);
 }
 
 static RC begin_data(struct node *node) {
-    const struct node_cfg *cfg = node->cfg;
+    const struct node_cfg *cfg = node->env.cfg;
     return cfg->data_begin_cb == NULL
                ? OK
-               : cfg->data_begin_cb(cfg->ctx, &node->loop, &node->shared, node->why);
+               : cfg->data_begin_cb(cfg->ctx, &node->env.loop, &node->env.shared, node->env.why);
 }
 
 static RC start(struct node *node, struct registry **source) {
     TRY(open_loop(node));
     TRY(make_parts(node, source));
     TRY(begin_data(node));
-    if (!node->cfg->is_on_chain) {
-        rotator_use_root(node->rotator, node->shared.secret_hash);
+    if (!node->env.cfg->is_on_chain) {
+        rotator_use_root(rotator_of(&node->env), node->env.shared.secret_hash);
     }
     TRY(make_server(node));
     node_watch_start(node);
     node_collect_start(node);
-    node_audit_start(node);
-    return node->cfg->is_on_chain ? node_on_chain_start(node) : OK;
+    TRY(features_start(&node->env));
+    return node->env.cfg->is_on_chain ? node_on_chain_start(node) : OK;
 }
 
 /* ---- Shutdown ---- */
@@ -479,47 +464,51 @@ static void close_loop(struct node *node) {
         return;
     }
     while (node->renewing) {
-        (void)uv_run(&node->loop, UV_RUN_ONCE); /* The renewal uses the node: wait for it. */
+        (void)uv_run(&node->env.loop, UV_RUN_ONCE); /* The renewal uses the node: wait for it. */
     }
-    uv_walk(&node->loop, close_handle_cb, NULL);
-    (void)uv_run(&node->loop, UV_RUN_DEFAULT);
+    uv_walk(&node->env.loop, close_handle_cb, NULL);
+    (void)uv_run(&node->env.loop, UV_RUN_DEFAULT);
     signals_leave();
-    ASSERT(uv_loop_close(&node->loop) == 0);
+    ASSERT(uv_loop_close(&node->env.loop) == 0);
+}
+
+static void stop_calls(void *kms) {
+    service_kms_stop(kms);
 }
 
 static void stop_worker(void *arg) {
     struct node_worker *worker = arg;
-    service_kms_stop(worker->kms);
     peer_service_stop(worker->peer);
     authority_stop(worker->authority);
 }
 
 static void close_server(struct node *node) {
-    for (uint32_t i = 0; i < node->worker_count && node->server != NULL; i++) {
-        (void)node_post_run(&node->post, i, stop_worker, &node->workers[i]);
+    for (uint32_t i = 0; i < node->env.worker_count && node->env.server != NULL; i++) {
+        (void)node_post_run(&node->env.post, i, stop_calls, node->env.workers[i].kms);
+        (void)node_post_run(&node->env.post, i, stop_worker, &node->workers[i]);
     }
     legacy_stop_serving(node);
-    node_post_set(&node->post, NULL);
-    rpc_server_close(&node->server);
-    registry_service_close(&node->registry);
+    node_post_set(&node->env.post, NULL);
+    rpc_server_close(&node->env.server);
+    registry_service_close(&node->env.registry);
     legacy_close(node);
     /* After the server, whose requests use the cluster's threads, and before the services, which
      * those threads notify. */
     node_on_chain_free(node);
-    for (uint32_t i = 0; i < node->worker_count; i++) {
-        service_kms_close(&node->workers[i].kms);
+    for (uint32_t i = 0; i < node->env.worker_count; i++) {
+        service_kms_close(&node->env.workers[i].kms);
         peer_service_close(&node->workers[i].peer);
         authority_close(&node->workers[i].authority);
     }
 }
 
 static void end_data(struct node *node) {
-    const struct node_cfg *cfg = node->cfg;
+    const struct node_cfg *cfg = node->env.cfg;
     struct status why = { 0 };
     struct rc rc = cfg->data_end_cb == NULL ? OK : cfg->data_end_cb(cfg->ctx, &why);
     if (rc.err != E_OK && node->rc.err == E_OK) {
         node->rc = rc;
-        *node->why = why;
+        *node->env.why = why;
     }
 }
 
@@ -529,23 +518,18 @@ static struct rc close_node(struct node *node) {
     node_on_chain_stop(node);
     close_loop(node);
     close_server(node);
-    node_audit_finish(node);
+    features_close(&node->env);
     end_data(node);
     http_recent_close(&node->http.status_page);
-    backup_service_close(&node->backup_service);
-    rotator_close(&node->rotator);
-    recovery_close(&node->recovery);
-    admission_close(&node->admission);
-    node_audit_close(node);
-    service_status_close(&node->status);
+    service_status_close(&node->env.status);
     consensus_close(&node->consensus);
     replica_close(&node->replica);
     service_kv_close(&node->kv);
     keys_ring_close(&node->keys);
     node_on_chain_close(node);
     free(node->members);
-    service_readiness_close(&node->readiness);
-    node_post_close(&node->post);
+    service_readiness_close(&node->env.readiness);
+    node_post_close(&node->env.post);
     struct rc rc = node->rc;
     free(node);
     return rc;
@@ -561,16 +545,16 @@ RC node_run(const struct node_cfg *cfg, struct registry **source, struct status 
     why->code = STATUS_OK;
     struct node *node = calloc(1, sizeof(*node));
     ENSURE(node != NULL, NOMEM);
-    node->cfg = cfg;
-    node->why = why;
-    node->started_at_ms = clock_mono_ms();
-    service_readiness_init(&node->readiness);
-    node_post_init(&node->post);
+    node->env.cfg = cfg;
+    node->env.why = why;
+    node->env.started_at_ms = clock_mono_ms();
+    service_readiness_init(&node->env.readiness);
+    node_post_init(&node->env.post);
     node_on_chain_init(node);
     node->rc = start(node, source);
     registry_close(source); /* NULL, unless the registry's thread did not start. */
     if (node->rc.err == E_OK) {
-        (void)uv_run(&node->loop, UV_RUN_DEFAULT);
+        (void)uv_run(&node->env.loop, UV_RUN_DEFAULT);
     }
     struct rc rc = close_node(node);
     if (rc.err != E_OK && why->code == STATUS_OK) {

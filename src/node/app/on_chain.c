@@ -23,18 +23,19 @@
 /* ---- On the driver's thread ---- */
 
 static void reason_cb(void *ctx, const char *reason) {
-    node_set_readiness(ctx, READINESS_CHECK_BOOTSTRAP, reason);
+    struct node *node = ctx;
+    node_set_readiness(&node->env, READINESS_CHECK_BOOTSTRAP, reason);
 }
 
 static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
     struct node *node = ctx;
-    if (!service_is_stranded(&node->readiness)) {
+    if (!service_is_stranded(&node->env.readiness)) {
         service_clock_mark(&node->clock, clock_mono_ms());
     }
     const uint64_t hash_at_ms = bootstrap->hashes.as_of_mono_ms;
     const uint64_t entry_at_ms = bootstrap->membership_as_of_ms;
     atomic_store(&node->facts_at_ms, hash_at_ms < entry_at_ms ? hash_at_ms : entry_at_ms);
-    atomic_store(&node->readiness.standing,
+    atomic_store(&node->env.readiness.standing,
                  (bootstrap_is_blind(bootstrap) ? STANDING_BLIND : 0U) |
                      (bootstrap->is_member ? 0U : STANDING_EXCLUDED) |
                      (bootstrap_has_data(bootstrap) ? STANDING_HAS_DATA : 0U));
@@ -42,9 +43,9 @@ static void stepped_cb(void *ctx, const struct bootstrap *bootstrap) {
 
 static void wallet_cb(void *ctx, const struct wallet *wallet) {
     struct node *node = ctx;
-    service_status_set_wallet(node->status, wallet);
+    service_status_set_wallet(node->env.status, wallet);
     legacy_set_wallet(node, wallet);
-    attest_issuer_renew(node->attest_issuer);
+    attest_issuer_renew(attest_issuer_of(&node->env));
     (void)pthread_mutex_lock(&node->chain_mutex);
     node->named_wallet = *wallet;
     (void)pthread_mutex_unlock(&node->chain_mutex);
@@ -53,7 +54,7 @@ static void wallet_cb(void *ctx, const struct wallet *wallet) {
 
 static void url_cb(void *ctx, const char *url) {
     struct node *node = ctx;
-    service_status_set_url(node->status, url);
+    service_status_set_url(node->env.status, url);
     (void)pthread_mutex_lock(&node->chain_mutex);
     (void)snprintf(node->named_url, sizeof(node->named_url), "%s", url);
     (void)pthread_mutex_unlock(&node->chain_mutex);
@@ -82,10 +83,10 @@ static void change_worker(void *arg) {
  * runs, and the workers outlive the driver. */
 static void change_workers(struct node *node, const uint8_t *hash) {
     struct change changes[RPC_WORKER_IDX_COUNT];
-    node->changing_count = node->worker_count;
-    for (uint32_t i = 0; i < node->worker_count; i++) {
-        changes[i] = (struct change){ node, node->workers[i].kms, hash };
-        while (!node_post_run(&node->post, i, change_worker, &changes[i])) {
+    node->changing_count = node->env.worker_count;
+    for (uint32_t i = 0; i < node->env.worker_count; i++) {
+        changes[i] = (struct change){ node, node->env.workers[i].kms, hash };
+        while (!node_post_run(&node->env.post, i, change_worker, &changes[i])) {
             uv_sleep(POST_RETRY_MS); /* Out of memory for one message. */
         }
     }
@@ -101,18 +102,18 @@ static void change_workers(struct node *node, const uint8_t *hash) {
 static void adopt_cb(void *ctx, const struct cluster_secret *secret) {
     struct node *node = ctx;
     struct cluster_secret adopted = *secret;
-    rotator_use_root(node->rotator, secret->hash);
+    rotator_use_root(rotator_of(&node->env), secret->hash);
     legacy_adopt(node, &adopted);
     /* Not at the fetch, which can precede the hash on chain, and so the read of its generations. */
-    if (atomic_load(&node->requires_generations)) {
-        (void)service_kv_lock(node->shared.kv);
-        replica_refuse_takeover(node->shared.replica, adopted.hash);
-        service_kv_unlock(node->shared.kv, false);
+    if (atomic_load(node->env.shared.requires_generations)) {
+        (void)service_kv_lock(node->env.shared.kv);
+        replica_refuse_takeover(node->env.shared.replica, adopted.hash);
+        service_kv_unlock(node->env.shared.kv, false);
     }
     change_workers(node, secret->hash);
-    cluster_adopt(node->cluster, &adopted);
-    service_status_set_master_hash(node->status, secret->hash);
-    recovery_end_wait(node->recovery);
+    cluster_adopt(node->env.cluster, &adopted);
+    service_status_set_master_hash(node->env.status, secret->hash);
+    recovery_end_wait(recovery_of(&node->env));
     LOG(INFO, "bootstrap.secret", "adopted replaced=%d new=%d", (int)secret->is_replaced,
         (int)adopted.is_new);
 }
@@ -125,7 +126,7 @@ static void kept_cb(void *ctx, const struct bootstrap *bootstrap) {
         memcpy(kept.former[i], bootstrap->former[i].bytes, sizeof(kept.former[i]));
     }
     memcpy(kept.next, bootstrap->next.bytes, sizeof(kept.next));
-    service_status_set_kept(node->status, &kept);
+    service_status_set_kept(node->env.status, &kept);
 }
 
 /* ---- On the thread that sends the master secret to members ---- */
@@ -152,35 +153,48 @@ static void answer_cb(void *ctx, const struct share_question *ask,
         return;
     }
     *shared = (struct shared){ node->workers[ask->worker_idx].peer, ask->id, *answer };
-    if (!node_post_run(&node->post, ask->worker_idx, take_shared, shared)) {
+    if (!node_post_run(&node->env.post, ask->worker_idx, take_shared, shared)) {
         free(shared);
     }
 }
 
 static uint64_t version_id_cb(void *ctx) {
     const struct node *node = ctx;
-    return rotator_version_id(node->rotator);
+    return rotator_version_id(rotator_of(&node->env));
 }
 
 /* ---- On the cluster's thread ---- */
 
 static void cluster_reason_cb(void *ctx, const char *reason) {
-    node_set_readiness(ctx, READINESS_CHECK_REPLICA, reason);
+    struct node *node = ctx;
+    node_set_readiness(&node->env, READINESS_CHECK_REPLICA, reason);
 }
 
 static void report_cb(void *ctx, const struct cluster_report *report) {
     const struct node *node = ctx;
-    rotator_take_report(node->rotator, report);
+    rotator_take_report(rotator_of(&node->env), report);
+}
+
+/* ---- On the thread that checks attestation documents ---- */
+
+static void request_cb(void *ctx, const struct attest_request *request) {
+    const struct feature_env *env = ctx;
+    cluster_request_attestation(env->cluster, attest_members_of(env), request);
+}
+
+static void reconnect_cb(void *ctx, const struct auth_instance *member) {
+    const struct feature_env *env = ctx;
+    cluster_reconnect(env->cluster, member);
 }
 
 /* ---- On the controlling thread ---- */
 
 static bool take_wallet(struct node *node, const struct wallet *wallet) {
     char text[WALLET_TEXT_BYTES];
-    if (wallet_equal(&node->wallet, wallet)) {
+    if (wallet_equal(&node->env.wallet, wallet)) {
         return false;
     }
-    node->wallet = *wallet;
+    node->env.wallet = *wallet;
     (void)service_kv_lock(node->kv);
     replica_set_wallet(node->replica, wallet);
     service_kv_unlock(node->kv, false);
@@ -212,7 +226,7 @@ static void named_cb(uv_async_t *async) {
     const struct wallet wallet = node->named_wallet;
     memcpy(url, node->named_url, sizeof(url));
     (void)pthread_mutex_unlock(&node->chain_mutex);
-    bool is_renamed = !wallet_is_zero(&node->wallet);
+    bool is_renamed = !wallet_is_zero(&node->env.wallet);
     bool is_other_wallet = take_wallet(node, &wallet);
     bool is_other_host = take_url(node, url);
     if (is_other_wallet || is_other_host) {
@@ -224,26 +238,26 @@ static void named_cb(uv_async_t *async) {
 }
 
 void node_on_chain_init(struct node *node) {
-    (void)snprintf(node->host, sizeof(node->host), "%s", node->cfg->host);
+    (void)snprintf(node->host, sizeof(node->host), "%s", node->env.cfg->host);
     memcpy(node->renewed_host, node->host, sizeof(node->renewed_host));
-    const struct odyn_cfg odyn = { .base_url = node->cfg->config->odyn_url };
+    const struct odyn_cfg odyn = { .base_url = node->env.cfg->config->odyn_url };
     odyn_lease_init(&node->signer_odyn, &odyn);
     ASSERT(pthread_mutex_init(&node->chain_mutex, NULL) == 0);
     ASSERT(pthread_cond_init(&node->chain_changed, NULL) == 0);
-    if (node->cfg->is_on_chain) {
-        node_set_readiness(node, READINESS_CHECK_BOOTSTRAP, "the node is becoming ready");
-        node_set_readiness(node, READINESS_CHECK_REPLICA,
+    if (node->env.cfg->is_on_chain) {
+        node_set_readiness(&node->env, READINESS_CHECK_BOOTSTRAP, "the node is becoming ready");
+        node_set_readiness(&node->env, READINESS_CHECK_REPLICA,
                            "the other members' data has not been fetched yet");
-        node_set_readiness(node, READINESS_CHECK_IDENTITY,
+        node_set_readiness(&node->env, READINESS_CHECK_IDENTITY,
                            "the TLS credential has not been created yet");
     }
 }
 
 RC node_on_chain_prepare(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     const struct cluster_cfg cluster = {
-        .shared = &node->shared,
-        .admission = node->admission,
+        .shared = &node->env.shared,
+        .admission = admission_of(&node->env),
         .proxy = &config->proxy,
         .odyn_url = config->odyn_url,
         .own_url = config->node_url,
@@ -255,31 +269,31 @@ RC node_on_chain_prepare(struct node *node) {
         .report_cb = report_cb,
         .ctx = node,
     };
-    TRY(cluster_init(&node->cluster, &cluster));
-    TRY(node_make_attestation(node));
+    TRY(cluster_init(&node->env.cluster, &cluster));
+    TRY(attest_connect(&node->env, request_cb, reconnect_cb));
     const struct share_cfg share = {
-        .attest_members = node->attest_members,
-        .chain = config_chain(config, node->cfg->chain_stop),
+        .attest_members = attest_members_of(&node->env),
+        .chain = config_chain(config, node->env.cfg->chain_stop),
         .odyn_url = config->odyn_url,
         .keys = node->keys,
         .version_id = version_id_cb,
-        .admission = node->admission,
+        .admission = admission_of(&node->env),
         .answer = answer_cb,
         .ctx = node,
     };
-    return share_init(&node->share, &share, node->why);
+    return share_init(&node->share, &share, node->env.why);
 }
 
 RC node_on_chain_start(struct node *node) {
-    ENSURE(uv_async_init(&node->loop, &node->named, named_cb) == 0, NOMEM);
+    ENSURE(uv_async_init(&node->env.loop, &node->named, named_cb) == 0, NOMEM);
     node->named.data = node;
     struct driver_cfg cfg = {
-        .config = node->cfg->config,
-        .registry = node->registry,
+        .config = node->env.cfg->config,
+        .registry = node->env.registry,
         .keys = node->keys,
-        .recovery = node->recovery,
-        .rotator = node->rotator,
-        .status = node->status,
+        .recovery = recovery_of(&node->env),
+        .rotator = rotator_of(&node->env),
+        .status = node->env.status,
         .reason_cb = reason_cb,
         .wallet_cb = wallet_cb,
         .url_cb = url_cb,
@@ -289,40 +303,31 @@ RC node_on_chain_start(struct node *node) {
         .ctx = node,
     };
     char http[CONFIG_ADDRESS_TEXT_BYTES];
-    struct config_address address = node->cfg->config->http_listen;
-    address.port = rpc_server_plain_port(node->server);
-    LOG(INFO, "node.start", "version=%s http=%s build=%s", node->cfg->version,
+    struct config_address address = node->env.cfg->config->http_listen;
+    address.port = rpc_server_plain_port(node->env.server);
+    LOG(INFO, "node.start", "version=%s http=%s build=%s", node->env.cfg->version,
         config_address_text(&address, http), config_build_name());
-    if (!recovery_has_custodians(node->recovery)) {
-        LOG(WARN, "recovery.no_custodians",
-            "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
-            "backup can be restored; see docs/operators/deployment.md\"");
-    }
-    TRY(node_start_rotator(node));
     TRY(legacy_start(node, &cfg.peers));
-    return driver_init(&node->driver, &cfg, node->why);
+    return driver_init(&node->driver, &cfg, node->env.why);
 }
 
 void node_on_chain_stop(struct node *node) {
     odyn_lease_cancel(&node->signer_odyn);
-    if (node->cfg->is_on_chain) {
-        atomic_store(node->cfg->chain_stop, true);
+    if (node->env.cfg->is_on_chain) {
+        atomic_store(node->env.cfg->chain_stop, true);
     }
-    if (node->cluster != NULL) {
-        cluster_cancel(node->cluster);
+    if (node->env.cluster != NULL) {
+        cluster_cancel(node->env.cluster);
     }
     legacy_cancel(node);
-    rotator_stop(node->rotator);
+    features_stop(&node->env);
     driver_close(&node->driver);
     legacy_join(node);
 }
 
 void node_on_chain_free(struct node *node) {
-    attest_members_stop(node->attest_members);
     share_close(&node->share);
-    cluster_close(&node->cluster);
-    attest_issuer_close(&node->attest_issuer);
-    attest_members_close(&node->attest_members); /* The cluster and the issuer deliver to it. */
+    cluster_close(&node->env.cluster);
 }
 
 void node_on_chain_close(struct node *node) {

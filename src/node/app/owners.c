@@ -5,61 +5,42 @@
 
 static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
     const struct node *node = ctx;
-    return recovery_check_owner(node->recovery, text, signature, why);
-}
-
-static RC check_taker_cb(void *ctx, struct span text, struct span signature, struct status *why) {
-    const struct node *node = ctx;
-    return recovery_check_taker(node->recovery, text, signature, why);
-}
-
-static bool serve_data_cb(void *ctx, struct status *why) {
-    const struct node *node = ctx;
-    return recovery_restored(node->recovery, why);
-}
-
-static struct service_waits *waits_cb(void *ctx, const uv_loop_t *loop) {
-    const struct node *node = ctx;
-    uint32_t idx = 0;
-    while (node->workers[idx].loop != loop) {
-        idx++;
-        ASSERT(idx < node->worker_count);
-    }
-    return service_kms_waits(node->workers[idx].kms);
-}
-
-/* A development node has no KMSRegistry, so its own wallet acts as the owner. */
-void node_make_backup_service(struct node *node, void (*ask_members)(void *ctx)) {
-    const struct backup_service_cfg cfg = {
-        .shared = &node->shared,
-        .status = node->status,
-        .check_owner = check_owner_cb,
-        .check_taker = check_taker_cb,
-        .serve_data = serve_data_cb,
-        .waits = waits_cb,
-        .ask_members = node->cfg->is_on_chain ? ask_members : NULL,
-        .ctx = node,
-    };
-    backup_service_init(&node->backup_service, &cfg);
-    if (!node->cfg->is_on_chain) {
-        const struct recovery_owner owner = { .signer.wallet = node->wallet,
-                                              .until_ms = UINT64_MAX };
-        recovery_set_owner(node->recovery, &owner);
-    }
+    return recovery_check_owner(recovery_of(&node->env), text, signature, why);
 }
 
 /* A development node's wallet also owns the apps for which its registry file names no owner. */
 struct rpc_service node_make_owner_service(struct node *node, uint32_t worker_idx) {
     struct node_worker *worker = &node->workers[worker_idx];
-    struct owner_service_cfg cfg = { .shared = &node->shared,
-                                     .registry = node->registry,
-                                     .kms = worker->kms,
-                                     .status = node->status,
+    struct owner_service_cfg cfg = { .shared = &node->env.shared,
+                                     .registry = node->env.registry,
+                                     .kms = node->env.workers[worker_idx].kms,
+                                     .status = node->env.status,
                                      .check_registry_owner = check_owner_cb,
                                      .ctx = node };
-    if (!node->cfg->is_on_chain) {
-        cfg.default_owner = node->wallet;
+    if (!node->env.cfg->is_on_chain) {
+        cfg.default_owner = node->env.wallet;
     }
     owner_service_init(&worker->owner, &cfg);
     return (struct rpc_service){ .service = &worker->owner.service.base, .is_public = true };
+}
+
+struct rpc_service node_make_approval_service(struct node *node, uint32_t worker_idx) {
+    struct node_worker *worker = &node->workers[worker_idx];
+    approval_service_init(&worker->approval, admission_of(&node->env),
+                          node->env.workers[worker_idx].kms);
+    return (struct rpc_service){ .service = &worker->approval.service.base, .is_public = true };
+}
+
+struct rpc_service node_make_node_service(struct node *node, uint32_t worker_idx) {
+    struct node_worker *worker = &node->workers[worker_idx];
+    const struct service_node_cfg cfg = {
+        .status = node->env.status,
+        .shared = &node->env.shared,
+        .issuer = attest_issuer_of(&node->env),
+        .members = attest_members_of(&node->env),
+        .worker = { node->env.workers[worker_idx].loop, node_post_run, &node->env.post,
+                    worker_idx },
+    };
+    service_node_init(&worker->node_service, &cfg);
+    return (struct rpc_service){ .service = &worker->node_service.service.base, .is_public = true };
 }

@@ -15,7 +15,7 @@
 
 static uint64_t verify_now_unix_s(void *ctx) {
     const struct node *node = ctx;
-    return node_unix_ms(node) / 1000;
+    return node_unix_ms(&node->env) / 1000;
 }
 
 /* Returns a second time at which a peer's certificate may be valid, or 0. While a clock step
@@ -24,21 +24,21 @@ static uint64_t verify_now_unix_s(void *ctx) {
 static uint64_t verify_other_unix_s(void *ctx, struct status *why) {
     struct node *node = ctx;
     int64_t step_ms = service_clock_step_ms(&node->clock);
-    if (step_ms == 0 || service_readiness_reason(&node->readiness, why)) {
+    if (step_ms == 0 || service_readiness_reason(&node->env.readiness, why)) {
         return 0;
     }
     bool is_dated = atomic_load(&node->is_step_dated);
-    return is_dated ? (uint64_t)((int64_t)node_unix_ms(node) + step_ms) / 1000 : 0;
+    return is_dated ? (uint64_t)((int64_t)node_unix_ms(&node->env) + step_ms) / 1000 : 0;
 }
 
 static RC make_with(struct node *node, const struct identity_signer *signer,
                     struct tls_config **out, struct status *why) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     const struct identity_credential_cfg cfg = {
         .signer = signer,
         .chain_id = config->chain_id,
         .host = node->renewed_host,
-        .not_before_unix_s = node_unix_ms(node) / 1000 - BACKDATE_S,
+        .not_before_unix_s = node_unix_ms(&node->env) / 1000 - BACKDATE_S,
         .lifetime_s = (uint32_t)config->tls_lifetime_s,
         .offer = config->requires_tee_key ? IDENTITY_OFFER_REQUIRED : IDENTITY_OFFER_OPTIONAL,
     };
@@ -65,7 +65,7 @@ static RC make_with(struct node *node, const struct identity_signer *signer,
 /* Creates the client configuration for connections to other members, with the server's
  * credential. */
 static RC make_client(struct node *node, struct tls_config *server, struct tls_config **out) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     const struct tls_client_cfg client = {
         .credential = tls_config_credential(server),
         .verify = { .chain_id = config->chain_id,
@@ -93,8 +93,8 @@ static RC make_by_odyn(struct node *node, struct odyn *odyn, struct tls_config *
 /* On chain, each credential is signed through a new Odyn client. It signs with Odyn's current
  * wallet, and the driver's client belongs to another thread. */
 RC node_tls_make(struct node *node, struct tls_config **out, struct status *why) {
-    if (!node->cfg->is_on_chain) {
-        return make_with(node, &node->cfg->signer, out, why);
+    if (!node->env.cfg->is_on_chain) {
+        return make_with(node, &node->env.cfg->signer, out, why);
     }
     TRY(odyn_lease_open(&node->signer_odyn, why));
     struct rc rc = make_by_odyn(node, node->signer_odyn.client, out, why);
@@ -127,37 +127,37 @@ static void retry_later(struct node *node) {
 
 static void say_without(struct node *node) {
     bool has_none = node->not_after_unix_s == 0;
-    if (has_none || node_unix_ms(node) / 1000 >= node->not_after_unix_s) {
+    if (has_none || node_unix_ms(&node->env) / 1000 >= node->not_after_unix_s) {
         struct status why = node->renew_why;
         status_lead(&why, "the TLS credential could not be %s: ", has_none ? "created" : "renewed");
-        node_set_readiness(node, READINESS_CHECK_IDENTITY, why.text);
+        node_set_readiness(&node->env, READINESS_CHECK_IDENTITY, why.text);
     }
 }
 
 /* The first credential opens the port. */
 static bool open_port(struct node *node) {
-    if (rpc_server_port(node->server) != 0 || node->phase == NODE_DRAINING) {
+    if (rpc_server_port(node->env.server) != 0 || node->phase == NODE_DRAINING) {
         return true;
     }
-    node->rc = rpc_server_listen(node->server, node->why);
+    node->rc = rpc_server_listen(node->env.server, node->env.why);
     return node->rc.err == E_OK;
 }
 
 /* Updates the credential of the connections to other members. */
 static RC renew_client(struct node *node) {
-    if (!node->cfg->is_on_chain) {
+    if (!node->env.cfg->is_on_chain) {
         return OK;
     }
     struct tls_config *client = NULL;
     TRY(make_client(node, node->renewed, &client));
-    cluster_set_tls(node->cluster, client);
+    cluster_set_tls(node->env.cluster, client);
     tls_config_close(&client);
     return OK;
 }
 
 static bool is_of_wallet(const struct node *node) {
     const struct identity_credential *credential = tls_config_credential(node->renewed);
-    return wallet_equal(identity_credential_wallet(credential), &node->wallet);
+    return wallet_equal(identity_credential_wallet(credential), &node->env.wallet);
 }
 
 static void finish_renewal(struct node *node) {
@@ -173,17 +173,17 @@ static void finish_renewal(struct node *node) {
         retry_later(node);
         return;
     }
-    rpc_server_set_tls(node->server, node->renewed);
+    rpc_server_set_tls(node->env.server, node->renewed);
     if (!open_port(node)) {
-        uv_stop(&node->loop);
+        uv_stop(&node->env.loop);
         return;
     }
     node->renew_failure_count = 0;
     node_tls_watch(node, node->renewed);
-    node_set_readiness(node, READINESS_CHECK_IDENTITY, NULL);
+    node_set_readiness(&node->env, READINESS_CHECK_IDENTITY, NULL);
     char not_after[CLOCK_TEXT_BYTES];
     LOG(INFO, "tls.renew", "done not_after=\"%s\" port=%u",
-        clock_text(node->not_after_unix_s, not_after), (unsigned)rpc_server_port(node->server));
+        clock_text(node->not_after_unix_s, not_after), (unsigned)rpc_server_port(node->env.server));
 }
 
 static void after_work_cb(uv_work_t *work, int uv_status) {
@@ -208,7 +208,7 @@ static void renew_cb(uv_timer_t *timer) {
     struct node *node = timer->data;
     node->renew_work.data = node;
     memcpy(node->renewed_host, node->host, sizeof(node->renewed_host));
-    if (uv_queue_work(&node->loop, &node->renew_work, work_cb, after_work_cb) != 0) {
+    if (uv_queue_work(&node->env.loop, &node->renew_work, work_cb, after_work_cb) != 0) {
         set_renew_timer(node, RETRY_MAX_MS);
         return;
     }
@@ -217,10 +217,10 @@ static void renew_cb(uv_timer_t *timer) {
 }
 
 void node_tls_renew(struct node *node) {
-    node_set_readiness(node, READINESS_CHECK_IDENTITY,
+    node_set_readiness(&node->env, READINESS_CHECK_IDENTITY,
                        "the wallet's TLS credential is being created");
     node->not_after_unix_s = 0; /* The credential in use is out of date. */
-    service_status_set_tls(node->status, 0);
+    service_status_set_tls(node->env.status, 0);
     if (node->renewing) {
         node->renew_again = true;
     } else {
@@ -238,7 +238,7 @@ void node_tls_redate(struct node *node) {
 
 void node_tls_watch(struct node *node, struct tls_config *in_use) {
     node->not_after_unix_s = identity_credential_not_after_unix_s(tls_config_credential(in_use));
-    service_status_set_tls(node->status, node->not_after_unix_s);
-    uint64_t ahead_s = node->cfg->config->tls_lifetime_s - BACKDATE_S;
+    service_status_set_tls(node->env.status, node->not_after_unix_s);
+    uint64_t ahead_s = node->env.cfg->config->tls_lifetime_s - BACKDATE_S;
     set_renew_timer(node, ahead_s * 1000 / 2);
 }

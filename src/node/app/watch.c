@@ -22,35 +22,19 @@
 /* Longer than the pull backoff, within which refused records are requested again. */
 #define HARD_REFUSAL_HOLD_MS 10000u
 
-void node_set_readiness(struct node *node, enum readiness_check check, const char *reason) {
-    if (!service_readiness_set(&node->readiness, check, reason)) {
-        return;
-    }
-    struct status why;
-    if (service_readiness_reason(&node->readiness, &why)) {
-        LOG(INFO, "node.serving", "uptime_ms=%" PRIu64, clock_mono_ms() - node->started_at_ms);
-    } else {
-        LOG(WARN, "node.unavailable", "reason=\"%s\"", why.text);
-    }
-}
-
-uint64_t node_unix_ms(const struct node *node) {
-    return service_clock_unix_ms(&node->clock, clock_mono_ms());
-}
-
 /* Returns true if the chain and most recently heard members confirm the time after a clock step.
  * A restart would trust it no less: it accepts any time that the chain confirms. */
 static bool is_step_confirmed(struct node *node) {
-    if (!node->cfg->is_on_chain) {
+    if (!node->env.cfg->is_on_chain) {
         return true; /* There is nothing to compare with. */
     }
     const struct service_clock_witness chain = {
         .mono_ms = node->members->as_of_mono_ms,
         .unix_ms = node->members->as_of_unix_ms,
-        .lag_max_ms = node->cfg->config->head_stall_s * 1000,
+        .lag_max_ms = node->env.cfg->config->head_stall_s * 1000,
     };
     struct cluster_clocks others;
-    cluster_clocks(node->cluster, &others);
+    cluster_clocks(node->env.cluster, &others);
     bool is_dated = chain.unix_ms != 0 && service_clock_is_confirmed(&node->clock, &chain);
     atomic_store(&node->is_step_dated, is_dated);
     int64_t moved_ms = others.step_ms - service_clock_step_ms(&node->clock);
@@ -71,22 +55,22 @@ static void watch_clock(struct node *node) {
     }
     if (is_right) {
         atomic_store(&node->is_step_dated, false);
-        node_set_readiness(node, READINESS_CHECK_CLOCK, NULL);
+        node_set_readiness(&node->env, READINESS_CHECK_CLOCK, NULL);
         return;
     }
     struct status why;
     status_set(&why, STATUS_UNAVAILABLE,
                "the clock stepped by more than MAX_CLOCK_SKEW_MS (%" PRIu64
                " ms): the node is waiting until the chain and most members confirm the new time",
-               node->cfg->config->clock_skew_max_ms);
-    node_set_readiness(node, READINESS_CHECK_CLOCK, why.text);
+               node->env.cfg->config->clock_skew_max_ms);
+    node_set_readiness(&node->env, READINESS_CHECK_CLOCK, why.text);
 }
 
 /* An unreadable registry takes the node out of service only when the cached data is too old.
  * Until then, each check that finds new failures logs one line. */
 static void watch_failures(struct node *node) {
     struct registry_service_stats stats = { 0 };
-    registry_service_stats(node->registry, &stats);
+    registry_service_stats(node->env.registry, &stats);
     if (stats.failed_count != node->registry_failed_count) {
         LOG_LIMITED(WARN, "registry.unreadable",
                     "failed_reads=%" PRIu64 " since_start=%" PRIu64 " reason=\"%s\"",
@@ -99,7 +83,7 @@ static void watch_failures(struct node *node) {
 
 static bool is_member(const struct node *node) {
     for (size_t i = 0; i < node->members->count; i++) {
-        if (wallet_equal(&node->members->at[i].wallet, &node->wallet)) {
+        if (wallet_equal(&node->members->at[i].wallet, &node->env.wallet)) {
             return true;
         }
     }
@@ -114,7 +98,7 @@ static void tell_living(struct node *node) {
     struct replica_now now;
     struct replica_view view;
     size_t count = 0;
-    (void)service_lock_now(&node->shared, &now);
+    (void)service_lock_now(&node->env.shared, &now);
     for (size_t i = 0; i < REPLICA_MEMBER_COUNT_MAX && replica_view(node->replica, i, &now, &view);
          i++) {
         if (view.heard_ms != 0 && now.mono_ms - view.heard_ms < LIVING_MS) {
@@ -127,27 +111,26 @@ static void tell_living(struct node *node) {
     }
     service_kv_unlock(node->kv, false);
     for (size_t i = 0; i < count; i++) {
-        registry_service_hear(node->registry, &living[i]);
+        registry_service_hear(node->env.registry, &living[i]);
     }
-    registry_service_hear(node->registry, &node->wallet);
+    registry_service_hear(node->env.registry, &node->env.wallet);
 }
 
 /* On chain the driver reads the node's own membership, and callers' entries expire one by one. */
 static void watch_members(struct node *node) {
-    static const struct wallet none;
     struct status why;
-    if (registry_service_members(node->registry, node->members, &why).err != E_OK) {
+    if (registry_service_members(node->env.registry, node->members, &why).err != E_OK) {
         return;
     }
-    service_status_set_members(node->status, node->members);
-    if (node->members->as_of_mono_ms != node->members_at_ms &&
-        !wallet_equal(&node->wallet, &none)) {
+    service_status_set_members(node->env.status, node->members);
+    const bool is_new =
+        node->members->as_of_mono_ms != node->members_at_ms && !wallet_is_zero(&node->env.wallet);
+    if (is_new) {
         node->members_at_ms = node->members->as_of_mono_ms;
-        cluster_set_members(node->cluster, &node->wallet, node->members);
-        attest_members_set(node->attest_members, &node->wallet, node->members);
+        cluster_set_members(node->env.cluster, &node->env.wallet, node->members);
         tell_living(node);
     }
-    admission_review(node->admission, &node->wallet, node->members);
+    features_members(&node->env, node->members, is_new);
 }
 
 /* Replicated records may exceed the quotas, but not the hard limits. */
@@ -165,32 +148,32 @@ static void watch_memory(struct node *node) {
         node->hard_refusal_count = count;
         node->hard_refusal_at_ms = now_ms;
         node_set_readiness(
-            node, READINESS_CHECK_MEMORY,
+            &node->env, READINESS_CHECK_MEMORY,
             "the node has too little memory for the other members' data: raise MAX_STORE_BYTES "
             "and the memory on all of them, or delete data");
     } else if (now_ms - node->hard_refusal_at_ms > HARD_REFUSAL_HOLD_MS) {
-        node_set_readiness(node, READINESS_CHECK_MEMORY, NULL);
+        node_set_readiness(&node->env, READINESS_CHECK_MEMORY, NULL);
     }
 }
 
 static void watch_registry(struct node *node) {
     struct status why;
-    if (registry_service_members(node->registry, node->members, &why).err != E_OK) {
+    if (registry_service_members(node->env.registry, node->members, &why).err != E_OK) {
         status_lead(&why, "the registry cannot be read: ");
-        node_set_readiness(node, READINESS_CHECK_REGISTRY, why.text);
+        node_set_readiness(&node->env, READINESS_CHECK_REGISTRY, why.text);
         return;
     }
-    service_status_set_members(node->status, node->members);
+    service_status_set_members(node->env.status, node->members);
     if (!is_member(node)) {
         char wallet[WALLET_TEXT_BYTES];
         status_set(&why, STATUS_UNAVAILABLE,
                    "this node's wallet %s is not an active, verified instance of KMS app %" PRIu64
                    " in the registry",
-                   wallet_format(&node->wallet, wallet), node->cfg->config->kms_app_id);
-        node_set_readiness(node, READINESS_CHECK_REGISTRY, why.text);
+                   wallet_format(&node->env.wallet, wallet), node->env.cfg->config->kms_app_id);
+        node_set_readiness(&node->env, READINESS_CHECK_REGISTRY, why.text);
         return;
     }
-    node_set_readiness(node, READINESS_CHECK_REGISTRY, NULL);
+    node_set_readiness(&node->env, READINESS_CHECK_REGISTRY, NULL);
 }
 
 static void log_ready(const struct node *node, const struct node_ready *ready) {
@@ -198,27 +181,27 @@ static void log_ready(const struct node *node, const struct node_ready *ready) {
     char http[CONFIG_ADDRESS_TEXT_BYTES];
     char wallet[WALLET_TEXT_BYTES];
     LOG(INFO, "node.ready", "version=%s wallet=%s rpc=%s http=%s workers=%u build=%s",
-        node->cfg->version, wallet_format(&ready->wallet, wallet),
+        node->env.cfg->version, wallet_format(&ready->wallet, wallet),
         config_address_text(&ready->rpc, rpc), config_address_text(&ready->http, http),
-        rpc_server_plain_worker(node->server), config_build_name());
+        rpc_server_plain_worker(node->env.server), config_build_name());
 }
 
 static void report_ready(struct node *node) {
-    const struct node_config *config = node->cfg->config;
+    const struct node_config *config = node->env.cfg->config;
     struct node_ready ready = {
         .rpc = config->rpc_listen,
         .http = config->http_listen,
-        .wallet = node->wallet,
+        .wallet = node->env.wallet,
     };
-    ready.rpc.port = rpc_server_port(node->server);
-    ready.http.port = rpc_server_plain_port(node->server);
+    ready.rpc.port = rpc_server_port(node->env.server);
+    ready.http.port = rpc_server_plain_port(node->env.server);
     log_ready(node, &ready);
-    if (node->cfg->ready_cb == NULL) {
+    if (node->env.cfg->ready_cb == NULL) {
         return;
     }
-    node->rc = node->cfg->ready_cb(node->cfg->ctx, &ready, node->why);
+    node->rc = node->env.cfg->ready_cb(node->env.cfg->ctx, &ready, node->env.why);
     if (node->rc.err != E_OK) {
-        uv_stop(&node->loop);
+        uv_stop(&node->env.loop);
     }
 }
 
@@ -227,15 +210,15 @@ static void watch_cb(uv_timer_t *timer) {
     watch_clock(node);
     watch_failures(node);
     watch_memory(node);
-    backup_service_expire(&node->backup_service, clock_mono_ms());
-    if (node->cfg->is_on_chain) {
+    features_tick(&node->env, clock_mono_ms());
+    if (node->env.cfg->is_on_chain) {
         watch_members(node);
     } else {
         watch_registry(node);
     }
     node_watch_condition(node);
     struct status why;
-    if (node->phase == NODE_STARTING && service_readiness_reason(&node->readiness, &why)) {
+    if (node->phase == NODE_STARTING && service_readiness_reason(&node->env.readiness, &why)) {
         node->phase = NODE_SERVING;
         (void)uv_timer_set_repeat(timer, WATCH_MS);
         report_ready(node);
@@ -243,14 +226,14 @@ static void watch_cb(uv_timer_t *timer) {
 }
 
 void node_watch_start(struct node *node) {
-    if (!node->cfg->is_on_chain) {
+    if (!node->env.cfg->is_on_chain) {
         /* Every start passes through this state for a moment, so it is no warning. */
-        (void)service_readiness_set(&node->readiness, READINESS_CHECK_REGISTRY,
+        (void)service_readiness_set(&node->env.readiness, READINESS_CHECK_REGISTRY,
                                     "the registry has not been read yet");
-        (void)service_readiness_set(&node->readiness, READINESS_CHECK_STARTING, NULL);
+        (void)service_readiness_set(&node->env.readiness, READINESS_CHECK_STARTING, NULL);
     }
-    node_set_readiness(node, READINESS_CHECK_STARTING, NULL);
-    uint64_t repeat_ms = node->cfg->is_on_chain ? WATCH_BECOMING_READY_MS : WATCH_STARTING_MS;
+    node_set_readiness(&node->env, READINESS_CHECK_STARTING, NULL);
+    uint64_t repeat_ms = node->env.cfg->is_on_chain ? WATCH_BECOMING_READY_MS : WATCH_STARTING_MS;
     ASSERT(uv_timer_start(&node->watch_timer, watch_cb, 0, repeat_ms) == 0);
 }
 
@@ -259,7 +242,7 @@ static void collect_cb(uv_timer_t *timer) {
     struct replica_now now;
     struct store_collected got = { .more = true };
     for (size_t done = 0; done < COLLECT_STEP_MAX && got.more; done += COLLECT_STEP) {
-        struct store *store = service_lock_now(&node->shared, &now);
+        struct store *store = service_lock_now(&node->env.shared, &now);
         replica_collect(node->replica, store, COLLECT_STEP, &now, &got);
         service_kv_unlock(node->kv, false);
     }

@@ -9,12 +9,6 @@
 
 #include "base/process.h"
 #include "base/status.h"
-#include "features/approval/pages.h"
-#include "features/attestation/pages.h"
-#include "features/audit/pages.h"
-#include "features/backup/pages.h"
-#include "features/recovery/pages.h"
-#include "features/rotation/pages.h"
 #include "http/samples.h"
 #include "pages/replication.h"
 #include "pages/tee_key.h"
@@ -233,24 +227,22 @@ static void write_server(const struct http_node *node, struct http_text *body) {
 
 void http_write_metrics(struct http_node *node, const struct service_snapshot *now,
                         struct http_text *body) {
-    struct recovery_view recovery;
-    recovery_view(node->recovery, node->now_ms(), &recovery);
     write_node(node, now, body);
     write_degraded(node, body);
     write_process(body);
     write_store(node, now, body);
     write_server(node, body);
     write_auth(node, body);
-    http_write_rotation(node->rotator, body);
-    http_write_attestation(node->attest_members, body);
     http_write_tee_key(&now->tee_key, body);
     if (node->legacy_metrics != NULL) {
         node->legacy_metrics(node->ctx, body);
     }
     http_write_replication(node, body);
-    http_write_audit(node->shared, body);
-    http_write_recovery(&recovery, body);
-    http_write_approval(node->admission, body);
-    const struct service_last_backup backup = http_last_backup(node->shared, now);
-    http_write_backup(&backup, now->unix_ms, body);
+    for (size_t i = 0; i < node->feature_count; i++) {
+        const struct feature_slot *slot = &node->features[i];
+        const struct feature_report report = { slot->state, node->shared, now, node->now_ms() };
+        if (slot->feature->metrics != NULL) {
+            slot->feature->metrics(&report, body);
+        }
+    }
 }

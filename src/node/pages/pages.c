@@ -9,10 +9,6 @@
 #include "base/auth_rules.h"
 #include "base/hex.h"
 #include "crypto/eth.h"
-#include "features/approval/pages.h"
-#include "features/attestation/pages.h"
-#include "features/recovery/pages.h"
-#include "features/rotation/pages.h"
 #include "http/text.h"
 #include "pages/discovery.h"
 #include "pages/front.h"
@@ -143,20 +139,24 @@ __attribute__((noinline)) static json_t *degraded_array(const struct http_node *
 static void write_status(const struct http_node *node, const struct service_snapshot *now,
                          struct http_text *body) {
     const struct service_status_cfg *cfg = service_status_cfg(node->status);
-    struct recovery_view recovery;
-    recovery_view(node->recovery, node->now_ms(), &recovery);
     json_t *legacy = node->legacy_status == NULL ? json_null() : node->legacy_status(node->ctx);
-    append_json(body, json_pack("{s:s,s:s,s:o,s:s,s:I,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}",
-                                "status", now->serving ? "healthy" : "unavailable", "reason",
-                                now->why.text, "degraded", degraded_array(node), "version",
-                                cfg->version, "uptime_seconds", (json_int_t)(now->uptime_ms / 1000),
-                                "node", node_object(node, now), "cluster",
-                                http_cluster_object(node, now), "data_store",
-                                data_store_object(now), "recovery", http_recovery_object(&recovery),
-                                "approval", http_approval_object(node->admission), "rotation",
-                                http_rotation_object(node->rotator), "takeover", legacy, "tee_key",
-                                http_tee_key_object(&now->tee_key), "attestation",
-                                http_attestation_object(node->attest_members)));
+    json_t *status =
+        json_pack("{s:s,s:s,s:o,s:s,s:I,s:o,s:o,s:o,s:o,s:o}", "status",
+                  now->serving ? "healthy" : "unavailable", "reason", now->why.text, "degraded",
+                  degraded_array(node), "version", cfg->version, "uptime_seconds",
+                  (json_int_t)(now->uptime_ms / 1000), "node", node_object(node, now), "cluster",
+                  http_cluster_object(node, now), "data_store", data_store_object(now), "takeover",
+                  legacy, "tee_key", http_tee_key_object(&now->tee_key));
+    for (size_t i = 0; i < node->feature_count; i++) {
+        const struct feature *feature = node->features[i].feature;
+        const struct feature_report report = { node->features[i].state, node->shared, now,
+                                               node->now_ms() };
+        if (feature->status != NULL &&
+            json_object_set_new(status, feature->status_name, feature->status(&report)) != 0) {
+            body->failed = true;
+        }
+    }
+    append_json(body, status);
 }
 
 /* ---- Routes ---- */

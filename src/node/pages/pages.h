@@ -7,6 +7,7 @@
 
 #include "auth/view.h"
 #include "dispatch/call.h"
+#include "dispatch/feature.h"
 #include "features/attestation/members.h"
 #include "features/recovery/recovery.h"
 #include "features/rotation/rotator.h"
@@ -16,8 +17,6 @@
 #include "registry/service.h"
 #include "rpc/server.h"
 #include "state/status.h"
-
-struct admission;
 
 /* Counts of master secret transfers to and from this node. */
 struct http_secret_stats {
@@ -36,10 +35,12 @@ struct http_node {
     const struct service_shared *shared;
     const struct rpc_server *server;
     struct registry_service *registry;
+    const struct feature_slot *features;
+    size_t feature_count;
+    /* The status page lays these three out by hand. */
     struct recovery *recovery;
     struct rotator *rotator;
     struct attest_members *attest_members; /* NULL on a development node. */
-    struct admission *admission;           /* NULL: approval is off. */
     /* Sums the statistics of all workers. */
     void (*auth_stats)(void *ctx, struct auth_view_stats *out);
     void (*secret_stats)(void *ctx, struct http_secret_stats *out);

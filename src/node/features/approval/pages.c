@@ -39,7 +39,8 @@ static json_t *array_of(const struct admission_summary *summary, uint32_t count,
     return array;
 }
 
-json_t *http_approval_object(struct admission *admission) {
+json_t *http_approval_object(const struct feature_report *report) {
+    struct admission *admission = report->state;
     struct admission_summary s;
     if (admission == NULL) {
         return json_null();
@@ -52,7 +53,8 @@ json_t *http_approval_object(struct admission *admission) {
         "approvals", array_of(&s, s.tally_count, tally_json));
 }
 
-void http_write_approval(struct admission *admission, struct http_text *body) {
+void http_write_approval(const struct feature_report *report, struct http_text *body) {
+    struct admission *admission = report->state;
     struct admission_summary s = { 0 };
     if (admission != NULL) {
         admission_summary(admission, &s);

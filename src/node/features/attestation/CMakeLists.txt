@@ -1,3 +1,3 @@
 nova_module(feature_attestation
-  SOURCES issuer.c members.c pages.c service.c
+  SOURCES feature.c issuer.c members.c pages.c service.c
   MODULES dispatch odyn attestation)

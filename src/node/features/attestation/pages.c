@@ -3,6 +3,7 @@
 #include "features/attestation/pages.h"
 
 #include "base/hex.h"
+#include "features/attestation/feature.h"
 #include "http/html.h"
 #include "http/samples.h"
 
@@ -26,7 +27,13 @@ static void count_cb(void *ctx, const struct attest_result *result) {
 
 /* ---- /metrics ---- */
 
-void http_write_attestation(struct attest_members *members, struct http_text *body) {
+static struct attest_members *members_of(const struct feature_report *report) {
+    const struct node_attestation *self = report->state;
+    return self == NULL ? NULL : self->members;
+}
+
+void http_write_attestation(const struct feature_report *report, struct http_text *body) {
+    struct attest_members *members = members_of(report);
     size_t counts[ATTEST_STATE_COUNT] = { 0 };
     struct attest_result own = { .state = ATTEST_UNSUPPORTED };
     if (members != NULL) {
@@ -68,7 +75,8 @@ static void append_cb(void *ctx, const struct attest_result *result) {
     }
 }
 
-json_t *http_attestation_object(struct attest_members *members) {
+json_t *http_attestation_object(const struct feature_report *report) {
+    struct attest_members *members = members_of(report);
     if (members == NULL) {
         return json_null();
     }

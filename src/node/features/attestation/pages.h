@@ -7,13 +7,14 @@
 #include <jansson.h>
 
 #include "base/arena.h"
+#include "dispatch/feature.h"
 #include "features/attestation/members.h"
 #include "http/text.h"
 
 /* Appends the metrics to body. */
-void http_write_attestation(struct attest_members *members, struct http_text *body);
+void http_write_attestation(const struct feature_report *report, struct http_text *body);
 /* Returns "attestation" of /status, which the caller owns; NULL when memory is out. */
-json_t *http_attestation_object(struct attest_members *members);
+json_t *http_attestation_object(const struct feature_report *report);
 /* Appends a section of the status page to body. */
 void http_write_attestation_section(struct attest_members *members, struct arena *arena,
                                     struct http_text *body);

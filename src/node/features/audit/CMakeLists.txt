@@ -1,3 +1,3 @@
 nova_module(feature_audit
-  SOURCES pages.c records.c service.c writer.c
+  SOURCES feature.c pages.c records.c service.c writer.c
   MODULES dispatch)

@@ -8,7 +8,8 @@
 #include "state/audit_queue.h"
 #include "store/audit.h"
 
-void http_write_audit(const struct service_shared *shared, struct http_text *body) {
+void http_write_audit(const struct feature_report *report, struct http_text *body) {
+    const struct service_shared *shared = report->shared;
     struct audit_stats stats;
     struct store_stats stored;
     audit_stats(shared->audit, &stats);

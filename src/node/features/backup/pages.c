@@ -20,18 +20,18 @@ static uint64_t age_ms(const struct service_last_backup *last, uint64_t now_unix
     return now_unix_ms > last->unix_ms ? now_unix_ms - last->unix_ms : 0;
 }
 
-void http_write_backup(const struct service_last_backup *last, uint64_t now_unix_ms,
-                       struct http_text *body) {
+void http_write_backup(const struct feature_report *report, struct http_text *body) {
+    const struct service_last_backup last = http_last_backup(report->shared, report->now);
     const struct http_sample samples[] = {
         { "backup_timestamp_seconds", "gauge",
           "Unix time of the cluster's last complete backup; 0 if there has been none.",
-          last->unix_ms / 1000 },
+          last.unix_ms / 1000 },
         { "backup_age_seconds", "gauge",
           "Age of the cluster's last complete backup; the time since 1970 if there has been none.",
-          age_ms(last, now_unix_ms) / 1000 },
+          age_ms(&last, report->now->unix_ms) / 1000 },
         { "backup_permission_expiry_timestamp_seconds", "gauge",
           "Unix time at which the permission of the last backup expires; 0 if it needed none.",
-          last->permission_until_unix_s },
+          last.permission_until_unix_s },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
 }

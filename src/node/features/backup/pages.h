@@ -2,6 +2,7 @@
 /* The cluster's last backup, in /metrics and on the status page. Any thread. */
 #pragma once
 
+#include "dispatch/feature.h"
 #include "features/backup/records.h"
 #include "http/text.h"
 #include "state/status.h"
@@ -10,8 +11,7 @@
 struct service_last_backup http_last_backup(const struct service_shared *shared,
                                             const struct service_snapshot *now);
 /* Appends the metrics. */
-void http_write_backup(const struct service_last_backup *last, uint64_t now_unix_ms,
-                       struct http_text *body);
+void http_write_backup(const struct feature_report *report, struct http_text *body);
 /* Returns one line of HTML, in the arena. */
 const char *http_backup_line(const struct service_last_backup *last, uint64_t now_unix_ms,
                              struct arena *arena);

@@ -1,4 +1,4 @@
 nova_module(feature_recovery
-  SOURCES challenge.c choose.c collect.c generations.c hand_out.c join.c marks.c pages.c recovery.c resume.c
+  SOURCES feature.c challenge.c choose.c collect.c generations.c hand_out.c join.c marks.c pages.c recovery.c resume.c
     service.c sets.c
   MODULES cluster feature_approval feature_backup dispatch)

@@ -320,15 +320,19 @@ bool recovery_resume(struct recovery *recovery, struct span hold, struct span si
     if (rc.err != E_OK) {
         return false;
     }
-    if (recovery->cfg.accept_loss != NULL && recovery->cfg.accept_loss(recovery->cfg.ctx, hold)) {
+    if (recovery->takeover.accept_loss != NULL &&
+        recovery->takeover.accept_loss(recovery->takeover.ctx, hold)) {
         return true;
     }
     return end_hold(recovery, hold, "KMSRegistry's owner says that there is no backup", why);
 }
 
+void recovery_set_takeover(struct recovery *recovery, const struct recovery_takeover *takeover) {
+    recovery->takeover = *takeover;
+}
+
 bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out) {
-    return recovery->cfg.takeover_loss != NULL &&
-           recovery->cfg.takeover_loss(recovery->cfg.ctx, out);
+    return recovery->takeover.loss != NULL && recovery->takeover.loss(recovery->takeover.ctx, out);
 }
 
 bool recovery_restored(struct recovery *recovery, struct status *why) {

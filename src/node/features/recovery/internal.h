@@ -39,6 +39,7 @@ struct accepted {
 
 struct recovery {
     struct recovery_cfg cfg;
+    struct recovery_takeover takeover; /* Zero: none. */
     struct secret memory;
     struct vault *vault;      /* Points into `memory`. */
     struct keys_ring *joined; /* Holds the recovered generation 0 until the node uses it. */

@@ -30,23 +30,25 @@ static json_t *custodian_object(const struct recovery_view *view, uint32_t idx) 
                      "was_wrong", (int)has(view->wrong, idx));
 }
 
-json_t *http_recovery_object(const struct recovery_view *view) {
+json_t *http_recovery_object(const struct feature_report *report) {
+    struct recovery_view view;
+    recovery_view(report->state, report->now_ms, &view);
     char wallet[WALLET_TEXT_BYTES];
     char hold[HEX_TEXT_BYTES(REPLICA_HOLD_BYTES)];
     json_t *custodians = json_array();
-    for (uint32_t i = 0; i < view->custodians->count; i++) {
-        if (json_array_append_new(custodians, custodian_object(view, i)) != 0) {
+    for (uint32_t i = 0; i < view.custodians->count; i++) {
+        if (json_array_append_new(custodians, custodian_object(&view, i)) != 0) {
             json_decref(custodians);
             return NULL;
         }
     }
-    hex_encode((struct span){ view->hold, sizeof(view->hold) }, hold);
+    hex_encode((struct span){ view.hold, sizeof(view.hold) }, hold);
     return json_pack("{s:I,s:o,s:b,s:s?,s:I,s:b,s:s?}", "needed",
-                     (json_int_t)view->custodians->needed, "custodians", custodians, "is_waiting",
-                     (int)view->is_waiting, "collector",
-                     view->is_waiting ? wallet_format(&view->collector, wallet) : NULL, "given",
-                     (json_int_t)view->collected, "is_data_held", (int)view->is_data_held,
-                     "hold_id", view->is_data_held ? hold : NULL);
+                     (json_int_t)view.custodians->needed, "custodians", custodians, "is_waiting",
+                     (int)view.is_waiting, "collector",
+                     view.is_waiting ? wallet_format(&view.collector, wallet) : NULL, "given",
+                     (json_int_t)view.collected, "is_data_held", (int)view.is_data_held, "hold_id",
+                     view.is_data_held ? hold : NULL);
 }
 
 /* ---- /metrics ---- */
@@ -64,26 +66,28 @@ static const char *escape_label(const char *name, char out[static NAME_BYTES]) {
     return out;
 }
 
-void http_write_recovery(const struct recovery_view *view, struct http_text *body) {
+void http_write_recovery(const struct feature_report *report, struct http_text *body) {
+    struct recovery_view view;
+    recovery_view(report->state, report->now_ms, &view);
     const struct http_sample samples[] = {
         { "recovery_custodians", "gauge",
           "Custodians of the master secret. With 0, it is lost if all nodes stop.",
-          view->custodians->count },
+          view.custodians->count },
         { "recovery_waiting", "gauge",
           "Whether the node is waiting for the custodians' shares of the master secret.",
-          view->is_waiting },
+          view.is_waiting },
         { "recovery_data_held", "gauge",
           "Whether data is missing and awaits a restore, so that only keys are served.",
-          view->is_data_held },
+          view.is_data_held },
     };
     http_write_samples(body, samples, sizeof(samples) / sizeof(samples[0]));
     http_metric_head(body, "recovery_share_fetched", "gauge",
                      "Whether the custodian has proved that they can decrypt their share.");
-    for (uint32_t i = 0; i < view->custodians->count && !view->is_waiting; i++) {
+    for (uint32_t i = 0; i < view.custodians->count && !view.is_waiting; i++) {
         char name[NAME_BYTES];
         http_text_printf(
             body, "nova_kms_recovery_share_fetched{number=\"%" PRIu32 "\",name=\"%s\"} %d\n", i + 1,
-            escape_label(view->custodians->at[i].name, name), (int)has(view->fetched, i));
+            escape_label(view.custodians->at[i].name, name), (int)has(view.fetched, i));
     }
 }
 

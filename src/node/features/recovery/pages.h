@@ -6,13 +6,14 @@
 #include <jansson.h>
 
 #include "base/arena.h"
+#include "dispatch/feature.h"
 #include "features/recovery/recovery.h"
 #include "http/text.h"
 
 /* Returns "recovery" of /status, which the caller owns; NULL if out of memory. */
-json_t *http_recovery_object(const struct recovery_view *view);
+json_t *http_recovery_object(const struct feature_report *report);
 /* Appends the recovery metrics to body. */
-void http_write_recovery(const struct recovery_view *view, struct http_text *body);
+void http_write_recovery(const struct feature_report *report, struct http_text *body);
 /* Returns a one-line summary as HTML, in the arena. */
 const char *http_recovery_line(const struct recovery_view *view, struct arena *arena);
 

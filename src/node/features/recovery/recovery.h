@@ -29,11 +29,6 @@ struct recovery_cfg {
     struct admission *admission; /* Likewise. NULL: approval is off. */
     /* Signals that the replica's state has changed. May be NULL. */
     void (*changed)(void *ctx);
-    /* Returns true if a takeover waits for the owner to accept a loss. This and accept_loss are
-     * NULL without a takeover. */
-    bool (*takeover_loss)(void *ctx, struct recovery_loss *out);
-    /* The owner has signed for that id. Returns false if it is not the id of that loss. */
-    bool (*accept_loss)(void *ctx, struct span id);
     void *ctx;
 };
 
@@ -211,7 +206,18 @@ RC recovery_check_taker(struct recovery *recovery, struct span text, struct span
                         struct status *why);
 /* Counts the applications and records that this node would serve after recovery_resume. */
 void recovery_count_data(struct recovery *recovery, uint64_t *app_count, uint64_t *record_count);
-/* Calls cfg.takeover_loss. */
+
+/* How KMSRegistry's owner accepts a takeover's data loss. */
+struct recovery_takeover {
+    /* Returns true if the takeover waits for the owner to accept a loss. */
+    bool (*loss)(void *ctx, struct recovery_loss *out);
+    /* The owner has signed for that id. Returns false if it is not the id of that loss. */
+    bool (*accept_loss)(void *ctx, struct span id);
+    void *ctx;
+};
+/* Copies *takeover. Call it before the workers start. */
+void recovery_set_takeover(struct recovery *recovery, const struct recovery_takeover *takeover);
+/* Calls its `loss`. Returns false without a takeover. */
 bool recovery_takeover_loss(const struct recovery *recovery, struct recovery_loss *out);
 /* Serves data again after a backup was restored. */
 bool recovery_restored(struct recovery *recovery, struct status *why);

@@ -32,7 +32,8 @@ static json_t *pending_object(const struct rotator_view *view) {
                      (json_int_t)progress->fetched_count);
 }
 
-json_t *http_rotation_object(struct rotator *rotator) {
+json_t *http_rotation_object(const struct feature_report *report) {
+    struct rotator *rotator = report->state;
     struct rotator_view view;
     char contract[WALLET_TEXT_BYTES];
     rotator_view(rotator, &view);
@@ -46,7 +47,8 @@ json_t *http_rotation_object(struct rotator *rotator) {
         hash_or_null(view.newest_hash), "pinned_hash", hash_or_null(view.pin));
 }
 
-void http_write_rotation(struct rotator *rotator, struct http_text *body) {
+void http_write_rotation(const struct feature_report *report, struct http_text *body) {
+    struct rotator *rotator = report->state;
     struct rotator_view view;
     rotator_view(rotator, &view);
     const struct http_sample samples[] = {

@@ -1,3 +1,3 @@
 nova_module(feature_secrets
-  SOURCES secrets.c
+  SOURCES feature.c secrets.c
   MODULES dispatch)

@@ -5,6 +5,12 @@
 #include <jansson.h>
 
 #include "consensus_fixture.h"
+#include "features/approval/pages.h"
+#include "features/attestation/pages.h"
+#include "features/audit/pages.h"
+#include "features/backup/pages.h"
+#include "features/recovery/pages.h"
+#include "features/rotation/pages.h"
 #include "http/http.h"
 #include "pages/metrics.h"
 #include "pages/pages.h"
@@ -97,7 +103,21 @@ static uint64_t now_ms(void) {
     return mono_ms;
 }
 
+/* Only the features' reports: their lifecycle needs a whole node. */
+static const struct feature features[] = {
+    { .status_name = "recovery", .status = http_recovery_object, .metrics = http_write_recovery },
+    { .status_name = "rotation", .status = http_rotation_object, .metrics = http_write_rotation },
+    { .status_name = "attestation",
+      .status = http_attestation_object,
+      .metrics = http_write_attestation },
+    { .status_name = "approval", .status = http_approval_object, .metrics = http_write_approval },
+    { .metrics = http_write_audit },
+    { .metrics = http_write_backup },
+};
+#define FEATURE_COUNT (sizeof(features) / sizeof(features[0]))
+
 struct site {
+    struct feature_slot features[FEATURE_COUNT];
     struct service_readiness readiness;
     struct service_clock clock;
     struct service_kv *kv;
@@ -193,7 +213,14 @@ static void open_site(struct site *site) {
                                          .status = site->status,
                                          .recovery = site->recovery };
     assert_ok(rotator_init(&site->rotator, &rotator));
-    site->node = (struct http_node){ .status = site->status,
+    for (size_t i = 0; i < FEATURE_COUNT; i++) {
+        site->features[i].feature = &features[i];
+    }
+    site->features[0].state = site->recovery;
+    site->features[1].state = site->rotator;
+    site->node = (struct http_node){ .features = site->features,
+                                     .feature_count = FEATURE_COUNT,
+                                     .status = site->status,
                                      .rotator = site->rotator,
                                      .recovery = site->recovery,
                                      .shared = &site->shared,

@@ -3,7 +3,7 @@
  * GetPublishedKey without a certificate. Runs on the plain port's worker. */
 #pragma once
 
-#include "pages/pages.h"
+#include "dispatch/feature.h"
 
-/* Adds the route to site, which borrows node. */
-void http_published_route(struct http_node *node, struct http_site *site);
+/* Adds the route to env->site, which borrows env. */
+void http_published_route(struct feature_env *env);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Translates between HTTP and GetPublishedKey (published.h). */
-#include "pages/published.h"
+#include "features/named_keys/published.h"
 
 #include "base/hex.h"
 #include "base/text.h"
@@ -158,7 +158,7 @@ static RC read_request(const struct http_request *request, struct lookup *lookup
 }
 
 static void handle(void *ctx, struct http_exchange *x) {
-    const struct http_node *node = ctx;
+    const struct feature_env *env = ctx;
     struct status why = { 0 };
     struct lookup *lookup = arena_take(http_exchange_arena(x), sizeof(*lookup));
     if (lookup == NULL) {
@@ -171,7 +171,7 @@ static void handle(void *ctx, struct http_exchange *x) {
         answer_error(x, &why);
         return;
     }
-    if (rpc_caller_open_anonymous(&lookup->caller, node->server).err != E_OK) {
+    if (rpc_caller_open_anonymous(&lookup->caller, env->server).err != E_OK) {
         answer_json(x, 500, NULL);
         return;
     }
@@ -185,10 +185,10 @@ static void handle(void *ctx, struct http_exchange *x) {
                                         .ctx = lookup });
 }
 
-void http_published_route(struct http_node *node, struct http_site *site) {
-    http_site_add(site, &(struct http_route){ .path = PATH,
-                                              .verbs = HTTP_VERB_BIT(GET),
-                                              .is_plain_only = true,
-                                              .handle = handle,
-                                              .ctx = node });
+void http_published_route(struct feature_env *env) {
+    http_site_add(&env->site, &(struct http_route){ .path = PATH,
+                                                    .verbs = HTTP_VERB_BIT(GET),
+                                                    .is_plain_only = true,
+                                                    .handle = handle,
+                                                    .ctx = env });
 }

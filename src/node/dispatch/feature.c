@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What features may ask of the node (feature.h). */
+#include "dispatch/feature.h"
+
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+
+void *feature_state(const struct feature_env *env, const struct feature *feature) {
+    size_t idx = 0;
+    while (env->features[idx].feature != feature) {
+        idx++;
+        ASSERT(idx < env->feature_count);
+    }
+    return env->features[idx].state;
+}
+
+void node_set_readiness(struct feature_env *env, enum readiness_check check, const char *reason) {
+    if (!service_readiness_set(&env->readiness, check, reason)) {
+        return;
+    }
+    struct status why;
+    if (service_readiness_reason(&env->readiness, &why)) {
+        LOG(INFO, "node.serving", "uptime_ms=%" PRIu64, clock_mono_ms() - env->started_at_ms);
+    } else {
+        LOG(WARN, "node.unavailable", "reason=\"%s\"", why.text);
+    }
+}
+
+uint64_t node_unix_ms(const struct feature_env *env) {
+    return service_clock_unix_ms(env->shared.clock, clock_mono_ms());
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Connects the recovery to the node, and lets a restore end the wait for data. */
+#include "features/recovery/feature.h"
+
+#include "base/log.h"
+#include "features/approval/feature.h"
+#include "features/backup/feature.h"
+#include "features/recovery/pages.h"
+
+static RC check_owner_cb(void *ctx, struct span text, struct span signature, struct status *why) {
+    const struct feature_env *env = ctx;
+    return recovery_check_owner(recovery_of(env), text, signature, why);
+}
+
+static RC check_taker_cb(void *ctx, struct span text, struct span signature, struct status *why) {
+    const struct feature_env *env = ctx;
+    return recovery_check_taker(recovery_of(env), text, signature, why);
+}
+
+static bool serve_data_cb(void *ctx, struct status *why) {
+    const struct feature_env *env = ctx;
+    return recovery_restored(recovery_of(env), why);
+}
+
+static RC init_cb(struct feature_env *env, void **state) {
+    const struct recovery_cfg cfg = {
+        .custodians = env->cfg->config->custodians,
+        .shared = &env->shared,
+        .status = env->status,
+        .admission = admission_of(env),
+        .changed = env->ask_members,
+        .ctx = env,
+    };
+    struct recovery *recovery = NULL;
+    TRY(recovery_init(&recovery, &cfg));
+    *state = recovery;
+    struct backup_service_cfg *backup = &backup_service_of(env)->cfg;
+    backup->check_owner = check_owner_cb;
+    backup->check_taker = check_taker_cb;
+    backup->serve_data = serve_data_cb;
+    /* A development node has no KMSRegistry, so its own wallet acts as the owner. */
+    if (!env->cfg->is_on_chain) {
+        const struct recovery_owner owner = { .signer.wallet = env->wallet,
+                                              .until_ms = UINT64_MAX };
+        recovery_set_owner(recovery, &owner);
+    }
+    return OK;
+}
+
+static RC start_cb(struct feature_env *env, void *state) {
+    if (env->cfg->is_on_chain && !recovery_has_custodians(state)) {
+        LOG(WARN, "recovery.no_custodians",
+            "reason=\"this build names no custodians: if all nodes stop, every key is lost and no "
+            "backup can be restored; see docs/operators/deployment.md\"");
+    }
+    return OK;
+}
+
+static void close_cb(void *state) {
+    struct recovery *recovery = state;
+    recovery_close(&recovery);
+}
+
+const struct feature feature_recovery = {
+    .init = init_cb,
+    .start = start_cb,
+    .close = close_cb,
+    .status_name = "recovery",
+    .status = http_recovery_object,
+    .metrics = http_write_recovery,
+};
