@@ -5,7 +5,6 @@
 
 #include "dispatch/agreement.h"
 #include "dispatch/call.h"
-#include "features/kv/kv.h"
 
 /* Returns the outcome from the calling function unless it is ANSWERED. */
 #define SERVICE_TRY(expr)                       \
