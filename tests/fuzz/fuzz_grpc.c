@@ -18,7 +18,7 @@ static struct rpc_server *server;
 /* Derive gives its request back, Put fails with details, and the others never answer. */
 static void invoke(ProtobufCService *service, unsigned method_idx, const ProtobufCMessage *input,
                    ProtobufCClosure closure, void *closure_data) {
-    static const struct status why = { STATUS_ABORTED, " 100% \xc3\xa4\n" };
+    static const struct status why = { .code = STATUS_ABORTED, .text = " 100% \xc3\xa4\n" };
     static const struct rpc_error_details details = { .retry_after_ms = 5, .has_stamp = true };
     (void)service;
     if (method_idx == 0) {

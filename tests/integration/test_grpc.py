@@ -213,7 +213,8 @@ def test_limits_of_unauthenticated_clients(connect: Connect) -> None:
     assert client.call(KMS + "WhoAmI").status[0] == harness.UNAUTHENTICATED
     assert "may have 16384" in client.call(STATUS, struct.pack(">BI", 0, 16385)).status[1]
     answer = client.call(REFLECTION, message(string(7, b"")) * 200)
-    assert answer.status == (RESOURCE_EXHAUSTED, "at most 20 calls a second without a certificate")
+    assert answer.status == (RESOURCE_EXHAUSTED,
+                             "at most 20 calls a second without a certificate; try again in 1 s")
 
 
 def test_a_connection_closes_when_its_identity_expires(connect: Connect, app: Wallet) -> None:

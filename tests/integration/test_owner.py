@@ -23,7 +23,7 @@ from harness import (FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, PERMISSIO
                      CallError, Conn, Node, Wallet, eventually, fails)
 from test_backup import FrayedWire, port_of
 
-DONE, OTHER, USAGE, MISSING, PERMISSION, _, CONDITION, UNKNOWN = range(8)
+DONE, OTHER, USAGE, MISSING, PERMISSION, NOT_SERVED, CONDITION, UNKNOWN = range(8)
 Done = subprocess.CompletedProcess[str]
 DAY_S = 86400
 
@@ -122,6 +122,20 @@ def test_the_application_reads_what_its_owner_stores(owned: App) -> None:
         read(owned.conn, "PIPED")
     page = owned.conn.call("KeyService/ListSecrets", limit=1)  # It starts after the deleted names.
     assert [secret.name for secret in page.secrets] == ["TOKEN"] and page.has_more
+
+
+def test_a_change_whose_connection_always_breaks_has_an_unknown_outcome(owned: App) -> None:
+    class AlwaysCut(FrayedWire):
+        def carry(self, client: Any, server: Any) -> None:
+            self.has_cut = False
+            with contextlib.suppress(ConnectionError):
+                super().carry(client, server)
+
+    wire = AlwaysCut(owned.node.rpc[1], 30000)
+    with wire.listener:
+        done = run("--server", "127.0.0.1:%d" % wire.port, *owned.where[2:], "--identity", owned.key,
+                   "secret", "set", "A", "-", stdin="x" * 65536, code=UNKNOWN)
+    assert done.stdout.split() == ["unknown", "A"]
 
 
 def test_wrong_input_stores_nothing_and_shows_no_value(owned: App) -> None:
@@ -478,5 +492,5 @@ def test_a_multisig_owns_an_app_on_a_cluster(chain: Chain, tmp_path: pathlib.Pat
             node.page("/status")[1]["cluster"]["seats"] == 2 for node in cluster.nodes))
         cluster.nodes[1].kill()
         done = run(*first, "secret", "delete", "A", "B", "--identity", tmp_path / "delegate.key",
-                   "--permission", tmp_path / "permit", code=UNKNOWN)
-        assert done.stdout.split() == ["unknown", "A", "unchanged", "B"]
+                   "--permission", tmp_path / "permit", code=NOT_SERVED)
+        assert done.stdout.split() == ["unchanged", "A", "unchanged", "B"]

@@ -643,7 +643,7 @@ const ProtobufCMessageDescriptor novakms__v1__response__descriptor =
   (ProtobufCMessageInit) novakms__v1__response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__error_details__field_descriptors[4] =
+static const ProtobufCFieldDescriptor novakms__v1__error_details__field_descriptors[5] =
 {
   {
     "retry_after_ms",
@@ -693,9 +693,22 @@ static const ProtobufCFieldDescriptor novakms__v1__error_details__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reason",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__ErrorDetails, reason),
+    &novakms__v1__error_reason__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__error_details__field_indices_by_name[] = {
   2,   /* field[2] = may_miss */
+  4,   /* field[4] = reason */
   0,   /* field[0] = retry_after_ms */
   1,   /* field[1] = stamp */
   3,   /* field[3] = version */
@@ -703,7 +716,7 @@ static const unsigned novakms__v1__error_details__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__error_details__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor novakms__v1__error_details__descriptor =
 {
@@ -713,7 +726,7 @@ const ProtobufCMessageDescriptor novakms__v1__error_details__descriptor =
   "Novakms__V1__ErrorDetails",
   "novakms.v1",
   sizeof(Novakms__V1__ErrorDetails),
-  4,
+  5,
   novakms__v1__error_details__field_descriptors,
   novakms__v1__error_details__field_indices_by_name,
   1,  novakms__v1__error_details__number_ranges,
@@ -860,7 +873,7 @@ const ProtobufCMessageDescriptor novakms__v1__ping__descriptor =
   (ProtobufCMessageInit) novakms__v1__ping__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor novakms__v1__goaway__field_descriptors[3] =
+static const ProtobufCFieldDescriptor novakms__v1__goaway__field_descriptors[4] =
 {
   {
     "last_call_id",
@@ -898,8 +911,21 @@ static const ProtobufCFieldDescriptor novakms__v1__goaway__field_descriptors[3] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "error_reason",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Novakms__V1__Goaway, error_reason),
+    &novakms__v1__error_reason__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned novakms__v1__goaway__field_indices_by_name[] = {
+  3,   /* field[3] = error_reason */
   0,   /* field[0] = last_call_id */
   2,   /* field[2] = reason */
   1,   /* field[1] = status */
@@ -907,7 +933,7 @@ static const unsigned novakms__v1__goaway__field_indices_by_name[] = {
 static const ProtobufCIntRange novakms__v1__goaway__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor novakms__v1__goaway__descriptor =
 {
@@ -917,7 +943,7 @@ const ProtobufCMessageDescriptor novakms__v1__goaway__descriptor =
   "Novakms__V1__Goaway",
   "novakms.v1",
   sizeof(Novakms__V1__Goaway),
-  3,
+  4,
   novakms__v1__goaway__field_descriptors,
   novakms__v1__goaway__field_indices_by_name,
   1,  novakms__v1__goaway__number_ranges,
@@ -1000,4 +1026,64 @@ const ProtobufCMessageDescriptor novakms__v1__tls_binding__descriptor =
   1,  novakms__v1__tls_binding__number_ranges,
   (ProtobufCMessageInit) novakms__v1__tls_binding__init,
   NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue novakms__v1__error_reason__enum_values_by_number[18] =
+{
+  { "ERROR_REASON_UNSPECIFIED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_UNSPECIFIED", 0 },
+  { "ERROR_REASON_NOT_READY", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NOT_READY", 1 },
+  { "ERROR_REASON_CERTIFICATE_REQUIRED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CERTIFICATE_REQUIRED", 2 },
+  { "ERROR_REASON_WALLET_NOT_REGISTERED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_WALLET_NOT_REGISTERED", 3 },
+  { "ERROR_REASON_WALLET_NOT_PERMITTED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_WALLET_NOT_PERMITTED", 4 },
+  { "ERROR_REASON_NOT_A_MEMBER", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NOT_A_MEMBER", 5 },
+  { "ERROR_REASON_ENCLAVE_KEY_UNPROVEN", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_ENCLAVE_KEY_UNPROVEN", 6 },
+  { "ERROR_REASON_SIGNATURE_REFUSED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_SIGNATURE_REFUSED", 7 },
+  { "ERROR_REASON_SIGNATURE_EXPIRED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_SIGNATURE_EXPIRED", 8 },
+  { "ERROR_REASON_PROOF_REFUSED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_PROOF_REFUSED", 9 },
+  { "ERROR_REASON_APPROVAL_REQUIRED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_APPROVAL_REQUIRED", 10 },
+  { "ERROR_REASON_CHAIN_CHECK_PENDING", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CHAIN_CHECK_PENDING", 11 },
+  { "ERROR_REASON_NO_CONSENSUS", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NO_CONSENSUS", 12 },
+  { "ERROR_REASON_RATE_LIMITED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_RATE_LIMITED", 13 },
+  { "ERROR_REASON_BACKLOG", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_BACKLOG", 14 },
+  { "ERROR_REASON_FRAME_TOO_LARGE", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_FRAME_TOO_LARGE", 15 },
+  { "ERROR_REASON_BACKUP_DAMAGED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_BACKUP_DAMAGED", 16 },
+  { "ERROR_REASON_CONNECTION_REFUSED", "NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CONNECTION_REFUSED", 17 },
+};
+static const ProtobufCIntRange novakms__v1__error_reason__value_ranges[] = {
+{0, 0},{0, 18}
+};
+static const ProtobufCEnumValueIndex novakms__v1__error_reason__enum_values_by_name[18] =
+{
+  { "ERROR_REASON_APPROVAL_REQUIRED", 10 },
+  { "ERROR_REASON_BACKLOG", 14 },
+  { "ERROR_REASON_BACKUP_DAMAGED", 16 },
+  { "ERROR_REASON_CERTIFICATE_REQUIRED", 2 },
+  { "ERROR_REASON_CHAIN_CHECK_PENDING", 11 },
+  { "ERROR_REASON_CONNECTION_REFUSED", 17 },
+  { "ERROR_REASON_ENCLAVE_KEY_UNPROVEN", 6 },
+  { "ERROR_REASON_FRAME_TOO_LARGE", 15 },
+  { "ERROR_REASON_NOT_A_MEMBER", 5 },
+  { "ERROR_REASON_NOT_READY", 1 },
+  { "ERROR_REASON_NO_CONSENSUS", 12 },
+  { "ERROR_REASON_PROOF_REFUSED", 9 },
+  { "ERROR_REASON_RATE_LIMITED", 13 },
+  { "ERROR_REASON_SIGNATURE_EXPIRED", 8 },
+  { "ERROR_REASON_SIGNATURE_REFUSED", 7 },
+  { "ERROR_REASON_UNSPECIFIED", 0 },
+  { "ERROR_REASON_WALLET_NOT_PERMITTED", 4 },
+  { "ERROR_REASON_WALLET_NOT_REGISTERED", 3 },
+};
+const ProtobufCEnumDescriptor novakms__v1__error_reason__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "novakms.v1.ErrorReason",
+  "ErrorReason",
+  "Novakms__V1__ErrorReason",
+  "novakms.v1",
+  18,
+  novakms__v1__error_reason__enum_values_by_number,
+  18,
+  novakms__v1__error_reason__enum_values_by_name,
+  1,
+  novakms__v1__error_reason__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -28,6 +28,85 @@ typedef struct Novakms__V1__TlsBinding Novakms__V1__TlsBinding;
 
 /* --- enums --- */
 
+/*
+ * The cause of an error, where one status code has several. Later releases may add values: treat an
+ * unknown value as UNSPECIFIED. Nodes up to release 0.2.0 send none.
+ */
+typedef enum _Novakms__V1__ErrorReason {
+  /*
+   * The status code says all that a program can use.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_UNSPECIFIED = 0,
+  /*
+   * UNAVAILABLE: the node is out of service, and refuses all calls of applications.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NOT_READY = 1,
+  /*
+   * UNAUTHENTICATED: the method needs a client certificate.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CERTIFICATE_REQUIRED = 2,
+  /*
+   * PERMISSION_DENIED: the registry has no instance with the caller's wallet.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_WALLET_NOT_REGISTERED = 3,
+  /*
+   * PERMISSION_DENIED: the registry does not permit the caller's instance, version or app.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_WALLET_NOT_PERMITTED = 4,
+  /*
+   * PERMISSION_DENIED: only nodes of the cluster may call the method.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NOT_A_MEMBER = 5,
+  /*
+   * PERMISSION_DENIED: the connection has not proved the instance's registered enclave key.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_ENCLAVE_KEY_UNPROVEN = 6,
+  /*
+   * PERMISSION_DENIED: a signature or permission is missing, or does not authorize this request.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_SIGNATURE_REFUSED = 7,
+  /*
+   * PERMISSION_DENIED: a signature or permission has expired.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_SIGNATURE_EXPIRED = 8,
+  /*
+   * PERMISSION_DENIED: a custodian's response to a challenge is wrong or late.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_PROOF_REFUSED = 9,
+  /*
+   * PERMISSION_DENIED: the rules of approval deny the master secret to the calling node.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_APPROVAL_REQUIRED = 10,
+  /*
+   * UNAVAILABLE: the node is reading an owner, or checking a signature, on chain. Call again soon.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CHAIN_CHECK_PENDING = 11,
+  /*
+   * UNAVAILABLE: the voters could not decide a conditional call. This attempt wrote nothing.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_NO_CONSENSUS = 12,
+  /*
+   * RESOURCE_EXHAUSTED: too many calls. Both retry_after_ms and the message say how long to wait.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_RATE_LIMITED = 13,
+  /*
+   * RESOURCE_EXHAUSTED: too many large calls are in flight.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_BACKLOG = 14,
+  /*
+   * In a goaway: a frame exceeded this connection's limit.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_FRAME_TOO_LARGE = 15,
+  /*
+   * INVALID_ARGUMENT: a part of the backup is missing or does not decrypt.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_BACKUP_DAMAGED = 16,
+  /*
+   * UNAVAILABLE, from libnovakms or the agent: nothing listens at the node's address.
+   */
+  NOVAKMS__V1__ERROR_REASON__ERROR_REASON_CONNECTION_REFUSED = 17
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(NOVAKMS__V1__ERROR_REASON)
+} Novakms__V1__ErrorReason;
 
 /* --- messages --- */
 
@@ -124,6 +203,10 @@ struct  Novakms__V1__ErrorDetails
    */
   uint32_t retry_after_ms;
   /*
+   * Declared here, where it fills padding in the C struct that libnovakms exports.
+   */
+  Novakms__V1__ErrorReason reason;
+  /*
    * With NOT_FOUND: the timestamp of the delete that was read, if any. With a failed write: the
    * write was made, and has this timestamp.
    */
@@ -140,7 +223,7 @@ struct  Novakms__V1__ErrorDetails
 };
 #define NOVAKMS__V1__ERROR_DETAILS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__error_details__descriptor) \
-    , 0, NULL, 0, NULL }
+    , 0, NOVAKMS__V1__ERROR_REASON__ERROR_REASON_UNSPECIFIED, NULL, 0, NULL }
 
 
 /*
@@ -207,13 +290,17 @@ struct  Novakms__V1__Goaway
    */
   uint32_t status;
   /*
+   * As ErrorDetails.reason, and declared here for the same purpose.
+   */
+  Novakms__V1__ErrorReason error_reason;
+  /*
    * A message of at most 256 bytes.
    */
   char *reason;
 };
 #define NOVAKMS__V1__GOAWAY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&novakms__v1__goaway__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string }
+    , 0, 0, NOVAKMS__V1__ERROR_REASON__ERROR_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -448,6 +535,7 @@ typedef void (*Novakms__V1__TlsBinding_Closure)
 
 /* --- descriptors --- */
 
+extern const ProtobufCEnumDescriptor    novakms__v1__error_reason__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__frame_header__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__request__descriptor;
 extern const ProtobufCMessageDescriptor novakms__v1__response__descriptor;

@@ -34,3 +34,4 @@ PB_BIND(novakms_v1_TlsBinding, novakms_v1_TlsBinding, AUTO)
 
 
 
+

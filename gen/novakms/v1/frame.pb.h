@@ -9,6 +9,48 @@
 #error Regenerate this file with the current version of nanopb generator.
 #endif
 
+/* Enum definitions */
+/* The cause of an error, where one status code has several. Later releases may add values: treat an
+ unknown value as UNSPECIFIED. Nodes up to release 0.2.0 send none. */
+typedef enum _novakms_v1_ErrorReason {
+    /* The status code says all that a program can use. */
+    novakms_v1_ErrorReason_ERROR_REASON_UNSPECIFIED = 0,
+    /* UNAVAILABLE: the node is out of service, and refuses all calls of applications. */
+    novakms_v1_ErrorReason_ERROR_REASON_NOT_READY = 1,
+    /* UNAUTHENTICATED: the method needs a client certificate. */
+    novakms_v1_ErrorReason_ERROR_REASON_CERTIFICATE_REQUIRED = 2,
+    /* PERMISSION_DENIED: the registry has no instance with the caller's wallet. */
+    novakms_v1_ErrorReason_ERROR_REASON_WALLET_NOT_REGISTERED = 3,
+    /* PERMISSION_DENIED: the registry does not permit the caller's instance, version or app. */
+    novakms_v1_ErrorReason_ERROR_REASON_WALLET_NOT_PERMITTED = 4,
+    /* PERMISSION_DENIED: only nodes of the cluster may call the method. */
+    novakms_v1_ErrorReason_ERROR_REASON_NOT_A_MEMBER = 5,
+    /* PERMISSION_DENIED: the connection has not proved the instance's registered enclave key. */
+    novakms_v1_ErrorReason_ERROR_REASON_ENCLAVE_KEY_UNPROVEN = 6,
+    /* PERMISSION_DENIED: a signature or permission is missing, or does not authorize this request. */
+    novakms_v1_ErrorReason_ERROR_REASON_SIGNATURE_REFUSED = 7,
+    /* PERMISSION_DENIED: a signature or permission has expired. */
+    novakms_v1_ErrorReason_ERROR_REASON_SIGNATURE_EXPIRED = 8,
+    /* PERMISSION_DENIED: a custodian's response to a challenge is wrong or late. */
+    novakms_v1_ErrorReason_ERROR_REASON_PROOF_REFUSED = 9,
+    /* PERMISSION_DENIED: the rules of approval deny the master secret to the calling node. */
+    novakms_v1_ErrorReason_ERROR_REASON_APPROVAL_REQUIRED = 10,
+    /* UNAVAILABLE: the node is reading an owner, or checking a signature, on chain. Call again soon. */
+    novakms_v1_ErrorReason_ERROR_REASON_CHAIN_CHECK_PENDING = 11,
+    /* UNAVAILABLE: the voters could not decide a conditional call. This attempt wrote nothing. */
+    novakms_v1_ErrorReason_ERROR_REASON_NO_CONSENSUS = 12,
+    /* RESOURCE_EXHAUSTED: too many calls. Both retry_after_ms and the message say how long to wait. */
+    novakms_v1_ErrorReason_ERROR_REASON_RATE_LIMITED = 13,
+    /* RESOURCE_EXHAUSTED: too many large calls are in flight. */
+    novakms_v1_ErrorReason_ERROR_REASON_BACKLOG = 14,
+    /* In a goaway: a frame exceeded this connection's limit. */
+    novakms_v1_ErrorReason_ERROR_REASON_FRAME_TOO_LARGE = 15,
+    /* INVALID_ARGUMENT: a part of the backup is missing or does not decrypt. */
+    novakms_v1_ErrorReason_ERROR_REASON_BACKUP_DAMAGED = 16,
+    /* UNAVAILABLE, from libnovakms or the agent: nothing listens at the node's address. */
+    novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED = 17
+} novakms_v1_ErrorReason;
+
 /* Struct definitions */
 typedef PB_BYTES_ARRAY_T(96) novakms_v1_Request_method_t;
 /* Client to server: starts a call. The payload is the method's request message. */
@@ -45,6 +87,8 @@ typedef struct _novakms_v1_ErrorDetails {
     /* With a failed condition: the key's current version. Absent when the key holds no value. */
     bool has_version;
     novakms_v1_Stamp version;
+    /* Declared here, where it fills padding in the C struct that libnovakms exports. */
+    novakms_v1_ErrorReason reason;
 } novakms_v1_ErrorDetails;
 
 typedef PB_BYTES_ARRAY_T(256) novakms_v1_Response_message_t;
@@ -85,6 +129,8 @@ typedef struct _novakms_v1_Goaway {
     uint32_t status;
     /* A message of at most 256 bytes. */
     novakms_v1_Goaway_reason_t reason;
+    /* As ErrorDetails.reason, and declared here for the same purpose. */
+    novakms_v1_ErrorReason error_reason;
 } novakms_v1_Goaway;
 
 /* Exactly one kind is set. A frame with no kind or an unknown kind is malformed. */
@@ -116,24 +162,41 @@ typedef struct _novakms_v1_TlsBinding {
 extern "C" {
 #endif
 
+/* Helper constants for enums */
+#define _novakms_v1_ErrorReason_MIN novakms_v1_ErrorReason_ERROR_REASON_UNSPECIFIED
+#define _novakms_v1_ErrorReason_MAX novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED
+#define _novakms_v1_ErrorReason_ARRAYSIZE ((novakms_v1_ErrorReason)(novakms_v1_ErrorReason_ERROR_REASON_CONNECTION_REFUSED+1))
+
+
+
+
+#define novakms_v1_ErrorDetails_reason_ENUMTYPE novakms_v1_ErrorReason
+
+
+
+
+#define novakms_v1_Goaway_error_reason_ENUMTYPE novakms_v1_ErrorReason
+
+
+
 /* Initializer values for message structs */
 #define novakms_v1_FrameHeader_init_default      {0, {novakms_v1_Request_init_default}}
 #define novakms_v1_Request_init_default          {0, {0, {0}}, 0}
 #define novakms_v1_Response_init_default         {0, 0, {0, {0}}, false, novakms_v1_ErrorDetails_init_default}
-#define novakms_v1_ErrorDetails_init_default     {0, false, novakms_v1_Stamp_init_default, 0, false, novakms_v1_Stamp_init_default}
+#define novakms_v1_ErrorDetails_init_default     {0, false, novakms_v1_Stamp_init_default, 0, false, novakms_v1_Stamp_init_default, _novakms_v1_ErrorReason_MIN}
 #define novakms_v1_Stamp_init_default            {0, {0}}
 #define novakms_v1_Cancel_init_default           {0}
 #define novakms_v1_Ping_init_default             {0, 0}
-#define novakms_v1_Goaway_init_default           {0, 0, {0, {0}}}
+#define novakms_v1_Goaway_init_default           {0, 0, {0, {0}}, _novakms_v1_ErrorReason_MIN}
 #define novakms_v1_TlsBinding_init_default       {{0}, 0, 0, {0}}
 #define novakms_v1_FrameHeader_init_zero         {0, {novakms_v1_Request_init_zero}}
 #define novakms_v1_Request_init_zero             {0, {0, {0}}, 0}
 #define novakms_v1_Response_init_zero            {0, 0, {0, {0}}, false, novakms_v1_ErrorDetails_init_zero}
-#define novakms_v1_ErrorDetails_init_zero        {0, false, novakms_v1_Stamp_init_zero, 0, false, novakms_v1_Stamp_init_zero}
+#define novakms_v1_ErrorDetails_init_zero        {0, false, novakms_v1_Stamp_init_zero, 0, false, novakms_v1_Stamp_init_zero, _novakms_v1_ErrorReason_MIN}
 #define novakms_v1_Stamp_init_zero               {0, {0}}
 #define novakms_v1_Cancel_init_zero              {0}
 #define novakms_v1_Ping_init_zero                {0, 0}
-#define novakms_v1_Goaway_init_zero              {0, 0, {0, {0}}}
+#define novakms_v1_Goaway_init_zero              {0, 0, {0, {0}}, _novakms_v1_ErrorReason_MIN}
 #define novakms_v1_TlsBinding_init_zero          {{0}, 0, 0, {0}}
 
 /* Field tags (for use in manual encoding/decoding) */
@@ -146,6 +209,7 @@ extern "C" {
 #define novakms_v1_ErrorDetails_stamp_tag        2
 #define novakms_v1_ErrorDetails_may_miss_tag     3
 #define novakms_v1_ErrorDetails_version_tag      4
+#define novakms_v1_ErrorDetails_reason_tag       5
 #define novakms_v1_Response_call_id_tag          1
 #define novakms_v1_Response_status_tag           2
 #define novakms_v1_Response_message_tag          3
@@ -156,6 +220,7 @@ extern "C" {
 #define novakms_v1_Goaway_last_call_id_tag       1
 #define novakms_v1_Goaway_status_tag             2
 #define novakms_v1_Goaway_reason_tag             3
+#define novakms_v1_Goaway_error_reason_tag       4
 #define novakms_v1_FrameHeader_request_tag       1
 #define novakms_v1_FrameHeader_response_tag      2
 #define novakms_v1_FrameHeader_cancel_tag        3
@@ -201,7 +266,8 @@ X(a, STATIC,   OPTIONAL, MESSAGE,  details,           4)
 X(a, STATIC,   SINGULAR, UINT32,   retry_after_ms,    1) \
 X(a, STATIC,   OPTIONAL, MESSAGE,  stamp,             2) \
 X(a, STATIC,   SINGULAR, BOOL,     may_miss,          3) \
-X(a, STATIC,   OPTIONAL, MESSAGE,  version,           4)
+X(a, STATIC,   OPTIONAL, MESSAGE,  version,           4) \
+X(a, STATIC,   SINGULAR, UENUM,    reason,            5)
 #define novakms_v1_ErrorDetails_CALLBACK NULL
 #define novakms_v1_ErrorDetails_DEFAULT NULL
 #define novakms_v1_ErrorDetails_stamp_MSGTYPE novakms_v1_Stamp
@@ -227,7 +293,8 @@ X(a, STATIC,   SINGULAR, BOOL,     ack,               2)
 #define novakms_v1_Goaway_FIELDLIST(X, a) \
 X(a, STATIC,   SINGULAR, UINT64,   last_call_id,      1) \
 X(a, STATIC,   SINGULAR, UINT32,   status,            2) \
-X(a, STATIC,   SINGULAR, BYTES,    reason,            3)
+X(a, STATIC,   SINGULAR, BYTES,    reason,            3) \
+X(a, STATIC,   SINGULAR, UENUM,    error_reason,      4)
 #define novakms_v1_Goaway_CALLBACK NULL
 #define novakms_v1_Goaway_DEFAULT NULL
 
@@ -262,12 +329,12 @@ extern const pb_msgdesc_t novakms_v1_TlsBinding_msg;
 
 /* Maximum encoded size of messages (where known) */
 #define novakms_v1_Cancel_size                   11
-#define novakms_v1_ErrorDetails_size             66
-#define novakms_v1_FrameHeader_size              347
-#define novakms_v1_Goaway_size                   276
+#define novakms_v1_ErrorDetails_size             68
+#define novakms_v1_FrameHeader_size              349
+#define novakms_v1_Goaway_size                   278
 #define novakms_v1_Ping_size                     11
 #define novakms_v1_Request_size                  115
-#define novakms_v1_Response_size                 344
+#define novakms_v1_Response_size                 346
 #define novakms_v1_Stamp_size                    27
 #define novakms_v1_TlsBinding_size               111
 

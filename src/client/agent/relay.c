@@ -3,6 +3,7 @@
 #include "agent/relay.h"
 
 #include "base/clock.h"
+#include "libnovakms/idempotency.h"
 #include "rpc/flow.h"
 
 /* A tenth of a call's time, up to this much, is reserved for reporting why it timed out. */
@@ -22,42 +23,32 @@ struct way_back {
 
 static void forward(void *ctx);
 
-/* These methods change nothing, and only they have responses much larger than their requests. */
-static bool is_lookup(const char *method) {
-    const struct span name = span_str(method);
-    return span_has_prefix(name, SPAN_LIT("Get")) || span_has_prefix(name, SPAN_LIT("List")) ||
-           span_equal(name, SPAN_LIT("BatchGet"));
-}
-
+/* The room that a request was admitted with covers a response of similar size. A lost write is reported
+ * only once, so a response with may_miss is never dropped. */
 static bool postpone(struct way_back *back, const ProtobufCMessage *answer) {
-    /* A lost write is reported only once, so such a response is never dropped. */
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(answer->descriptor, "may_miss");
-    protobuf_c_boolean may_miss = 0;
-    if (field != NULL) {
-        memcpy(&may_miss, (const uint8_t *)answer + field->offset, sizeof(may_miss));
-    }
-    return may_miss == 0 &&
-           flow_postpone(back->call, protobuf_c_message_get_packed_size(answer), back, forward);
+    const size_t len = protobuf_c_message_get_packed_size(answer);
+    return len >= FLOW_LARGE_BYTES && len / 2 > protobuf_c_message_get_packed_size(back->request) &&
+           !client_answer_may_miss(answer) && flow_postpone(back->call, len, back, forward);
 }
 
 /* Returns true if the node had too many unsent responses for us. Its other limits are the
  * application's to handle. */
 static bool is_backlog_refusal(const struct agent_outcome *outcome) {
-    return outcome->why.code == STATUS_RESOURCE_EXHAUSTED && !outcome->details.may_miss &&
-           strstr(outcome->why.text, FLOW_NO_MEMORY) != NULL;
+    return outcome->why.reason == REASON_BACKLOG && !outcome->details.may_miss;
 }
 
 static void on_ended(void *ctx, const struct agent_outcome *outcome) {
     struct way_back *back = ctx;
+    const bool is_read =
+        client_idempotency_of(back->raw.service, back->raw.method) == CLIENT_NO_SIDE_EFFECTS;
     if (outcome->answer == NULL) {
-        if (!is_lookup(back->raw.method) || !is_backlog_refusal(outcome) ||
+        if (!is_read || !is_backlog_refusal(outcome) ||
             !flow_postpone_refused(back->call, back, forward)) {
             rpc_call_fail(back->call, &outcome->why, &outcome->details);
         }
         return;
     }
-    if (!is_lookup(back->raw.method)) { /* If the response finds no memory, nobody may retry. */
+    if (!is_read) { /* If the response finds no memory, nobody may retry. */
         rpc_call_set_executed(back->call, &outcome->details);
     } else if (postpone(back, outcome->answer)) {
         return;
@@ -97,8 +88,8 @@ static void invoke(ProtobufCService *service, unsigned method_idx, const Protobu
     struct way_back *back =
         arena_take(rpc_call_arena(call), sizeof(*back) + request->descriptor->sizeof_message);
     if (back == NULL) {
-        static const struct status why = { STATUS_RESOURCE_EXHAUSTED,
-                                           "the request takes too much memory" };
+        static const struct status why = { .code = STATUS_RESOURCE_EXHAUSTED,
+                                           .text = "the request takes too much memory" };
         rpc_call_fail(call, &why, NULL);
         return;
     }

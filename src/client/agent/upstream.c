@@ -145,6 +145,7 @@ void agent_upstream_close(struct agent_upstream *u, void *ctx, void (*closed_cb)
 
 static void read_failure(const struct novakms_result *result, struct agent_outcome *out) {
     status_set(&out->why, (enum status_code)result->code, "%s", result->text);
+    out->why.reason = (enum status_reason)result->reason;
     out->maybe_executed = result->maybe_executed;
     out->details = (struct rpc_error_details){ .retry_after_ms = result->retry_after_ms,
                                                .has_stamp = result->stamp.hlc != 0,
@@ -188,6 +189,8 @@ static void on_result(void *data, struct novakms_result *result) {
 
 static RC forward(struct agent_upstream *u, const struct agent_ask *ask, struct agent_call **out) {
     ENSURE(u->client != NULL, UNAVAILABLE);
+    /* A document is useful only to the party that has the TLS connection to its node. */
+    ENSURE(strcmp(ask->raw.method, "GetAttestation") != 0, NOT_FOUND);
     ENSURE(u->call_count < AGENT_CALL_COUNT_MAX, QUOTA);
     ENSURE(ask->held_bytes <= AGENT_HELD_BYTES_MAX - u->held_bytes, QUOTA);
     struct agent_call *call = malloc(sizeof(*call));

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "libnovakms/client.h"
+#include "libnovakms/idempotency.h"
 #include "libnovakms/raw.h"
 
 /* ---- The end of a call ---- */
@@ -38,6 +39,7 @@ static struct client_result *take_result(struct client_call *call) {
 
 static void set_failure(struct novakms_result *result, const struct status *why) {
     result->code = (enum novakms_code)why->code;
+    result->reason = why->reason;
     text_copy(why->text, result->text, sizeof(result->text));
 }
 
@@ -86,7 +88,7 @@ static void raise_to(struct novakms_stamp *to, const struct novakms_stamp *stamp
 /* Records the highest timestamp of a response. */
 static void note_stamp(const struct client_call *call, const struct novakms_stamp *stamp) {
     raise_to(&call->client->seen, stamp);
-    if (!call->op->is_read) {
+    if (!call->is_read) {
         raise_to(&call->client->wrote, stamp);
     }
 }
@@ -135,9 +137,9 @@ static void show(struct client_call *call, size_t offset, struct client_shown *s
 }
 
 static void show_stamps(struct client_call *call) {
-    if (call->op->seen_offset != 0) {
-        show(call, call->op->seen_offset, &call->seen, &call->client->seen);
-        show(call, call->op->wrote_offset, &call->wrote, &call->client->wrote);
+    if (call->op.seen_offset != 0) {
+        show(call, call->op.seen_offset, &call->seen, &call->client->seen);
+        show(call, call->op.wrote_offset, &call->wrote, &call->client->wrote);
     }
 }
 
@@ -152,7 +154,7 @@ static void cut_answer(const struct client_call *call, struct novakms_result *re
     struct status why;
     status_set(&why, STATUS_RESOURCE_EXHAUSTED, "out of memory for the answer");
     struct novakms_result cut = { .may_miss = result->may_miss };
-    if (!call->op->is_read) {
+    if (!call->is_read) {
         cut.maybe_executed = true;
         cut.stamp = *highest;
     }
@@ -166,7 +168,7 @@ static struct novakms_result *read_answer(struct client_call *call,
     struct novakms_result *result = &r->public;
     struct novakms_stamp highest = { 0 };
     r->answer = message;
-    bool ok = call->op->read(r, message, &highest);
+    bool ok = call->op.read(r, message, &highest);
     if (result->may_miss) {
         forget_shown(call);
     }
@@ -205,8 +207,7 @@ static struct novakms_result *read_failure(struct client_call *call,
     result->retry_after_ms = outcome->retry_after_ms;
     result->may_miss = outcome->may_miss;
     result->stamp = stamp;
-    result->maybe_executed =
-        call->maybe_executed || (!call->op->is_read && is_maybe_executed(outcome));
+    result->maybe_executed = call->maybe_executed || (!call->is_read && is_maybe_executed(outcome));
     return result;
 }
 
@@ -221,7 +222,7 @@ static struct client_try failed_try(const struct client_call *call,
         .code = outcome->is_unscreened ? STATUS_UNAUTHENTICATED : outcome->status.code,
         .executed = outcome->executed,
         .is_refusal = outcome->is_refusal,
-        .is_read = call->op->is_read,
+        .is_read = call->is_read,
         .is_idempotent = call->is_idempotent,
         .has_stamp = outcome->has_stamp,
         .is_cut = call->has_share && outcome->status.code == STATUS_DEADLINE_EXCEEDED,
@@ -302,7 +303,7 @@ static void explain_unimplemented(const struct client_call *call, struct rpc_out
     if (failure->executed == RPC_ANSWERED && failure->status.code == STATUS_UNIMPLEMENTED) {
         status_lead(&failure->status,
                     "%s was not executed; if the node is of an older release, upgrade every node: ",
-                    call->op->method);
+                    call->op.method);
     }
 }
 
@@ -359,7 +360,8 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
     if (message != NULL && !client_generations_match(call->request, message)) {
         /* An older node has ignored the field. The channel wipes its response. */
         static const struct rpc_outcome ignored = {
-            .status = { STATUS_UNIMPLEMENTED, "it did not use the requested generation" },
+            .status = { .code = STATUS_UNIMPLEMENTED,
+                        .text = "it did not use the requested generation" },
             .executed = RPC_ANSWERED,
         };
         on_failure(call, &ignored);
@@ -378,13 +380,13 @@ static RC attempt(struct client_call *call, struct status *why) {
     client_dev_follow(client);
     TRY(client_refresh(client, why));
     struct rpc_channel *channel = client->servers[call->server_idx].channel;
-    ProtobufCService *service = rpc_channel_service(channel, call->op->service);
+    ProtobufCService *service = rpc_channel_service(channel, call->op.service);
     if (service == NULL) {
         status_set(why, STATUS_RESOURCE_EXHAUSTED, "out of memory");
         return ERR(NOMEM);
     }
     const ProtobufCMethodDescriptor *method =
-        protobuf_c_service_descriptor_get_method_by_name(call->op->service, call->op->method);
+        protobuf_c_service_descriptor_get_method_by_name(call->op.service, call->op.method);
     uint64_t now_ms = clock_mono_ms();
     uint64_t left_ms = call->deadline_at_ms > now_ms ? call->deadline_at_ms - now_ms : 1;
     uint32_t untried_count = client_servers_count(client, call->tried_mask);
@@ -397,11 +399,11 @@ static RC attempt(struct client_call *call, struct status *why) {
     call->tried_mask |= 1u << call->server_idx;
     call->attempt_count++;
     show_stamps(call);
-    const bool may_repeat = call->op->is_read || call->is_idempotent;
+    const bool may_repeat = call->is_read || call->is_idempotent;
     rpc_channel_set_timeout(channel, may_repeat ? try_ms : (uint32_t)left_ms);
     rpc_channel_set_wait(channel, wait_ms);
     uint64_t told_count = client->told_count;
-    service->invoke(service, (unsigned)(method - call->op->service->methods), call->request,
+    service->invoke(service, (unsigned)(method - call->op.service->methods), call->request,
                     on_answer, call);
     if (client->told_count == told_count) { /* Otherwise memory ran out and the call is gone. */
         call->channel_call_id = rpc_channel_last_call(channel);
@@ -543,14 +545,14 @@ static RC try_when_listed(struct client_call *call, struct status *why) {
 /* Checks the arguments and makes the first try. */
 static RC begin(struct client_call *call, const void *args, struct status *why) {
     struct novakms *client = call->client;
-    if (call->op->needs_identity && !client->identity.exists) {
+    if (call->op.needs_identity && !client->identity.exists) {
         status_set(why, STATUS_UNAUTHENTICATED, "%s needs an identity, and the client has none",
-                   call->op->method);
+                   call->op.method);
         return ERR(DENIED);
     }
     const char *problem = NULL;
     if (call->request == NULL) {
-        call->request = call->op->build(&call->arena, args, &problem);
+        call->request = call->op.build(&call->arena, args, &problem);
     }
     if (problem != NULL) {
         status_set(why, STATUS_INVALID_ARGUMENT, "%s", problem);
@@ -562,7 +564,9 @@ static RC begin(struct client_call *call, const void *args, struct status *why) 
                    CLIENT_REQUEST_BYTES_MAX);
         return ERR(NOMEM);
     }
-    call->is_idempotent = client_key_is_idempotent(call->request);
+    const enum client_idempotency level = client_idempotency_of(call->op.service, call->op.method);
+    call->is_read = level == CLIENT_NO_SIDE_EFFECTS;
+    call->is_idempotent = level == CLIENT_IDEMPOTENT || client_key_is_idempotent(call->request);
     return try_when_listed(call, why);
 }
 
@@ -584,7 +588,7 @@ static struct client_call *add_call(struct novakms *client, const struct client_
     arena_init(&call->arena, CLIENT_REQUEST_BYTES_MAX);
     call->id = ++client->last_id;
     call->client = client;
-    call->op = op;
+    call->op = *op;
     call->data = data;
     call->result_cb = result_cb;
     timeout_ms = timeout_ms == 0 ? client->timeout_ms : timeout_ms;
@@ -619,14 +623,15 @@ uint64_t client_start(struct novakms *client, const struct client_op *op, const 
 
 RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
                   novakms_result_cb result_cb) {
-    const struct client_op *op = client_op_find(raw->service, raw->method);
-    ENSURE(op != NULL, NOT_FOUND);
-    struct client_call *call = add_call(client, op, raw->timeout_ms, data, result_cb);
+    const struct client_op *known = client_op_find(raw->service, raw->method);
+    const struct client_op op =
+        known != NULL ? *known : client_op_generic(raw->service, raw->method);
+    struct client_call *call = add_call(client, &op, raw->timeout_ms, data, result_cb);
     ENSURE(call != NULL, NOMEM);
     call->request = (ProtobufCMessage *)(uintptr_t)raw->request;
-    if (op->seen_offset != 0) {
-        call->seen.given = *stamp_field(call, op->seen_offset);
-        call->wrote.given = *stamp_field(call, op->wrote_offset);
+    if (op.seen_offset != 0) {
+        call->seen.given = *stamp_field(call, op.seen_offset);
+        call->wrote.given = *stamp_field(call, op.wrote_offset);
     }
     *id = call->id;
     launch(call, NULL);

@@ -153,7 +153,6 @@ int client_stamp_compare(const struct novakms_stamp *a, const struct novakms_sta
 struct client_op {
     const char *method; /* The method's name, such as "Derive". */
     const ProtobufCServiceDescriptor *service;
-    bool is_read; /* Has no effect, so it is always safe to retry. */
     bool needs_identity;
     size_t timeout_offset; /* Offset of timeout_ms in the arguments. */
     size_t seen_offset;    /* Offsets of the request's timestamps, or 0. */
@@ -189,6 +188,8 @@ extern const struct client_op client_op_nodes;
 /* Returns the op for a method, or NULL. */
 const struct client_op *client_op_find(const ProtobufCServiceDescriptor *service,
                                        const char *method);
+/* Returns an op for forwarding a method that has none, made from its descriptor (raw.c). */
+struct client_op client_op_generic(const ProtobufCServiceDescriptor *service, const char *method);
 /* Returns false if the response has a key of another generation than the request names. */
 bool client_generations_match(const ProtobufCMessage *request, const ProtobufCMessage *response);
 
@@ -197,7 +198,7 @@ bool client_generations_match(const ProtobufCMessage *request, const ProtobufCMe
 /* The part of client_op_find for KeyService and PublicKeyService. */
 const struct client_op *client_key_op_find(const ProtobufCServiceDescriptor *service,
                                            const char *method);
-/* Returns true for a write that has the same effect however often it is executed. */
+/* Returns true for a RotateKey with from_version, which is idempotent although its method is not. */
 bool client_key_is_idempotent(const ProtobufCMessage *request);
 
 /* ---- A client (client.c) and its calls in progress (call.c) ---- */
@@ -214,7 +215,7 @@ struct client_call {
     struct client_call *next;
     uint64_t id;
     struct novakms *client;
-    const struct client_op *op;
+    struct client_op op;
     struct arena arena; /* The request. */
     ProtobufCMessage *request;
     struct client_shown seen; /* The timestamps sent in the last attempt. */
@@ -222,6 +223,7 @@ struct client_call {
     uint64_t deadline_at_ms;
     bool is_waiting; /* For the member list. */
     bool is_cancelled;
+    bool is_read;        /* Has no effect, so it is always safe to retry. */
     bool is_idempotent;  /* A write that is retried even after an unknown outcome. */
     bool maybe_executed; /* An earlier attempt of such a write had an unknown outcome. */
     bool has_waited;     /* Already waited for a new list after rejecting a server. */

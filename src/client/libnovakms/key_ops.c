@@ -226,11 +226,8 @@ static ProtobufCMessage *build_batch(struct arena *arena, const void *in, const 
 }
 
 bool client_key_is_idempotent(const ProtobufCMessage *request) {
-    if (request->descriptor == &novakms__v1__rotate_key_request__descriptor) {
-        return ((const Novakms__V1__RotateKeyRequest *)request)->from_version != 0;
-    }
-    return request->descriptor == &novakms__v1__create_key_request__descriptor ||
-           request->descriptor == &novakms__v1__disable_key_request__descriptor;
+    return request->descriptor == &novakms__v1__rotate_key_request__descriptor &&
+           ((const Novakms__V1__RotateKeyRequest *)request)->from_version != 0;
 }
 
 /* ---- Responses ---- */
@@ -451,32 +448,31 @@ static bool read_list_secrets(struct client_result *r, const ProtobufCMessage *i
 
 /* ---- The table ---- */
 
-/* The fields from `service` to `needs_identity` of a struct client_op. */
-#define ACCESS_WRITE &novakms__v1__key_service__descriptor, false, true
-#define ACCESS_READ &novakms__v1__key_service__descriptor, true, true
-#define ACCESS_ANONYMOUS_READ &novakms__v1__public_key_service__descriptor, true, false
+/* The fields `service` and `needs_identity` of a struct client_op. */
+#define ACCESS_APP &novakms__v1__key_service__descriptor, true
+#define ACCESS_ANONYMOUS &novakms__v1__public_key_service__descriptor, false
 
 /* The function's name, the method, its access, the kind of its arguments, and its two conversions. */
 /* clang-format off */
 #define KEY_OP_MAP(X) \
-    X(create_key, "CreateKey", WRITE, create_key, build_create_key, read_create_key) \
-    X(rotate_key, "RotateKey", WRITE, rotate_key, build_rotate_key, read_rotate_key) \
-    X(rotate_key_confirm_reuse, "RotateKey", WRITE, rotate_key, build_confirm_reuse, read_rotate_key) \
-    X(disable_key, "DisableKey", WRITE, key_version, build_disable_key, read_disable_key) \
-    X(describe_key, "DescribeKey", READ, name, build_describe_key, read_describe_key) \
-    X(list_keys, "ListKeys", READ, page, build_list_keys, read_list_keys) \
-    X(encrypt, "Encrypt", READ, encrypt, build_encrypt, read_encrypt) \
-    X(decrypt, "Decrypt", READ, decrypt, build_decrypt, read_decrypt) \
-    X(rewrap, "Rewrap", READ, rewrap, build_rewrap, read_rewrap) \
-    X(generate_data_key, "GenerateDataKey", READ, data_key, build_data_key, read_data_key) \
-    X(batch_encrypt, "BatchEncrypt", READ, batch_cipher, build_batch, read_batch) \
-    X(batch_decrypt, "BatchDecrypt", READ, batch_cipher, build_batch, read_batch) \
-    X(batch_rewrap, "BatchRewrap", READ, batch_cipher, build_batch, read_batch) \
-    X(sign_with_key, "Sign", READ, sign, build_sign, read_sign) \
-    X(get_public_key, "GetPublicKey", READ, key_version, build_public_key, read_public_key) \
-    X(get_published_key, "GetPublishedKey", ANONYMOUS_READ, published_key, build_published_key, read_public_key) \
-    X(get_secret, "GetSecret", READ, name, build_get_secret, read_get_secret) \
-    X(list_secrets, "ListSecrets", READ, page, build_list_secrets, read_list_secrets)
+    X(create_key, "CreateKey", APP, create_key, build_create_key, read_create_key) \
+    X(rotate_key, "RotateKey", APP, rotate_key, build_rotate_key, read_rotate_key) \
+    X(rotate_key_confirm_reuse, "RotateKey", APP, rotate_key, build_confirm_reuse, read_rotate_key) \
+    X(disable_key, "DisableKey", APP, key_version, build_disable_key, read_disable_key) \
+    X(describe_key, "DescribeKey", APP, name, build_describe_key, read_describe_key) \
+    X(list_keys, "ListKeys", APP, page, build_list_keys, read_list_keys) \
+    X(encrypt, "Encrypt", APP, encrypt, build_encrypt, read_encrypt) \
+    X(decrypt, "Decrypt", APP, decrypt, build_decrypt, read_decrypt) \
+    X(rewrap, "Rewrap", APP, rewrap, build_rewrap, read_rewrap) \
+    X(generate_data_key, "GenerateDataKey", APP, data_key, build_data_key, read_data_key) \
+    X(batch_encrypt, "BatchEncrypt", APP, batch_cipher, build_batch, read_batch) \
+    X(batch_decrypt, "BatchDecrypt", APP, batch_cipher, build_batch, read_batch) \
+    X(batch_rewrap, "BatchRewrap", APP, batch_cipher, build_batch, read_batch) \
+    X(sign_with_key, "Sign", APP, sign, build_sign, read_sign) \
+    X(get_public_key, "GetPublicKey", APP, key_version, build_public_key, read_public_key) \
+    X(get_published_key, "GetPublishedKey", ANONYMOUS, published_key, build_published_key, read_public_key) \
+    X(get_secret, "GetSecret", APP, name, build_get_secret, read_get_secret) \
+    X(list_secrets, "ListSecrets", APP, page, build_list_secrets, read_list_secrets)
 /* clang-format on */
 
 #define DEFINE_OP(name, method, access, kind, build, read)                \

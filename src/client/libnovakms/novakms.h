@@ -416,10 +416,10 @@ struct novakms_result {
     const struct novakms_app_usage *usage; /* usage: see novakms_usage.h. */
     const struct novakms_degradation *degraded; /* status. */
     size_t degraded_count;
+    uint32_t reason; /* After a failure: an enum novakms_reason of <novakms/v1/reasons.h>, or 0. */
 };
 
-/* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any
- * thread. */
+/* Wipes and frees *result and sets it to NULL. Accepts *result == NULL. Callable from any thread. */
 NOVAKMS_API void novakms_free(struct novakms_result **result);
 
 /* The arguments of the calls. timeout_ms covers all attempts of a call; 0 means the timeout_ms of

@@ -574,73 +574,65 @@ static bool read_nodes(struct client_result *r, const ProtobufCMessage *in,
 #define STAMPS_OF(Request) \
     offsetof(Novakms__V1__##Request, seen), offsetof(Novakms__V1__##Request, wrote)
 
-const struct client_op client_op_derive = {
-    "Derive", KMS, true, true, TIMEOUT_OF(derive), NO_STAMPS, build_derive, read_derive
-};
+const struct client_op client_op_derive = { "Derive",  KMS,          true,       TIMEOUT_OF(derive),
+                                            NO_STAMPS, build_derive, read_derive };
 const struct client_op client_op_derive_at = {
-    "Derive", KMS, true, true, TIMEOUT_OF(derive_at), NO_STAMPS, build_derive_at, read_derive
+    "Derive", KMS, true, TIMEOUT_OF(derive_at), NO_STAMPS, build_derive_at, read_derive
 };
 const struct client_op client_op_put = {
-    "Put", KMS, false, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put, read_put
+    "Put", KMS, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put, read_put
 };
 const struct client_op client_op_put_new = {
-    "Put", KMS, false, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put_new, read_put
+    "Put", KMS, true, TIMEOUT_OF(put), STAMPS_OF(PutRequest), build_put_new, read_put
 };
 const struct client_op client_op_get = {
-    "Get", KMS, true, true, TIMEOUT_OF(get), STAMPS_OF(GetRequest), build_get, read_get
+    "Get", KMS, true, TIMEOUT_OF(get), STAMPS_OF(GetRequest), build_get, read_get
 };
 const struct client_op client_op_get_proven = {
-    "Get", KMS, true, true, TIMEOUT_OF(get), STAMPS_OF(GetRequest), build_get_proven, read_get
+    "Get", KMS, true, TIMEOUT_OF(get), STAMPS_OF(GetRequest), build_get_proven, read_get
 };
 const struct client_op client_op_delete = {
-    "Delete",     KMS,        false, true, TIMEOUT_OF(delete), STAMPS_OF(DeleteRequest),
-    build_delete, read_delete
+    "Delete", KMS, true, TIMEOUT_OF(delete), STAMPS_OF(DeleteRequest), build_delete, read_delete
 };
 const struct client_op client_op_put_if = {
-    "PutIf",      KMS,        false, true, TIMEOUT_OF(put_if), STAMPS_OF(PutIfRequest),
-    build_put_if, read_put_if
+    "PutIf", KMS, true, TIMEOUT_OF(put_if), STAMPS_OF(PutIfRequest), build_put_if, read_put_if
 };
 const struct client_op client_op_delete_if = {
-    "DeleteIf",      KMS,           false, true, TIMEOUT_OF(delete_if), STAMPS_OF(DeleteIfRequest),
+    "DeleteIf",      KMS,           true, TIMEOUT_OF(delete_if), STAMPS_OF(DeleteIfRequest),
     build_delete_if, read_delete_if
 };
 const struct client_op client_op_get_latest = {
-    "GetLatest",    KMS, true, true, TIMEOUT_OF(get), STAMPS_OF(GetLatestRequest), build_get_latest,
+    "GetLatest",    KMS, true, TIMEOUT_OF(get), STAMPS_OF(GetLatestRequest), build_get_latest,
     read_get_latest
 };
 const struct client_op client_op_list = {
-    "List", KMS, true, true, TIMEOUT_OF(list), STAMPS_OF(ListRequest), build_list, read_list
+    "List", KMS, true, TIMEOUT_OF(list), STAMPS_OF(ListRequest), build_list, read_list
 };
 const struct client_op client_op_batch_derive = {
-    "BatchDerive",    KMS, true, true, TIMEOUT_OF(batch_derive), NO_STAMPS, build_batch_derive,
+    "BatchDerive",    KMS, true, TIMEOUT_OF(batch_derive), NO_STAMPS, build_batch_derive,
     read_batch_derive
 };
-const struct client_op client_op_batch_derive_at = { "BatchDerive",
-                                                     KMS,
-                                                     true,
-                                                     true,
-                                                     TIMEOUT_OF(batch_derive_at),
-                                                     NO_STAMPS,
-                                                     build_batch_derive_at,
-                                                     read_batch_derive };
+const struct client_op client_op_batch_derive_at = {
+    "BatchDerive",    KMS, true, TIMEOUT_OF(batch_derive_at), NO_STAMPS, build_batch_derive_at,
+    read_batch_derive
+};
 const struct client_op client_op_batch_get = {
-    "BatchGet",      KMS,           true, true, TIMEOUT_OF(batch_get), STAMPS_OF(BatchGetRequest),
+    "BatchGet",      KMS,           true, TIMEOUT_OF(batch_get), STAMPS_OF(BatchGetRequest),
     build_batch_get, read_batch_get
 };
 const struct client_op client_op_batch_put = {
-    "BatchPut",      KMS,           false, true, TIMEOUT_OF(batch_put), STAMPS_OF(BatchPutRequest),
+    "BatchPut",      KMS,           true, TIMEOUT_OF(batch_put), STAMPS_OF(BatchPutRequest),
     build_batch_put, read_batch_put
 };
-const struct client_op client_op_usage = { "GetUsage",        KMS,       true,        true,
-                                           TIMEOUT_OF(plain), NO_STAMPS, build_usage, read_usage };
-const struct client_op client_op_whoami = {
-    "WhoAmI", KMS, true, true, TIMEOUT_OF(plain), NO_STAMPS, build_whoami, read_whoami
-};
-const struct client_op client_op_status = {
-    "GetStatus", NODE, true, false, TIMEOUT_OF(plain), NO_STAMPS, build_status, read_status
-};
-const struct client_op client_op_nodes = { "ListNodes",       NODE,      true,        false,
-                                           TIMEOUT_OF(plain), NO_STAMPS, build_nodes, read_nodes };
+const struct client_op client_op_usage = { "GetUsage", KMS,         true,      TIMEOUT_OF(plain),
+                                           NO_STAMPS,  build_usage, read_usage };
+const struct client_op client_op_whoami = { "WhoAmI",  KMS,          true,       TIMEOUT_OF(plain),
+                                            NO_STAMPS, build_whoami, read_whoami };
+const struct client_op client_op_status = { "GetStatus",       NODE,      false,
+                                            TIMEOUT_OF(plain), NO_STAMPS, build_status,
+                                            read_status };
+const struct client_op client_op_nodes = { "ListNodes", NODE,        false,     TIMEOUT_OF(plain),
+                                           NO_STAMPS,   build_nodes, read_nodes };
 
 CLIENT_DEFINE_CALL(usage, plain)
 CLIENT_DEFINE_CALL(derive_at, derive_at)

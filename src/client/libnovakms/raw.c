@@ -2,9 +2,10 @@
 /* Calls of arbitrary methods, and accessors for novakmsctl and novakms-agent. */
 #include "libnovakms/raw.h"
 
-#include <stdlib.h>
+#include <string.h>
 
 #include "libnovakms/client.h"
+#include "novakms/v1/frame.pb-c.h"
 
 /* The cast is safe: the request is only read. */
 static ProtobufCMessage *build(struct arena *arena, const void *args, const char **why) {
@@ -29,7 +30,6 @@ static struct client_op op_of(const struct client_raw *raw) {
     return (struct client_op){
         .method = raw->method,
         .service = raw->service,
-        .is_read = true,
         .timeout_offset = offsetof(struct client_raw, timeout_ms),
         .build = build,
         .read = read_answer,
@@ -42,29 +42,59 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
     return client_wait(client, &op, raw, out);
 }
 
-/* A call borrows its op until it ends. */
-struct started {
-    struct client_op op;
-    void *data;
-    novakms_result_cb result_cb;
-};
-
-static void started_cb(void *data, struct novakms_result *result) {
-    struct started *started = data;
-    started->result_cb(started->data, result);
-    free(started);
-}
-
 RC client_raw_start(struct novakms *client, const struct client_raw *raw, void *data,
                     novakms_result_cb result_cb) {
-    struct started *started = malloc(sizeof(*started));
-    ENSURE(started != NULL, NOMEM);
-    *started = (struct started){ op_of(raw), data, result_cb };
-    if (client_start(client, &started->op, raw, started, started_cb) == 0) {
-        free(started);
-        return ERR(NOMEM);
-    }
+    const struct client_op op = op_of(raw);
+    ENSURE(client_start(client, &op, raw, data, result_cb) != 0, NOMEM);
     return OK;
+}
+
+/* Returns the offset of the timestamp with that name, or 0 if the message has none. */
+static size_t stamp_offset(const ProtobufCMessageDescriptor *message, const char *name) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(message, name);
+    const bool is_stamp = field != NULL && field->descriptor == &novakms__v1__stamp__descriptor &&
+                          field->quantifier_offset == 0; /* Neither repeated nor in a oneof. */
+    return is_stamp ? field->offset : 0;
+}
+
+bool client_answer_may_miss(const ProtobufCMessage *answer) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(answer->descriptor, "may_miss");
+    protobuf_c_boolean may_miss = 0;
+    if (field != NULL) {
+        memcpy(&may_miss, (const uint8_t *)answer + field->offset, sizeof(may_miss));
+    }
+    return may_miss != 0;
+}
+
+/* Reads only what orders the client's later calls. */
+static bool read_order(struct client_result *r, const ProtobufCMessage *answer,
+                       struct novakms_stamp *highest) {
+    r->public.may_miss = client_answer_may_miss(answer);
+    const size_t offset = stamp_offset(answer->descriptor, "stamp");
+    const void *field = (const uint8_t *)answer + offset;
+    const Novakms__V1__Stamp *stamp = offset == 0 ? NULL : *(Novakms__V1__Stamp *const *)field;
+    if (stamp != NULL && stamp->writer.len == NOVAKMS_WRITER_BYTES) {
+        highest->hlc = stamp->hlc;
+        memcpy(highest->writer, stamp->writer.data, NOVAKMS_WRITER_BYTES);
+    }
+    return true;
+}
+
+struct client_op client_op_generic(const ProtobufCServiceDescriptor *service, const char *method) {
+    const ProtobufCMethodDescriptor *found =
+        protobuf_c_service_descriptor_get_method_by_name(service, method);
+    ASSERT(found != NULL);
+    struct client_op op = { .method = found->name, .service = service, .read = read_order };
+    op.wrote_offset = stamp_offset(found->input, "wrote");
+    op.seen_offset = op.wrote_offset == 0 ? 0 : stamp_offset(found->input, "seen");
+    return op;
+}
+
+enum status_reason client_channel_reason(const struct novakms *client) {
+    const struct rpc_outcome *outcome = rpc_channel_outcome(client->servers[0].channel);
+    return outcome == NULL ? REASON_UNSPECIFIED : outcome->status.reason;
 }
 
 const ProtobufCMessage *client_answer(const struct novakms_result *result) {

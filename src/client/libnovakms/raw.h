@@ -15,8 +15,8 @@ struct client_raw {
     uint32_t timeout_ms; /* 0: the client's. */
 };
 
-/* A blocking call. Always sets *out, whose `bytes` are the packed response. The call may be
- * executed several times, so it must be idempotent. */
+/* A blocking call. Always sets *out, whose `bytes` are the packed response. Retries and
+ * maybe_executed follow the method's level (idempotency.h). */
 enum novakms_code client_raw_call(struct novakms *client, const struct client_raw *raw,
                                   struct novakms_result **out);
 
@@ -25,15 +25,19 @@ enum novakms_code client_raw_call(struct novakms *client, const struct client_ra
 RC client_raw_start(struct novakms *client, const struct client_raw *raw, void *data,
                     novakms_result_cb result_cb);
 
-/* Starts one of the calls of novakms.h from its generated request, with all its fields. For `seen`
+/* Starts a call of any method from its generated request, with all its fields. For `seen`
  * and `wrote` it sends the later of the request's and the client's timestamps, overwriting the
  * request's; the client remembers only timestamps from nodes. Borrows the request until the result
  * or novakms_cancel. Sets *id first, because result_cb may run before this returns if memory is
- * exhausted. Errors, after which result_cb never runs: NOT_FOUND for another method, NOMEM. */
+ * exhausted. NOMEM: then result_cb never runs. */
 RC client_forward(struct novakms *client, const struct client_raw *raw, uint64_t *id, void *data,
                   novakms_result_cb result_cb);
 /* Inside a result callback: returns the borrowed generated response, or NULL after a failure. */
 const ProtobufCMessage *client_answer(const struct novakms_result *result);
+/* Returns the response's field may_miss, or false if it has none. */
+bool client_answer_may_miss(const ProtobufCMessage *answer);
+/* Inside a closure of novakms_channel_service: returns the reason of the call's error. */
+enum status_reason client_channel_reason(const struct novakms *client);
 
 /* A client's session timestamps, to carry over to a client that replaces it. */
 struct client_order {

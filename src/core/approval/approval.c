@@ -191,6 +191,7 @@ bool approval_may_give(const struct approval_ledger *ledger, const struct approv
         status_set(why, STATUS_PERMISSION_DENIED,
                    "approval is on, and the requester's attestation is not verified: %s",
                    requester->reason);
+        why->reason = REASON_APPROVAL_REQUIRED;
         return false;
     }
     approval_count(ledger, requester->measurement, &tally);
@@ -213,6 +214,7 @@ bool approval_may_give(const struct approval_ledger *ledger, const struct approv
                    " custodians to approve measurement 0x%s; %" PRIu32 " %s",
                    ledger->threshold, measurement, tally.count, tally.count == 1 ? "has" : "have");
     }
+    why->reason = REASON_APPROVAL_REQUIRED;
     return false;
 }
 

@@ -17,6 +17,7 @@ __attribute__((format(printf, 2, 0))) static void write_text(char text[static ST
 
 void status_set(struct status *status, enum status_code code, const char *format, ...) {
     status->code = code;
+    status->reason = REASON_UNSPECIFIED;
     va_list args;
     va_start(args, format);
     write_text(status->text, format, args);
@@ -31,6 +32,7 @@ void status_lead(struct status *status, const char *format, ...) {
     write_text(lead, format, args);
     va_end(args);
     status_set(status, said.code, "%s%s", lead, said.text);
+    status->reason = said.reason;
 }
 
 void status_complete(struct status *status, struct rc rc) {

@@ -25,7 +25,7 @@ static struct rc fail_io(const struct backup_file *file, const char *what, struc
 
 static struct rc fail_damaged(const struct backup_file *file, struct status *why) {
     char shown[FILE_SHOWN_BYTES];
-    return FAIL(why, MALFORMED, "%s is damaged", file_shown(file->path, shown));
+    return FAIL_FOR(why, MALFORMED, BACKUP_DAMAGED, "%s is damaged", file_shown(file->path, shown));
 }
 
 /* ---- Bytes ---- */

@@ -93,11 +93,11 @@ static RC recover(struct span text, struct span signature, struct wallet *out) {
 static RC check_date(const char *what, uint64_t until_unix_s, uint64_t span_s_max,
                      const struct pass_judge *judge, struct status *why) {
     if (until_unix_s < judge->now_unix_s) {
-        return FAIL(why, DENIED, "%s: has expired", what);
+        return FAIL_FOR(why, DENIED, SIGNATURE_EXPIRED, "%s: has expired", what);
     }
     if (until_unix_s - judge->now_unix_s > span_s_max) {
-        return FAIL(why, DENIED, "%s: must expire within %" PRIu64 " days", what,
-                    span_s_max / 86400);
+        return FAIL_FOR(why, DENIED, SIGNATURE_REFUSED, "%s: must expire within %" PRIu64 " days",
+                        what, span_s_max / 86400);
     }
     return OK;
 }
@@ -119,8 +119,9 @@ RC pass_read_scope(struct pass *pass, struct span scope, struct status *why) {
 RC pass_check_scope(const struct pass *pass, const struct wallet *delegate, unsigned needed,
                     struct status *why) {
     if (!wallet_is_zero(delegate) && (pass->scope & needed) == 0) {
-        return FAIL(why, DENIED, "permission: its scope is %s, and this call needs %s",
-                    permission_scope_name(pass->scope), permission_scope_name(needed));
+        return FAIL_FOR(why, DENIED, SIGNATURE_REFUSED,
+                        "permission: its scope is %s, and this call needs %s",
+                        permission_scope_name(pass->scope), permission_scope_name(needed));
     }
     return OK;
 }
@@ -143,8 +144,9 @@ static RC check_permission(const struct pass *pass, const struct pass_judge *jud
     struct rc rc = judge->check_owner(judge->ctx, span_str(permission_text(&permission, text)),
                                       pass->permission.signature, why);
     return rc.err != E_DENIED ? rc
-                              : FAIL(why, DENIED, "permission: %s has not signed it for wallet %s",
-                                     owner_name(judge), wallet_format(caller, text));
+                              : FAIL_FOR(why, DENIED, SIGNATURE_REFUSED,
+                                         "permission: %s has not signed it for wallet %s",
+                                         owner_name(judge), wallet_format(caller, text));
 }
 
 RC pass_check(const struct pass *pass, struct span text, const struct pass_judge *judge,
@@ -169,18 +171,18 @@ RC pass_check(const struct pass *pass, struct span text, const struct pass_judge
         return rc;
     }
     if (pass->own.signature.len == 0) {
-        return FAIL(
-            why, DENIED,
+        return FAIL_FOR(
+            why, DENIED, SIGNATURE_REFUSED,
             "signature: is not valid: it is empty, and %s has not approved this text on chain",
             owner_name(judge));
     }
     if (!has_caller) {
-        return FAIL(why, DENIED, "signature: is not valid");
+        return FAIL_FOR(why, DENIED, SIGNATURE_REFUSED, "signature: is not valid");
     }
     if (has_permission(pass)) {
         *why = refusal;
         return rc;
     }
-    return FAIL(why, DENIED, "wallet %s is not %s, and has no permission",
-                wallet_format(&caller, shown), owner_name(judge));
+    return FAIL_FOR(why, DENIED, SIGNATURE_REFUSED, "wallet %s is not %s, and has no permission",
+                    wallet_format(&caller, shown), owner_name(judge));
 }

@@ -196,6 +196,9 @@ static void try_from_here(struct net_dial *d, int last_error) {
         drop_attempt(d);
     }
     end_failed(d, strerror(error));
+    if (error == ECONNREFUSED && d->tunnel == NULL) {
+        d->why.reason = REASON_CONNECTION_REFUSED;
+    }
 }
 
 static void end_connected(struct net_dial *d) {

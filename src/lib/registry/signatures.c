@@ -71,12 +71,14 @@ RC registry_checks_ask(struct registry_checks *checks, const struct registry_sig
     }
     check = admit(checks, check, now_ms);
     if (check == NULL) {
-        return FAIL(why, UNAVAILABLE, "too many signatures are being checked on chain; try again");
+        return FAIL_FOR(why, UNAVAILABLE, CHAIN_CHECK_PENDING,
+                        "too many signatures are being checked on chain; try again");
     }
     if (!check->is_pending) {
         *check = (struct registry_check){ .what = *what, .is_pending = true };
     }
-    return FAIL(why, UNAVAILABLE, "the signature is being checked on chain; try again");
+    return FAIL_FOR(why, UNAVAILABLE, CHAIN_CHECK_PENDING,
+                    "the signature is being checked on chain; try again");
 }
 
 RC registry_checks_ask_app(struct registry_checks *checks, uint64_t app_id, uint64_t now_ms,
@@ -92,14 +94,16 @@ RC registry_checks_ask_app(struct registry_checks *checks, uint64_t app_id, uint
     }
     check = admit(checks, check, now_ms);
     if (check == NULL) {
-        return FAIL(why, UNAVAILABLE, "too many owners are being checked on chain; try again");
+        return FAIL_FOR(why, UNAVAILABLE, CHAIN_CHECK_PENDING,
+                        "too many owners are being checked on chain; try again");
     }
     if (!check->is_pending) {
         *check = (struct registry_check){ .app_id = app_id,
                                           .refresh_ms = checks->app_refresh_ms,
                                           .is_pending = true };
     }
-    return FAIL(why, UNAVAILABLE, "the app's owner is being checked on chain; try again");
+    return FAIL_FOR(why, UNAVAILABLE, CHAIN_CHECK_PENDING,
+                    "the app's owner is being checked on chain; try again");
 }
 
 struct registry_check *registry_checks_next(struct registry_checks *checks) {

@@ -113,11 +113,15 @@ void rpc_call_fail(struct rpc_call *call, const struct status *why,
     recycle(w, call, code);
 }
 
-bool call_pack_details(const struct rpc_error_details *details, novakms_v1_ErrorDetails *out) {
+bool call_pack_details(const struct status *why, const struct rpc_error_details *details,
+                       novakms_v1_ErrorDetails *out) {
+    const novakms_v1_ErrorReason reason = (novakms_v1_ErrorReason)why->reason;
     if (details == NULL) {
-        return false;
+        *out = (novakms_v1_ErrorDetails){ .reason = reason };
+        return why->reason != REASON_UNSPECIFIED;
     }
-    *out = (novakms_v1_ErrorDetails){ .retry_after_ms = details->retry_after_ms,
+    *out = (novakms_v1_ErrorDetails){ .reason = reason,
+                                      .retry_after_ms = details->retry_after_ms,
                                       .may_miss = details->may_miss,
                                       .has_stamp = details->has_stamp,
                                       .has_version = details->has_version };
@@ -168,8 +172,10 @@ static bool pass_check(struct rpc_call *call, bool is_recheck) {
         return true;
     }
     if (!s->has_wallet) {
-        fail_text(call, STATUS_UNAUTHENTICATED,
-                  "this call needs a client certificate bound to a wallet");
+        status_set(&w->why, STATUS_UNAUTHENTICATED,
+                   "this call needs a client certificate bound to a wallet");
+        w->why.reason = REASON_CERTIFICATE_REQUIRED;
+        fail_call(call, &w->why, 0);
         return false;
     }
     uint32_t retry_after_ms = 0;
@@ -206,7 +212,9 @@ static void answer(const ProtobufCMessage *message, void *closure_data) {
         return;
     }
     if (overflows(call->session->conn, len)) {
-        static const struct status why = { STATUS_RESOURCE_EXHAUSTED, FLOW_NO_MEMORY };
+        static const struct status why = { .code = STATUS_RESOURCE_EXHAUSTED,
+                                           .text = FLOW_NO_MEMORY,
+                                           .reason = REASON_BACKLOG };
         fail_call(call, &why, BACKLOG_RETRY_MS);
         return;
     }

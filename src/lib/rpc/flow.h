@@ -23,7 +23,7 @@
 #include <uv.h>
 
 #define FLOW_LARGE_BYTES ((size_t)16 * 1024)
-/* The message of a call that found no memory. Agents recognize a node's refusal by this text. */
+/* The message of a call that found no memory. */
 #define FLOW_NO_MEMORY "no memory left for more calls; make fewer large ones at once"
 
 struct link;
@@ -75,7 +75,7 @@ void flow_end_call(struct rpc_session *s, struct rpc_call *call);
  * drops the response, and repeat_cb(ctx) runs when there is room, unless the call ends first. The
  * call's end_cb is then removed. A repeated read's response is never dropped. */
 bool flow_postpone(struct rpc_call *call, size_t len, void *ctx, void (*repeat_cb)(void *ctx));
-/* The same for a read that the other server has refused with FLOW_NO_MEMORY. This may recur until
+/* The same for a read that the other server has refused with REASON_BACKLOG. This may recur until
  * the call's deadline, but cannot livelock: each refusal arrives behind a backlog of responses, and
  * at most one response is dropped per call. */
 bool flow_postpone_refused(struct rpc_call *call, void *ctx, void (*repeat_cb)(void *ctx));

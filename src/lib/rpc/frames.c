@@ -59,7 +59,8 @@ static void write_error(struct link *link, uint64_t call_id, const struct status
                         const struct rpc_error_details *details) {
     novakms_v1_FrameHeader *header = &link->session.worker->header;
     frame_set_response(header, call_id, why);
-    header->kind.response.has_details = call_pack_details(details, &header->kind.response.details);
+    header->kind.response.has_details =
+        call_pack_details(why, details, &header->kind.response.details);
     write_header(link->session.conn, header);
 }
 
@@ -181,14 +182,16 @@ static void refuse_frame(struct link *link, const char *why) {
 }
 
 static void refuse_input(struct link *link, enum err err, const char *why) {
-    char text[STATUS_TEXT_BYTES];
     if (err != E_TOO_BIG) {
         refuse_frame(link, why);
         return;
     }
-    (void)snprintf(text, sizeof(text), "%s: %zu bytes a frame, %u of them its header", why,
-                   frames_of(link)->frame_bytes_max, FRAME_HEADER_BYTES_MAX);
-    refuse_frame(link, text);
+    struct status refusal;
+    status_set(&refusal, STATUS_INVALID_ARGUMENT, "%s: %zu bytes a frame, %u of them its header",
+               why, frames_of(link)->frame_bytes_max, FRAME_HEADER_BYTES_MAX);
+    refusal.reason = REASON_FRAME_TOO_LARGE;
+    link_note_bad_frame(link, refusal.text);
+    dismiss_for(link, &refusal);
 }
 
 static void start_call(struct link *link, const novakms_v1_Request *request, struct span payload) {

@@ -113,7 +113,7 @@ static void send_status(struct grpc *g, struct stream *stream, const struct stat
     novakms_v1_ErrorDetails packed = novakms_v1_ErrorDetails_init_zero;
     struct grpc_failure text;
     char pushback[16] = "-1"; /* Do not retry. */
-    grpc_write_failure(why, call_pack_details(details, &packed) ? &packed : NULL, &text);
+    grpc_write_failure(why, call_pack_details(why, details, &packed) ? &packed : NULL, &text);
     nghttp2_nv fields[7] = { field(":status", http_status_of(&stream->request)),
                              field("content-type", "application/grpc"),
                              field("grpc-status", text.status),
@@ -122,7 +122,7 @@ static void send_status(struct grpc *g, struct stream *stream, const struct stat
     if (stream->request.has_encoding) {
         fields[count++] = accepted_encodings();
     }
-    if (details != NULL) {
+    if (text.details[0] != '\0') {
         fields[count++] = field("grpc-status-details-bin", text.details);
     }
     if (stream->call != NULL && stream->call->is_executed) {
@@ -158,9 +158,12 @@ static void end_text(struct grpc *g, struct stream *stream, enum status_code cod
 }
 
 static void end_for_memory(struct grpc *g, struct stream *stream) {
-    static const struct status undone = { STATUS_RESOURCE_EXHAUSTED, FLOW_NO_MEMORY };
-    static const struct status done = { STATUS_UNKNOWN,
-                                        "the call was executed, but not answered: no memory left" };
+    static const struct status undone = { .code = STATUS_RESOURCE_EXHAUSTED,
+                                          .text = FLOW_NO_MEMORY,
+                                          .reason = REASON_BACKLOG };
+    static const struct status done = {
+        .code = STATUS_UNKNOWN, .text = "the call was executed, but not answered: no memory left"
+    };
     bool is_done = stream->call != NULL && stream->call->is_executed;
     end(g, stream, is_done ? &done : &undone, is_done ? &stream->call->done : NULL);
 }

@@ -112,7 +112,8 @@ static RC start_conn(struct link *link) {
 }
 
 void link_begin(struct link *link) {
-    static const struct status full = { STATUS_RESOURCE_EXHAUSTED, RPC_TOO_MANY_CONNECTIONS };
+    static const struct status full = { .code = STATUS_RESOURCE_EXHAUSTED,
+                                        .text = RPC_TOO_MANY_CONNECTIONS };
     if (link->is_surplus && link->protocol->decline != NULL) {
         link->protocol->decline(link->session.conn, &full);
         net_conn_finish(link->session.conn);
@@ -184,8 +185,10 @@ bool link_pass_anonymous(struct link *link, struct status *why, struct rpc_error
         return true;
     }
     *details = (struct rpc_error_details){ .retry_after_ms = ANONYMOUS_WINDOW_MS };
-    status_set(why, STATUS_RESOURCE_EXHAUSTED, "at most %u calls a second without a certificate",
+    status_set(why, STATUS_RESOURCE_EXHAUSTED,
+               "at most %u calls a second without a certificate; try again in 1 s",
                w->server->cfg.anonymous_calls_per_second_max);
+    why->reason = REASON_RATE_LIMITED;
     return false;
 }
 

@@ -101,7 +101,7 @@ struct rpc_call *call_begin(struct rpc_session *s, const struct method *method,
 void call_run(struct rpc_call *call, const ProtobufCMessage *request, struct span payload);
 /* Ends a call in flight without a response. */
 void call_drop(struct rpc_call *call);
-/* Converts details to the wire format. Returns false, leaving *out unchanged, if details is
- * NULL. */
-bool call_pack_details(const struct rpc_error_details *details, novakms_v1_ErrorDetails *out);
+/* Converts the reason and details (may be NULL) to the wire format. Returns false if there are none. */
+bool call_pack_details(const struct status *why, const struct rpc_error_details *details,
+                       novakms_v1_ErrorDetails *out);
 void call_free_pool(struct rpc_worker *w);

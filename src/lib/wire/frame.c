@@ -5,6 +5,14 @@
 #include <pb_decode.h>
 #include <pb_encode.h>
 
+#include "wire/released.h"
+
+#define SAME_REASON(name) \
+    _Static_assert((int)REASON_##name == (int)novakms_v1_ErrorReason_ERROR_REASON_##name, #name);
+REASON_MAP(SAME_REASON)
+_Static_assert(FRAME_PREFIX_BYTES + novakms_v1_Request_size <= FRAME_OVERHEAD_MAX,
+               "a request's header fits");
+
 /* A header is one length-delimited field: key byte, a length of one or two bytes (headers are
  * shorter than 2^14), and the kind's message. */
 #define WIRE_TYPE_DELIMITED 2u
@@ -308,20 +316,24 @@ void frame_set_goaway(novakms_v1_FrameHeader *header, uint64_t last_call_id,
     novakms_v1_Goaway *goaway = &header->kind.goaway;
     goaway->last_call_id = last_call_id;
     goaway->status = (uint32_t)status->code;
+    goaway->error_reason = (novakms_v1_ErrorReason)status->reason;
     goaway->reason.size = put_text(status->text, goaway->reason.bytes);
 }
 
-static void copy_status(uint32_t code, struct span text, struct status *out) {
+static void copy_status(uint32_t code, uint32_t reason, struct span text, struct status *out) {
     out->code = code <= STATUS_CODE_MAX ? (enum status_code)code : STATUS_UNKNOWN;
     memcpy(out->text, text.ptr, text.len);
     out->text[text.len] = '\0';
+    out->reason = reason != 0 ? (enum status_reason)reason : released_reason(out);
 }
 
 void frame_get_status(const novakms_v1_Response *response, struct status *out) {
-    copy_status(response->status, (struct span){ response->message.bytes, response->message.size },
-                out);
+    const uint32_t reason = response->has_details ? (uint32_t)response->details.reason : 0;
+    copy_status(response->status, reason,
+                (struct span){ response->message.bytes, response->message.size }, out);
 }
 
 void frame_get_reason(const novakms_v1_Goaway *goaway, struct status *out) {
-    copy_status(goaway->status, (struct span){ goaway->reason.bytes, goaway->reason.size }, out);
+    copy_status(goaway->status, goaway->error_reason,
+                (struct span){ goaway->reason.bytes, goaway->reason.size }, out);
 }

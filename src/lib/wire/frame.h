@@ -21,8 +21,9 @@
 /* The frame size limit before the sender is authenticated, and the default limit afterwards. */
 #define FRAME_BYTES_MAX_UNAUTHENTICATED ((size_t)16 * 1024)
 #define FRAME_BYTES_MAX_DEFAULT ((size_t)4 * 1024 * 1024)
-/* Subtract this from a frame size limit to get a payload size that fits with any header. */
-#define FRAME_OVERHEAD_MAX (2u + FRAME_HEADER_WRITTEN_MAX)
+/* Subtract this from a frame size limit to get a payload size that fits with its header. It is
+ * fixed, so that a new field of errors does not lower the limit for payloads. */
+#define FRAME_OVERHEAD_MAX ((size_t)349)
 
 #define FRAME_METHOD_BYTES_MAX 96u
 #define FRAME_TEXT_BYTES_MAX 256u
@@ -68,6 +69,7 @@ void frame_set_ping(novakms_v1_FrameHeader *header, uint64_t token, bool is_ack)
 void frame_set_goaway(novakms_v1_FrameHeader *header, uint64_t last_call_id,
                       const struct status *status);
 
-/* These copy the code and text of a response or goaway. An unknown code becomes UNKNOWN. */
+/* These copy the code, text and reason of a response or goaway. An unknown code becomes UNKNOWN. A
+ * missing reason is inferred (released.h). */
 void frame_get_status(const novakms_v1_Response *response, struct status *out);
 void frame_get_reason(const novakms_v1_Goaway *goaway, struct status *out);

@@ -46,6 +46,7 @@ static bool check(struct peer_service *peer, const struct wallet *wallet,
         status_set(why, STATUS_RESOURCE_EXHAUSTED,
                    "at most %u requests for the master secret a minute; try again in %u ms",
                    SHARE_PER_MINUTE, retry_after_ms);
+        why->reason = REASON_RATE_LIMITED;
         return false;
     }
     if (peer->cfg.share == NULL) {

@@ -64,7 +64,9 @@ static void keep_giver(struct fetching *f, const Novakms__V1__FetchMasterSecretR
 static void on_secret(const Novakms__V1__FetchMasterSecretResponse *answer, void *closure_data) {
     struct fetching *f = closure_data;
     if (answer == NULL) {
-        finish(f, ERR(UNAVAILABLE), rpc_channel_outcome(f->peer->channel)->status.text);
+        const struct status *refusal = &rpc_channel_outcome(f->peer->channel)->status;
+        f->why.reason = refusal->reason;
+        finish(f, ERR(UNAVAILABLE), refusal->text);
         return;
     }
     if (answer->seal_nonce.len != sizeof(f->sealed.nonce) ||
@@ -305,7 +307,7 @@ static RC fetch_any(struct fetching *f, const struct registry_members *members,
         status_complete(&f->why, rc);
         LOG_LIMITED(WARN, "secret.fetch", "failed from=%s reason=\"%s\"", wallet, f->why.text);
         /* A dead member's error must not hide what the node is waiting for. */
-        if (strstr(why->text, ADMISSION_REFUSAL_START) == NULL) {
+        if (why->reason != REASON_APPROVAL_REQUIRED) {
             *why = f->why;
             status_lead(why, "%s: ", wallet);
         }

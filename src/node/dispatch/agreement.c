@@ -138,6 +138,7 @@ static enum service_outcome report(struct service_worker *worker, struct service
                    done->kind == CONSENSUS_GET ? "cannot read the latest value"
                                                : "nothing was written",
                    result->reason);
+        call->why.reason = REASON_NO_CONSENSUS;
         break;
     case CONSENSUS_UNKNOWN:
         status_set(&call->why, STATUS_UNKNOWN,

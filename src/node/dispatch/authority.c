@@ -155,13 +155,26 @@ static void count_refusal(const struct authority *authority, const char *reason)
     audit_note(authority->cfg.audit, AUDIT_CALLER_REFUSED, NULL, "reason=\"%s\"", reason);
 }
 
-static void refuse(struct session *session, enum status_code code, const char *reason) {
+static enum status_reason reason_of(enum auth_verdict verdict) {
+    if (verdict == AUTH_VERDICT_NOT_REGISTERED) {
+        return REASON_WALLET_NOT_REGISTERED;
+    }
+    return verdict == AUTH_VERDICT_OTHER_APP ? REASON_NOT_A_MEMBER : REASON_WALLET_NOT_PERMITTED;
+}
+
+static void refuse_for(struct session *session, enum status_code code, enum status_reason cause,
+                       const char *reason) {
     char wallet[WALLET_TEXT_BYTES];
     struct status why = { 0 };
     status_set(&why, code, "wallet %s: %s", wallet_format(&session->caller.wallet, wallet), reason);
     LOG_LIMITED(INFO, "auth.refuse", "wallet=%s code=%s reason=\"%s\"", wallet, status_name(code),
                 reason);
+    why.reason = cause;
     rpc_session_refuse(session->net, &why);
+}
+
+static void refuse(struct session *session, enum status_code code, const char *reason) {
+    refuse_for(session, code, REASON_UNSPECIFIED, reason);
 }
 
 static void set_caller(struct session *session, const struct auth_decision *decision) {
@@ -249,7 +262,7 @@ static void judge(struct session *session) {
         break;
     case AUTH_DENY:
         count_refusal(authority, decision.reason);
-        refuse(session, STATUS_PERMISSION_DENIED, decision.reason);
+        refuse_for(session, STATUS_PERMISSION_DENIED, reason_of(decision.verdict), decision.reason);
         break;
     case AUTH_UNREADABLE:
         refuse(session, STATUS_UNAVAILABLE, decision.reason);
@@ -306,6 +319,7 @@ static bool check_peer_limit(struct session *session, struct status *why,
     }
     status_set(why, STATUS_RESOURCE_EXHAUSTED, "too many calls from one member; try again in %u s",
                (*retry_after_ms + 999) / 1000);
+    why->reason = REASON_RATE_LIMITED;
     return false;
 }
 
@@ -318,6 +332,7 @@ static bool check_limit(struct session *session, struct status *why, uint32_t *r
     status_set(why, STATUS_RESOURCE_EXHAUSTED,
                "too many calls: RATE_LIMIT_PER_MINUTE is %u; try again in %u s",
                authority->cfg.rate_limit_per_minute, (*retry_after_ms + 999) / 1000);
+    why->reason = REASON_RATE_LIMITED;
     return false;
 }
 
@@ -379,6 +394,7 @@ static bool check_tee_key(struct session *session, const struct rpc_call *call,
     count_refusal(session->authority, "no proof of the enclave key");
     status_set(why, STATUS_PERMISSION_DENIED,
                "this node requires proof of the enclave key (NODE_REQUIRE_TEE_KEY): %s", fault);
+    why->reason = REASON_ENCLAVE_KEY_UNPROVEN;
     return false;
 }
 
@@ -396,6 +412,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
             status_set(why, STATUS_UNAVAILABLE,
                        "the node was not in service a moment ago; try again");
         }
+        why->reason = REASON_NOT_READY;
         return false;
     }
     struct auth_decision decision = { 0 };
@@ -409,6 +426,7 @@ static bool check_cb(void *ctx, struct rpc_call *call, bool is_recheck, struct s
     case AUTH_DENY:
         count_refusal(authority, decision.reason);
         status_set(why, STATUS_PERMISSION_DENIED, "%s", decision.reason);
+        why->reason = reason_of(decision.verdict);
         return false;
     case AUTH_UNREADABLE:
         status_set(why, STATUS_UNAVAILABLE, "%s", decision.reason);

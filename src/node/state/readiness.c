@@ -53,6 +53,7 @@ bool service_readiness_reason(struct service_readiness *readiness, struct status
     (void)pthread_mutex_unlock(&readiness->mutex);
     bool is_open = why->text[0] == '\0';
     why->code = is_open ? STATUS_OK : STATUS_UNAVAILABLE;
+    why->reason = is_open ? REASON_UNSPECIFIED : REASON_NOT_READY;
     return is_open;
 }
 

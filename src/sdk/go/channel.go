@@ -4,6 +4,7 @@ package novakms
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,6 +16,9 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	pb "novakms/novakmsv1"
 )
@@ -91,7 +95,7 @@ func (s *agentSocket) call(ctx context.Context, method string, request, response
 		return nil
 	}
 	if sent, ok := agentStatus(err, trailers); ok {
-		e := errorOf(sent, isWrite(request))
+		e := errorOf(sent, isWrite(method))
 		if e.Code == codes.FailedPrecondition && comparesVersion(request) {
 			e.kind = conditionFailed
 		}
@@ -99,7 +103,7 @@ func (s *agentSocket) call(ctx context.Context, method string, request, response
 	}
 	local := status.Convert(err)
 	isCancelled := ctx.Err() != nil || channel.GetState() == connectivity.Shutdown
-	return transportError(local, isCancelled, isWrite(request) && agent.Addr != nil && !refusals[local.Message()])
+	return transportError(local, isCancelled, isWrite(method) && agent.Addr != nil && !refusals[local.Message()])
 }
 
 // agentStatus returns the status of err if the agent sent it. gRPC makes up statuses with the same codes,
@@ -140,11 +144,13 @@ func comparesVersion(request any) bool {
 	return ok && conditional.GetCondition() == pb.Condition_CONDITION_VERSION
 }
 
-func isWrite(request any) bool {
-	switch request.(type) {
-	case *pb.PutRequest, *pb.DeleteRequest, *pb.BatchPutRequest, *pb.PutIfRequest, *pb.DeleteIfRequest,
-		*pb.CreateKeyRequest, *pb.RotateKeyRequest, *pb.DisableKeyRequest:
+// isWrite reports whether the method "/package.Service/Method" may have an effect, as any unknown one may.
+func isWrite(method string) bool {
+	name := strings.ReplaceAll(strings.TrimPrefix(method, "/"), "/", ".")
+	descriptor, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
+	if err != nil {
 		return true
 	}
-	return false
+	options, _ := descriptor.Options().(*descriptorpb.MethodOptions)
+	return options.GetIdempotencyLevel() != descriptorpb.MethodOptions_NO_SIDE_EFFECTS
 }

@@ -5,6 +5,7 @@ package novakms
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -23,6 +24,8 @@ type Error struct {
 	// With ErrConditionFailed: the key's current version. Zero if the key holds no value, or if an older
 	// node responded.
 	Version Version
+	// The cause, such as "RATE_LIMITED" (ErrorReason in frame.proto). Empty if absent or unknown.
+	Reason string
 
 	kind errorKind
 }
@@ -103,6 +106,9 @@ func errorOf(s *status.Status, wrote bool) *Error {
 			e.MaybeExecuted = e.MaybeExecuted || wrote && details.Stamp != nil
 			e.MayMiss = details.MayMiss
 			e.Version = versionOf(details.Version)
+			if details.Reason != 0 {
+				e.Reason = strings.TrimPrefix(pb.ErrorReason_name[int32(details.Reason)], "ERROR_REASON_")
+			}
 		}
 	}
 	return e

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "libnovakms/raw.h"
 #include "novakms/v1/approval.pb-c.h"
 #include "novakms/v1/rotation.pb-c.h"
 #include "novakmsctl/common/connect.h"
@@ -29,7 +30,7 @@ void ctl_answer_close(struct ctl_answer *answer) {
 }
 
 enum ctl_exit ctl_answer_report(const struct ctl_answer *answer) {
-    struct novakms_result failed = { .code = answer->code };
+    struct novakms_result failed = { .code = answer->code, .reason = answer->reason };
     memcpy(failed.text, answer->text, sizeof(failed.text));
     return ctl_report(&failed);
 }
@@ -52,6 +53,7 @@ static void on_answer(const ProtobufCMessage *message, void *data) {
     struct ctl_answer *answer = data;
     if (message == NULL) {
         answer->code = novakms_channel_error(answer->client, answer->text);
+        answer->reason = client_channel_reason(answer->client);
     } else {
         answer->message = copy_of(message);
         answer->code = answer->message == NULL ? NOVAKMS_RESOURCE_EXHAUSTED : NOVAKMS_OK;

@@ -16,6 +16,7 @@
 struct ctl_answer {
     ProtobufCMessage *message; /* NULL: it failed. */
     enum novakms_code code;
+    enum status_reason reason;
     char text[NOVAKMS_TEXT_BYTES];
     const struct novakms *client; /* NULL once the call has ended. */
 };

@@ -452,17 +452,16 @@ enum ctl_exit ctl_report(const struct novakms_result *result) {
     if (result->version.hlc != 0) {
         (void)snprintf(hint, sizeof(hint), " (current version: %s)",
                        ctl_version_text(&result->version, version));
-    } else if (result->retry_after_ms > 0 && strstr(result->text, "try again in") == NULL) {
+    } else if (result->retry_after_ms > 0 && result->reason != REASON_RATE_LIMITED) {
         (void)snprintf(hint, sizeof(hint), " (try again in %" PRIu32 " s)",
                        (result->retry_after_ms + 999) / 1000);
-    } else if (strstr(result->text, "wallet is not registered") != NULL) {
+    } else if (result->reason == REASON_WALLET_NOT_REGISTERED) {
         (void)snprintf(hint, sizeof(hint), " (have it registered, or give another --identity)");
-    } else if (strstr(result->text, "Connection refused") != NULL &&
-               strstr(result->text, "the proxy") == NULL) {
+    } else if (result->reason == REASON_CONNECTION_REFUSED) {
         (void)snprintf(hint, sizeof(hint), " (start the node, or give another --server)");
     }
     /* A node speaks only of the attempt that it has seen. */
-    const char *doubt = strstr(result->text, "nothing was written") != NULL
+    const char *doubt = result->reason == REASON_NO_CONSENSUS
                             ? " (in the last attempt; an earlier attempt may have made the write)"
                             : " (the write may have been made anyway)";
     ctl_complain("%s%s%s", result->text[0] == '\0' ? novakms_code_name(result->code) : result->text,

@@ -29,14 +29,6 @@ static ProtobufCMessage *call_once(struct novakms *client, const char *method,
     return ctl_signed_call(client, &raw, result);
 }
 
-/* The client library tries several nodes and reports the last failure, so even UNAVAILABLE does not prove that
- * no attempt was executed. */
-static bool is_undecided(enum novakms_code code) {
-    return code == NOVAKMS_UNKNOWN || code == NOVAKMS_DEADLINE_EXCEEDED ||
-           code == NOVAKMS_ABORTED || code == NOVAKMS_UNAVAILABLE || code == NOVAKMS_INTERNAL ||
-           code == NOVAKMS_OK;
-}
-
 ProtobufCMessage *ctl_owner_call(const struct ctl_owner *owner, const struct ctl_owner_call *call,
                                  struct novakms_result **result) {
     bool may_be_executed = false;
@@ -56,7 +48,7 @@ ProtobufCMessage *ctl_owner_call(const struct ctl_owner *owner, const struct ctl
             return response;
         }
         const enum novakms_code code = (*result)->code;
-        may_be_executed = may_be_executed || (call->is_write && is_undecided(code));
+        may_be_executed = may_be_executed || (*result)->maybe_executed;
         /* After a failover, the next node has not been greeted. */
         goes_on = code == NOVAKMS_UNKNOWN || code == NOVAKMS_ABORTED ||
                   (call->greeting != NULL && code != NOVAKMS_FAILED_PRECONDITION);

@@ -40,7 +40,6 @@ bool ctl_owner_sign(struct ctl_owner *owner, enum ctl_exit *code);
 struct ctl_owner_call {
     const char *method;
     const ProtobufCMessage *request;
-    bool is_write;
     /* For a request that is too large for a new connection: a small one that is sent first. Or NULL. */
     const ProtobufCMessage *greeting;
 };

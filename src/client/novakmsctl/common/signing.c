@@ -64,14 +64,17 @@ enum ctl_exit ctl_sign_text(const struct ctl_options *o, const char *text, uint6
 ProtobufCMessage *ctl_signed_call(struct novakms *client, const struct client_raw *raw,
                                   struct novakms_result **result) {
     enum novakms_code code = client_raw_call(client, raw, result);
-    for (unsigned i = 0; i < CHAIN_RETRY_COUNT && code == NOVAKMS_UNAVAILABLE &&
-                         strstr((*result)->text, "being checked on chain") != NULL;
+    for (unsigned i = 0; i < CHAIN_RETRY_COUNT && (*result)->reason == REASON_CHAIN_CHECK_PENDING;
          i++) {
         const long pause_ms =
             i < CHAIN_RETRY_DOUBLING_COUNT ? CHAIN_RETRY_MS_MIN << i : CHAIN_RETRY_MS;
         (void)nanosleep(&(struct timespec){ .tv_nsec = pause_ms * 1000000L }, NULL);
+        const bool was_undecided = (*result)->maybe_executed;
         novakms_free(result);
         code = client_raw_call(client, raw, result);
+        if (was_undecided && code != NOVAKMS_OK) {
+            (*result)->maybe_executed = true;
+        }
     }
     if (code != NOVAKMS_OK) {
         return NULL;

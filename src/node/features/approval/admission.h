@@ -18,8 +18,6 @@
 
 #define ADMISSION_LIST_COUNT_MAX REGISTRY_MEMBER_COUNT_MAX
 #define ADMISSION_SHOWN_COUNT_MAX 16u
-/* How the message of each refusal by admission_may_give begins. */
-#define ADMISSION_REFUSAL_START "approval is on"
 
 struct admission; /* Opaque. */
 

@@ -29,7 +29,8 @@ static const struct auth_bucket_rate public_rate = { ATTEST_PUBLIC_PER_MINUTE,
                                                      ATTEST_PUBLIC_BURST_COUNT };
 /* Odyn's own error goes to the log, not to unauthenticated clients. */
 static const struct status no_document = {
-    STATUS_UNAVAILABLE, "this node's Odyn has not supplied an attestation document; try again"
+    .code = STATUS_UNAVAILABLE,
+    .text = "this node's Odyn has not supplied an attestation document; try again"
 };
 
 struct queued {
@@ -190,6 +191,7 @@ RC attest_issuer_order(struct attest_issuer *issuer, const struct attest_order *
                    "too many requests for an attestation document with a nonce; try again in %u "
                    "ms, or omit the nonce",
                    *retry_after_ms);
+        why->reason = REASON_RATE_LIMITED;
         return ERR(QUOTA);
     }
     DL_APPEND(queue->first, queued);

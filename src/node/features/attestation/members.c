@@ -198,8 +198,9 @@ void attest_members_deliver(struct attest_members *members,
         entry->phase = DELIVERED;
         entry->document_len = document.len < len_max ? document.len : len_max;
         entry->document = error == NULL ? malloc(entry->document_len + 1) : NULL;
-        entry->error =
-            error != NULL ? *error : (struct status){ STATUS_UNAVAILABLE, "out of memory" };
+        static const struct status no_memory = { .code = STATUS_UNAVAILABLE,
+                                                 .text = "out of memory" };
+        entry->error = error != NULL ? *error : no_memory;
         if (entry->document != NULL && document.len > 0) {
             memcpy(entry->document, document.ptr, entry->document_len);
         }

@@ -9,8 +9,9 @@
 
 #define RETRY_MS 250u
 
-static const struct status out_of_memory = { STATUS_UNAVAILABLE,
-                                             "the node is out of memory for this call; try again" };
+static const struct status out_of_memory = {
+    .code = STATUS_UNAVAILABLE, .text = "the node is out of memory for this call; try again"
+};
 
 /* Shared by a call and its order. Whichever ends last frees it. */
 struct waiting {

@@ -291,8 +291,9 @@ RC backup_restorer_stage(struct backup_restorer *restorer, const struct backup_o
         memcpy(restorer->next_tag, chunk->head.previous, sizeof(restorer->next_tag));
         restorer->tally.missing_chunk_count--;
     } else if (!restorer->is_salvage) {
-        return FAIL(why, INVALID, "the backup is damaged: chunk %" PRIu64 " is missing or replaced",
-                    restorer->next_number - 1);
+        return FAIL_FOR(why, INVALID, BACKUP_DAMAGED,
+                        "the backup is damaged: chunk %" PRIu64 " is missing or replaced",
+                        restorer->next_number - 1);
     }
     if (--restorer->left_count == 0) {
         restorer->staged_last = store_log_last(restorer->staged);

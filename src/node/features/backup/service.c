@@ -153,7 +153,7 @@ RC backup_call_read_header(struct backup_call *c, ProtobufCBinaryData in) {
 RC backup_call_open_head(struct backup_call *c, struct span ciphertext, struct backup_head *out) {
     return backup_head_open(&c->key, &c->header, ciphertext, out).err == E_OK
                ? OK
-               : FAIL(&c->why, MALFORMED, "the backup is damaged");
+               : FAIL_FOR(&c->why, MALFORMED, BACKUP_DAMAGED, "the backup is damaged");
 }
 
 bool backup_is_held(const struct backup_call *c) {

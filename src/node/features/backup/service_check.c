@@ -24,8 +24,8 @@ static RC check(struct backup_call *c, const Novakms__V1__CheckBackupRequest *in
     uint8_t *scratch = arena_take(rpc_call_arena(c->call), chunk.body.len + 1);
     ENSURE(scratch != NULL, NOMEM);
     if (backup_check_chunk(&c->key, &c->header, &chunk, scratch, position).err != E_OK) {
-        return FAIL(&c->why, MALFORMED, "the backup is damaged at chunk %" PRIu64,
-                    backup_position_count(position));
+        return FAIL_FOR(&c->why, MALFORMED, BACKUP_DAMAGED,
+                        "the backup is damaged at chunk %" PRIu64, backup_position_count(position));
     }
     return OK;
 }

@@ -254,8 +254,8 @@ static RC stage(struct backup_call *c, const struct request *r, const struct bac
                                        : OK;
     }
     if (rc.err != E_OK) {
-        return FAIL(&c->why, MALFORMED, "the backup is damaged: chunk %" PRIu64 " does not decrypt",
-                    left - 1);
+        return FAIL_FOR(&c->why, MALFORMED, BACKUP_DAMAGED,
+                        "the backup is damaged: chunk %" PRIu64 " does not decrypt", left - 1);
     }
     job->repeat_count = opened.head.number >= left ? job->repeat_count + 1 : 0;
     return job->repeat_count > 0 && job->repeat_count <= REPEAT_COUNT_MAX

@@ -7,8 +7,11 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Generic, Literal, TypeVar
 
+from google.protobuf.descriptor_pb2 import MethodOptions
+
 from ._conditions import Condition, Version, Versioned, version_of
 from ._errors import UNDECIDED, Code, Error, InvalidArgument, error_of
+from .v1 import keys_pb2
 from .v1 import kms_pb2 as pb
 from .v1.frame_pb2 import Stamp
 
@@ -21,6 +24,9 @@ _KDFS = {"nova-v1": pb.KDF_NOVA_V1, "nova-v2": pb.KDF_NOVA_V2}
 _DURABILITIES = {"local": pb.DURABILITY_LOCAL, "one-peer": pb.DURABILITY_ONE_PEER,
                  "quorum": pb.DURABILITY_QUORUM}
 _CONDITIONS = {"absent": pb.CONDITION_ABSENT, "none": pb.CONDITION_NONE}
+_READS = {(service.name, method.name) for file in (pb.DESCRIPTOR, keys_pb2.DESCRIPTOR)
+          for service in file.services_by_name.values() for method in service.methods
+          if method.GetOptions().idempotency_level == MethodOptions.NO_SIDE_EFFECTS}
 _VALUE = operator.attrgetter("value")
 _WITH_DEFAULTS = {pb.DeriveRequest, pb.BatchDeriveRequest, pb.PutRequest, pb.DeleteRequest,
                   pb.BatchPutRequest}
@@ -110,7 +116,7 @@ class Call(Generic[T]):
 
     @property
     def is_write(self) -> bool:
-        return self.method in ("Put", "Delete", "BatchPut", "PutIf", "DeleteIf")
+        return (self.service, self.method) not in _READS
 
     @property
     def compares_version(self) -> bool:

@@ -11,9 +11,10 @@ from . import _socket
 from ._calls import Call
 from ._conditions import version_of
 from ._errors import UNDECIDED, ConditionFailed, DeadlineExceeded, Error, ResourceExhausted, error_of
-from .v1.frame_pb2 import ErrorDetails
+from .v1.frame_pb2 import ErrorDetails, ErrorReason
 
 MESSAGE_BYTES_MAX = 4 << 20
+_REASONS = {number: name.removeprefix("ERROR_REASON_") for name, number in ErrorReason.items() if number}
 
 Wait = tuple[int, bool, float]
 """(fd, writes, seconds): resume when fd can be read, with `writes` also when it can be written, or after
@@ -34,6 +35,7 @@ def too_large(size: int) -> Error:
 def refusal(call: Call[Any], code: int, message: str, details: ErrorDetails) -> Error:
     """The error for a status that the agent sent."""
     error = error_of(code, message, compares_version=call.compares_version)
+    error.reason = _REASONS.get(details.reason, "")
     error.retry_after = details.retry_after_ms / 1000
     error.may_miss = details.may_miss
     error.maybe_executed = call.is_write and (error.code in UNDECIDED or details.HasField("stamp"))

@@ -30,6 +30,8 @@ class Error(Exception):
     """A failed call or batch item. str(error) is a message for people."""
 
     code: Code = Code.UNKNOWN
+    reason: str = ""
+    """The cause, such as "RATE_LIMITED" (ErrorReason in frame.proto). Empty if absent or unknown."""
     retry_after: float = 0.0
     """Seconds to wait before retrying."""
     maybe_executed: bool = False

@@ -29,10 +29,6 @@ class _KeyCall(Call[T]):
         return str(_METHODS[self.method].containing_service.name)
 
     @property
-    def is_write(self) -> bool:
-        return self.method in ("CreateKey", "RotateKey", "DisableKey")
-
-    @property
     def compares_version(self) -> bool:
         return self.method == "RotateKey" and self.request.from_version != 0
 

@@ -11,6 +11,7 @@ import {
   fromBinary,
   toBinary,
 } from "@bufbuild/protobuf";
+import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
 import { KmsError } from "./errors";
 import { checkOwner, connectError, probe } from "./socket";
@@ -32,16 +33,6 @@ export interface CallOptions {
 }
 
 const State = grpc.connectivityState;
-const WRITES = [
-  "Put",
-  "Delete",
-  "BatchPut",
-  "PutIf",
-  "DeleteIf",
-  "CreateKey",
-  "RotateKey",
-  "DisableKey",
-];
 const TIMEOUT_MS_MAX = 300_000; // The longest timeout that a node allows.
 const MESSAGE_BYTES_MAX = 4 << 20;
 const CONNECT_ATTEMPTS_MAX = 3;
@@ -88,7 +79,7 @@ export class Channel {
     const client = await this.connect(deadline, signal);
     this.checkMaySend(deadline, signal);
     const kind = {
-      isWrite: WRITES.includes(method.name),
+      isWrite: method.idempotency !== MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS,
       comparesVersion: comparesVersion(fields),
     };
     return new Promise((succeed, fail) => {

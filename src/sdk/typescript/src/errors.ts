@@ -11,6 +11,8 @@ const TRANSIENT: Code[] = ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"];
 /** A failed call or batch item. The message is for people; branch on `code`. */
 export class KmsError extends Error {
   override readonly name = "KmsError";
+  /** The cause, such as "RATE_LIMITED" (ErrorReason in frame.proto). Empty if absent or unknown. */
+  readonly reason: string;
   /** Retrying the call is safe and may succeed. */
   readonly retryable: boolean;
   /** How long to wait before retrying. */
@@ -23,10 +25,11 @@ export class KmsError extends Error {
   constructor(
     readonly code: Code,
     message: string,
-    { retryAfterMs = 0, maybeExecuted = false, mayMiss = false } = {},
+    { retryAfterMs = 0, maybeExecuted = false, mayMiss = false, reason = "" } = {},
   ) {
     super(message);
     this.retryable = !maybeExecuted && (TRANSIENT.includes(code) || retryAfterMs > 0);
+    this.reason = reason;
     this.retryAfterMs = retryAfterMs;
     this.maybeExecuted = maybeExecuted;
     this.mayMiss = mayMiss;

@@ -6,7 +6,7 @@ import { AnySchema, anyUnpack } from "@bufbuild/protobuf/wkt";
 import { type StatusObject, status } from "@grpc/grpc-js";
 import { versionOf } from "./conditions";
 import { type Code, ConditionFailedError, KmsError } from "./errors";
-import { type ErrorDetails, ErrorDetailsSchema } from "./v1/frame_pb";
+import { type ErrorDetails, ErrorDetailsSchema, ErrorReason } from "./v1/frame_pb";
 import type { ItemStatus } from "./v1/kms_pb";
 
 const UNDECIDED: Code[] = ["CANCELLED", "UNKNOWN", "DEADLINE_EXCEEDED", "INTERNAL"];
@@ -47,11 +47,13 @@ function agentError(error: StatusObject, { isWrite, comparesVersion }: FailedCal
   const code = codeOf(error.code);
   const details = detailsOf(error);
   const maybeExecuted = isWrite && (UNDECIDED.includes(code) || details?.stamp !== undefined);
+  const reason = details?.reason ? ErrorReason[details.reason] : "";
+  const facts = { ...details, maybeExecuted, reason };
   if (code === "ALREADY_EXISTS" || (code === "FAILED_PRECONDITION" && comparesVersion)) {
     const version = details?.version && versionOf(details.version);
-    return new ConditionFailedError(code, error.details, version, { ...details, maybeExecuted });
+    return new ConditionFailedError(code, error.details, version, facts);
   }
-  return new KmsError(code, error.details, { ...details, maybeExecuted });
+  return new KmsError(code, error.details, facts);
 }
 
 function transportError(why: string, maybeExecuted: boolean): KmsError {

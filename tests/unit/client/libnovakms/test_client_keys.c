@@ -7,6 +7,7 @@
 #include "libnovakms/novakms_keys.h"
 #include "libnovakms/raw.h"
 #include "novakms/v1/keys.pb-c.h"
+#include "novakms/v1/owner.pb-c.h"
 
 static uint64_t create(struct world *w) {
     const struct novakms_create_key_args args = { .name = "k", .type = NOVAKMS_KEY_TYPE_P256 };
@@ -51,6 +52,33 @@ static uint64_t forward_rotate(struct world *w) {
 
 static uint64_t forward_rotate_from(struct world *w) {
     return forward(w, 1);
+}
+
+/* Starts a call as novakmsctl does. */
+static uint64_t start_raw(struct world *w, const ProtobufCServiceDescriptor *service,
+                          const char *method, const ProtobufCMessage *request) {
+    const struct client_raw raw = { service, method, request, 0 };
+    assert_ok(client_raw_start(w->client, &raw, w, keep));
+    return 1;
+}
+
+static uint64_t raw_enable(struct world *w) {
+    static const Novakms__V1__OwnerEnableKeyRequest request =
+        NOVAKMS__V1__OWNER_ENABLE_KEY_REQUEST__INIT;
+    return start_raw(w, &novakms__v1__owner_service__descriptor, "EnableKey", &request.base);
+}
+
+static const Novakms__V1__OwnerListKeysRequest listing = NOVAKMS__V1__OWNER_LIST_KEYS_REQUEST__INIT;
+
+static uint64_t raw_list(struct world *w) {
+    return start_raw(w, &novakms__v1__owner_service__descriptor, "ListKeys", &listing.base);
+}
+
+static uint64_t raw_unknown(struct world *w) {
+    static ProtobufCServiceDescriptor later;
+    later = novakms__v1__owner_service__descriptor;
+    later.name = "novakms.v1.LaterService";
+    return start_raw(w, &later, "ListKeys", &listing.base);
 }
 
 /* ---- Retries ---- */
@@ -109,6 +137,15 @@ static struct retry {
       NOVAKMS_OK,
       2,
       false },
+    { "raw_idempotent_lost", raw_enable, { LOST, STATUS_NOT_FOUND }, NOVAKMS_NOT_FOUND, 2, true },
+    { "raw_idempotent_declined",
+      raw_enable,
+      { STATUS_UNAVAILABLE, STATUS_UNAVAILABLE },
+      NOVAKMS_UNAVAILABLE,
+      2,
+      false },
+    { "raw_read_lost", raw_list, { LOST, STATUS_NOT_FOUND }, NOVAKMS_NOT_FOUND, 2, false },
+    { "raw_unknown_method_lost", raw_unknown, { LOST, STATUS_OK }, NOVAKMS_UNAVAILABLE, 1, true },
     { "read_lost_then_refused", describe, { LOST, STATUS_NOT_FOUND }, NOVAKMS_NOT_FOUND, 2, false },
 };
 
@@ -224,7 +261,7 @@ static void test_secrets(void **state) {
     close_world(w);
 }
 
-static void test_the_agent_forwards_every_method(void **state) {
+static void test_only_published_keys_need_no_identity(void **state) {
     (void)state;
     const ProtobufCServiceDescriptor *const services[] = {
         &novakms__v1__key_service__descriptor, &novakms__v1__public_key_service__descriptor
@@ -232,8 +269,7 @@ static void test_the_agent_forwards_every_method(void **state) {
     for (size_t i = 0; i < TEST_ROWS(services); i++) {
         for (unsigned k = 0; k < services[i]->n_methods; k++) {
             const struct client_op *op = client_op_find(services[i], services[i]->methods[k].name);
-            assert_non_null(op);
-            assert_int_equal(op->needs_identity, i == 0);
+            assert_true(op == NULL || op->needs_identity == (i == 0)); /* NULL: only forwarded. */
         }
     }
 }
@@ -330,7 +366,7 @@ int main(void) {
     struct CMUnitTest tests[3 + TEST_ROWS(retries) + TEST_ROWS(mixtures)] = {
         cmocka_unit_test(test_incomplete_responses_are_errors),
         cmocka_unit_test(test_secrets),
-        cmocka_unit_test(test_the_agent_forwards_every_method),
+        cmocka_unit_test(test_only_published_keys_need_no_identity),
     };
     size_t count = 3;
     TEST_ADD_ROWS(tests, count, test_retry, retries);

@@ -23,7 +23,7 @@ static enum err ask(unsigned number, uint64_t now_ms) {
 
 /* Finishes all pending checks. Returns how many there were. */
 static unsigned answer(struct rc rc, uint64_t now_ms) {
-    const struct status failure = { STATUS_UNAVAILABLE, "no connection" };
+    const struct status failure = { .code = STATUS_UNAVAILABLE, .text = "no connection" };
     unsigned count = 0;
     for (struct registry_check *check = registry_checks_next(&checks); check != NULL;
          check = registry_checks_next(&checks)) {

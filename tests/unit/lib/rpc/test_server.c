@@ -491,7 +491,8 @@ static void test_stats(void **state) {
     assert_int_equal(stats.conn_count, 1);
     assert_int_equal(stats.conn_total, 1);
     assert_int_equal(stats.handshakes[RPC_HANDSHAKE_OK], 1);
-    assert_int_equal(stats.method_count, 16);
+    assert_int_equal(stats.method_count, novakms__v1__kms_service__descriptor.n_methods +
+                                             novakms__v1__node_service__descriptor.n_methods);
     assert_string_equal(stats.methods[0].name, METHOD("Derive"));
     assert_int_equal(stats.methods[0].count[STATUS_OK], 1);
     assert_int_equal(stats.methods[2].count[STATUS_NOT_FOUND], 1);

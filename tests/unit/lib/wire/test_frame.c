@@ -313,6 +313,41 @@ static void test_write_ok(void **state) {
     }
 }
 
+/* The messages are those of release 0.2.0, which sends no reason. */
+static void test_reasons_of_released_nodes(void **state) {
+    (void)state;
+    static const struct status released[] = {
+        { STATUS_PERMISSION_DENIED, "approval is on: waiting for 2 custodians",
+          REASON_APPROVAL_REQUIRED },
+        { STATUS_PERMISSION_DENIED, "wallet 0x12: wallet is not registered",
+          REASON_WALLET_NOT_REGISTERED },
+        { STATUS_UNAVAILABLE, "the signature is being checked on chain; try again",
+          REASON_CHAIN_CHECK_PENDING },
+        { STATUS_UNAVAILABLE, "nothing was written: no majority", REASON_NO_CONSENSUS },
+        { STATUS_RESOURCE_EXHAUSTED, "too many calls from one member; try again in 1 s",
+          REASON_RATE_LIMITED },
+        { STATUS_RESOURCE_EXHAUSTED, "no memory left for more calls; make fewer large ones at once",
+          REASON_BACKLOG },
+        { STATUS_INVALID_ARGUMENT, "frame over the size allowed on this connection",
+          REASON_FRAME_TOO_LARGE },
+        { STATUS_INVALID_ARGUMENT, "the backup is damaged at chunk 2", REASON_BACKUP_DAMAGED },
+        { STATUS_UNAVAILABLE, "this node is not ready for data yet, try again in a few seconds",
+          REASON_UNSPECIFIED },
+    };
+    for (size_t i = 0; i < TEST_ROWS(released); i++) {
+        novakms_v1_FrameHeader header = novakms_v1_FrameHeader_init_zero;
+        struct status got;
+        frame_set_response(&header, 1, &released[i]);
+        frame_get_status(&header.kind.response, &got);
+        assert_int_equal(got.reason, released[i].reason);
+        /* A reason that was sent takes precedence over the message. */
+        got.reason = REASON_NOT_READY;
+        frame_set_goaway(&header, 1, &got);
+        frame_get_reason(&header.kind.goaway, &got);
+        assert_int_equal(got.reason, REASON_NOT_READY);
+    }
+}
+
 /* The longest header there is: a length of two bytes. */
 static void test_goaway_longest(void **state) {
     (void)state;
@@ -497,6 +532,7 @@ int main(void) {
         cmocka_unit_test(test_response_round_trip),
         cmocka_unit_test(test_write_ok),
         cmocka_unit_test(test_goaway_longest),
+        cmocka_unit_test(test_reasons_of_released_nodes),
         cmocka_unit_test(test_text_cut),
         cmocka_unit_test(test_cancel_and_ping),
         cmocka_unit_test(test_limits),

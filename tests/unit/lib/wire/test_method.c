@@ -13,7 +13,8 @@ static void test_find(void **state) {
     method_table_init(&table);
     assert_ok(method_table_add(&table, &novakms__v1__kms_service__descriptor));
     assert_ok(method_table_add(&table, &novakms__v1__node_service__descriptor));
-    assert_int_equal(table.method_count, 16);
+    assert_int_equal(table.method_count, novakms__v1__kms_service__descriptor.n_methods +
+                                             novakms__v1__node_service__descriptor.n_methods);
     const struct method *derive =
         method_table_find(&table, SPAN_LIT("novakms.v1.KmsService/Derive"));
     assert_non_null(derive);

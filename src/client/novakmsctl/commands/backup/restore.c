@@ -117,7 +117,7 @@ static RC open_parts(struct restoring *r, struct status *why) {
         r->part_count = r->salvage.count;
     } else {
         struct rc rc = ctl_backup_open(&r->file, path, why);
-        if (rc.err != E_OK && strstr(why->text, "is damaged") != NULL) {
+        if (rc.err != E_OK && why->reason == REASON_BACKUP_DAMAGED) {
             return FAIL(why, MALFORMED, "%s is damaged; --salvage restores its intact chunks",
                         path);
         }
@@ -224,8 +224,7 @@ static bool ask_summary(struct restoring *r, struct novakms_result **result, boo
 
 static enum ctl_exit report(const struct restoring *r, const struct novakms_result *result) {
     enum ctl_exit code = ctl_report(result);
-    if (strstr(result->text, "the backup is damaged") != NULL && !r->o->backup.salvage &&
-        !r->is_old_node) {
+    if (result->reason == REASON_BACKUP_DAMAGED && !r->o->backup.salvage && !r->is_old_node) {
         ctl_warn("nothing was restored%s. Use another backup, or --salvage to restore the intact "
                  "chunks of this one.",
                  has_several(r->o) ? " from this file" : "");
@@ -279,7 +278,7 @@ static enum ctl_exit show(struct restoring *r) {
     bool is_held = false;
     bool is_answered = ask_summary(r, &result, &is_held);
     for (size_t i = 2; r->o->backup.salvage && i <= r->part_count && i <= HEAD_COUNT_MAX; i++) {
-        if (is_answered || strstr(result->text, "the backup is damaged") == NULL ||
+        if (is_answered || result->reason != REASON_BACKUP_DAMAGED ||
             read_end(r, r->part_count - i, &why).err != E_OK) {
             break;
         }
@@ -463,8 +462,8 @@ static bool may_retry(struct restoring *r, struct progress *p,
     if (result->code == NOVAKMS_PERMISSION_DENIED) {
         return !p->is_accepted && try_another_text(r);
     }
-    bool is_first = strstr(result->text, "allowed on this connection") != NULL && p->is_known &&
-                    p->left > 0 && p->left != p->refused_left;
+    bool is_first = result->reason == REASON_FRAME_TOO_LARGE && p->is_known && p->left > 0 &&
+                    p->left != p->refused_left;
     p->refused_left = p->left;
     return is_first;
 }

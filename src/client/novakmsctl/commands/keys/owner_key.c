@@ -20,13 +20,13 @@ static ProtobufCMessage *call(const struct ctl_owner *owner, const char *method,
     const struct ctl_owner_call what = {
         .method = method,
         .request = request,
-        .is_write = operation != OWNER_SHOW_KEY && operation != OWNER_LIST_KEYS,
     };
     AUTO(novakms_free) struct novakms_result *result = NULL;
     ProtobufCMessage *response = ctl_owner_call(owner, &what, &result);
     *code = CTL_DONE;
     if (response == NULL) {
-        *code = what.is_write ? ctl_report_conditional(result) : ctl_report(result);
+        const bool is_write = operation != OWNER_SHOW_KEY && operation != OWNER_LIST_KEYS;
+        *code = is_write ? ctl_report_conditional(result) : ctl_report(result);
     }
     return response;
 }

@@ -283,7 +283,7 @@ static const char *send_set(struct batch *batch, size_t idx, struct novakms_resu
     request.value = ctl_backup_bytes(batch->entries[idx].value);
     const bool is_large = protobuf_c_message_get_packed_size(&request.base) + FRAME_OVERHEAD_MAX >
                           FRAME_BYTES_MAX_UNAUTHENTICATED;
-    const struct ctl_owner_call call = { "SetSecret", &request.base, true,
+    const struct ctl_owner_call call = { "SetSecret", &request.base,
                                          is_large ? &greeting.base : NULL };
     ProtobufCMessage *response = ctl_owner_call(&batch->owner, &call, result);
     if (response == NULL) {
@@ -298,7 +298,7 @@ static const char *send_delete(struct batch *batch, size_t idx, struct novakms_r
     request.authorization = &batch->owner.authorization;
     request.names = batch->names;
     request.index = (uint32_t)idx;
-    const struct ctl_owner_call call = { "DeleteSecret", &request.base, true, NULL };
+    const struct ctl_owner_call call = { "DeleteSecret", &request.base, NULL };
     ProtobufCMessage *response = ctl_owner_call(&batch->owner, &call, result);
     if (response == NULL) {
         return NULL;

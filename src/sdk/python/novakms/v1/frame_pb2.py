@@ -13,29 +13,31 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16novakms/v1/frame.proto\x12\nnovakms.v1\"\xd5\x01\n\x0b\x46rameHeader\x12&\n\x07request\x18\x01 \x01(\x0b\x32\x13.novakms.v1.RequestH\x00\x12(\n\x08response\x18\x02 \x01(\x0b\x32\x14.novakms.v1.ResponseH\x00\x12$\n\x06\x63\x61ncel\x18\x03 \x01(\x0b\x32\x12.novakms.v1.CancelH\x00\x12 \n\x04ping\x18\x04 \x01(\x0b\x32\x10.novakms.v1.PingH\x00\x12$\n\x06goaway\x18\x05 \x01(\x0b\x32\x12.novakms.v1.GoawayH\x00\x42\x06\n\x04kind\">\n\x07Request\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\x04\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x12\n\ntimeout_ms\x18\x03 \x01(\r\"g\n\x08Response\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\x04\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0f\n\x07message\x18\x03 \x01(\t\x12)\n\x07\x64\x65tails\x18\x04 \x01(\x0b\x32\x18.novakms.v1.ErrorDetails\"~\n\x0c\x45rrorDetails\x12\x16\n\x0eretry_after_ms\x18\x01 \x01(\r\x12 \n\x05stamp\x18\x02 \x01(\x0b\x32\x11.novakms.v1.Stamp\x12\x10\n\x08may_miss\x18\x03 \x01(\x08\x12\"\n\x07version\x18\x04 \x01(\x0b\x32\x11.novakms.v1.Stamp\"$\n\x05Stamp\x12\x0b\n\x03hlc\x18\x01 \x01(\x06\x12\x0e\n\x06writer\x18\x02 \x01(\x0c\"\x19\n\x06\x43\x61ncel\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\x04\"\"\n\x04Ping\x12\r\n\x05token\x18\x01 \x01(\x06\x12\x0b\n\x03\x61\x63k\x18\x02 \x01(\x08\">\n\x06Goaway\x12\x14\n\x0clast_call_id\x18\x01 \x01(\x04\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0e\n\x06reason\x18\x03 \x01(\t\"V\n\nTlsBinding\x12\x0e\n\x06wallet\x18\x01 \x01(\x0c\x12\x12\n\nnot_before\x18\x02 \x01(\x04\x12\x11\n\tnot_after\x18\x03 \x01(\x04\x12\x11\n\tsignature\x18\x04 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16novakms/v1/frame.proto\x12\nnovakms.v1\"\xd5\x01\n\x0b\x46rameHeader\x12&\n\x07request\x18\x01 \x01(\x0b\x32\x13.novakms.v1.RequestH\x00\x12(\n\x08response\x18\x02 \x01(\x0b\x32\x14.novakms.v1.ResponseH\x00\x12$\n\x06\x63\x61ncel\x18\x03 \x01(\x0b\x32\x12.novakms.v1.CancelH\x00\x12 \n\x04ping\x18\x04 \x01(\x0b\x32\x10.novakms.v1.PingH\x00\x12$\n\x06goaway\x18\x05 \x01(\x0b\x32\x12.novakms.v1.GoawayH\x00\x42\x06\n\x04kind\">\n\x07Request\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\x04\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x12\n\ntimeout_ms\x18\x03 \x01(\r\"g\n\x08Response\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\x04\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0f\n\x07message\x18\x03 \x01(\t\x12)\n\x07\x64\x65tails\x18\x04 \x01(\x0b\x32\x18.novakms.v1.ErrorDetails\"\xa7\x01\n\x0c\x45rrorDetails\x12\x16\n\x0eretry_after_ms\x18\x01 \x01(\r\x12\'\n\x06reason\x18\x05 \x01(\x0e\x32\x17.novakms.v1.ErrorReason\x12 \n\x05stamp\x18\x02 \x01(\x0b\x32\x11.novakms.v1.Stamp\x12\x10\n\x08may_miss\x18\x03 \x01(\x08\x12\"\n\x07version\x18\x04 \x01(\x0b\x32\x11.novakms.v1.Stamp\"$\n\x05Stamp\x12\x0b\n\x03hlc\x18\x01 \x01(\x06\x12\x0e\n\x06writer\x18\x02 \x01(\x0c\"\x19\n\x06\x43\x61ncel\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\x04\"\"\n\x04Ping\x12\r\n\x05token\x18\x01 \x01(\x06\x12\x0b\n\x03\x61\x63k\x18\x02 \x01(\x08\"m\n\x06Goaway\x12\x14\n\x0clast_call_id\x18\x01 \x01(\x04\x12\x0e\n\x06status\x18\x02 \x01(\r\x12-\n\x0c\x65rror_reason\x18\x04 \x01(\x0e\x32\x17.novakms.v1.ErrorReason\x12\x0e\n\x06reason\x18\x03 \x01(\t\"V\n\nTlsBinding\x12\x0e\n\x06wallet\x18\x01 \x01(\x0c\x12\x12\n\nnot_before\x18\x02 \x01(\x04\x12\x11\n\tnot_after\x18\x03 \x01(\x04\x12\x11\n\tsignature\x18\x04 \x01(\x0c*\xf5\x04\n\x0b\x45rrorReason\x12\x1c\n\x18\x45RROR_REASON_UNSPECIFIED\x10\x00\x12\x1a\n\x16\x45RROR_REASON_NOT_READY\x10\x01\x12%\n!ERROR_REASON_CERTIFICATE_REQUIRED\x10\x02\x12&\n\"ERROR_REASON_WALLET_NOT_REGISTERED\x10\x03\x12%\n!ERROR_REASON_WALLET_NOT_PERMITTED\x10\x04\x12\x1d\n\x19\x45RROR_REASON_NOT_A_MEMBER\x10\x05\x12%\n!ERROR_REASON_ENCLAVE_KEY_UNPROVEN\x10\x06\x12\"\n\x1e\x45RROR_REASON_SIGNATURE_REFUSED\x10\x07\x12\"\n\x1e\x45RROR_REASON_SIGNATURE_EXPIRED\x10\x08\x12\x1e\n\x1a\x45RROR_REASON_PROOF_REFUSED\x10\t\x12\"\n\x1e\x45RROR_REASON_APPROVAL_REQUIRED\x10\n\x12$\n ERROR_REASON_CHAIN_CHECK_PENDING\x10\x0b\x12\x1d\n\x19\x45RROR_REASON_NO_CONSENSUS\x10\x0c\x12\x1d\n\x19\x45RROR_REASON_RATE_LIMITED\x10\r\x12\x18\n\x14\x45RROR_REASON_BACKLOG\x10\x0e\x12 \n\x1c\x45RROR_REASON_FRAME_TOO_LARGE\x10\x0f\x12\x1f\n\x1b\x45RROR_REASON_BACKUP_DAMAGED\x10\x10\x12#\n\x1f\x45RROR_REASON_CONNECTION_REFUSED\x10\x11\x62\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'novakms.v1.frame_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
+  _ERRORREASON._serialized_start=894
+  _ERRORREASON._serialized_end=1523
   _FRAMEHEADER._serialized_start=39
   _FRAMEHEADER._serialized_end=252
   _REQUEST._serialized_start=254
   _REQUEST._serialized_end=316
   _RESPONSE._serialized_start=318
   _RESPONSE._serialized_end=421
-  _ERRORDETAILS._serialized_start=423
-  _ERRORDETAILS._serialized_end=549
-  _STAMP._serialized_start=551
-  _STAMP._serialized_end=587
-  _CANCEL._serialized_start=589
-  _CANCEL._serialized_end=614
-  _PING._serialized_start=616
-  _PING._serialized_end=650
-  _GOAWAY._serialized_start=652
-  _GOAWAY._serialized_end=714
-  _TLSBINDING._serialized_start=716
-  _TLSBINDING._serialized_end=802
+  _ERRORDETAILS._serialized_start=424
+  _ERRORDETAILS._serialized_end=591
+  _STAMP._serialized_start=593
+  _STAMP._serialized_end=629
+  _CANCEL._serialized_start=631
+  _CANCEL._serialized_end=656
+  _PING._serialized_start=658
+  _PING._serialized_end=692
+  _GOAWAY._serialized_start=694
+  _GOAWAY._serialized_end=803
+  _TLSBINDING._serialized_start=805
+  _TLSBINDING._serialized_end=891
 # @@protoc_insertion_point(module_scope)

@@ -1,8 +1,27 @@
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
+ERROR_REASON_APPROVAL_REQUIRED: ErrorReason
+ERROR_REASON_BACKLOG: ErrorReason
+ERROR_REASON_BACKUP_DAMAGED: ErrorReason
+ERROR_REASON_CERTIFICATE_REQUIRED: ErrorReason
+ERROR_REASON_CHAIN_CHECK_PENDING: ErrorReason
+ERROR_REASON_CONNECTION_REFUSED: ErrorReason
+ERROR_REASON_ENCLAVE_KEY_UNPROVEN: ErrorReason
+ERROR_REASON_FRAME_TOO_LARGE: ErrorReason
+ERROR_REASON_NOT_A_MEMBER: ErrorReason
+ERROR_REASON_NOT_READY: ErrorReason
+ERROR_REASON_NO_CONSENSUS: ErrorReason
+ERROR_REASON_PROOF_REFUSED: ErrorReason
+ERROR_REASON_RATE_LIMITED: ErrorReason
+ERROR_REASON_SIGNATURE_EXPIRED: ErrorReason
+ERROR_REASON_SIGNATURE_REFUSED: ErrorReason
+ERROR_REASON_UNSPECIFIED: ErrorReason
+ERROR_REASON_WALLET_NOT_PERMITTED: ErrorReason
+ERROR_REASON_WALLET_NOT_REGISTERED: ErrorReason
 
 class Cancel(_message.Message):
     __slots__ = ["call_id"]
@@ -11,16 +30,18 @@ class Cancel(_message.Message):
     def __init__(self, call_id: _Optional[int] = ...) -> None: ...
 
 class ErrorDetails(_message.Message):
-    __slots__ = ["may_miss", "retry_after_ms", "stamp", "version"]
+    __slots__ = ["may_miss", "reason", "retry_after_ms", "stamp", "version"]
     MAY_MISS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     STAMP_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     may_miss: bool
+    reason: ErrorReason
     retry_after_ms: int
     stamp: Stamp
     version: Stamp
-    def __init__(self, retry_after_ms: _Optional[int] = ..., stamp: _Optional[_Union[Stamp, _Mapping]] = ..., may_miss: bool = ..., version: _Optional[_Union[Stamp, _Mapping]] = ...) -> None: ...
+    def __init__(self, retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[ErrorReason, str]] = ..., stamp: _Optional[_Union[Stamp, _Mapping]] = ..., may_miss: bool = ..., version: _Optional[_Union[Stamp, _Mapping]] = ...) -> None: ...
 
 class FrameHeader(_message.Message):
     __slots__ = ["cancel", "goaway", "ping", "request", "response"]
@@ -37,14 +58,16 @@ class FrameHeader(_message.Message):
     def __init__(self, request: _Optional[_Union[Request, _Mapping]] = ..., response: _Optional[_Union[Response, _Mapping]] = ..., cancel: _Optional[_Union[Cancel, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., goaway: _Optional[_Union[Goaway, _Mapping]] = ...) -> None: ...
 
 class Goaway(_message.Message):
-    __slots__ = ["last_call_id", "reason", "status"]
+    __slots__ = ["error_reason", "last_call_id", "reason", "status"]
+    ERROR_REASON_FIELD_NUMBER: _ClassVar[int]
     LAST_CALL_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    error_reason: ErrorReason
     last_call_id: int
     reason: str
     status: int
-    def __init__(self, last_call_id: _Optional[int] = ..., status: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, last_call_id: _Optional[int] = ..., status: _Optional[int] = ..., error_reason: _Optional[_Union[ErrorReason, str]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class Ping(_message.Message):
     __slots__ = ["ack", "token"]
@@ -95,3 +118,6 @@ class TlsBinding(_message.Message):
     signature: bytes
     wallet: bytes
     def __init__(self, wallet: _Optional[bytes] = ..., not_before: _Optional[int] = ..., not_after: _Optional[int] = ..., signature: _Optional[bytes] = ...) -> None: ...
+
+class ErrorReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []

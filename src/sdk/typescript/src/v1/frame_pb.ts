@@ -12,15 +12,15 @@
 // @generated from file novakms/v1/frame.proto (package novakms.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv1";
-import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv1";
+import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv1";
+import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv1";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file novakms/v1/frame.proto.
  */
 export const file_novakms_v1_frame: GenFile = /*@__PURE__*/
-  fileDesc("ChZub3Zha21zL3YxL2ZyYW1lLnByb3RvEgpub3Zha21zLnYxItUBCgtGcmFtZUhlYWRlchImCgdyZXF1ZXN0GAEgASgLMhMubm92YWttcy52MS5SZXF1ZXN0SAASKAoIcmVzcG9uc2UYAiABKAsyFC5ub3Zha21zLnYxLlJlc3BvbnNlSAASJAoGY2FuY2VsGAMgASgLMhIubm92YWttcy52MS5DYW5jZWxIABIgCgRwaW5nGAQgASgLMhAubm92YWttcy52MS5QaW5nSAASJAoGZ29hd2F5GAUgASgLMhIubm92YWttcy52MS5Hb2F3YXlIAEIGCgRraW5kIj4KB1JlcXVlc3QSDwoHY2FsbF9pZBgBIAEoBBIOCgZtZXRob2QYAiABKAkSEgoKdGltZW91dF9tcxgDIAEoDSJnCghSZXNwb25zZRIPCgdjYWxsX2lkGAEgASgEEg4KBnN0YXR1cxgCIAEoDRIPCgdtZXNzYWdlGAMgASgJEikKB2RldGFpbHMYBCABKAsyGC5ub3Zha21zLnYxLkVycm9yRGV0YWlscyJ+CgxFcnJvckRldGFpbHMSFgoOcmV0cnlfYWZ0ZXJfbXMYASABKA0SIAoFc3RhbXAYAiABKAsyES5ub3Zha21zLnYxLlN0YW1wEhAKCG1heV9taXNzGAMgASgIEiIKB3ZlcnNpb24YBCABKAsyES5ub3Zha21zLnYxLlN0YW1wIiQKBVN0YW1wEgsKA2hsYxgBIAEoBhIOCgZ3cml0ZXIYAiABKAwiGQoGQ2FuY2VsEg8KB2NhbGxfaWQYASABKAQiIgoEUGluZxINCgV0b2tlbhgBIAEoBhILCgNhY2sYAiABKAgiPgoGR29hd2F5EhQKDGxhc3RfY2FsbF9pZBgBIAEoBBIOCgZzdGF0dXMYAiABKA0SDgoGcmVhc29uGAMgASgJIlYKClRsc0JpbmRpbmcSDgoGd2FsbGV0GAEgASgMEhIKCm5vdF9iZWZvcmUYAiABKAQSEQoJbm90X2FmdGVyGAMgASgEEhEKCXNpZ25hdHVyZRgEIAEoDGIGcHJvdG8z");
+  fileDesc("ChZub3Zha21zL3YxL2ZyYW1lLnByb3RvEgpub3Zha21zLnYxItUBCgtGcmFtZUhlYWRlchImCgdyZXF1ZXN0GAEgASgLMhMubm92YWttcy52MS5SZXF1ZXN0SAASKAoIcmVzcG9uc2UYAiABKAsyFC5ub3Zha21zLnYxLlJlc3BvbnNlSAASJAoGY2FuY2VsGAMgASgLMhIubm92YWttcy52MS5DYW5jZWxIABIgCgRwaW5nGAQgASgLMhAubm92YWttcy52MS5QaW5nSAASJAoGZ29hd2F5GAUgASgLMhIubm92YWttcy52MS5Hb2F3YXlIAEIGCgRraW5kIj4KB1JlcXVlc3QSDwoHY2FsbF9pZBgBIAEoBBIOCgZtZXRob2QYAiABKAkSEgoKdGltZW91dF9tcxgDIAEoDSJnCghSZXNwb25zZRIPCgdjYWxsX2lkGAEgASgEEg4KBnN0YXR1cxgCIAEoDRIPCgdtZXNzYWdlGAMgASgJEikKB2RldGFpbHMYBCABKAsyGC5ub3Zha21zLnYxLkVycm9yRGV0YWlscyKnAQoMRXJyb3JEZXRhaWxzEhYKDnJldHJ5X2FmdGVyX21zGAEgASgNEicKBnJlYXNvbhgFIAEoDjIXLm5vdmFrbXMudjEuRXJyb3JSZWFzb24SIAoFc3RhbXAYAiABKAsyES5ub3Zha21zLnYxLlN0YW1wEhAKCG1heV9taXNzGAMgASgIEiIKB3ZlcnNpb24YBCABKAsyES5ub3Zha21zLnYxLlN0YW1wIiQKBVN0YW1wEgsKA2hsYxgBIAEoBhIOCgZ3cml0ZXIYAiABKAwiGQoGQ2FuY2VsEg8KB2NhbGxfaWQYASABKAQiIgoEUGluZxINCgV0b2tlbhgBIAEoBhILCgNhY2sYAiABKAgibQoGR29hd2F5EhQKDGxhc3RfY2FsbF9pZBgBIAEoBBIOCgZzdGF0dXMYAiABKA0SLQoMZXJyb3JfcmVhc29uGAQgASgOMhcubm92YWttcy52MS5FcnJvclJlYXNvbhIOCgZyZWFzb24YAyABKAkiVgoKVGxzQmluZGluZxIOCgZ3YWxsZXQYASABKAwSEgoKbm90X2JlZm9yZRgCIAEoBBIRCglub3RfYWZ0ZXIYAyABKAQSEQoJc2lnbmF0dXJlGAQgASgMKvUECgtFcnJvclJlYXNvbhIcChhFUlJPUl9SRUFTT05fVU5TUEVDSUZJRUQQABIaChZFUlJPUl9SRUFTT05fTk9UX1JFQURZEAESJQohRVJST1JfUkVBU09OX0NFUlRJRklDQVRFX1JFUVVJUkVEEAISJgoiRVJST1JfUkVBU09OX1dBTExFVF9OT1RfUkVHSVNURVJFRBADEiUKIUVSUk9SX1JFQVNPTl9XQUxMRVRfTk9UX1BFUk1JVFRFRBAEEh0KGUVSUk9SX1JFQVNPTl9OT1RfQV9NRU1CRVIQBRIlCiFFUlJPUl9SRUFTT05fRU5DTEFWRV9LRVlfVU5QUk9WRU4QBhIiCh5FUlJPUl9SRUFTT05fU0lHTkFUVVJFX1JFRlVTRUQQBxIiCh5FUlJPUl9SRUFTT05fU0lHTkFUVVJFX0VYUElSRUQQCBIeChpFUlJPUl9SRUFTT05fUFJPT0ZfUkVGVVNFRBAJEiIKHkVSUk9SX1JFQVNPTl9BUFBST1ZBTF9SRVFVSVJFRBAKEiQKIEVSUk9SX1JFQVNPTl9DSEFJTl9DSEVDS19QRU5ESU5HEAsSHQoZRVJST1JfUkVBU09OX05PX0NPTlNFTlNVUxAMEh0KGUVSUk9SX1JFQVNPTl9SQVRFX0xJTUlURUQQDRIYChRFUlJPUl9SRUFTT05fQkFDS0xPRxAOEiAKHEVSUk9SX1JFQVNPTl9GUkFNRV9UT09fTEFSR0UQDxIfChtFUlJPUl9SRUFTT05fQkFDS1VQX0RBTUFHRUQQEBIjCh9FUlJPUl9SRUFTT05fQ09OTkVDVElPTl9SRUZVU0VEEBFiBnByb3RvMw");
 
 /**
  * Exactly one kind is set. A frame with no kind or an unknown kind is malformed.
@@ -163,6 +163,13 @@ export type ErrorDetails = Message<"novakms.v1.ErrorDetails"> & {
   retryAfterMs: number;
 
   /**
+   * Declared here, where it fills padding in the C struct that libnovakms exports.
+   *
+   * @generated from field: novakms.v1.ErrorReason reason = 5;
+   */
+  reason: ErrorReason;
+
+  /**
    * With NOT_FOUND: the timestamp of the delete that was read, if any. With a failed write: the
    * write was made, and has this timestamp.
    *
@@ -288,6 +295,13 @@ export type Goaway = Message<"novakms.v1.Goaway"> & {
   status: number;
 
   /**
+   * As ErrorDetails.reason, and declared here for the same purpose.
+   *
+   * @generated from field: novakms.v1.ErrorReason error_reason = 4;
+   */
+  errorReason: ErrorReason;
+
+  /**
    * A message of at most 256 bytes.
    *
    * @generated from field: string reason = 3;
@@ -342,4 +356,144 @@ export type TlsBinding = Message<"novakms.v1.TlsBinding"> & {
  */
 export const TlsBindingSchema: GenMessage<TlsBinding> = /*@__PURE__*/
   messageDesc(file_novakms_v1_frame, 8);
+
+/**
+ * The cause of an error, where one status code has several. Later releases may add values: treat an
+ * unknown value as UNSPECIFIED. Nodes up to release 0.2.0 send none.
+ *
+ * @generated from enum novakms.v1.ErrorReason
+ */
+export enum ErrorReason {
+  /**
+   * The status code says all that a program can use.
+   *
+   * @generated from enum value: ERROR_REASON_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * UNAVAILABLE: the node is out of service, and refuses all calls of applications.
+   *
+   * @generated from enum value: ERROR_REASON_NOT_READY = 1;
+   */
+  NOT_READY = 1,
+
+  /**
+   * UNAUTHENTICATED: the method needs a client certificate.
+   *
+   * @generated from enum value: ERROR_REASON_CERTIFICATE_REQUIRED = 2;
+   */
+  CERTIFICATE_REQUIRED = 2,
+
+  /**
+   * PERMISSION_DENIED: the registry has no instance with the caller's wallet.
+   *
+   * @generated from enum value: ERROR_REASON_WALLET_NOT_REGISTERED = 3;
+   */
+  WALLET_NOT_REGISTERED = 3,
+
+  /**
+   * PERMISSION_DENIED: the registry does not permit the caller's instance, version or app.
+   *
+   * @generated from enum value: ERROR_REASON_WALLET_NOT_PERMITTED = 4;
+   */
+  WALLET_NOT_PERMITTED = 4,
+
+  /**
+   * PERMISSION_DENIED: only nodes of the cluster may call the method.
+   *
+   * @generated from enum value: ERROR_REASON_NOT_A_MEMBER = 5;
+   */
+  NOT_A_MEMBER = 5,
+
+  /**
+   * PERMISSION_DENIED: the connection has not proved the instance's registered enclave key.
+   *
+   * @generated from enum value: ERROR_REASON_ENCLAVE_KEY_UNPROVEN = 6;
+   */
+  ENCLAVE_KEY_UNPROVEN = 6,
+
+  /**
+   * PERMISSION_DENIED: a signature or permission is missing, or does not authorize this request.
+   *
+   * @generated from enum value: ERROR_REASON_SIGNATURE_REFUSED = 7;
+   */
+  SIGNATURE_REFUSED = 7,
+
+  /**
+   * PERMISSION_DENIED: a signature or permission has expired.
+   *
+   * @generated from enum value: ERROR_REASON_SIGNATURE_EXPIRED = 8;
+   */
+  SIGNATURE_EXPIRED = 8,
+
+  /**
+   * PERMISSION_DENIED: a custodian's response to a challenge is wrong or late.
+   *
+   * @generated from enum value: ERROR_REASON_PROOF_REFUSED = 9;
+   */
+  PROOF_REFUSED = 9,
+
+  /**
+   * PERMISSION_DENIED: the rules of approval deny the master secret to the calling node.
+   *
+   * @generated from enum value: ERROR_REASON_APPROVAL_REQUIRED = 10;
+   */
+  APPROVAL_REQUIRED = 10,
+
+  /**
+   * UNAVAILABLE: the node is reading an owner, or checking a signature, on chain. Call again soon.
+   *
+   * @generated from enum value: ERROR_REASON_CHAIN_CHECK_PENDING = 11;
+   */
+  CHAIN_CHECK_PENDING = 11,
+
+  /**
+   * UNAVAILABLE: the voters could not decide a conditional call. This attempt wrote nothing.
+   *
+   * @generated from enum value: ERROR_REASON_NO_CONSENSUS = 12;
+   */
+  NO_CONSENSUS = 12,
+
+  /**
+   * RESOURCE_EXHAUSTED: too many calls. Both retry_after_ms and the message say how long to wait.
+   *
+   * @generated from enum value: ERROR_REASON_RATE_LIMITED = 13;
+   */
+  RATE_LIMITED = 13,
+
+  /**
+   * RESOURCE_EXHAUSTED: too many large calls are in flight.
+   *
+   * @generated from enum value: ERROR_REASON_BACKLOG = 14;
+   */
+  BACKLOG = 14,
+
+  /**
+   * In a goaway: a frame exceeded this connection's limit.
+   *
+   * @generated from enum value: ERROR_REASON_FRAME_TOO_LARGE = 15;
+   */
+  FRAME_TOO_LARGE = 15,
+
+  /**
+   * INVALID_ARGUMENT: a part of the backup is missing or does not decrypt.
+   *
+   * @generated from enum value: ERROR_REASON_BACKUP_DAMAGED = 16;
+   */
+  BACKUP_DAMAGED = 16,
+
+  /**
+   * UNAVAILABLE, from libnovakms or the agent: nothing listens at the node's address.
+   *
+   * @generated from enum value: ERROR_REASON_CONNECTION_REFUSED = 17;
+   */
+  CONNECTION_REFUSED = 17,
+}
+
+/**
+ * Describes the enum novakms.v1.ErrorReason.
+ */
+export const ErrorReasonSchema: GenEnum<ErrorReason> = /*@__PURE__*/
+  enumDesc(file_novakms_v1_frame, 0);
 

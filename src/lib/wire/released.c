@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The phrases in the errors of released nodes. Released clients search for them too, so current nodes
+ * must keep them (tests/integration/test_reasons.py). */
+#include "wire/released.h"
+
+#include <string.h>
+
+static const struct {
+    enum status_code code;
+    enum status_reason reason;
+    const char *phrase;
+} phrases[] = {
+    { STATUS_PERMISSION_DENIED, REASON_APPROVAL_REQUIRED, "approval is on" },
+    { STATUS_PERMISSION_DENIED, REASON_WALLET_NOT_REGISTERED, "wallet is not registered" },
+    { STATUS_UNAVAILABLE, REASON_CHAIN_CHECK_PENDING, "being checked on chain" },
+    { STATUS_UNAVAILABLE, REASON_NO_CONSENSUS, "nothing was written" },
+    { STATUS_RESOURCE_EXHAUSTED, REASON_RATE_LIMITED, "try again in" },
+    { STATUS_RESOURCE_EXHAUSTED, REASON_BACKLOG, "make fewer large ones at once" },
+    { STATUS_INVALID_ARGUMENT, REASON_FRAME_TOO_LARGE, "allowed on this connection" },
+    { STATUS_INVALID_ARGUMENT, REASON_BACKUP_DAMAGED, "the backup is damaged" },
+};
+
+enum status_reason released_reason(const struct status *status) {
+    for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++) {
+        if (status->code == phrases[i].code && strstr(status->text, phrases[i].phrase) != NULL) {
+            return phrases[i].reason;
+        }
+    }
+    return REASON_UNSPECIFIED;
+}

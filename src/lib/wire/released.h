@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Recognizes the errors of nodes up to release 0.2.0, which send no reason. No other code may branch
+ * on the message of a node's error. Pure; any thread. */
+#pragma once
+
+#include "base/status.h"
+
+/* Returns the reason that a current node gives for this code and message, or REASON_UNSPECIFIED.
+ * Knows only the reasons on which this project's programs act. */
+enum status_reason released_reason(const struct status *status);
