@@ -21,7 +21,7 @@ COMMANDS = ["derive", "put", "get", "delete", "list", "batch", "whoami", "status
             "verify-statement", "sign", "encrypt", "decrypt", "rewrap", "secret", "rotate", "anchor",
             "approve", "audit", "usage", "cluster"]
 GROUPS = {"cluster": ["init"],
-          "recovery": ["status", "fetch", "give", "resume"],
+          "recovery": ["status", "fetch", "check", "give", "resume"],
           "key": ["create", "rotate", "disable", "enable", "show", "list"],
           "secret": ["set", "list", "delete"]}
 BINARY = bytes(range(256)) + b"\n\0\n"

@@ -56,6 +56,7 @@ OPTIONS = {
     "audit": f"{CALLER} {OWNER} as before file follow kind out signer since",
     "recovery status": f"{NODES}",
     "recovery fetch": f"{CALLER} out recipient",
+    "recovery check": f"{CALLER} recipient",
     "recovery give": f"{CLUSTER} attestation-root chain-rpc identity measurement recipient "
                      "skip-attestation switch-branch text without-text yes",
     "recovery resume": f"{NODES} signature",

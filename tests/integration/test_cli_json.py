@@ -20,7 +20,7 @@ ARGUMENTS = {
     "whoami": "", "status": "", "nodes": "", "identity": "new taker.key", "certificate": "--out tls",
     "backup": "backup", "delete": "key", "restore": "backup --app-id 1001 --yes",
     "permit": "0x" + "12" * 20, "audit": "--out log.audit", "recovery status": "",
-    "recovery fetch": "--identity age.key --out shares",
+    "recovery fetch": "--identity age.key --out shares", "recovery check": "shares --identity age.key",
     "recovery give": "shares/share-1.age --identity age.key", "recovery resume": "",
     "key create": "cards --type xaes-256-gcm", "encrypt": "cards --out card", "key rotate": "cards",
     "rewrap": "cards --file card --out card", "key disable": "cards --version 1",
@@ -32,7 +32,8 @@ ARGUMENTS = {
 }
 OFFLINE = {"verify-statement", "anchor"}
 # These succeed only on a chain. test_approval.py, test_recovery.py and test_verify.py run them.
-NEED_A_CHAIN = {"cluster init", "approve", "verify", "recovery give", "recovery resume"}
+NEED_A_CHAIN = {"recovery check",
+                "cluster init", "approve", "verify", "recovery give", "recovery resume"}
 
 
 def one_object(*arguments: object, **env: str) -> tuple[int, dict[str, Any]]:

@@ -3,11 +3,14 @@
 import json
 import pathlib
 import re
+import shutil
 
 import pytest
 
 from devnet_chain import KMS_APP_ID
-from harness import ROOT
+from harness import ROOT, eventually
+from test_anchor import await_reason, edit, without
+from test_approval import NOBODY
 from users import User, small_world
 
 CODE, ADDRESS = "0x" + "c0" * 32, "0x" + "12" * 20
@@ -28,6 +31,16 @@ class FileUser(User):
 
     def change(self, name, value):
         self.file.write_text(re.sub(f"(?m)^{name}=.*\n", "", self.text) + f"{name}={value}\n")
+
+    def check(self, *words, code=1):
+        """Returns the verdict, and the causes of the problems."""
+        found = json.loads(self.run("recovery", "check", "shares", *self.key, "--json", *words,
+                                    code=code).stdout)
+        return [found["verdict"], *(problem["cause"] for problem in found["problems"])]
+
+    def give_folder(self, *words, code=0):
+        return self.run("recovery", "give", "shares/", "--yes", *self.key, *self.witnesses, *words,
+                        code=code)
 
     def init(self, *words, code=0):
         return self.run("cluster", "init", self.file, *self.rpc, *words, code=code)
@@ -123,3 +136,127 @@ def test_a_file_does_not_decide_where_a_share_goes(user):
     assert "only to its own cluster" in user.give(code=4).stderr
     user.share().with_suffix(".txt").unlink()
     assert "your own records" in user.give("--without-text", code=2).stderr
+
+
+# --- the folder
+
+@pytest.fixture(scope="module")
+def pair(world, tmp_path_factory):
+    users = [FileUser(world, tmp_path_factory.mktemp("home"), number) for number in (1, 2)]
+    for one in users:
+        one.anchor("add", world.measurement(1), *one.named)
+        one.shares.mkdir()
+    return users
+
+
+def test_check_needs_an_intact_share_its_key_and_a_threshold(pair):
+    first, second = pair
+    first.fetch()
+    assert second.check() == ["not_ready", "no_share", "threshold"]
+    assert first.check() == ["not_ready", "threshold"]
+    second.give_folder(code=3)
+    second.fetch()
+    files = first.files()
+    assert "can recover" in first.run("recovery", "check", "shares", *first.key).stdout
+    assert first.check(code=0) == ["ready"] and first.files() == files
+    assert "unusable" in first.check(*second.key)
+    assert first.check("--measurement", CODE, code=4) == ["unknown"]
+    first.run("recovery", "check", "missing", *first.key, code=2)
+    for damage in (lambda: first.share().write_bytes(files[first.share()][:-1]),
+                   lambda: edit(first.share(), lambda text: text.replace("gfcombine", "curl"))):
+        damage()
+        assert first.check() == ["not_ready", "unusable"]
+        first.fetch()
+
+
+def test_a_folder_of_an_older_release_on_a_new_machine(pair, user):
+    shutil.copytree(pair[0].shares, user.shares)
+    edit(user.share(), lambda text: without("text-tag|NovaAppRegistry|app-id", text))
+    user.check(code=0)
+    assert "your own records" in user.give_folder(code=2).stderr
+    del user.env["NOVAKMS_CLUSTER"]
+    assert "name no app" in user.give_folder(code=2).stderr
+    assert "no share is needed" in user.give_folder(*user.named).stdout
+    user.anchor("add", CODE, *user.named[:3], 7)
+    assert user.check(*user.named, *user.rpc) == ["not_ready", "code"]
+    user.give_folder(*user.named, code=2)
+
+
+def test_check_and_give_follow_a_rotation(world, pair):
+    first, net = pair[0], world.cluster.net
+
+    def state(*words):
+        return json.loads(first.run("rotate", "--json", *words, code=None).stdout)
+
+    eventually("a rotation starts", lambda: state(
+        "--yes", "--identity", net.dir / "owner.key").get("pending"), every_s=0.5)
+    assert first.check() == ["not_ready", "no_pending"]
+    for one in pair:
+        one.fetch()
+    first.check(code=0)
+    assert "using shares/share-1.age" in first.give_folder().stderr
+    entry = eventually("it is ready", lambda: state("--status").get("transaction"), every_s=0.5)["entry"]
+    net.append_generation(1, entry["hash"], entry["parent_hash"], entry["encrypted_parent"])
+    eventually("the node switches", lambda: "Destroy" in first.fetch(*first.rpc, code=None).stdout,
+               every_s=0.5)
+    first.share(1).unlink()
+    assert first.check() == ["not_ready", "old_generation"]
+    assert "not the cluster file's" in first.fetch().stdout
+    first.check(code=0)
+
+
+def test_one_folder_holds_the_shares_of_two_lists(world, pair):
+    first, net = pair[0], world.cluster.net
+    listed = first.home / "custodians.txt"
+    listed.write_text(world.custodians.file.read_text().replace(world.custodians.recipients[3], NOBODY))
+    net.enroll_version(KMS_APP_ID)
+    for one in pair:
+        one.approve(world.measurement(2))
+    net.add_nodes(version=2, settings={"RECOVERY_CUSTODIANS": str(listed)})
+    world.cluster.await_ready(2)
+    assert first.check() == ["not_ready", "old_list", "anchor_lapses", "threshold"]
+    old = first.share(1).read_bytes()
+    for one in first, *pair:
+        assert "shares/list-" in one.fetch().stdout
+    assert first.share(1).read_bytes() == old and len(list(first.shares.rglob("*.age"))) == 3
+    first.check(code=0)
+
+
+def test_folders_recover_the_cluster(world, pair):
+    first, second = pair
+    world.cluster.net.remove_node(world.cluster.node(1))
+    world.cluster.kill(2)
+    assert first.check("--timeout", "1s", code=5) == ["unknown"]
+    world.cluster.start(2)
+    await_reason(world, 2, "waiting for 2 of 3")
+    del first.env["NOVAKMS_CLUSTER"]
+    stray = first.shares / "share-1-generation-1-00000000.age"
+    for suffix, source in [(end, first.share(1).with_suffix(end)) for end in (".age", ".txt")]:
+        shutil.copy(source, stray.with_suffix(suffix))
+    edit(stray, lambda text: text.replace("app-id: ", "app-id: 1"))
+    assert "several clusters" in first.give_folder(code=2).stderr
+    # As after an abandoned rotation, it has the number of the generation on chain.
+    edit(stray, lambda text: re.sub("(generation-keccak256: ).{8}", r"\g<1>00000000",
+                                    text.replace("app-id: 1", "app-id: ")))
+    first.give_folder("--without-text", code=2)
+    first.give_folder("--measurement", CODE, code=4)
+    done = first.give_folder("--json")
+    assert json.loads(done.stdout).items() >= {"given": 1, "needed": 2, "is_recovered": False}.items()
+    assert done.stderr.count("using ") == 2 and stray.name not in done.stderr
+    second.share(1).write_bytes(b"damaged")
+    assert second.give_folder().stdout.endswith("the master secret is back\n")
+
+
+def test_only_a_cluster_without_a_secret_gets_the_settings_for_a_new_one(world, pair, user):
+    net = world.cluster.net
+    start = "--kms-generations", net.state["kms_generations"]
+    assert "TAKEOVER" not in user.init(*start).stdout
+    world.cluster.kill(2)
+    change = net.state["kms_registry"], "setNovaAppRegistry(address)"
+    net.chain.transact(*change, net.state["verifier"])
+    assert "registry" in pair[1].check("--timeout", "1s")
+    net.chain.transact(*change, net.state["nova_app_registry"])
+    net.chain.transact(net.state["kms_registry"], "resetMasterSecretHash()")
+    assert {"ARG NOVA_KMS_TAKEOVER=OFF", "ENV NODE_REQUIRE_TEE_KEY=true", "ENV NODE_HTTP_API=false",
+            "approval on"} <= set(user.init(*start).stdout.splitlines())
+    assert pair[1].check("--timeout", "1s") == ["not_ready", "no_share"]

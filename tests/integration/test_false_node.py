@@ -58,10 +58,12 @@ USES = {
     "audit": ["--out log {owner}", "--as app {app}"],
     "recovery status": [""],
     "recovery fetch": ["= --out shares {custodian}"],
+    "recovery check": ["= shares {custodian}"],
     "recovery give": ["= shares/share-1.age --yes {custodian} {witnesses}"],
     "recovery resume": ["="],
 }
 STATUS = {"recovery resume": 1}  # No node awaits a restore.
+STATUS["recovery check"] = 1  # Only one custodian has fetched.
 VERIFY_STATUS = {"omits": 5, "relays": 4, "alters": 4}  # Its purpose is to report such a node.
 
 

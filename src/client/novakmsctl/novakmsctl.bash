@@ -10,7 +10,7 @@ _novakmsctl_operands() {
     'key') echo 'create rotate disable enable show list' ;;
     'secret') echo 'set list delete' ;;
     'cluster') echo 'init' ;;
-    'recovery') echo 'status fetch give resume' ;;
+    'recovery') echo 'status fetch check give resume' ;;
     'batch') echo 'derive get put FILE' ;;
     'verify-statement') echo 'FILE' ;;
     'cluster init') echo 'FILE' ;;
@@ -18,6 +18,7 @@ _novakmsctl_operands() {
     'backup') echo 'FILE' ;;
     'restore') echo 'FILE' ;;
     'anchor') echo 'add remove' ;;
+    'recovery check') echo 'DIR' ;;
     'recovery give') echo 'FILE' ;;
     esac
 }

@@ -60,19 +60,13 @@ static void search_cb(void *ctx, struct ctl_share_file *file, const char *share_
     struct search *search = ctx;
     const struct share_text *text = &file->fields;
     const struct ctl_cluster cluster = cluster_of(text);
-    AUTO(secret_close) struct secret buffer = { 0 };
-    AUTO(secret_close) struct secret share = { 0 };
-    struct span encrypted = SPAN_EMPTY;
     if ((!text->needs_approval && !share_text_has_measurement(text)) ||
         ctl_clusters_differ(&cluster, &search->cluster) ||
         (share_text_has_measurement(&search->found) &&
          (text->generation <= search->found.generation || !share_text_has_measurement(text)))) {
         return;
     }
-    if (!ctl_lock(&share, AGE_KEY_BYTES) ||
-        ctl_read_secret(share_path, &buffer, &encrypted) != CTL_DONE ||
-        !ctl_key_open(search->key, encrypted, share_path, share.ptr) ||
-        !ctl_share_file_prove(file, share.ptr)) {
+    if (!ctl_share_file_open(file, search->key, share_path)) {
         search->has_doubt = true;
     } else if (proves_approval(text, &file->proof)) {
         search->found = *text;

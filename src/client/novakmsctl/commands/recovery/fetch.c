@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/hex.h"
 #include "crypto/sha256.h"
 #include "novakmsctl/commands/recovery/custody.h"
 #include "novakmsctl/commands/recovery/key.h"
@@ -44,6 +45,7 @@ struct fetching {
     const struct ctl_key *key;
     const char *dir;
     char dir_buffer[PATH_MAX];
+    char list_dir[PATH_MAX];
     struct ctl_node *node; /* It has returned the current share. */
     const Novakms__V1__Custodian *custodian;
     struct fetched current;
@@ -217,14 +219,14 @@ static bool is_better(struct fetching *f, const struct fetched *fetched, const u
 /* An existing share of another secret or list may be needed for a recovery, or to open an old backup. A
  * custodian's number can change with the list, so all numbers are checked. Each generation has its own
  * names. */
-static bool is_free(struct fetching *f, const struct fetched *fetched, const uint8_t *share,
-                    bool *keeps_text) {
+static bool is_free(struct fetching *f, const char *dir, const struct fetched *fetched,
+                    const uint8_t *share, bool *keeps_text) {
     const struct share_text *text = &fetched->text;
     struct place *place = &f->other;
     struct share_text numbered = *text;
     for (numbered.number = 1; numbered.number <= CUSTODIAN_COUNT_MAX; numbered.number++) {
         struct status why = { 0 };
-        if (!name_place(f->dir, &numbered, place) ||
+        if (!name_place(dir, &numbered, place) ||
             (access(place->text, F_OK) != 0 && access(place->share, F_OK) != 0)) {
             continue;
         }
@@ -242,6 +244,31 @@ static bool is_free(struct fetching *f, const struct fetched *fetched, const uin
     return true;
 }
 
+/* After a change of custodians both shares of a secret are needed, and their files may have the same name. The
+ * new share then gets a subfolder, but only from code that the custodian has accepted. */
+static const char *choose_folder(struct fetching *f, const struct share_text *text) {
+    enum { ID_BYTES = 4 };
+    char id[HEX_TEXT_BYTES(ID_BYTES)];
+    struct share_text numbered = *text;
+    const char *slash = f->dir[0] != '\0' && f->dir[strlen(f->dir) - 1] == '/' ? "" : "/";
+    hex_encode((struct span){ text->digests[0], ID_BYTES }, id);
+    if (!ctl_trust_is_chosen(f->options->trust) ||
+        snprintf(f->list_dir, PATH_MAX, "%s%s" CTL_LIST_FOLDER_PREFIX "%s", f->dir, slash, id) >=
+            PATH_MAX) {
+        return f->dir;
+    }
+    for (numbered.number = 1; numbered.number <= CUSTODIAN_COUNT_MAX; numbered.number++) {
+        struct status why = { 0 };
+        if (name_place(f->dir, &numbered, &f->other) &&
+            ctl_share_file_read(f->other.text, &f->there, &why) &&
+            generation_hash_equal(share_text_secret(&f->there.fields), share_text_secret(text)) &&
+            !share_text_same_list(&f->there.fields, text)) {
+            return f->list_dir;
+        }
+    }
+    return ctl_share_is_folder(f->list_dir) ? f->list_dir : f->dir;
+}
+
 static bool write_one(const char *path, struct span content) {
     if (file_replace(path, content).err != E_OK) {
         ctl_complain("%s could not be written: %s.", path, strerror(errno));
@@ -255,7 +282,7 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
                  const uint8_t *share) {
     const struct share_text *text = &fetched->text;
     struct place *place = &fetched->place;
-    const char *dir = f->dir;
+    const char *dir = choose_folder(f, text);
     bool keeps_text = false;
     bool fits = name_place(dir, text, place);
     if (!fits || (mkdir(dir, S_IRWXU) != 0 && errno != EEXIST)) {
@@ -263,7 +290,7 @@ static bool save(struct fetching *f, const share_answer *answer, struct fetched 
                      strerror(fits ? errno : ENAMETOOLONG));
         return false;
     }
-    return is_free(f, fetched, share, &keeps_text) &&
+    return is_free(f, dir, fetched, share, &keeps_text) &&
            (keeps_text || write_one(place->text, span_str(answer->text))) &&
            write_one(place->share, (struct span){ answer->share.data, answer->share.len });
 }
@@ -353,13 +380,17 @@ static enum ctl_exit keep(struct fetching *f, const share_answer *share, struct 
     return answer.message == NULL ? ctl_answer_report(&answer) : CTL_DONE;
 }
 
-static enum ctl_exit fetch_pending(struct fetching *f) {
+static void request_pending(const struct fetching *f, struct ctl_answer *answer) {
     Novakms__V1__FetchShareRequest request = NOVAKMS__V1__FETCH_SHARE_REQUEST__INIT;
-    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
     request.recipient = f->custodian->recipient;
     request.pending = true;
     request.accepts_stranded = is_outage(f->nodes);
-    ctl_node_call(f->nodes, f->node, "FetchShare", &request.base, &answer);
+    ctl_node_call(f->nodes, f->node, "FetchShare", &request.base, answer);
+}
+
+static enum ctl_exit fetch_pending(struct fetching *f) {
+    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
+    request_pending(f, &answer);
     return answer.message == NULL ? ctl_answer_report(&answer)
                                   : keep(f, (const share_answer *)answer.message, &f->pending);
 }
@@ -463,9 +494,9 @@ static enum ctl_exit tell(const struct fetching *f) {
 
 /* ---- The command ---- */
 
-static enum ctl_exit fetch(struct fetching *f) {
+/* On success, sets f->node and f->custodian, and the answer has a message. */
+static enum ctl_exit request_current(struct fetching *f, struct ctl_answer *answer) {
     const struct ctl_node *source = ctl_recovery_newest(f->nodes);
-    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
     if (source == NULL) {
         return ctl_recovery_refuse_key(&f->nodes->at[0], f->key);
     }
@@ -476,12 +507,54 @@ static enum ctl_exit fetch(struct fetching *f) {
     if (f->custodian == NULL) {
         return ctl_recovery_refuse_key(source, f->key);
     }
-    f->node = fetch_from_any(f->nodes, source, f->custodian->recipient, &answer);
-    if (f->node == NULL) {
-        return ctl_answer_report(&answer);
+    f->node = fetch_from_any(f->nodes, source, f->custodian->recipient, answer);
+    return f->node == NULL ? ctl_answer_report(answer) : CTL_DONE;
+}
+
+static enum ctl_exit read_offered(const struct ctl_answer *answer, struct share_text *out) {
+    const share_answer *share = (const share_answer *)answer->message;
+    struct status why = { 0 };
+    if (share == NULL) {
+        return ctl_answer_report(answer);
     }
+    if (share_text_read(span_str(share->text), out, &why).err != E_OK) {
+        ctl_complain("the node's text cannot be read: %s.", why.text);
+        return CTL_OTHER;
+    }
+    return CTL_DONE;
+}
+
+enum ctl_exit ctl_recovery_read_offer(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                      const struct ctl_key *key, struct ctl_offer *out) {
+    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
+    struct fetching *f = calloc(1, sizeof(*f));
+    if (f == NULL) {
+        ctl_complain("out of memory.");
+        return CTL_OTHER;
+    }
+    f->options = o;
+    f->nodes = nodes;
+    f->key = key;
+    enum ctl_exit code = request_current(f, &answer);
     const share_answer *share = (const share_answer *)answer.message;
-    enum ctl_exit code = keep(f, share, &f->current);
+    code = code == CTL_DONE ? read_offered(&answer, &out->current) : code;
+    out->node = code == CTL_DONE ? f->node : NULL;
+    if (code == CTL_DONE && share != NULL && share->pending_generation != 0) {
+        request_pending(f, &answer);
+        code = read_offered(&answer, &out->pending);
+    }
+    free(f);
+    return code;
+}
+
+static enum ctl_exit fetch(struct fetching *f) {
+    AUTO(ctl_answer_close) struct ctl_answer answer = { 0 };
+    enum ctl_exit code = request_current(f, &answer);
+    const share_answer *share = (const share_answer *)answer.message;
+    if (share == NULL) {
+        return code;
+    }
+    code = keep(f, share, &f->current);
     code = code == CTL_DONE && share->pending_generation != 0 ? fetch_pending(f) : code;
     code = code == CTL_DONE ? confirm_anchor(f) : code;
     return code == CTL_DONE ? tell(f) : code;

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "novakmsctl/commands/recovery/collector.h"
 #include "novakmsctl/commands/recovery/custody.h"
+#include "novakmsctl/commands/recovery/folder.h"
 #include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/commands/recovery/recovery.h"
 #include "novakmsctl/commands/recovery/share_file.h"
@@ -27,6 +28,10 @@ typedef Novakms__V1__GetRecoveryResponse recovery_state;
 struct share {
     struct secret bytes; /* The share, then the nonce; AGE_KEY_BYTES each. */
     struct ctl_share_file *file;
+    const char *path;   /* Borrowed. */
+    const char *folder; /* Borrowed. NULL unless the share was chosen from a folder. */
+    Novakms__V1__GiveShareResponse
+        *outcome; /* Borrowed. Gets the numbers of the node's response. */
 };
 
 static void share_close(struct share *share) {
@@ -100,8 +105,7 @@ static enum ctl_exit read_share(struct share *share, const char *path, const str
 
 static enum ctl_exit read_files(struct share *share, const struct ctl_options *o,
                                 const struct ctl_key *key) {
-    char buf[PATH_MAX];
-    const char *path = ctl_path(o->operands[0], buf);
+    const char *path = share->path;
     share->file = calloc(1, sizeof(*share->file));
     if (share->file == NULL) {
         ctl_complain("out of memory.");
@@ -121,7 +125,7 @@ struct destination {
 
 static enum ctl_exit refuse_option(const char *option, const char *field) {
     ctl_complain(
-        "--%s, its variable or the cluster file differs from \"%s\" in the share's text. A "
+        "--%s, or its variable or the cluster file, differs from \"%s\" in the share's text. A "
         "share goes only to its own cluster: leave the option out. Nothing was given.",
         option, field);
     return CTL_PERMISSION;
@@ -346,8 +350,9 @@ static enum ctl_exit tell_json(const Novakms__V1__GiveShareResponse *given) {
 static enum ctl_exit tell(const struct ctl_options *o, const struct share *share,
                           const Novakms__V1__GiveShareResponse *given) {
     const uint32_t missing = given->missing_generation;
+    *share->outcome = *given;
     if (o->json) {
-        return tell_json(given);
+        return CTL_DONE; /* The command writes one object, after its last share. */
     }
     if (!given->is_recovered) {
         printf("%" PRIu32 " of %" PRIu32 " given\n", given->given, given->needed);
@@ -515,26 +520,84 @@ static enum ctl_exit check_cluster(const struct ctl_options *o, const struct sha
 
 static enum ctl_exit decide_trust(const struct ctl_options *o, const struct ctl_key *key,
                                   const struct share *share) {
-    char path[PATH_MAX];
+    static char path[PATH_MAX]; /* Too large for the frame that this is inlined into. */
+    if (share->folder != NULL) {
+        return ctl_custody_decide_give(o, key, share->folder, share->file);
+    }
     const char *inside = text_is(text_path(o->operands[0]), "-") ? o->text : o->operands[0];
     text_copy(inside == NULL ? "" : inside, path, sizeof(path));
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): glibc's dirname has no state. */
     return ctl_custody_decide_give(o, key, inside == NULL ? NULL : dirname(path), share->file);
 }
 
-enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes) {
-    AUTO(ctl_key_close) struct ctl_key key = { 0 };
-    AUTO(share_close) struct share share = { 0 };
+static enum ctl_exit give_file(const struct ctl_options *o, struct ctl_nodes *nodes,
+                               const struct ctl_key *key, struct share *share) {
     AUTO(ctl_witnesses_close) struct ctl_witnesses witnesses = { 0 };
     struct destination destination = { 0 };
     const struct ctl_options *to = &destination.options;
-    enum ctl_exit code = ctl_key_init(&key, o);
-    code = code == CTL_DONE ? read_files(&share, o, &key) : code;
+    enum ctl_exit code = read_files(share, o, key);
     code = code == CTL_DONE && !ctl_witnesses_are_distinct(o) ? CTL_USAGE : code;
-    code = code == CTL_DONE ? find_destination(o, &share.file->fields, &destination) : code;
-    code = code == CTL_DONE ? check_cluster(to, &share) : code;
+    code = code == CTL_DONE ? find_destination(o, &share->file->fields, &destination) : code;
+    code = code == CTL_DONE ? check_cluster(to, share) : code;
     code = code == CTL_DONE ? ctl_witnesses_init(&witnesses, to) : code;
-    code = code == CTL_DONE ? decide_trust(to, &key, &share) : code;
+    code = code == CTL_DONE ? decide_trust(to, key, share) : code;
     code = code == CTL_DONE ? ctl_collector_ask(to, nodes, &witnesses) : code;
-    return code == CTL_DONE ? choose_and_give(to, nodes, &witnesses, &key, &share) : code;
+    return code == CTL_DONE ? choose_and_give(to, nodes, &witnesses, key, share) : code;
+}
+
+/* ---- A folder ---- */
+
+static enum ctl_exit choose_shares(const struct ctl_options *o, const char *dir,
+                                   struct ctl_folder *folder) {
+    if (o->text != NULL || o->recovery.without_text || o->recovery.switches_branch) {
+        ctl_complain(
+            "--text, --without-text and --switch-branch need a share's file, not a folder.");
+        return CTL_USAGE;
+    }
+    enum ctl_exit code =
+        ctl_witnesses_are_distinct(o) ? ctl_folder_init(folder, o, dir) : CTL_USAGE;
+    code = code == CTL_DONE ? ctl_folder_choose(folder, o->recovery.chain_rpc, CTL_CHAIN_RPC_COUNT)
+                            : code;
+    if (code == CTL_DONE && folder->newest == NULL) {
+        ctl_complain("%s has no share, with its text, of a secret that is on chain. To submit "
+                     "another share, name its file. Nothing was given.",
+                     dir);
+        return CTL_NOT_FOUND;
+    }
+    return code;
+}
+
+/* Nobody knows which list of custodians will reach its threshold, so the share of each list is submitted, even
+ * if another fails. */
+static enum ctl_exit give_folder(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                 const struct ctl_key *key, const char *dir,
+                                 Novakms__V1__GiveShareResponse *outcome) {
+    AUTO(ctl_folder_close) struct ctl_folder folder = { 0 };
+    enum ctl_exit code = choose_shares(o, dir, &folder);
+    for (size_t i = 0; i < folder.count && !outcome->is_recovered; i++) {
+        AUTO(share_close)
+        struct share share = { .path = folder.at[i].path, .folder = dir, .outcome = outcome };
+        if (folder.at[i].is_chosen) {
+            ctl_warn("using %s.", share.path);
+            ctl_nodes_close(nodes);
+            const enum ctl_exit given = give_file(o, nodes, key, &share);
+            code = given == CTL_DONE ? code : given;
+        }
+    }
+    return outcome->is_recovered && outcome->given > 0 ? CTL_DONE : code;
+}
+
+enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes) {
+    static char buffer[PATH_MAX];
+    Novakms__V1__GiveShareResponse outcome = NOVAKMS__V1__GIVE_SHARE_RESPONSE__INIT;
+    const char *path = ctl_path(o->operands[0], buffer);
+    AUTO(ctl_key_close) struct ctl_key key = { 0 };
+    enum ctl_exit code = ctl_key_init(&key, o);
+    if (code == CTL_DONE && strcmp(path, "-") != 0 && ctl_share_is_folder(path)) {
+        code = give_folder(o, nodes, &key, path, &outcome);
+    } else if (code == CTL_DONE) {
+        AUTO(share_close) struct share share = { .path = path, .outcome = &outcome };
+        code = give_file(o, nodes, &key, &share);
+    }
+    return code == CTL_DONE && o->json ? tell_json(&outcome) : code;
 }

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "novakmsctl/commands/recovery/folder.h"
 #include "novakmsctl/commands/recovery/recovery.h"
-#include "novakmsctl/commands/recovery/share_file.h"
 #include "novakmsctl/common/output.h"
 #include "novakmsctl/common/trust.h"
 #include "registry/chain_generations.h"
@@ -25,17 +25,7 @@ static bool is_recoverable(const struct ctl_successor *successor) {
 
 static RC check_chain(const struct ctl_options *o, const struct ctl_successor *successor,
                       struct chain_generations *seen, struct status *why) {
-    const struct share_text *text = successor->text;
-    const struct registry_chain_cfg cfg = { .rpc_url = o->where.rpc_url,
-                                            .chain_id = text->chain_id,
-                                            .nova_app_registry = text->app_registry,
-                                            .kms_registry = text->kms_registry,
-                                            .kms_generations = text->kms_generations,
-                                            .kms_app_id = text->kms_app_id,
-                                            .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT };
-    AUTO(chain_close) struct chain *chain = NULL;
-    TRY(chain_init(&chain, &cfg, why));
-    TRY(chain_read_generations(chain, seen, why));
+    TRY(ctl_share_read_generations(o->where.rpc_url, successor->text, seen, why));
     for (size_t i = 0; i < successor->lineage->count; i++) {
         const struct generation_entry *entry = &successor->lineage->at[i];
         if (entry->number > seen->confirmed_count ||

@@ -6,10 +6,12 @@
 
 #include <stdio.h>
 
+#include "formats/share_text.h"
 #include "novakmsctl/common/nodes.h"
 
 enum ctl_exit ctl_recovery_status(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_fetch(const struct ctl_options *o, struct ctl_nodes *nodes);
+enum ctl_exit ctl_recovery_check(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_give(const struct ctl_options *o, struct ctl_nodes *nodes);
 enum ctl_exit ctl_recovery_resume(const struct ctl_options *o, struct ctl_nodes *nodes);
 
@@ -21,6 +23,15 @@ enum ctl_exit ctl_recovery_ask(const struct ctl_options *o, struct ctl_nodes *no
 enum ctl_exit ctl_recovery_check_responses(const struct ctl_options *o,
                                            const struct ctl_nodes *nodes);
 struct ctl_key;
+/* The texts of the shares that recovery fetch would save. Only the node vouches for them. */
+struct ctl_offer {
+    const struct ctl_node *node; /* Borrowed. NULL: no node has returned a share. */
+    struct share_text current;
+    struct share_text pending; /* Zero unless a rotation is in progress. */
+};
+/* Fills a zeroed offer after ctl_recovery_ask. The cluster does not record that as a fetch. */
+enum ctl_exit ctl_recovery_read_offer(const struct ctl_options *o, struct ctl_nodes *nodes,
+                                      const struct ctl_key *key, struct ctl_offer *out);
 /* Returns the custodian on the node's list who has this key, borrowed from the node; NULL if there is none. */
 const Novakms__V1__Custodian *ctl_recovery_find(const struct ctl_node *node,
                                                 const struct ctl_key *key);

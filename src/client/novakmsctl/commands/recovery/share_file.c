@@ -7,10 +7,12 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "crypto/age.h"
+#include "novakmsctl/commands/recovery/key.h"
 #include "novakmsctl/common/output.h"
 
 #define ABRIDGED_COUNT 32u
@@ -58,6 +60,26 @@ bool ctl_share_file_prove(struct ctl_share_file *file, const uint8_t *share) {
            share_text_prove(text, &file->fields, bytes, &file->proof).err == E_OK;
 }
 
+bool ctl_share_file_open(struct ctl_share_file *file, const struct ctl_key *key,
+                         const char *share_path) {
+    AUTO(secret_close) struct secret buffer = { 0 };
+    AUTO(secret_close) struct secret share = { 0 };
+    struct span encrypted = SPAN_EMPTY;
+    return ctl_lock(&share, AGE_KEY_BYTES) &&
+           ctl_read_secret(share_path, &buffer, &encrypted) == CTL_DONE &&
+           ctl_key_open(key, encrypted, share_path, share.ptr) &&
+           ctl_share_file_prove(file, share.ptr);
+}
+
+bool ctl_share_is_folder(const char *path) {
+    struct stat info;
+    return stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+static int is_list_cb(const struct dirent *entry) {
+    return fnmatch(CTL_LIST_FOLDER_PREFIX "????????", entry->d_name, 0) == 0;
+}
+
 static int is_text_cb(const struct dirent *entry) {
     return fnmatch("share-*.txt", entry->d_name, 0) == 0;
 }
@@ -68,16 +90,20 @@ static bool read_pair(const char *dir, const char *name, struct ctl_share_file *
     struct status why = { 0 };
     const char *slash = dir[strlen(dir) - 1] == '/' ? "" : "/";
     const int len = snprintf(path, PATH_MAX, "%s%s%s", dir, slash, name);
-    if (len >= PATH_MAX || !ctl_share_file_read(path, file, &why)) {
+    if (len >= PATH_MAX) {
+        return false;
+    }
+    if (!ctl_share_file_read(path, file, &why)) {
+        ctl_warn("warning: %s %s.", path, why.text);
         return false;
     }
     memcpy(path + len - strlen("txt"), "age", sizeof("age"));
     return access(path, F_OK) == 0;
 }
 
-bool ctl_share_folder_walk(const char *dir, void *ctx,
-                           void (*visit_cb)(void *ctx, struct ctl_share_file *file,
-                                            const char *share_path)) {
+static bool walk_one(const char *dir, void *ctx,
+                     void (*visit_cb)(void *ctx, struct ctl_share_file *file,
+                                      const char *share_path)) {
     char path[PATH_MAX];
     struct dirent **entries = NULL;
     struct ctl_share_file *file = malloc(sizeof(*file));
@@ -94,5 +120,23 @@ bool ctl_share_folder_walk(const char *dir, void *ctx,
     }
     free(entries);
     free(file);
+    return ok;
+}
+
+bool ctl_share_folder_walk(const char *dir, void *ctx,
+                           void (*visit_cb)(void *ctx, struct ctl_share_file *file,
+                                            const char *share_path)) {
+    char path[PATH_MAX];
+    struct dirent **entries = NULL;
+    bool ok = walk_one(dir, ctx, visit_cb);
+    const int count = scandir(dir, &entries, is_list_cb, alphasort);
+    for (int i = 0; i < count; i++) {
+        const char *slash = dir[strlen(dir) - 1] == '/' ? "" : "/";
+        if (snprintf(path, sizeof(path), "%s%s%s", dir, slash, entries[i]->d_name) < PATH_MAX) {
+            ok = walk_one(path, ctx, visit_cb) && ok;
+        }
+        free(entries[i]);
+    }
+    free(entries);
     return ok;
 }

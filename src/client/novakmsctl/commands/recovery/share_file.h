@@ -22,9 +22,19 @@ bool ctl_share_file_read(const char *path, struct ctl_share_file *out, struct st
 void ctl_share_file_abridge(struct ctl_share_file *file);
 /* Sets file->proof from the share, which has 32 bytes. Returns false if the text is not of that share. */
 bool ctl_share_file_prove(struct ctl_share_file *file, const uint8_t *share);
+struct ctl_key;
+/* Likewise, after decrypting the share in a file. Prints an error if it cannot be decrypted. */
+bool ctl_share_file_open(struct ctl_share_file *file, const struct ctl_key *key,
+                         const char *share_path);
 
-/* Calls visit_cb for each share in a folder that has a readable text. Both arguments are borrowed during the
- * call. Returns false after an error message if the folder exists and cannot be read. */
+/* Starts the name of a subfolder for a share of another list of custodians. */
+#define CTL_LIST_FOLDER_PREFIX "list-"
+
+/* Returns true if path is a directory, or a link to one. */
+bool ctl_share_is_folder(const char *path);
+/* Calls visit_cb for each share with a readable text, in a folder and in its subfolders for other lists. Both
+ * arguments are borrowed during the call.
+ * Returns false after an error message if the folder exists and cannot be read. */
 bool ctl_share_folder_walk(const char *dir, void *ctx,
                            void (*visit_cb)(void *ctx, struct ctl_share_file *file,
                                             const char *share_path));

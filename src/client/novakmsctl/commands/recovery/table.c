@@ -2,6 +2,8 @@
 /* The commands for the recovery of the master secret: their options, help and examples. */
 #include "novakmsctl/commands/groups.h"
 #include "novakmsctl/commands/recovery/recovery.h"
+#include "novakmsctl/commands/recovery/share_file.h"
+#include "novakmsctl/common/output.h"
 #include "novakmsctl/common/shared_options.h"
 
 static bool parse_chain_rpc(const char *text, void *field) {
@@ -23,6 +25,21 @@ static const struct ctl_option_use recovery_fetch_options[] = {
     { .name = "out", .help = "The directory for the share and its text.", .operand = "DIR" },
     { 0 },
 };
+
+static const struct ctl_option_use recovery_check_options[] = {
+    CTL_CUSTODIAN_USES,
+    { 0 },
+};
+
+static const char *check_folder_options(const struct ctl_options *o) {
+    char path[PATH_MAX];
+    if (!ctl_share_is_folder(ctl_path(o->operands[0], path))) {
+        return "DIR is not a directory: name the folder that recovery fetch has written to.";
+    }
+    return o->where.rpc_url != NULL ? NULL
+                                    : "recovery check reads the chain: give --cluster FILE, or "
+                                      "--rpc-url, --registry and --kms-app-id.";
+}
 
 static const struct ctl_option_use recovery_give_options[] = {
     CTL_CUSTODIAN_USES,
@@ -65,13 +82,30 @@ static const struct ctl_command commands[] = {
         .ask = ctl_recovery_fetch,
     },
     {
+        .name = "recovery check",
+        .operands = "DIR",
+        .operand_min = 1,
+        .operand_max = 1,
+        .roles = CTL_ROLE_CUSTODIAN,
+        .help = "Check that a custodian's folder and key can recover today's cluster.",
+        .details = "The exit status is 0 only if every check was made and has passed.",
+        .example = "recovery check shares --identity age.key --cluster kms.cluster",
+        .options = recovery_check_options,
+        .option_sets = CTL_CONNECTION_OPTIONS,
+        .check = check_folder_options,
+        .is_custodian = true,
+        .ask = ctl_recovery_check,
+    },
+    {
         .name = "recovery give",
         .operands = "SHARE",
         .operand_min = 1,
         .operand_max = 1,
         .roles = CTL_ROLE_CUSTODIAN,
         .help = "Submit a share to a cluster that has lost the master secret.",
-        .example = "recovery give share-1.age --identity age.key --chain-rpc \"$RPC1\" --chain-rpc "
+        .details =
+            "SHARE is your folder, from which the command chooses, or the file of one share.",
+        .example = "recovery give shares --identity age.key --chain-rpc \"$RPC1\" --chain-rpc "
                    "\"$RPC2\"",
         .options = recovery_give_options,
         .option_sets = CTL_CLUSTER_OPTIONS | CTL_ATTESTATION_OPTIONS,

@@ -56,17 +56,23 @@ bool ctl_witnesses_are_distinct(const struct ctl_options *o) {
 
 /* ---- The cluster ---- */
 
-static RC check_cluster(const char *url, const struct share_text *text, struct status *why) {
+RC ctl_witness_open(struct chain **out, const char *url, const struct share_text *text,
+                    struct status *why) {
     const struct registry_chain_cfg cfg = { .rpc_url = url,
                                             .chain_id = text->chain_id,
                                             .nova_app_registry = text->app_registry,
                                             .kms_registry = text->kms_registry,
+                                            .kms_generations = text->kms_generations,
                                             .kms_app_id = text->kms_app_id,
                                             .attempt_count_max = CLIENT_RPC_ATTEMPT_COUNT };
+    return chain_init(out, &cfg, why);
+}
+
+RC ctl_witness_check_cluster(const char *url, const struct share_text *text, struct status *why) {
     AUTO(chain_close) struct chain *chain = NULL;
     struct chain_cluster cluster;
     char wallet[WALLET_TEXT_BYTES];
-    TRY(chain_init(&chain, &cfg, why));
+    TRY(ctl_witness_open(&chain, url, text, why));
     TRY(chain_read_cluster(chain, &cluster, why));
     if (!cluster.is_same_app) {
         return FAIL(why, DENIED, "it does not belong to app %" PRIu64, text->kms_app_id);
@@ -89,7 +95,7 @@ enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
     for (size_t i = 0; i < CTL_CHAIN_RPC_COUNT; i++) {
         struct status why = { 0 };
         char wallet[WALLET_TEXT_BYTES];
-        struct rc rc = check_cluster(o->recovery.chain_rpc[i], text, &why);
+        struct rc rc = ctl_witness_check_cluster(o->recovery.chain_rpc[i], text, &why);
         if (rc.err != E_OK) {
             status_complete(&why, rc);
             ctl_complain("the share's KMSRegistry %s, read through the %s --chain-rpc: %s. Nothing "

@@ -21,6 +21,11 @@ bool ctl_witnesses_are_distinct(const struct ctl_options *o);
  * the hash of the secret that are in *text, all of which must be set. Returns the exit code. */
 enum ctl_exit ctl_witnesses_check_cluster(const struct ctl_options *o,
                                           const struct share_text *text);
+/* Likewise with one server, and without printing. DENIED for a difference, or the errors of chain.h. */
+RC ctl_witness_check_cluster(const char *url, const struct share_text *text, struct status *why);
+/* Calls chain_init for the contracts that a text names. */
+RC ctl_witness_open(struct chain **out, const char *url, const struct share_text *text,
+                    struct status *why);
 
 /* Reads the members, retrying until the timeout while the servers disagree. Like the other
  * functions, it prints any error and returns the exit code. */
