@@ -228,6 +228,11 @@ class Wallet(Key):
 
 # --- the client --------------------------------------------------------------------------------------
 
+def reason_name(number):
+    """The name of an ErrorReason without its prefix, or "" for none."""
+    return frame_pb.ErrorReason.Name(number).removeprefix("ERROR_REASON_") if number else ""
+
+
 class CallError(Exception):
     def __init__(self, response):
         super().__init__("status %d: %s" % (response.status, response.message))

@@ -5,9 +5,9 @@ of JSON with one:
     {"method": "Get", "request": {...}, "timeoutMs": 1000}    messages are in protobuf's JSON
     {"response": {...}}   or   {"code": 5, "message": "..."}
 
-An SDK's driver adds retryable, retryAfterMs, maybeExecuted, mayMiss, conditionFailed, version and
-lockLost to an error. It responds to List with all pages, and cancels its call at SIGUSR2. It also takes
-these compound methods, whose arguments are beside "method":
+An SDK's driver adds reason, retryable, retryAfterMs, maybeExecuted, mayMiss, conditionFailed, version
+and lockLost to an error. It responds to List with all pages, and cancels its call at SIGUSR2. It also
+takes these compound methods, whose arguments are beside "method":
 
     Increment (key, ttlMs, attempts)           updates a decimal counter: {"value", "calls"}
     Acquire, TryAcquire (key, ttlMs, skewMs)   {"token", "remainingMs"}, or {"busy": true}

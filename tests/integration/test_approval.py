@@ -25,7 +25,7 @@ from devnet_custody import other_host
 from handover import Claim, new_key
 from harness import (ABORTED, ALREADY_EXISTS, DEADLINE_S, FAILED_PRECONDITION, INVALID_ARGUMENT,
                      NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE, CallError, eventually, fails,
-                     plain_environment, program)
+                     plain_environment, program, reason_name)
 from wallets import keccak256
 
 approval_pb = importlib.import_module("novakms.v1.approval_pb2")
@@ -137,6 +137,7 @@ def test_the_registry_alone_gets_no_secret_no_data_and_no_vote(world: World, att
         for number in 1, 3:
             error = await_refusal(intruder, number, world.hash, text)
             assert error.code == PERMISSION_DENIED and error.message.startswith("approval is on")
+            assert reason_name(error.details.reason) == "APPROVAL_REQUIRED"
             claim = Claim(cluster.node(number)["wallet"], intruder.wallet.text, world.hash,
                           new_key().public_key())
             with fails(PERMISSION_DENIED, "approval is on"):

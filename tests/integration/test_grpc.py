@@ -210,7 +210,9 @@ def test_a_refused_client_gets_a_status(connect: Connect, app: Wallet) -> None:
 def test_limits_of_unauthenticated_clients(connect: Connect) -> None:
     client = connect()
     assert client.call(STATUS).status == (0, "")
-    assert client.call(KMS + "WhoAmI").status[0] == harness.UNAUTHENTICATED
+    refusal = client.call(KMS + "WhoAmI")
+    assert refusal.status[0] == harness.UNAUTHENTICATED
+    assert harness.reason_name(details(refusal).reason) == "CERTIFICATE_REQUIRED"
     assert "may have 16384" in client.call(STATUS, struct.pack(">BI", 0, 16385)).status[1]
     answer = client.call(REFLECTION, message(string(7, b"")) * 200)
     assert answer.status == (RESOURCE_EXHAUSTED,

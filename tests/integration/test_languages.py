@@ -236,6 +236,10 @@ def test_options_arrive_and_errors_say_what_to_retry(sdk: Driver, scripted: Driv
             assert error.items() >= {"message": "100 % «so»", "mayMiss": "mayMiss" in details,
                                      "retryAfterMs": details.get("retryAfterMs", 0)}.items()
 
+    for sent, shown in ("ERROR_REASON_NOT_READY", "NOT_READY"), (0, ""), (999, ""):
+        error = play("Get", {}, code=UNAVAILABLE, message="m", details={"reason": sent})
+        assert error["reason"] == shown
+
     # A failed item of a batch may have been stored, too. Drivers report maybeExecuted as a stamp.
     items = [{"status": {"code": DEADLINE_EXCEEDED}}, {"status": {"code": RESOURCE_EXHAUSTED}},
              {"status": {"code": PERMISSION_DENIED}, "stamp": {"hlc": 1}}]

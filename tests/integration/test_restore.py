@@ -172,8 +172,9 @@ def test_released_clients_are_protected_too(own: App) -> None:
     own.clear()
     text = own.released_text()
     for damaged in ([parts[0], flip(parts[1], 1000), *parts[2:]], parts[:2] + parts[3:]):
-        with pytest.raises(harness.CallError, match="the backup is damaged"):
+        with pytest.raises(harness.CallError, match="the backup is damaged") as raised:
             own.restore_as_released(text, damaged)
+        assert harness.reason_name(raised.value.details.reason) == "BACKUP_DAMAGED"
         assert own.keys() == []
     assert own.restore_as_released(text, parts).records == len(VALUES)
     with fails(FAILED_PRECONDITION, "has been used already"):

@@ -175,7 +175,7 @@ def obey(order: Any) -> Any:
     except novakms.Error as e:
         version = getattr(e, "version", None)
         return dict(code=e.code, message=str(e), retryable=e.retryable, maybeExecuted=e.maybe_executed,
-                    retryAfterMs=round(e.retry_after * 1000), mayMiss=e.may_miss,
+                    retryAfterMs=round(e.retry_after * 1000), mayMiss=e.may_miss, reason=e.reason,
                     conditionFailed=isinstance(e, novakms.ConditionFailed),
                     lockLost=isinstance(e, novakms.LockLost),
                     keyChanged=isinstance(e, novakms.KeyChanged),

@@ -42,7 +42,7 @@ func sdk() func(context.Context, order) object {
 
 func failure(e *novakms.Error) object {
 	fields := object{"code": e.Code, "message": e.Message, "retryable": e.Retryable(), "mayMiss": e.MayMiss,
-		"retryAfterMs": e.RetryAfter.Milliseconds(), "maybeExecuted": e.MaybeExecuted,
+		"retryAfterMs": e.RetryAfter.Milliseconds(), "maybeExecuted": e.MaybeExecuted, "reason": e.Reason,
 		"conditionFailed": errors.Is(e, novakms.ErrConditionFailed), "lockLost": errors.Is(e, novakms.ErrLockLost),
 		"keyChanged": errors.Is(e, novakms.ErrKeyChanged)}
 	if !e.Version.IsZero() {

@@ -5,6 +5,7 @@
 
 #include "client_world.h"
 #include "libnovakms/client.h"
+#include "novakms/v1/reasons.h"
 
 /* ---- What is repeated ---- */
 
@@ -157,6 +158,7 @@ static void test_refused_caller(void **state) {
     struct novakms_result *r = wait_result(w);
     assert_result(r, NOVAKMS_PERMISSION_DENIED);
     assert_string_equal(r->text, "wallet is not registered");
+    assert_int_equal(r->reason, NOVAKMS_REASON_WALLET_NOT_REGISTERED);
     assert_false(r->maybe_executed);
     novakms_free(&r);
     close_world(w);

@@ -2,6 +2,7 @@
 /* The stamps that libnovakms shows: the greatest it has seen, and that of its own latest write. */
 #include "client_world.h"
 #include "libnovakms/client.h"
+#include "libnovakms/raw.h"
 
 struct shown {
     uint64_t seen;
@@ -291,6 +292,29 @@ static void test_what_came_meanwhile_is_kept(void **state) {
     close_world(w);
 }
 
+/* The library has no call for a copy of the service, as for a method that was just added. */
+static uint64_t forward_new_put(struct world *w) {
+    static ProtobufCServiceDescriptor service;
+    static Novakms__V1__PutRequest request;
+    service = novakms__v1__kms_service__descriptor;
+    novakms__v1__put_request__init(&request);
+    const struct client_raw raw = { &service, "Put", &request.base, 0 };
+    uint64_t id = 0;
+    assert_ok(client_forward(w->client, &raw, &id, w, keep));
+    return id;
+}
+
+static void test_a_new_method_is_forwarded_in_order(void **state) {
+    (void)state;
+    struct world *w = open_world(1);
+    get_ok(w, answer_newer);
+    run_ok(w, forward_new_put, answer_stored, false);
+    assert_shown(put_shown(w, 0), 9, 0);
+    get_ok(w, answer_value);
+    assert_shown(get_shown(w, 0), 9, 7);
+    close_world(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_own_write_stays_shown),
@@ -300,6 +324,7 @@ int main(void) {
         cmocka_unit_test(test_may_miss_forgets),
         cmocka_unit_test(test_may_miss_of_a_write),
         cmocka_unit_test(test_what_came_meanwhile_is_kept),
+        cmocka_unit_test(test_a_new_method_is_forwarded_in_order),
     };
     return cmocka_run_group_tests_name("client_stamps", tests, NULL, NULL);
 }
